@@ -36,6 +36,12 @@ WITH_OTHER_PROCESSES = {
 }
 
 
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addoption(
+        "--rewrite", action="store_true", help="write what the docs' examples print into the docs"
+    )
+
+
 @pytest.fixture
 def only_the_catalogue_afterwards() -> Iterator[None]:
     """Forgets the protocols that a test has loaded from libraries."""

@@ -63,15 +63,19 @@ def test_there_are_docstring_examples() -> None:
 
 
 @pytest.mark.parametrize("path", TEXTS, ids=lambda p: p.relative_to(ROOT).as_posix())
-def test_code_in_texts_runs_and_prints_what_it_says(path: Path, in_a_folder: Path) -> None:
+def test_code_in_texts_runs_and_prints_what_it_says(
+    path: Path, in_a_folder: Path, pytestconfig: pytest.Config
+) -> None:
     """Python blocks of one file share their names; a text block after one is its output.
 
     A block of another language may be called by a file's name, and is that file; `sh run` is run.
+    With --rewrite, an output that differs is replaced.
     """
     text = path.read_text(encoding="utf-8")
     space: dict[str, Any] = {}
     parser = doctest.DocTestParser()
     blocks = list(BLOCK.finditer(text))
+    outdated = []
     for number, block in enumerate(blocks):
         after = blocks[number + 1] if number + 1 < len(blocks) else None
         if "." in block["flags"]:
@@ -96,7 +100,12 @@ def test_code_in_texts_runs_and_prints_what_it_says(path: Path, in_a_folder: Pat
         if after is None or after["kind"] != "text" or text[block.end() : after.start()].strip():
             continue
         said, did = after["code"], printed.getvalue()
-        assert doctest.OutputChecker().check_output(said, did, FLAGS), f"{where}\n{did}"
+        if not doctest.OutputChecker().check_output(said, did, FLAGS):
+            assert pytestconfig.getoption("rewrite"), f"{where}\n{did}"
+            outdated.append((after, did))
+    for after, did in reversed(outdated):
+        text = text[: after.start("code")] + did + text[after.end("code") :]
+        path.write_text(text, encoding="utf-8")
     for value in space.values():
         if isinstance(value, tempfile.TemporaryDirectory):
             value.cleanup()
