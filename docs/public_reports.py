@@ -1,11 +1,11 @@
-"""The runs behind docs/public_reports.md: elections that went wrong elsewhere, tried here.
+"""The runs behind docs/public_reports.md: failed elections in real systems, simulated.
 
 >>> import public_reports
 >>> print(public_reports.CASES["moby#25275"].measured())
 no leader for 20 s
 with five managers: 163 ms
 
-`python dev/reports.py` runs all of them, and writes the figures and pictures of the page.
+`python dev/reports.py` runs all of them, and writes the numbers and pictures of the page.
 """
 
 from __future__ import annotations
@@ -20,18 +20,18 @@ from electionlab import at
 
 @dataclasses.dataclass(frozen=True)
 class Case:
-    """The runs that try a report.
+    """The runs that reproduce a report.
 
     Attributes:
-        told: What is told of a run, with names of figures in braces: those of `Cluster.metrics` and
+        told: A template for the result. Its fields are the keys of `Cluster.metrics` and
             `Cluster.resource`, `failover_ms` (from the first loss of a leader to the next leader)
             and `leader` (who leads at the end). A name stands for the median of all runs, and with
             `most_` before it for the largest.
-        settings: What the runs differ in, by the name that the page gives it: the arguments of
+        settings: The variants to compare, by their label on the page. Each is the arguments of
             `Cluster`, or only the protocol. The first is what was reported and has no name.
-        actions: What happens in all of them.
+        actions: The actions that all variants share.
         run_ms: How long a run lasts.
-        runs: How many for each setting, an odd number; their seeds count from 0.
+        runs: The number of runs per setting, which must be odd. Seeds start at 0.
         cluster: More arguments of `Cluster` that all share.
     """
 
@@ -43,7 +43,7 @@ class Case:
     cluster: Mapping[str, Any] = dataclasses.field(default_factory=dict)
 
     def run(self, setting: str = "", seed: int = 0, *, record: bool = True) -> el.Cluster:
-        """One run, to its end."""
+        """Runs one setting to the end and returns the cluster."""
         own = self.settings[setting]
         own = dict(own) if isinstance(own, Mapping) else {"protocol": own}
         actions = [*self.actions, *own.pop("actions", ())]
@@ -53,7 +53,7 @@ class Case:
         return cluster
 
     def measured(self) -> str:
-        """What is told of every setting, a line for each, as in the page."""
+        """Returns one line of results per setting, as shown on the page."""
         figures_only = self.told[self.told.index("{") : self.told.rindex("}") + 1]
         return "\n".join(
             f"{name}: {self._tell(figures_only, name)}" if name else self._tell(self.told, name)
@@ -119,7 +119,7 @@ BEHIND = [(1, 5), (1, 4), (1, 5)]
 OLD = [(1, 9), (1, 9), (1, 2)]
 #: Kubernetes' API server, the actor after two members.
 SHORT_OUTAGE = el.crash(3, restart_after_ms=20_000)
-#: The leader speaks to node 3 only four seconds after that has crashed.
+#: The leader does not contact node 3 until four seconds after node 3 crashes.
 LATE_HEARTBEATS = [at(1000, el.cut(1, 3)), at(5000, el.mend(1, 3))]
 OPENSHIFT: Options = {
     "lease_duration_ms": 137_000,

@@ -1,13 +1,13 @@
-"""Curves and figures of Ongaro's dissertation (chapter 9) and of SWIM's paper, measured again.
+"""Reproduces results from Ongaro's dissertation (chapter 9) and from the SWIM paper.
 
 >>> import published
 >>> table = published.first_timeouts(servers=(4,), trials=2000).frame
 >>> bool(abs(table.measured[0] - table.closed_form[0]) < 0.02)
 True
 
-Each function runs the experiment and returns a `Reproduction`: a table of what was measured, with
-its interval of 95 % confidence, beside the closed form or the published number, and a picture.
-docs/published.md tells what each says.
+Each function runs the experiment and returns a `Reproduction`: a table that compares the
+measurements, with 95% confidence intervals, to the formula or the published number.
+docs/published.md explains the results.
 
 Source: D. Ongaro, Consensus: Bridging Theory and Practice, PhD thesis, Stanford 2014, chapter 9;
 A. Das, I. Gupta, A. Motivala, SWIM, DSN 2002, section 3.1.
@@ -54,16 +54,16 @@ _UNIT_MS = 100.0
 
 @dataclasses.dataclass(frozen=True, kw_only=True, eq=False)
 class Reproduction:
-    """What was measured, beside what was published.
+    """Measurements, together with the published values.
 
     Attributes:
         title: What it shows.
         quantity: What is measured, with its unit.
-        x: The column of `frame` that is drawn to the right.
+        x: The column of `frame` for the horizontal axis.
         frame: One row for each setting: the setting, measured, low, high (an interval of 95 %
             confidence), closed_form where there is one, quoted where the text has a number.
-        by: The column that tells curves apart; empty: there is one.
-        limit: What the closed forms come to in the end; None: nothing that is told.
+        by: The column that distinguishes the curves, or empty for a single curve.
+        limit: The value that the formulas approach, if there is one.
     """
 
     title: str
@@ -146,7 +146,7 @@ def _measure(
 def _raft(
     nodes: int, delay_ms: DelayLike, failed: int = 1, low_ms: float = _UNIT_MS, **more: Any
 ) -> dict[str, Any]:
-    """A point: so many servers, whose timeouts are from one range to two."""
+    """A sweep point for Raft, with timeouts between `low_ms` and twice that."""
     options = {"election_timeout_ms": (low_ms, 2 * low_ms), "heartbeat_interval_ms": low_ms / 2}
     return {
         "protocol": make_protocol("raft", nodes, options),
@@ -166,9 +166,9 @@ def first_timeouts(
 
     Args:
         servers: How many survive, each 2 and up.
-        trials: How many for each.
-        seed: Fixes all of them.
-        threads: 0: all cores.
+        trials: The number of trials for each setting.
+        seed: The seed of the sweep.
+        threads: The number of threads, or 0 for all cores.
 
     Raises:
         ValueError: An argument is out of range; the message names it.
@@ -210,13 +210,13 @@ def split_votes(trials: int = 20_000, *, seed: int = 1, threads: int = 0) -> Rep
     and others fail when all have just heard it.
 
     Args:
-        trials: How many for each setting.
-        seed: Fixes all of them.
-        threads: 0: all cores.
+        trials: The number of trials for each setting.
+        seed: The seed of the sweep.
+        threads: The number of threads, or 0 for all cores.
 
     Returns:
-        Columns nodes, failed, latency, measured, low, high, closed_form, quoted. The last four of
-        what is quoted are read off its figure, and said to be about so much.
+        Columns nodes, failed, latency, measured, low, high, closed_form, quoted. The last four
+        quoted values are approximate, because they are read from a figure.
 
     Source: section 9.2, P(Bin(s, l) >= c - 1) with c = s - floor(n / 2) + 1.
     """
@@ -249,12 +249,12 @@ def terms_needed(
     different moments, so that later terms are split less often.
 
     Args:
-        latencies: Of every message, as shares of the range of the timeouts.
-        trials: How many for each.
+        latencies: The message delays to try, as fractions of the timeout range.
+        trials: The number of trials for each setting.
         nodes: Members.
-        failed: How many of them have failed, the leader included; most must be left.
-        seed: Fixes all of them.
-        threads: 0: all cores.
+        failed: How many of them have failed, the leader included; a majority must remain.
+        seed: The seed of the sweep.
+        threads: The number of threads, or 0 for all cores.
 
     Raises:
         ValueError: An argument is out of range; the message names it.
@@ -275,7 +275,7 @@ def terms_needed(
     )
 
 
-#: Of the simulated WAN: failed servers, mean and 99.9 % quantile of the time, ms; None: not told.
+#: Of the simulated WAN: failed servers, mean and 99.9 % quantile of the time, ms; None if not given.
 QUOTED_WAN: tuple[tuple[int, float | None, float | None], ...] = (
     (1, 475.0, 1500.0),
     (2, 650.0, 3000.0),
@@ -289,9 +289,9 @@ def wan(trials: int = 20_000, *, seed: int = 1, threads: int = 0) -> Reproductio
     takes time, and one or two servers are down.
 
     Args:
-        trials: How many for each number of failed servers.
-        seed: Fixes all of them.
-        threads: 0: all cores.
+        trials: The number of trials for each number of failed servers.
+        seed: The seed of the sweep.
+        threads: The number of threads, or 0 for all cores.
 
     Returns:
         Columns failed, measured, low, high (mean time until there is a leader, ms), quoted,
@@ -321,21 +321,21 @@ def overall(
 ) -> Reproduction:  # fmt: skip
     """The whole time without a leader over the range of the timeouts, both in one-way latencies.
 
-    The rule that comes of it: a range of at least ten times the latency. To the left of it split
-    votes come thick, to the right the timeouts only get longer. The leader fails at a random moment
-    of its heartbeat interval, which is half the least timeout.
+    The range should be at least ten times the latency. A narrower range makes split votes
+    common, and a wider one only adds waiting. The leader fails at a random moment
+    of its heartbeat interval, which is half the minimum timeout.
 
     Args:
         ranges: Range of the timeouts in latencies; timeouts are from one range to two.
-        trials: How many for each.
+        trials: The number of trials for each setting.
         nodes: Members.
         failed: Numbers of failed servers, the leader included.
-        seed: Fixes all of them.
-        threads: 0: all cores.
+        seed: The seed of the sweep.
+        threads: The number of threads, or 0 for all cores.
 
     Returns:
-        Columns range, failed, measured, low, high, closed_form (E[E_s], which takes terms for
-        alike).
+        Columns range, failed, measured, low, high, closed_form (E[E_s], which assumes that all
+        terms are alike).
 
     Source: section 9.3.
     """
@@ -370,15 +370,15 @@ def swim_detection(
 ) -> Reproduction:  # fmt: skip
     """How many protocol periods of SWIM pass until somebody probes a crashed member.
 
-    A member crashes when a period begins, and no message is lost: so whoever is first to ask others
-    to ping in its place (PING-REQ) has probed it. To have an end that a trial can be asked for,
-    that brings the member back, which is the lowest and so leads at once.
+    A member crashes when a period begins, and no message is lost, so the first indirect ping
+    (PING-REQ) shows that it has been probed. That message triggers its restart. As the lowest
+    member it then leads immediately, which ends the trial.
 
     Args:
         nodes: Sizes of the cluster, each 3 and up: with two there is nobody to be asked.
-        trials: How many for each size and each choice of targets.
-        seed: Fixes all of them.
-        threads: 0: all cores.
+        trials: The number of trials for each size and each choice of targets.
+        seed: The seed of the sweep.
+        threads: The number of threads, or 0 for all cores.
 
     Returns:
         Columns nodes, targets ("drawn anew" or "round-robin"), measured, low, high, closed_form.
