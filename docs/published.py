@@ -275,7 +275,7 @@ def terms_needed(
     )
 
 
-#: Of the simulated WAN: failed servers, mean and 99.9 % quantile of the time, ms; None if not given.
+#: The published WAN: failed servers, mean and 99.9 % quantile of the time, ms; None if not given.
 QUOTED_WAN: tuple[tuple[int, float | None, float | None], ...] = (
     (1, 475.0, 1500.0),
     (2, 650.0, 3000.0),

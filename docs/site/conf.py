@@ -1,8 +1,7 @@
 """The documentation as a site: ``python dev/site.py`` builds it into build/site.
 
-Sphinx with MyST, because the texts are Markdown that reads well without it, because the API comes
-from the docstrings, and because many scientific projects maintain it. The sources are the docs and
-notebooks where they lie, so a link works in a checkout and on the site.
+docs/architecture.md explains why the generator is Sphinx with MyST. It reads the docs and the
+notebooks in place, so the same links work in a checkout and on the site.
 """
 
 from __future__ import annotations
@@ -54,7 +53,7 @@ napoleon_use_ivar = True  # attributes may be described at their definition as w
 def one_signature(
     app: Any, what: str, name: str, thing: object, options: Any, lines: list[str]
 ) -> None:
-    """Of the engine's own methods, whose docstrings list every way to call them: the first."""
+    """Keeps only the first overload in the docstring of a method that the engine defines."""
     if "Overloaded function." in lines:
         first = next(i for i, line in enumerate(lines) if line.startswith("1. "))
         second = next(i for i, line in enumerate(lines) if line.startswith("2. "))
@@ -115,6 +114,25 @@ def show_run(app: Any, page: str, source: list[str]) -> None:
         source[0] = f"{title}\n\n```{{raw}} html\n{frame}\n```\n{rest}"
 
 
+# --- the stories ----------------------------------------------------------------------------------
+
+
+def show_stories(app: Any, page: str, source: list[str]) -> None:
+    """Writes the stories, and replaces a ``{stories}`` block with a card that opens each one."""
+    block, address = "```{stories}\n```", "../runs/stories.html"
+    if block not in source[0]:
+        return
+    el.stories.write_stories(Path(app.outdir) / "runs/stories.html")
+    cards = "".join(
+        f":::{{grid-item-card}} Story {number}: {story().title}\n"
+        f":link: {address}#{number}\n\n{story.__doc__}\n:::\n"
+        for number, story in enumerate(el.stories.STORIES.values(), 1)
+    )
+    download = f'<a href="{address}" download>Download all stories as one file</a>'
+    grid = f"::::{{grid}} 1 2 2 2\n:gutter: 3\n\n{cards}::::\n\n{download}"
+    source[0] = source[0].replace(block, grid)
+
+
 # --- source files that the texts link to ----------------------------------------------------------
 
 LANGUAGES = {".cpp": "cpp", ".h": "cpp", ".py": "python"}
@@ -148,6 +166,7 @@ def setup(app: Any) -> None:
     """Called by Sphinx."""
     app.connect("builder-inited", add_runs)
     app.connect("source-read", show_run)
+    app.connect("source-read", show_stories)
     app.connect("autodoc-process-docstring", one_signature)
     app.connect("source-read", prepare)
     app.connect("doctree-resolved", link_sources)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import subprocess
 import sys
 from pathlib import Path
@@ -63,6 +64,37 @@ def test_three_doors_lead_on(site: Path, browser: Any) -> None:
         assert page.inner_text("article h1").startswith(title)
         page.go_back()
     assert watched.complaints == []
+
+
+def test_every_page_embeds_only_files_of_the_site(site: Path) -> None:
+    embeds = re.compile(r'<(?:script|link|img|iframe) [^>]*?(?:src|href)="(?!data:)([^"?#]+)')
+    pages = [*site.glob("docs/**/*.html"), *site.glob("notebooks/*.html")]
+    assert len(pages) > 80
+    for page in pages:
+        for address in embeds.findall(page.read_text(encoding="utf-8")):
+            assert (page.parent / address).is_file(), (page.name, address)
+
+
+def test_the_first_page_leads_to_the_stories(site: Path, browser: Any) -> None:
+    with Watched(browser) as watched:
+        page = watched.page
+        page.goto((site / "docs/index.html").as_uri())
+        page.click("article a[href='stories.html']")
+        page.wait_for_url("**/docs/stories.html")
+        assert page.locator(".sd-card").count() == 8
+        page.click(".sd-card:has-text('A split vote')")
+        page.wait_for_selector(".el-words h2:text-is('A split vote')")
+        assert watched.complaints == []
+
+
+def test_the_search_finds_the_handout_and_it_fits_one_sheet(site: Path, browser: Any) -> None:
+    with Watched(browser) as watched:
+        page = watched.page
+        page.goto((site / "search.html").as_uri() + "?q=handout")
+        page.click("#search-results a[href^='docs/handout.html']")
+        page.wait_for_url("**/handout.html*")
+        for paper in ("A4", "Letter"):
+            assert len(re.findall(rb"/Type /Page\b", page.pdf(format=paper))) == 2
 
 
 def test_a_link_to_a_source_file_shows_it(site: Path, browser: Any) -> None:
