@@ -1,1 +1,1 @@
-"""A room."""
+"""The simulated cluster, its settings, its faults and its traces."""

@@ -1,4 +1,4 @@
-"""The hatch: the only place where this room names what lies above it.
+"""The only place where this package refers to the packages above it.
 
 A cluster offers its ring and its debugger, a trace its diagrams, its film and the way back to a
 cluster. Each module is imported when it is first needed.

@@ -1,8 +1,8 @@
-"""When a leader was of use: acknowledged by a quorum, and not only in office.
+"""Measures when a leader could get work done, because a quorum was acknowledging it.
 
-A leader that nobody answers can be in office for ever. Liveness under partial connectivity is
-therefore judged by the changes of leader and by the time in which some leader's heartbeats were
-answered by a quorum, not by one look at the end (Howard and Abraham 2020).
+A leader that nobody answers can stay in office forever, so the final state says little about
+liveness under partial connectivity. It is better to count leader changes and to measure how long a
+quorum was answering some leader's heartbeats (Howard and Abraham 2020).
 """
 
 from __future__ import annotations
@@ -24,20 +24,20 @@ _ANSWERS = ("HeartbeatReply", "RoundHeartbeatReply")
 def acknowledged(trace: Trace, *, within_ms: float = 300.0) -> pd.DataFrame:
     """The spans in which a leader was acknowledged by a quorum.
 
-    A Raft leader is acknowledged at a moment when it acts as leader and, with itself, those that
-    have answered one of its heartbeats of this term within the last ``within_ms`` are a quorum: by
-    the option ``quorum``, or more than half of all members that vote.
+    A Raft leader is acknowledged while a quorum, counting the leader itself, has answered a
+    heartbeat of its current term within the last ``within_ms``. The option ``quorum`` defines the
+    quorum. By default it is a majority of the voting members.
 
     Args:
         trace: A run of Raft, with or without a resource.
-        within_ms: How old an answer may be, above 0.
+        within_ms: The maximum age of an answer. Must be above 0.
 
     Returns:
-        One row for each span: from_ms, to_ms (float64), node, epoch (int64), by time. Without
-        overlaps of one node's spans; two nodes' may overlap.
+        One row per span, sorted by time, with the columns from_ms, to_ms (float64), node and epoch
+        (int64; the term). Spans can overlap only if they belong to different nodes.
 
     Raises:
-        ValueError: The trace is of another protocol, or ``within_ms`` is not above 0.
+        ValueError: The trace is not from a Raft run, or ``within_ms`` is not above 0.
 
     Example:
         >>> import electionlab as el
@@ -125,14 +125,14 @@ def acknowledged_share(trace: Trace, *, within_ms: float = 300.0) -> float:
 
     Args:
         trace: A run of Raft.
-        within_ms: How old an answer may be, above 0; see `acknowledged`.
+        within_ms: The maximum age of an answer. Must be above 0; see `acknowledged`.
 
     Returns:
-        Time with at least one acknowledged leader, over the length of the run; NaN for a run
-        without length.
+        The time with at least one acknowledged leader, divided by the length of the run. NaN if the
+        run has zero length.
 
     Raises:
-        ValueError: As `acknowledged`.
+        ValueError: As for `acknowledged`.
     """
     total, reached = 0.0, 0.0
     for begin, end in acknowledged(trace, within_ms=within_ms)[["from_ms", "to_ms"]].to_numpy():

@@ -1,8 +1,8 @@
-"""What is done to a cluster, as values: every fault, message and timer, at a time or a condition.
+"""Actions on a cluster: faults, and changes to messages, timers and state.
 
-Each function here is also a method of `electionlab.Cluster`, which does it at once, a line of a
-scenario, and an action of the debugger's session, by the same name and with the same arguments.
-Durations are in milliseconds; the engine checks what it is given.
+Each function returns an action as a value. The `electionlab.Cluster` method of the same name
+performs it immediately. Scenarios and debugger sessions use the same names and arguments. Durations
+are in milliseconds.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ MessageLike = int | str | PendingEvent
 
 
 class Action(dict[str, Any]):
-    """Something done to a cluster; made by the functions below, taken by ``Cluster.act``."""
+    """Something to do to a cluster, such as ``el.crash(1)``. Pass it to ``Cluster.act``."""
 
     def __repr__(self) -> str:
         """The call that makes it, with the names of this package."""
@@ -109,7 +109,7 @@ def _action(kind: str, **entries: Any) -> Action:
 
 
 def _lost(lose_disk: bool) -> Any:
-    """What is said of a disk; nothing when it is kept. The engine refuses other than booleans."""
+    """The value of ``lose_disk``, or None if it is false. The engine rejects non-booleans."""
     kept = type(lose_disk).__name__ in ("bool", "bool_") and not lose_disk
     return None if kept else lose_disk
 
@@ -129,7 +129,7 @@ def _ends(
     if sender is None and receiver is None:
         return {}
     if sender is None or receiver is None:
-        raise ValueError(f"sender={sender!r}, receiver={receiver!r}: give both or none")
+        raise ValueError(f"sender={sender!r}, receiver={receiver!r}: give both or neither")
     ends = {"sender": nodes_of("sender", sender), "receiver": nodes_of("receiver", receiver)}
     if not any(a != b for a in ends["sender"] for b in ends["receiver"]):
         raise ValueError(
@@ -141,12 +141,12 @@ def _ends(
 def crash(
     node: NodeLike = "leader", *, restart_after_ms: float | None = None, lose_disk: bool = False
 ) -> Action:
-    """A node stops: memory, unfinished writes and unsent messages are lost.
+    """Crashes a node. It loses its memory, unfinished writes and unsent messages.
 
     Args:
-        node: Which.
-        restart_after_ms: It starts again after so long; None: not by itself.
-        lose_disk: That restart finds an empty disk.
+        node: The node to crash.
+        restart_after_ms: Restart the node after this time. By default it stays down.
+        lose_disk: Restart it with an empty disk.
     """
     return _action(
         "crash", node=node, restart_after_ms=restart_after_ms, lose_disk=_lost(lose_disk)
@@ -154,30 +154,34 @@ def crash(
 
 
 def restart(node: NodeLike, *, lose_disk: bool = False) -> Action:
-    """A node that is down starts again, with its disk or with an empty one."""
+    """Restarts a crashed node. It keeps its disk unless ``lose_disk`` is true."""
     return _action("restart", node=node, lose_disk=_lost(lose_disk))
 
 
 def pause(node: NodeLike, *, resume_after_ms: float | None = None) -> Action:
-    """A node stands still (garbage collection, SIGSTOP); its events happen late."""
+    """Freezes a node, as garbage collection or SIGSTOP would.
+
+    Its events are queued until `resume` is called or ``resume_after_ms`` has passed.
+    """
     return _action("pause", node=node, resume_after_ms=resume_after_ms)
 
 
 def resume(node: NodeLike) -> Action:
-    """A paused node goes on; what was held for it happens now, in order."""
+    """Resumes a paused node, which then handles its queued events in order."""
     return _action("resume", node=node)
 
 
 def start(node: NodeLike, *, after_ms: float = 0.0) -> Action:
-    """A node that has not started yet starts now, or after so long, whatever its machine says."""
+    """Starts a node for the first time, after ``after_ms``. Overrides ``Machine.start_ms``."""
     return _action("start", node=node, after_ms=after_ms)
 
 
 def partition(*groups: NodesLike) -> Action:
     """Cuts every link between nodes of different groups, both ways.
 
-    A node in no group keeps all its links; so partial partitions can be made. Who is named
-    "leader" is in that group only. Without groups, in `at_random`, the sides are drawn.
+    A node that is in no group keeps all its links, which allows partial partitions. If a group
+    contains "leader", the leader belongs to that group only. Inside `at_random`, omit the groups to
+    have them chosen at random.
 
     Raises:
         ValueError: There is only one group, or an empty one.
@@ -189,7 +193,7 @@ def partition(*groups: NodesLike) -> Action:
 
 
 def isolate(node: NodesLike) -> Action:
-    """Cuts a node, or a group of them, off from all others, services included."""
+    """Cuts off a node or a group of nodes from all others, including services."""
     alone = nodes_of("node", node)
     if not alone:
         raise ValueError(f"node={node!r}: must be a node or a group with nodes in it")
@@ -202,24 +206,24 @@ def cut(
     *,
     both_ways: bool = False,
 ) -> Action:
-    """Cuts the links from some nodes to some others; messages on the way are lost as well.
+    """Cuts the links from the senders to the receivers. Messages in flight on them are lost.
 
     Args:
-        sender: From which nodes; None, with `at_random` only: drawn.
-        receiver: To which nodes.
-        both_ways: In the other direction too.
+        sender: One or more nodes. Inside `at_random`, omit both ends to cut a random link.
+        receiver: One or more nodes.
+        both_ways: Also cut the opposite direction.
     """
     ends = _ends("cut", sender, receiver)
     return Action({"action": "cut", **ends, "both_ways": both_ways})
 
 
 def mend(sender: NodesLike, receiver: NodesLike, *, both_ways: bool = False) -> Action:
-    """Undoes a cut, in one direction unless told otherwise."""
+    """Restores cut links, in one direction unless ``both_ways`` is true."""
     return Action({"action": "mend", **_ends("mend", sender, receiver), "both_ways": both_ways})
 
 
 def heal() -> Action:
-    """Mends every link."""
+    """Restores every link that is cut."""
     return _action("heal")
 
 
@@ -230,7 +234,7 @@ def set_link(
     *,
     both_ways: bool = True,
 ) -> Action:
-    """Gives links another delay, loss or duplication; all of them when no ends are given."""
+    """Changes the delay, loss or duplication of the given links, by default of all links."""
     if not isinstance(link, Link):
         raise ValueError(f"link={link!r}: must be an electionlab.Link")
     settings = Link(**{f.name: getattr(link, f.name) for f in dataclasses.fields(Link)})
@@ -244,22 +248,22 @@ def set_clock(
     """Steps a node's wall clock, or changes the rate of both its clocks.
 
     Args:
-        node: Which.
-        offset_ms: Its wall clock jumps to so much ahead of true time; None: it does not jump. The
-            monotonic clock, on which timers and leases count, never jumps.
-        drift_ppm: Both clocks run so many parts per million fast from now on; None: they keep
+        node: The node whose clocks change.
+        offset_ms: Set the wall clock this far ahead of true time. By default it does not jump. The
+            monotonic clock, which timers and leases use, never jumps.
+        drift_ppm: Make both clocks run fast by this many parts per million. By default they keep
             their rate.
     """
     return _action("set_clock", node=node, offset_ms=offset_ms, drift_ppm=drift_ppm)
 
 
 def slow(node: NodeLike, processing_ms: DelayLike) -> Action:
-    """A node takes so long to handle each message, one after the other; 0 makes it fast again."""
+    """Makes a node spend ``processing_ms`` on each message in turn. 0 makes it fast again."""
     return _action("slow", node=node, processing_ms=processing_ms)
 
 
 def set_disk(node: NodeLike, write_delay_ms: DelayLike) -> Action:
-    """Every durable write of a node takes so long from now on."""
+    """Makes each of a node's durable writes take ``write_delay_ms`` from now on."""
     return _action("set_disk", node=node, write_delay_ms=write_delay_ms)
 
 
@@ -274,13 +278,15 @@ def _message(
         }
     if sender is not None or receiver is not None:
         raise ValueError(
-            f"sender={sender!r}, receiver={receiver!r}: only with the kind of a message, as in "
+            f"sender={sender!r}, receiver={receiver!r}: allowed only with a message kind, as in "
             "deliver('VoteRequest', 1, 2)"
         )
     if not isinstance(message, PendingEvent):
         return {"message": message, "copy": copy}
     if message.kind == "waiting":
-        raise ValueError(f"message={message!r}: is not in flight; it happens in its turn only")
+        raise ValueError(
+            f"message={message!r}: is not in flight; it is queued and must wait its turn"
+        )
     if message.kind != "message":
         raise ValueError(f"message={message!r}: must be a message in flight; see pending")
     return {"message": message.message, "copy": message.copy}
@@ -293,14 +299,14 @@ def deliver(
     *,
     copy: int | None = None,
 ) -> Action:
-    """A message in flight arrives now; an entry of ``pending`` that is a timer expires now.
+    """Delivers a message in flight now. Given a timer from ``pending``, fires that timer.
 
     Args:
-        message: Its entry in ``Cluster.pending``; or its number, which copies share; or its kind.
-            If several fit, the one that is due first.
-        sender: With a kind: from which nodes; None: from any.
-        receiver: With a kind: to which nodes; None: to any.
-        copy: With a number: which of the copies, as ``PendingEvent.copy`` tells them apart.
+        message: An entry of ``Cluster.pending``, a message number (which duplicates share) or a
+            message kind. If several messages match, the one that is due first is delivered.
+        sender: With a kind, match only messages from these nodes.
+        receiver: With a kind, match only messages to these nodes.
+        copy: With a number, selects one of the duplicates; see ``PendingEvent.copy``.
     """
     if isinstance(message, PendingEvent) and message.kind == "timer":
         return fire(message)
@@ -314,7 +320,7 @@ def drop(
     *,
     copy: int | None = None,
 ) -> Action:
-    """A message in flight is lost; arguments as for `deliver`."""
+    """Drops a message in flight. Takes the same arguments as `deliver`."""
     return _action("drop", **_message(message, sender, receiver, copy))
 
 
@@ -325,7 +331,7 @@ def duplicate(
     *,
     copy: int | None = None,
 ) -> Action:
-    """A second copy of a message in flight; arguments as for `deliver`."""
+    """Duplicates a message in flight. Takes the same arguments as `deliver`."""
     return _action("duplicate", **_message(message, sender, receiver, copy))
 
 
@@ -337,34 +343,34 @@ def delay(
     *,
     copy: int | None = None,
 ) -> Action:
-    """A message in flight takes longer; other arguments as for `deliver`."""
+    """Delays a message in flight by ``by_ms``. See `deliver` for the other arguments."""
     return _action("delay", **_message(message, sender, receiver, copy), by_ms=by_ms)
 
 
 def send(message: str, /, sender: NodesLike, receiver: NodesLike, **fields: Any) -> Action:
-    """Puts a message in flight that nobody sent: ``send("VoteRequest", 2, 1, term=7)``.
+    """Injects a message into the network: ``send("VoteRequest", 2, 1, term=7)``.
 
-    It travels as any other from that node: it takes its time, and a cut link loses it.
+    Like any other message from that node, it takes time to arrive and is lost on a cut link.
 
     Args:
-        message: Its kind.
-        sender: From which node; of several, one message from each.
-        receiver: To which node, or nodes.
-        fields: What it says; what is not given is 0, False or empty.
+        message: The kind of message.
+        sender: One or more nodes. Each sends its own message.
+        receiver: One or more nodes.
+        fields: The message's fields. Omitted fields are 0, False or empty.
     """
     ends = {"sender": nodes_of("sender", sender), "receiver": nodes_of("receiver", receiver)}
     return Action({"action": "send", "message": message, **ends, "fields": plain(fields)})
 
 
 def tick(node: NodeLike, for_ms: float) -> Action:
-    """Time passes at one node only: its clocks go on, and its timers expire in their order.
+    """Advances the clocks of a single node, and fires its timers in order as they come due.
 
-    The other nodes and all messages in flight stay where they are. Timers that are set again
-    meanwhile, such as a leader's for its heartbeats, expire as often as they come.
+    Time stands still for the other nodes and for messages in flight. A repeating timer, such as a
+    leader's heartbeat timer, can fire several times.
 
     Args:
-        node: Where.
-        for_ms: How much time.
+        node: The node whose time advances.
+        for_ms: How far it advances.
     """
     return _action("tick", node=node, for_ms=for_ms)
 
@@ -372,25 +378,25 @@ def tick(node: NodeLike, for_ms: float) -> Action:
 def set_timer(
     node: NodeLike, timer: str, after_ms: float, *, about: NodeLike | None = None
 ) -> Action:
-    """A timer of a node will expire after so long, whether it is armed now or not.
+    """Sets a node's timer, whether or not it is already running.
 
     Args:
-        node: Whose.
-        timer: Its name.
-        after_ms: By the node's own clock.
-        about: Which of them, of a timer that there is one of for each peer.
+        node: The node that owns the timer.
+        timer: The timer's name.
+        after_ms: The time until it expires, on the node's own clock.
+        about: The peer, if the node has one such timer per peer.
     """
     return _action("set_timer", node=node, timer=timer, after_ms=after_ms, about=about)
 
 
 def set_state(node: NodeLike, /, **fields: Any) -> Action:
-    """Gives fields of a node's state other values: ``set_state(2, current_term=5, voted_for=1)``.
+    """Overwrites fields of a node's state: ``set_state(2, current_term=5, voted_for=1)``.
 
-    No rule of the protocol runs, and no timer changes. The node's disk has the new values at once.
+    No protocol rule runs and no timer changes. Disk fields become durable immediately.
 
     Args:
-        node: Whose; it must be up.
-        fields: By the names that ``Cluster.node`` shows in ``disk`` and ``memory``.
+        node: The node to change. It must be up.
+        fields: The new values, named as in the ``disk`` and ``memory`` of ``Cluster.node``.
     """
     return Action({"action": "set_state", "node": node, "fields": plain(fields)})
 
@@ -398,12 +404,13 @@ def set_state(node: NodeLike, /, **fields: Any) -> Action:
 def fire(
     node: NodeLike | PendingEvent, timer: str = "", *, about: NodeLike | None = None
 ) -> Action:
-    """An armed timer of a node expires now: ``fire(3, "election")``.
+    """Makes a running timer expire now: ``fire(3, "election")``.
 
     Args:
-        node: Whose; or the timer's entry in ``Cluster.pending``, and nothing else.
-        timer: Its name.
-        about: Which of them, of a timer that there is one of for each peer.
+        node: The node that owns the timer. You can also pass the timer's entry in
+            ``Cluster.pending`` as the only argument.
+        timer: The timer's name.
+        about: The peer, if the node has one such timer per peer.
     """
     if isinstance(node, PendingEvent):
         if node.kind != "timer" or timer:
@@ -417,7 +424,7 @@ def _check_said(name: str, value: Any) -> None:
         raise ValueError(f"{name}={value!r}: must be finite")
     if isinstance(value, Mapping):
         if not all(isinstance(key, str) for key in value):
-            raise ValueError(f"{name}={value!r}: must have text as keys")
+            raise ValueError(f"{name}={value!r}: must have strings as keys")
         value = value.values()
     if isinstance(value, Iterable) and not isinstance(value, (str, bytes)):
         for item in value:
@@ -425,15 +432,16 @@ def _check_said(name: str, value: Any) -> None:
 
 
 def command(node: NodeLike, name: str, /, **fields: Any) -> Action:
-    """A client or user asks a node for something: ``command(2, "Write", value=7)``.
+    """Gives a node a command from a client or user: ``command(2, "Write", value=7)``.
 
-    A node that is down or paused does not hear it; one that writes to its disk does afterwards.
+    A node that is down or paused misses the command. A node that is writing to its disk handles the
+    command after the write.
 
     Args:
-        node: Whom.
+        node: The node that receives the command.
         name: One of the protocol's commands.
-        fields: What it says; all of the command's fields. It is kept in traces as JSON, so a tuple
-            or a set arrives as a list.
+        fields: All of the command's fields. Traces store them as JSON, so a tuple or a set arrives
+            as a list.
 
     Raises:
         ValueError: The command is unknown, or a field is missing, unknown or out of range.
@@ -444,7 +452,7 @@ def command(node: NodeLike, name: str, /, **fields: Any) -> Action:
 
 
 def at(at_ms: float, action: Action) -> Action:
-    """An action at a time, in ms since the start."""
+    """Schedules an action for a time, in milliseconds since the start of the run."""
     return _action("at", at_ms=at_ms, do=_inner(action, "a time and then "))
 
 
@@ -457,15 +465,15 @@ def when(
     message: str | None = None,
     occurrence: int = 1,
 ) -> Action:
-    """An action at a condition: right after the event that meets it, at the same instant.
+    """Schedules an action to happen immediately after the event that meets a condition.
 
     Args:
-        action: What; its node may be ``"trigger"``: the node that met the condition.
-        node: Whose view or message counts, "leader" for whoever leads by then; None: anybody's.
-        role: A node takes this role: ``"candidate"``.
-        epoch: Its epoch is at least this.
-        message: A node sends a message of this kind: ``"VoteReply"``.
-        occurrence: At the how-manieth time.
+        action: What to do. Its node may be ``"trigger"``, the node that met the condition.
+        node: The node to watch; by default, any node. "leader" means the leader at that time.
+        role: Wait until the node takes this role, such as ``"candidate"``.
+        epoch: Wait until the node's epoch (its term, in Raft) is at least this.
+        message: Wait until the node sends this kind of message, such as ``"VoteReply"``.
+        occurrence: Act when the condition is met for the nth time.
     """
     condition = {
         k: v
@@ -491,20 +499,21 @@ def at_random(
     keep_up: int | None = None,
     seed: int | None = None,
 ) -> Action:
-    """An action again and again, at times drawn from the seed.
+    """Repeats an action at random times, which the seed determines.
 
-    A number for ``every_ms`` or ``repair_after_ms`` is the mean of an exponential; a pair is a
-    range; a `Delay` is itself.
+    ``every_ms`` and ``repair_after_ms`` each take a number (the mean of an exponential
+    distribution), a pair (a uniform range) or a `Delay`.
 
     Args:
-        action: What; with the node ``"random"``, a partition without groups or a cut without
-            nodes, these are drawn anew each time.
-        every_ms: Time between two of them.
-        repair_after_ms: It is undone after so long (restart, resume, mend); False: never.
-        from_ms: Not before.
-        until_ms: Not after.
-        keep_up: Nobody is crashed or paused when only so many members are up.
-        seed: Changes these draws and nothing else.
+        action: What to do. New nodes are chosen each time if its node is ``"random"``, or if it is
+            a partition without groups or a cut without nodes.
+        every_ms: The time between repetitions.
+        repair_after_ms: Undo the action (restart, resume, mend) after this time. If False, it is
+            never undone.
+        from_ms: The earliest time for the action.
+        until_ms: The latest time for the action.
+        keep_up: Skip a crash or pause when only this many members are up.
+        seed: Changes these random choices and nothing else in the run.
     """
 
     def spread(value: DelayLike | bool) -> Any:

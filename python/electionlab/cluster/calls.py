@@ -1,7 +1,6 @@
-"""Calls that do not fit: the error names the argument, what is allowed, and what was meant.
+"""Errors for invalid calls that name the argument, say what is allowed and suggest a fix.
 
-Python's own errors name the function that refused, which may be one that nobody has heard of, and
-not what it takes instead.
+Python's own errors may name an internal function, and they do not list the valid arguments.
 """
 
 from __future__ import annotations
@@ -26,16 +25,16 @@ _EXPLAINED: set[type] = set()
 
 
 class CallError(ValueError, TypeError):
-    """An argument is missing, unknown, or one too many."""
+    """A call has a missing, unknown or extra argument."""
 
 
 def explained(function: Callable[P, T], name: str, described_by: object = None) -> Callable[P, T]:
-    """The same function, whose calls are refused in words when they do not fit.
+    """Wraps a function so that invalid calls raise a helpful error.
 
     Args:
-        function: Which.
-        name: As users know it.
-        described_by: Whose documentation has its arguments; None: its own.
+        function: The function to wrap.
+        name: Its public name.
+        described_by: The object whose docstring describes the arguments; by default the function.
     """
 
     @functools.wraps(function)
@@ -80,8 +79,8 @@ def _problem(
     placed = [p.name for p in taken if p.kind in (p.POSITIONAL_ONLY, p.POSITIONAL_OR_KEYWORD)]
     if len(args) > len(placed):
         others = [each for each in names if each not in placed]
-        return f"{args[len(placed)]!r}: {name} takes {_listed(placed)} without a name" + (
-            f"; name it: one of {', '.join(others)}" if others else " and nothing else"
+        return f"{args[len(placed)]!r}: {name} takes {_listed(placed)} by position" + (
+            f"; use one of the keywords {', '.join(others)}" if others else " and nothing else"
         )
     for argument in placed[: len(args)]:
         if argument in given:
@@ -100,7 +99,7 @@ def _problem(
 def _strange(
     function: Callable[..., Any], args: Sequence[Any], given: Mapping[str, Any], error: Exception
 ) -> str | None:
-    """The first argument that is of another type than it must be, if the error did not name it."""
+    """Describes the first argument of the wrong type, unless the error already names it."""
     signature, names = inspect.signature(function), inspect.unwrap(function).__globals__
     try:
         bound = signature.bind(*args, **given).arguments

@@ -1,4 +1,4 @@
-"""Checks of arguments: a ValueError tells the name, the value and what is allowed."""
+"""Argument checks. Each raises a ValueError with the name, the value and what is allowed."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ T = TypeVar("T")
 
 
 def meant(given: Any, known: Iterable[object], must_be: str = "must be one of") -> str:
-    """What is allowed instead of a name; the one that was probably meant comes first."""
+    """Lists the allowed names, after suggesting the closest match."""
     names = [str(each) for each in known]
     text = given if isinstance(given, str) and given.isprintable() else ""
     near = _core.closest(text, names)
@@ -33,7 +33,7 @@ def no_such(name: str, value: Any, known: Iterable[object], *, more: str = "") -
 
 
 class Named(dict[str, T]):
-    """Things by name; a name that is not there is refused with those that are."""
+    """A dictionary that lists the valid names when it is asked for an unknown one."""
 
     #: What a name stands for, as the message says it.
     kind = "name"
@@ -87,7 +87,8 @@ def end_of_span(name: str, span_ms: Any, now_ms: float) -> float:
     if end > MOST_MS:
         raise ValueError(
             f"{name}={span_ms!r}: must be a number of milliseconds from 0 to "
-            f"{MOST_MS - now_ms:.16g}; it is {now_ms:.16g} ms, and no run goes beyond {MOST_MS:g}"
+            f"{MOST_MS - now_ms:.16g}; the time is now {now_ms:.16g} ms, and no run goes beyond "
+            f"{MOST_MS:g}"
         )
     return end
 

@@ -1,4 +1,4 @@
-"""The simulated cluster as Python drives it: step, run, break, look, go back."""
+"""The simulated cluster, which you can step, run, break, inspect and rewind."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ _ENGINE_METHODS = {
     "trace_copy", "traffic",
 }  # fmt: skip
 
-#: What bounds a run that is not told otherwise.
+#: The default limit on the number of events in a run.
 DEFAULT_MAX_EVENTS = 10_000_000
 #: Kinds of actions by their old names, which work for one release.
 _OLD_KINDS = {"clock": "set_clock", "disk": "set_disk", "link": "set_link", "plan": "at_random"}
@@ -101,22 +101,25 @@ def _state(name: str, text: str) -> Any:
 
 
 class Cluster(Interventions, _core.Cluster):
-    """A simulated cluster: one protocol, simulated time, a network that misbehaves as told.
+    """A cluster that runs one protocol in simulated time, with the faults that you choose.
 
     Args:
-        protocol: What runs on it: ``Raft(nodes=5)``, or a `UserProtocol`.
-        network: Its links; by default one-way delays of 5 to 10 ms and no faults.
-        machine: What every node runs on.
-        machines: Exceptions by node, or by the name of a service.
-        write_mode: While a durable write lasts, a node handles nothing ("blocking"), or goes on
-            but sends nothing ("pipelined").
-        initial_leader: A warm start: everybody has just heard from this leader. None: a cold one.
-        actions: Done from the start: faults at times, at conditions, at random.
-        resource: What leaders work on, an actor of its own; None: they only lead.
-        seed: Fixes everything that chance decides; None draws one, which `seed` tells.
-        record: Keep the history, from which the trace is made when somebody looks at it; a cluster
-            without it cannot go back, and its trace is empty.
-        one_leader_at_a_time: Also report two nodes that act as leader at one instant.
+        protocol: The protocol to run, such as ``Raft(nodes=5)`` or a `UserProtocol`.
+        network: The links. By default they have one-way delays of 5 to 10 ms and no faults.
+        machine: The disk, clock and processing settings of every node.
+        machines: Overrides ``machine`` for some nodes, by node number or service name.
+        write_mode: What a node does during a durable write. With "blocking" it handles no events.
+            With "pipelined" it handles events but holds back its outgoing messages.
+        initial_leader: Start as if every node had just heard from this leader (a warm start). By
+            default the cluster starts without a leader.
+        actions: Actions to apply at the start, such as faults scheduled with `at`, `when` or
+            `at_random`.
+        resource: A `Resource` for leaders to write to. By default leaders do no work.
+        seed: Determines every random choice. By default a seed is chosen at random and stored in
+            the attribute `seed`.
+        record: Keep the history of the run. Without it, the cluster has no trace and cannot go
+            back.
+        one_leader_at_a_time: Also report a violation if two nodes act as leader at the same time.
 
     Raises:
         ValueError: An argument is unknown or out of range; the message names it, its value and
@@ -178,9 +181,9 @@ class Cluster(Interventions, _core.Cluster):
         self.seed: int = config["seed"]
         self._observers: list[Callable[[Event], Any]] = []
 
-    config = _state("config", "Network, machines, seed and schedule, defaults filled in.")
-    fingerprint = _state("fingerprint", "A 64-bit hash of everything that decides the future.")
-    options = _state("options", "The protocol's options, defaults filled in.")
+    config = _state("config", "The network, machines, seed and schedule, including defaults.")
+    fingerprint = _state("fingerprint", "A 64-bit hash of all state that affects the future.")
+    options = _state("options", "The protocol's options, including defaults.")
     violations = _state("violations", "Every broken invariant, as dictionaries.")
 
     # --- running ----------------------------------------------------------------------------------
@@ -203,24 +206,24 @@ class Cluster(Interventions, _core.Cluster):
         max_events: int = DEFAULT_MAX_EVENTS,
         stop: str = "never",
     ) -> bool:
-        """Lets events happen, in a bounded way.
+        """Runs the simulation until a time, a condition or a limit is reached.
 
         Args:
-            until: A time in ms since the start; or a condition on this cluster that is asked
-                after every event: a function, or what `when` takes, such as ``{"role":
-                "candidate", "node": 2}`` or ``{"message": "VoteReply"}`` (one is in flight). None:
-                only the other bounds count.
-            within_ms: At most so much simulated time from now, for what is not a time itself.
-            max_events: At most so many events.
-            stop: Ends the run early: "leader", "agreement", "no_leader", "violation", "never".
+            until: A time in ms since the start, or a condition that is checked after every event. A
+                condition is a function of the cluster or a dict of `when` arguments, such as
+                ``{"role": "candidate", "node": 2}`` or ``{"message": "VoteReply"}`` (such a message
+                is in flight). By default only the other limits apply.
+            within_ms: The maximum simulated time from now. Not allowed if ``until`` is a time.
+            max_events: The maximum number of events.
+            stop: When to stop early: "leader", "agreement", "no_leader", "violation" or "never".
 
         Returns:
-            Whether the condition, or ``stop``, ended it.
+            True if the condition or ``stop`` ended the run.
 
         Raises:
-            ValueError: A bound is out of range.
-            RuntimeError: Time stands still for 100,000 events or more of a protocol written in
-                Python: a timer of 0 ms that sets itself again, say.
+            ValueError: A limit is out of range.
+            RuntimeError: A protocol written in Python ran 100,000 or more events without time
+                advancing, for example because a 0 ms timer keeps setting itself.
         """
         end = None if within_ms is None else end_of_span("within_ms", within_ms, self.now)
         if callable(until):
@@ -235,16 +238,19 @@ class Cluster(Interventions, _core.Cluster):
             return self._run(end, max_events, stop, None)
         if end is not None:
             raise ValueError(
-                f"within_ms={within_ms!r}: only with a condition; until={until!r} is a time"
+                f"within_ms={within_ms!r}: allowed only with a condition, but until={until!r} is "
+                "a time"
             )
         if milliseconds("until", until) < self.now:
-            raise ValueError(f"until={until!r}: must not lie in the past; it is {self.now} ms")
+            raise ValueError(
+                f"until={until!r}: must not be in the past; the time is now {self.now} ms"
+            )
         return self._run(until, max_events, stop, None)
 
     def run_for(
         self, ms: float, *, max_events: int = DEFAULT_MAX_EVENTS, stop: str = "never"
     ) -> bool:
-        """Lets so many milliseconds of simulated time pass; the rest as for `run`."""
+        """Runs for ``ms`` milliseconds of simulated time. See `run` for the other arguments."""
         return self._run(end_of_span("ms", ms, self.now), max_events, stop, None)
 
     def _run(
@@ -268,20 +274,20 @@ class Cluster(Interventions, _core.Cluster):
         return self.run_engine(until_ms, max_events, stop, watch, self._in_python, condition)
 
     def settle(self, *, max_events: int = 100_000) -> int:
-        """Delivers all that is in flight, and what answers it, without letting time pass.
+        """Delivers all messages in flight, and all replies to them, without advancing time.
 
-        What is due now happens first. Then messages arrive in the order in which they were sent,
-        whatever their delays, so that the outcome depends on no seed. What waits stays: for a
-        disk, or at a node that is paused or busy.
+        Events that are already due happen first. Then messages arrive in the order in which they
+        were sent, regardless of their delays, so the outcome does not depend on the seed. Messages
+        that are waiting for a disk, or for a paused or busy node, stay queued.
 
         Args:
-            max_events: At most so many events.
+            max_events: The maximum number of events.
 
         Returns:
-            How many events that took.
+            The number of events that happened.
 
         Raises:
-            RuntimeError: That was not the end after ``max_events``.
+            RuntimeError: The cluster has not settled after ``max_events``.
         """
         for events in range(whole_number("max_events", max_events, 1)):
             event = self.settle_step()
@@ -290,7 +296,7 @@ class Cluster(Interventions, _core.Cluster):
             if self._observers:
                 self._notify(event)
         raise RuntimeError(
-            f"max_events={max_events}: messages still answer messages at {self.now} ms"
+            f"max_events={max_events}: nodes are still exchanging messages at {self.now} ms"
         )
 
     def run_until_leader(
@@ -303,12 +309,13 @@ class Cluster(Interventions, _core.Cluster):
         """Runs until a node acts as leader.
 
         Args:
-            within_ms: At most so much simulated time from now.
-            agreed: Wait until every live node names it, and nobody else acts as leader.
-            max_events: At most so many events.
+            within_ms: The maximum simulated time from now.
+            agreed: Also wait until every live node follows it and no other node acts as leader.
+            max_events: The maximum number of events.
 
         Returns:
-            The leader; or, false in a condition, why there is none or no agreement on it.
+            A `Leader`, or a `NoLeader` that explains why there is no leader or no agreement. A
+            `NoLeader` is false in a condition.
         """
         stop = "agreement" if truth("agreed", agreed) else "leader"
         before = self.events
@@ -327,20 +334,20 @@ class Cluster(Interventions, _core.Cluster):
 
     @property
     def leader(self) -> int | None:
-        """The node that acts as leader, of the highest epoch if there are several; None: nobody."""
+        """The acting leader, or None. If there are several, the one with the highest epoch."""
         return self.leader_id or None
 
     # --- doing ------------------------------------------------------------------------------------
 
     def act(self, action: Mapping[str, Any]) -> Event:
-        """Does something to the cluster now; a step of the run, with a place in the trace.
+        """Performs an action now. It counts as an event and appears in the trace.
 
         Args:
-            action: Made by the functions of `electionlab.cluster.actions`: ``el.crash(3)``.
+            action: An action such as ``el.crash(3)``; see `electionlab.cluster.actions`.
 
         Raises:
-            ValueError: The action is unknown, out of range, or names a message or timer that is
-                not there. Nothing has changed then.
+            ValueError: The action is unknown or out of range, or its message or timer does not
+                exist. The cluster is left unchanged.
         """
         event = _core.Cluster.act(self, _checked_action(action))
         if self._observers:
@@ -350,7 +357,7 @@ class Cluster(Interventions, _core.Cluster):
     # --- history ----------------------------------------------------------------------------------
 
     def fork(self) -> Self:
-        """An independent copy: the same past, a future of its own. Observers stay behind."""
+        """Returns an independent copy with the same history. Observers are not copied."""
         copy: Self = self.forked()
         copy.__dict__.update(self.__dict__)
         copy._observers = []
@@ -369,20 +376,20 @@ class Cluster(Interventions, _core.Cluster):
         return self.fork()
 
     def undo(self, events: int = 1) -> None:
-        """Goes back by so many events (actions by hand are events too).
+        """Goes back by the given number of events. Your own actions count as events.
 
         Raises:
-            ValueError: There are not that many, or the run is not recorded.
+            ValueError: The run has fewer events, or it is not recorded.
         """
         self.seek(self.events - whole_number("events", events, 0, self.events))
 
     def seek(self, event: SupportsInt | SupportsIndex) -> None:
         """Goes to the state right after an event of this run, backwards or forwards.
 
-        What was undone can be sought again until something else is done. Observers hear nothing.
+        You can return to undone events until you do something different. Observers are not called.
 
         Args:
-            event: Its number, as in ``Event.step``; 0 is the start.
+            event: The event's number, as in ``Event.step``; 0 is the start.
 
         Raises:
             ValueError: The run has no such event, or is not recorded.
@@ -393,13 +400,14 @@ class Cluster(Interventions, _core.Cluster):
         """What the next event would do, without doing it.
 
         Args:
-            action: Instead of the next event: an action, or an entry of `pending`.
+            action: An action or an entry of `pending` to preview instead of the next event.
 
         Returns:
-            The rows of that one step, as lines for people; none when nothing is left to happen.
+            The trace rows of that step as lines of text. Empty if no events are left.
 
         Raises:
-            ValueError: As for `act`; or something that starts or waits and is not the next event.
+            ValueError: The action is invalid (see `act`), or it is a start or a queued event that
+                is not next.
         """
         if isinstance(action, PendingEvent):
             if action.kind in ("message", "timer"):
@@ -409,7 +417,7 @@ class Cluster(Interventions, _core.Cluster):
             elif action == self.pending[0]:
                 action = None
             else:
-                raise ValueError(f"action={action!r}: happens in its turn only")
+                raise ValueError(f"action={action!r}: cannot happen out of turn")
         trace = self.peek_trace(None if action is None else _checked_action(action))
         return [trace.line(row) for row in range(len(trace))]
 
@@ -444,9 +452,9 @@ class Cluster(Interventions, _core.Cluster):
         else:
             fits = protocol is None or isinstance(protocol, Protocol)
             if asked.get("library") and asked["name"] not in PROTOCOLS:
-                # Not loaded unasked: a trace that somebody sent must not run a program.
+                # Never load it automatically: a trace from a stranger must not run code.
                 raise ValueError(
-                    f"the run was of protocol {asked['name']!r} from {asked['library']!r}: load "
+                    f"the run used protocol {asked['name']!r} from {asked['library']!r}: load "
                     "that library first, with electionlab.load_protocol or electionlab --load"
                 )
             made = make_protocol(asked["name"], asked["nodes"], asked["options"])
@@ -454,8 +462,8 @@ class Cluster(Interventions, _core.Cluster):
         if not fits or (protocol.name, protocol.nodes) != (asked["name"], asked["nodes"]):
             written = " written in Python" if asked["in_python"] else ""
             raise ValueError(
-                f"protocol={protocol!r}: the run was of a protocol {asked['name']!r}{written} with "
-                f"{asked['nodes']} nodes; give that"
+                f"protocol={protocol!r}: the run used a protocol {asked['name']!r}{written} with "
+                f"{asked['nodes']} nodes; pass the same protocol"
             )
         cluster = cls.__new__(cls)
         cluster._start(protocol, dict(recipe["config"]), True)
@@ -467,11 +475,11 @@ class Cluster(Interventions, _core.Cluster):
 
     @classmethod
     def load(cls, path: str | os.PathLike[str], *, protocol: Any = None) -> Self:
-        """The cluster of a trace file, in which that run has just happened.
+        """Replays a trace file and returns the cluster at the end of that run.
 
         Raises:
-            TraceError: The file is truncated, altered, foreign or of another version.
-            ValueError: It is no path.
+            TraceError: The file is truncated, altered, not a trace, or in another format version.
+            ValueError: ``path`` is not a path.
         """
         return cast("Self", above.files.load_cluster(path, protocol=protocol, cluster_type=cls))
 
@@ -485,18 +493,18 @@ class Cluster(Interventions, _core.Cluster):
 
     @property
     def pending(self) -> list[PendingEvent]:
-        """Everything that may happen next, soonest first; nothing is guessed or hidden."""
+        """All events that could happen next, with the earliest first."""
         found: list[PendingEvent] = self.pending_events()
         return found
 
     def node(self, node: NodeLike) -> Node:
-        """A node's state, by field.
+        """Returns a snapshot of a node's state.
 
         Args:
             node: Its number, "leader", or the name of a service, such as "lease manager".
 
         Raises:
-            ValueError: There is no such node, or nobody leads.
+            ValueError: There is no such node, or there is no leader.
         """
         if not isinstance(node, str):
             node = whole_number("node", node, 1, self.actors)
@@ -508,18 +516,18 @@ class Cluster(Interventions, _core.Cluster):
 
     @property
     def nodes(self) -> list[Node]:
-        """All nodes' states; `node` n is at position n - 1."""
+        """The states of all nodes. Node n is at index n - 1."""
         return [self.node(n) for n in range(1, self.actors + 1)]
 
     @property
     def trace(self) -> Trace:
-        """What happened so far; it does not change when the cluster goes on.
+        """A snapshot of the run so far. It does not change when the cluster keeps running.
 
         Raises:
             ValueError: The run is not recorded.
         """
         if not self.records:
-            raise ValueError("trace: a cluster with record=False keeps none")
+            raise ValueError("trace: a cluster with record=False has no trace")
         about = {
             "messages": list(self.protocol.messages)
             if isinstance(self.protocol, UserProtocol)
@@ -548,10 +556,11 @@ class Cluster(Interventions, _core.Cluster):
     def resource(self) -> Metrics | None:
         """The state of the resource that leaders work on; None in a cluster without one.
 
-        ``accepted`` writes; ``refused`` ones (and takeovers); ``stale``: accepted from a leader
-        that another had taken over from; ``repeated``: accepted for a job that another leadership
-        had done; ``lower_tokens``: accepted with a token below an accepted one; ``next_job``,
-        ``takeovers``, ``owner``, ``highest_token``.
+        ``accepted`` counts accepted writes, and ``refused`` counts refused writes and takeovers.
+        Among the accepted writes, ``stale`` counts those from a leader that had been replaced,
+        ``repeated`` those for a job already done under another leadership, and ``lower_tokens``
+        those with a lower token than an earlier one. The other entries are ``fencing``,
+        ``next_job``, ``takeovers``, ``owner`` and ``highest_token``.
         """
         node = self.node(self.actors)
         if node.kind != "resource":
@@ -563,17 +572,18 @@ class Cluster(Interventions, _core.Cluster):
 
     @property
     def fault_report(self) -> Metrics:
-        """The seed, and how often each fault was asked for and really changed anything."""
+        """The seed, and how often each kind of fault was requested and took effect."""
         return Metrics({"seed": self.seed} | self.faults())
 
     def observe(self, observer: Callable[[Event], Any]) -> Callable[[], None]:
-        """Calls a function after every event from now on, actions by hand included.
+        """Calls a function after every event from now on, including your own actions.
 
-        It may look and act, but not go back while a run is under way; of going back and seeking
-        it does not hear. What it raises ends the run, and the event that it saw has happened.
+        The observer may inspect the cluster and act on it, but must not rewind it during a run. It
+        is not called for `undo` or `seek`. If it raises an exception, the run stops after the event
+        that it saw.
 
         Returns:
-            A function that ends it.
+            A function that removes the observer.
         """
         if not callable(observer):
             raise ValueError(f"observer={observer!r}: must be a function of an event")
@@ -628,19 +638,19 @@ class Cluster(Interventions, _core.Cluster):
         bookmarks: Mapping[str, int] | None = None,
         view: Literal["simple", "full"] = "simple",
     ) -> Debugger:
-        """Shows this cluster in a notebook, alive, to watch it and to break it with clicks.
+        """Shows the live cluster in a notebook, where you can watch it and click to break it.
 
-        The simple view plays what will happen and leaves the cluster alone, until somebody clicks
-        on a node. "More" opens the full debugger. What it does, it does to this very cluster.
+        The simple view plays the run without changing the cluster until you click a node. "More"
+        opens the full debugger, which acts directly on this cluster.
 
         Args:
-            positions: Where nodes stand, ``{node: (x, y)}``, x to the right and y up; None: on a
-                ring.
-            height: Of the widget, pixels, 300 to 4000; None: 500 for the simple view, 860 for the
-                full one.
-            bookmarks: Events by name, ``{"Node 5 leads.": 12}``. The simple view tells them as a
-                story, sentence by sentence; the full view goes to them with a click. None: none.
-            view: What it opens with.
+            positions: Where to draw the nodes, as ``{node: (x, y)}`` with x to the right and y up.
+                By default they form a ring.
+            height: The widget's height in pixels, from 300 to 4000. The default is 500 for the
+                simple view and 860 for the full view.
+            bookmarks: Captions and their event numbers, such as ``{"Node 5 leads.": 12}``. The
+                simple view plays them as a story. In the full view, click one to jump to it.
+            view: The view that opens first.
 
         Returns:
             A Jupyter widget; its ``cluster`` is the branch that it shows.
@@ -654,7 +664,7 @@ class Cluster(Interventions, _core.Cluster):
         )
 
     def plot(self, *, ax: Axes | None = None, **options: Any) -> Axes:
-        """The nodes in a ring with roles, votes and messages; see `electionlab.look`."""
+        """Draws the nodes in a ring, with roles, votes and messages; see `electionlab.look`."""
         return above.look.plot_cluster(self, ax=ax, **options)
 
 

@@ -20,7 +20,7 @@ EXTRAS = {
 
 
 class _Missing(MetaPathFinder):
-    """Asked last, so only for what is not installed; it answers nobody outside the package."""
+    """The last import finder. It reports missing libraries, but only for this package's imports."""
 
     def __init__(self, package: str) -> None:
         self._package = package

@@ -1,4 +1,4 @@
-"""Trace files as they are read: the run is replayed, and every row compared."""
+"""Loads trace files by replaying the run and comparing every row."""
 
 from __future__ import annotations
 
@@ -28,11 +28,11 @@ def load_cluster(
     protocol: Any = None,
     cluster_type: type[Cluster] = Cluster,
 ) -> Cluster:
-    """Reads a trace file and returns the cluster in which its run has just happened.
+    """Replays a trace file and returns the cluster at the end of that run.
 
     Args:
         path: A file that ``Trace.save`` wrote.
-        protocol: The protocol object, when the run was of one written in Python.
+        protocol: The protocol object, if the run used a protocol written in Python.
         cluster_type: `electionlab.Cluster`, or a class derived from it.
 
     Raises:
@@ -68,7 +68,7 @@ def _recipe(file: Sealed) -> dict[str, Any]:
     """The header's part that a replay needs."""
     header, name = file.header, file.name
     if "observed" in header:
-        raise TraceError(f"{name}: a trace of real servers: it cannot be replayed")
+        raise TraceError(f"{name}: a trace of real servers cannot be replayed")
     shape: dict[str, type] = {
         "protocol": dict, "config": dict, "journal": list, "events": int, "end_ns": int,
         "hash": str, "rows": int,
@@ -88,7 +88,7 @@ def _recipe(file: Sealed) -> dict[str, Any]:
 
 
 class _Comparison:
-    """Holds the rows of a replay against those of the file while the replay goes on."""
+    """Compares the rows of a running replay with those of the file."""
 
     def __init__(self, file: Sealed) -> None:
         self._file = file
@@ -98,7 +98,7 @@ class _Comparison:
         self._budget = Budget(len(file.rows))
 
     def go_on(self, cluster: Cluster) -> None:
-        """Called every few milliseconds; a look costs more, the more was done by hand."""
+        """Called every few milliseconds. A comparison gets more expensive with each action."""
         self._budget.check()
         if cluster.events >= self._next_look:
             self._compare(cluster.trace)
@@ -108,14 +108,14 @@ class _Comparison:
         trace = cluster.trace
         self._compare(trace)
         if self._rows.read(1) or trace.hash != self._file.header["hash"]:
-            raise TraceError(f"{self._file.name}: altered: its rows are not those of the replay")
+            raise TraceError(f"{self._file.name}: altered: its rows do not match the replay")
 
     def _compare(self, trace: Trace) -> None:
         for made in trace.row_lines(self._compared):
             if self._rows.readline() != made.encode() + b"\n":
                 raise TraceError(
-                    f"{self._file.name}: line {self._compared + 2} is not what the replay gives: "
-                    "the file was altered or written by another engine (it says "
+                    f"{self._file.name}: line {self._compared + 2} does not match the replay: the "
+                    "file was altered or written by another engine (it says "
                     f"{shown(repr(self._file.header.get('engine')), 40)}, this is "
                     f"{_core.__version__!r})"
                 )

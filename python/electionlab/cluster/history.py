@@ -1,4 +1,4 @@
-"""What the pictures need from a trace: who was what and when, which links were cut, what was lost.
+"""Extracts what the pictures need from a trace: roles, cut links and messages over time.
 
 Everything is computed from the trace's rows; times are milliseconds of simulated time.
 """
@@ -48,18 +48,18 @@ class CutSpan:
 
 @dataclasses.dataclass(frozen=True)
 class Flight:
-    """One copy of a message on its way.
+    """One copy of a message in flight.
 
     Attributes:
         kind: Position in `Trace.message_kinds`.
         sender: Who sent it.
         receiver: To whom.
         sent_ms: When it left.
-        end_ms: When it arrived or was lost; when it is due, if it is still on its way.
+        end_ms: When it arrived or was lost; when it is due, if it is still in flight.
         handled_ms: When the receiver took it up, later than `end_ms` if it had to wait; NaN if it
-            was lost or is still on its way.
+            was lost or is still in flight.
         fate: "delivered", "flying", or why it was lost.
-        way: How far it came, 0 to 1; NaN when nobody knows where it was lost.
+        way: The fraction of the way that it travelled, or NaN if that is unknown.
     """
 
     kind: int
@@ -109,7 +109,7 @@ def role_spans(trace: Trace) -> list[RoleSpan]:
 
 
 def epoch_changes(trace: Trace) -> list[tuple[int, float, int]]:
-    """(node, ms, epoch) wherever a node's epoch becomes another; a crash is no change."""
+    """(node, ms, epoch) for each change of a node's epoch. A crash does not count as a change."""
     c = trace.columns
     known: dict[int, int] = {}
     changes = []
@@ -259,13 +259,13 @@ def chosen_kinds(trace: Trace, kinds: Iterable[str] | None) -> set[int]:
     """Positions in `Trace.message_kinds` of these kinds; None: all.
 
     Raises:
-        ValueError: It is one text, or a name is unknown.
+        ValueError: ``kinds`` is a single string, or a name is unknown.
     """
     names = trace.message_kinds
     if kinds is None:
         return set(range(len(names)))
     if isinstance(kinds, str):
-        raise ValueError(f"kinds={kinds!r}: must be several names, such as [{kinds!r}]")
+        raise ValueError(f"kinds={kinds!r}: must be a list of names, such as [{kinds!r}]")
     chosen = list(kinds)
     for name in chosen:
         if name not in names:
@@ -298,7 +298,7 @@ class _Waiting:
         return copies.pop(0).arrived_ns if copies else at_ns
 
     def drop(self, message: int) -> int | None:
-        """When a message that is lost now arrived; None when it was still on its way."""
+        """When a message that is lost now arrived; None when it was still in flight."""
         copies = self._copies.get(message)
         return copies.pop().arrived_ns if copies else None
 
@@ -402,7 +402,7 @@ _Loss = tuple[_Sent, int, str, "int | None", int]
 
 
 def _tick_off(sent: _Sent | None, arrived_ns: int) -> None:
-    """Takes the copy that was due then, or else the next one, off those on their way."""
+    """Removes the copy that was due then, or else the next one, from those in flight."""
     if sent is not None and sent.due_ns:
         due = arrived_ns if arrived_ns in sent.due_ns else sent.due_ns[0]
         sent.due_ns.remove(due)

@@ -64,7 +64,7 @@ class Interventions:
     when = _done(actions.when)
 
     def partition(self, *groups: actions.NodesLike) -> Event:
-        """Cuts every link between nodes of different groups; others keep theirs."""
+        """Cuts every link between nodes of different groups. Other nodes keep their links."""
         if not groups:
             raise ValueError("groups=(): must be two or more groups with nodes in each")
         return self.act(actions.partition(*groups))

@@ -17,7 +17,7 @@ from electionlab.cluster.checks import whole_number
 
 @dataclasses.dataclass(frozen=True)
 class Delay:
-    """A distribution of a duration; made by the functions of this module.
+    """A random duration. Create one with `exponential`, `normal` or a similar function.
 
     Attributes:
         spec: The engine's form: ``{"kind": "exponential", "mean_ms": 3.0, "min_ms": 1.0}``.
@@ -26,14 +26,14 @@ class Delay:
     spec: Mapping[str, Any]
 
     def sample_ms(self, size: int, *, seed: int = 0) -> Any:
-        """Draws as the engine would.
+        """Draws random samples in the same way as the engine.
 
         Args:
-            size: How many.
-            seed: Seed of the stream, 0 and up.
+            size: The number of samples.
+            seed: The random seed, 0 or greater.
 
         Returns:
-            Shape (size,), float64, milliseconds.
+            A float64 array of shape (size,), in milliseconds.
         """
         return _core.draw_distribution(
             dict(self.spec),
@@ -57,29 +57,36 @@ def _delay(kind: str, **parameters: Any) -> Delay:
 
 
 def exponential(mean_ms: float, *, min_ms: float = 0.0) -> Delay:
-    """min_ms plus an exponential with the given mean."""
+    """A delay of ``min_ms`` plus an exponentially distributed time with mean ``mean_ms``."""
     return _delay("exponential", mean_ms=mean_ms, min_ms=min_ms)
 
 
 def normal(mean_ms: float, deviation_ms: float, *, min_ms: float = 0.0) -> Delay:
-    """A normal distribution, cut off below min_ms."""
+    """A normally distributed delay, cut off below ``min_ms``."""
     return _delay("normal", mean_ms=mean_ms, deviation_ms=deviation_ms, min_ms=min_ms)
 
 
 def lognormal(median_ms: float, sigma: float, *, min_ms: float = 0.0) -> Delay:
-    """min_ms plus a log-normal with the given median; sigma is the deviation of the logarithm."""
+    """A delay of ``min_ms`` plus a log-normally distributed time with median ``median_ms``.
+
+    ``sigma`` is the standard deviation of the logarithm.
+    """
     return _delay("lognormal", median_ms=median_ms, sigma=sigma, min_ms=min_ms)
 
 
 def pareto(scale_ms: float, shape: float, *, min_ms: float = 0.0) -> Delay:
-    """min_ms plus scale_ms (U^(-1/shape) - 1): a heavy tail."""
+    """A heavy-tailed delay: ``min_ms + scale_ms * (U ** (-1 / shape) - 1)`` for a uniform U."""
     return _delay("pareto", scale_ms=scale_ms, shape=shape, min_ms=min_ms)
 
 
 def hyperexponential(
     mean_ms: float, tail_mean_ms: float, tail_probability: float, *, min_ms: float = 0.0
 ) -> Delay:
-    """min_ms plus an exponential that has a larger mean with some probability: mostly fast."""
+    """A delay that is usually short and occasionally long.
+
+    It is ``min_ms`` plus an exponentially distributed time. The mean of that time is
+    ``tail_mean_ms`` with probability ``tail_probability``, and ``mean_ms`` otherwise.
+    """
     return _delay(
         "hyperexponential",
         mean_ms=mean_ms,
@@ -90,7 +97,10 @@ def hyperexponential(
 
 
 def empirical(quantiles_ms: Sequence[float]) -> Delay:
-    """Measured quantiles at equal steps of probability, 0 and 1 included; linear between them."""
+    """A delay that interpolates linearly between measured quantiles.
+
+    The quantiles must be at evenly spaced probabilities, from the minimum to the maximum.
+    """
     if isinstance(quantiles_ms, (str, bytes, Mapping)) or not isinstance(quantiles_ms, Iterable):
         raise ValueError(f"quantiles_ms={quantiles_ms!r}: must be a list of numbers, ascending")
     return _delay("empirical", quantiles_ms=list(quantiles_ms))
@@ -126,21 +136,22 @@ def plain(value: Any) -> Any:
 
 @dataclasses.dataclass(frozen=True, kw_only=True)
 class Resource:
-    """What leaders work on: storage, a list of jobs, a log. It is one more actor, the last.
+    """Something that leaders write to, such as storage, a job queue or a log.
 
-    Whoever begins to lead takes it over, does one job after the other, and writes each result.
+    The resource is an extra actor, numbered last. Each new leader takes it over, works through the
+    jobs one at a time, and writes each result.
 
     Attributes:
-        fencing: What the resource compares before it accepts anything: "none"; "token", the
-            leader's epoch with the highest epoch seen; "takeover", a number of its own that it
-            gives to whoever takes over.
-        work_interval_ms: Time from a write to the next job; above 0.
-        work_ms: Time a job takes, from its start to its write; above 0.
-        jobs: How many jobs a member does in all; it then asks once only to take over. 0: no end.
-            The checker ends only if work does.
+        fencing: How the resource rejects stale leaders. With "none" it accepts everything. With
+            "token" it compares the leader's epoch with the highest epoch that it has seen. With
+            "takeover" it issues its own number at each takeover and compares that.
+        work_interval_ms: The time from a write to the next job. Must be above 0.
+        work_ms: The time from the start of a job to its write. Must be above 0.
+        jobs: The total number of jobs per member, or 0 for no limit. With a limit, a member asks to
+            take over only once. The checker needs a limit in order to finish.
 
     Raises:
-        ValueError: A value is not one of these; the message names it.
+        ValueError: A value is invalid; the message names it.
     """
 
     fencing: str = "token"
@@ -160,15 +171,16 @@ class Resource:
 
 @dataclasses.dataclass(frozen=True, kw_only=True)
 class Link:
-    """One direction of a link; None keeps what the network says.
+    """Settings for one direction of a link. A field that is None keeps the network's setting.
 
     Attributes:
-        one_way_delay_ms: Time a message travels.
-        loss_probability: Chance that a message is lost, 0 to 1.
-        duplicate_probability: Chance that a second copy travels, with a delay of its own.
-        reorder_probability: Chance that a message is held up by reorder_delay_ms on top.
-        reorder_delay_ms: By how much.
-        fifo: Whether a message never overtakes an earlier one of the same direction.
+        one_way_delay_ms: A message's travel time: a constant, a (min, max) pair or a `Delay`.
+        loss_probability: The probability that a message is lost, from 0 to 1.
+        duplicate_probability: The probability that a message is duplicated. The copy gets its own
+            delay.
+        reorder_probability: The probability that a message gets an extra delay.
+        reorder_delay_ms: The length of that extra delay.
+        fifo: If true, a message never overtakes an earlier one in the same direction.
 
     Raises:
         ValueError: A value is out of range; the message names it.
@@ -191,14 +203,14 @@ LinkEnd = int | str | tuple[int | str, ...]
 
 @dataclasses.dataclass(frozen=True, kw_only=True)
 class Network(Link):
-    """All links of a cluster: one kind for all, and exceptions by direction.
+    """The `Link` settings for a whole cluster, with optional overrides for individual links.
 
     Attributes:
-        links: Exceptions, ``{(sender, receiver): Link(...)}``; either end is a node, the name of a
-            service, or a tuple of these.
+        links: Overrides, as ``{(sender, receiver): Link(...)}``. Each end is a node, a service
+            name, or a tuple of these.
 
     Raises:
-        ValueError: A value is out of range, or an exception is none; the message names it.
+        ValueError: A value is out of range, or an override is malformed; the message names it.
     """
 
     one_way_delay_ms: DelayLike | None = (5.0, 10.0)
@@ -216,7 +228,7 @@ class Network(Link):
                 raise ValueError(f"links={{{ends!r}: ...}}: must be between two different nodes")
 
     def to_config(self) -> dict[str, Any]:
-        """The engine's form."""
+        """Returns the settings as a dictionary for the engine."""
         config = dict(plain({f.name: getattr(self, f.name) for f in dataclasses.fields(Link)}))
         config = {name: value for name, value in config.items() if value is not None}
         config["links"] = []
@@ -235,19 +247,19 @@ class Network(Link):
 
 @dataclasses.dataclass(frozen=True, kw_only=True)
 class Machine:
-    """What a node runs on; None keeps the default.
+    """The machine that a node runs on. A field that is None keeps its default.
 
     Attributes:
-        write_delay_ms: Time of a durable write; 0 by default.
-        processing_ms: Time to handle a message; 0 by default.
+        write_delay_ms: The duration of a durable write; 0 by default.
+        processing_ms: The time to handle a message; 0 by default.
         timer_lateness_ms: How late an expired timer's handler runs; 0 by default.
         start_ms: When the node is switched on; 0 by default.
         clock_offset_ms: What its clocks show at time 0.
-        clock_drift_ppm: How much faster its clocks run, in parts per million, or a pair to draw
-            from once a run.
-        monotonic_clock: True by default. False: rules of the protocol that compare times read the
-            wall clock, which can be set, as programs in Go did before version 1.9 (2017). Timers
-            never do.
+        clock_drift_ppm: How much too fast its clocks run, in parts per million. Given a pair, one
+            value is drawn from that range per run.
+        monotonic_clock: True by default. If False, protocol rules that compare times read the wall
+            clock, which can jump. Go programs did this before version 1.9 (2017). Timers always use
+            the monotonic clock.
 
     Raises:
         ValueError: A value is out of range; the message names it.

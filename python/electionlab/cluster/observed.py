@@ -1,7 +1,7 @@
 """Traces of real systems: what was seen from outside, in the format of simulated runs.
 
-The rows, the files and the pictures are those of `electionlab.Trace`. What differs: time is real
-and counts from when the observation began, chance has no seed, and nothing can be replayed.
+Rows, files and pictures work as for `electionlab.Trace`. However, times are real and count from the
+start of the observation, there is no seed, and the run cannot be replayed.
 """
 
 from __future__ import annotations
@@ -134,11 +134,11 @@ class _Numbered:
 
 
 class ObservedTrace(Trace):
-    """What was seen of a real system, up to the moment the trace was taken.
+    """The events observed in a real system, up to the moment the trace was taken.
 
     Attributes:
-        system: Which servers, with versions and settings, and on what machine.
-        seed: Always 0: real chance has none.
+        system: The servers, their versions and settings, and the machine that they ran on.
+        seed: Always 0, because a real run has no seed.
     """
 
     def __init__(self, recipe: dict[str, Any], rows: Sequence[Mapping[str, Any]]) -> None:
@@ -162,7 +162,7 @@ class ObservedTrace(Trace):
         )
 
     def row(self, index: int) -> dict[str, Any]:
-        """One row by name, as it stands in a trace file.
+        """Returns one row as a dictionary, as it appears in a trace file.
 
         Raises:
             IndexError: There is no such row.
@@ -175,7 +175,7 @@ class ObservedTrace(Trace):
             yield json.dumps(entry, ensure_ascii=False, allow_nan=False)
 
     def replay(self) -> Any:
-        """Raises ValueError: what really happened cannot be made to happen again."""
+        """Raises ValueError, because a real run cannot be replayed."""
         raise ValueError("a trace of a real system cannot be replayed")
 
     def __reduce__(self) -> tuple[Any, ...]:
@@ -183,9 +183,9 @@ class ObservedTrace(Trace):
 
     @property
     def downtimes_ms(self) -> list[float]:
-        """For each crash, pause or resignation of a leader: until a node began to lead after it.
+        """The time from each crash, pause or resignation of a leader until the next leader.
 
-        A crash that nobody followed yet is left out.
+        An outage is omitted if no leader has taken over yet.
         """
         down: float | None = None
         found = []
@@ -206,17 +206,17 @@ class ObservedTrace(Trace):
 
         Args:
             path: A file that ``save`` wrote.
-            protocol: Must be None: nothing is replayed.
+            protocol: Must be None, because nothing is replayed.
 
         Raises:
-            TraceError: The file is truncated, altered, foreign, or of a simulated run.
+            TraceError: The file is truncated, altered, not a trace, or from a simulated run.
             OSError: The file cannot be read.
         """
         return ObservedTrace.of(read_sealed(path), protocol=protocol)
 
     @staticmethod
     def of(file: Sealed, *, protocol: Any = None) -> ObservedTrace:
-        """The trace in a file that was read; the rest as for `load`."""
+        """Like `load`, but for a file that has already been read."""
         if protocol is not None:
             raise ValueError(f"protocol={protocol!r}: a trace of a real system is not replayed")
         if "observed" not in file.header:
@@ -324,7 +324,7 @@ class Recorder:
         self.add(time_ns, "view", node=node, role=role, leader=leader, epoch=epoch)
 
     def trace(self, end_ns: int) -> ObservedTrace:
-        """All that was noted until now: repeated views are left out, beginnings to lead marked."""
+        """The trace so far. Repeated views are omitted, and each new leader gets a row."""
         rows: list[dict[str, Any]] = []
         views: dict[int, tuple[Any, ...]] = {}
         step = 0

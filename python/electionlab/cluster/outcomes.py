@@ -1,4 +1,4 @@
-"""What a cluster answers: who leads, or why nobody does, a node's state, the measures."""
+"""The values that a cluster returns: election outcomes, node states and measures."""
 
 from __future__ import annotations
 
@@ -11,12 +11,12 @@ from electionlab.cluster.checks import Named, meant
 
 @dataclasses.dataclass(frozen=True)
 class Leader:
-    """An election's outcome: somebody leads. True in a condition.
+    """The outcome of a successful election. It is true in a condition.
 
     Attributes:
-        node: Who.
-        epoch: Its term, or other epoch; 0 in protocols without.
-        at_ms: When this was seen, ms since the start.
+        node: The leader's node number.
+        epoch: Its epoch (its term, in Raft), or 0 if the protocol has no epochs.
+        at_ms: When the leader was observed, in ms since the start.
     """
 
     node: int
@@ -26,11 +26,11 @@ class Leader:
 
 @dataclasses.dataclass(frozen=True)
 class NoLeader:
-    """An election's outcome: nobody leads, or not all agree on who does. False in a condition.
+    """The outcome when there is no leader or no agreement on one. It is false in a condition.
 
     Attributes:
-        reason: Why, in words.
-        at_ms: When the wait ended, ms since the start.
+        reason: An explanation.
+        at_ms: When the wait ended, in ms since the start.
     """
 
     reason: str
@@ -48,13 +48,13 @@ class Node:
         node: Its number.
         kind: "member", or the kind of service.
         role: follower, candidate, leader, down, paused or service.
-        leader: Whom it believes to lead; 0: nobody.
-        epoch: Its term, or other epoch.
+        leader: The leader that it follows, or 0 if there is none.
+        epoch: Its epoch (its term, in Raft).
         clock_ms: What its wall clock shows.
-        disk: The disk part of its state, by field.
-        durable: The same as a crash would leave it.
-        memory: The volatile part, by field.
-        timers_due_ms: Its armed timers and when they expire, ms since the start.
+        disk: Its persistent state, by field.
+        durable: The persistent state that it would be left with if it crashed now.
+        memory: Its volatile state, by field.
+        timers_due_ms: Its armed timers and when they expire, in ms since the start.
     """
 
     node: int

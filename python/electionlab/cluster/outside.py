@@ -27,11 +27,11 @@ MOST_BYTES = 64_000_000
 MOST_TEXT = 4_000_000
 #: Values, lists and dictionaries in one JSON text; more would take much more memory than the file.
 MOST_VALUES = 2_000_000
-#: Lists in lists.
+#: The maximum nesting depth.
 DEEPEST = 50
-#: A replay may take so many seconds of processor time, and one more for each so many bytes.
+#: A replay's limit in CPU seconds, and the number of bytes that earns it an extra second.
 REPLAY_S, REPLAY_BYTES_PER_S = 10.0, 500_000
-#: A replay may take so much memory, and so many times the size of its file.
+#: A replay's memory limit: a fixed amount plus a multiple of the file size.
 REPLAY_MEMORY, REPLAY_MEMORY_PER_BYTE = 500_000_000, 20
 
 _KINDS = {
@@ -97,7 +97,7 @@ def read_text(path: str | os.PathLike[str], most: int = MOST_TEXT) -> bytes:
 
 
 def new_lines(path: str | os.PathLike[str], read: int) -> tuple[list[bytes], int]:
-    """What a log that still grows has had to say since it was read last.
+    """The lines that have been appended to a log since it was last read.
 
     Args:
         path: The log; one that is not there yet says nothing.
@@ -131,7 +131,7 @@ def parse_json(text: bytes) -> Any:
 
     Raises:
         ValueError: It is not JSON, is too large or nested too deeply, has a number that is not
-            finite, a key twice, or text that is none.
+            finite, a key twice, or invalid Unicode.
     """
     if sum(map(text.count, (b",", b":", b"[", b"{"))) > MOST_VALUES:
         raise ValueError(f"more than {MOST_VALUES:,} values")
@@ -177,7 +177,7 @@ def _unpacked(data: bytes, most: int) -> bytes:
 
 
 def _refuse(text: str) -> Any:
-    raise ValueError(f"{text} is no number in JSON")
+    raise ValueError(f"{text} is not a JSON number")
 
 
 def _once(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
@@ -185,7 +185,7 @@ def _once(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
     if len(found) < len(pairs):
         for name, _ in pairs:
             if name not in found:
-                raise ValueError(f"{shown(name, 40)!r} stands there twice")
+                raise ValueError(f"{shown(name, 40)!r} appears twice")
             del found[name]
     return found
 
@@ -209,7 +209,7 @@ def _inside(value: Any) -> Any:
 class Budget:
     """The time and memory that a replay may take, by the size of its file in bytes.
 
-    Time is that of this thread on a processor, so that a busy machine refuses nothing.
+    It counts this thread's CPU time, so a busy machine does not cause a file to be rejected.
     """
 
     def __init__(self, size: int) -> None:
@@ -221,7 +221,7 @@ class Budget:
         """Ends a replay that takes too much.
 
         Raises:
-            OutsideError: It does.
+            OutsideError: The replay has exceeded its time or memory limit.
         """
         if time.thread_time() - self._began > self._most_s:
             raise OutsideError(
@@ -279,5 +279,5 @@ def check_words(what: str, value: Any) -> None:
 
 
 def for_spreadsheet(text: str) -> str:
-    """A text that no spreadsheet takes for a formula: one that looks so gets a ' before it."""
+    """Prefixes an apostrophe to text that a spreadsheet would treat as a formula."""
     return "'" + text if text.lstrip()[:1] in tuple("=+-@＝＋－＠") else text

@@ -1,4 +1,4 @@
-"""The timing of systems as they are delivered, each number with its source."""
+"""The default timing settings of real systems, with a source for each number."""
 
 from __future__ import annotations
 
@@ -13,14 +13,14 @@ from electionlab.cluster.protocols import PROTOCOLS, Protocol, make_protocol
 
 @dataclasses.dataclass(frozen=True, kw_only=True)
 class Preset:
-    """One system's defaults for a protocol of this laboratory.
+    """A real system's default settings, expressed as options of a simulated protocol.
 
     Attributes:
-        system: What it is, with the version the numbers are of.
-        protocol: Name in the catalogue.
+        system: The system's name, and the version that the numbers come from.
+        protocol: The protocol's name in the catalogue.
         options: Options of the protocol that differ from its defaults.
-        source: Where the numbers stand.
-        differs: What the system does otherwise than the model with these options.
+        source: Where the numbers are documented.
+        differs: How the real system differs from the model with these options.
     """
 
     system: str
@@ -35,20 +35,20 @@ class Preset:
         return self.protocol in PROTOCOLS
 
     def make(self, nodes: int, **options: Any) -> Protocol:
-        """The protocol with these options.
+        """Creates the protocol with the preset's options.
 
         Args:
-            nodes: How many members.
-            options: Others than the preset's, or other values.
+            nodes: The number of members.
+            options: Options that add to or override the preset's.
 
         Raises:
-            ValueError: The catalogue does not have the protocol, or an option is bad.
+            ValueError: The catalogue does not have the protocol, or an option is invalid.
         """
         return make_protocol(self.protocol, nodes, {**self.options, **options})
 
 
 class _Presets(Named[Preset]):
-    """Presets by name; a system that runs one of them leads to it."""
+    """Presets by name. Asking for a product, such as "consul", suggests its preset."""
 
     kind = "preset"
 
@@ -76,7 +76,7 @@ presets: Mapping[str, Preset] = _Presets(
             options={"election_timeout_ms": (150, 300), "heartbeat_interval_ms": 75},
             source="Ongaro and Ousterhout, USENIX ATC 2014: section 9.3 recommends 150 to 300 ms, "
             "and measures with heartbeats at half of the minimum, 75 ms",
-            differs="logs are given and do not grow",
+            differs="logs are fixed at the start and do not grow",
         ),
         "etcd": Preset(
             system="etcd 3.5 and later",
@@ -96,9 +96,9 @@ presets: Mapping[str, Preset] = _Presets(
             "ticks), --pre-vote=true; go.etcd.io/raft: a timeout is T + rand(T) ticks, so T to 2T "
             "- 1, 1000 to 1900 ms; CheckQuorum, and votes withheld for T ticks; "
             "ReadOnlySafe",
-            differs="a follower that votes refuses a PreVote only along with CheckQuorum, which "
-            "is always on; a leader's timeout for CheckQuorum is T on its ticks; a follower draws "
-            "once in a term, and who asks for PreVotes keeps what it drew",
+            differs="a voting follower refuses a PreVote only if CheckQuorum is on, as it always "
+            "is in etcd; a leader's CheckQuorum timeout is T of its own ticks; a follower draws "
+            "its timeout once per term, and keeps it while asking for PreVotes",
         ),
         "hashicorp_raft": Preset(
             system="hashicorp/raft 1.7 (Consul, Nomad, Vault)",
@@ -114,9 +114,9 @@ presets: Mapping[str, Preset] = _Presets(
             source="hashicorp/raft config.go, DefaultConfig: HeartbeatTimeout = ElectionTimeout = "
             "1000 ms, each drawn from [T, 2T), 1000 to 2000 ms; LeaderLeaseTimeout = 500 ms; "
             "PreVote unless PreVoteDisabled",
-            differs="heartbeats are drawn from [100, 200) ms (T/10), here every 150; followers "
-            "check at random intervals and not with a timer; Consul multiplies all by its "
-            "raft_multiplier, 5 by default",
+            differs="heartbeat intervals are drawn from [100, 200) ms (T/10), but are 150 ms in "
+            "the model; followers check at random intervals instead of using a timer; Consul "
+            "multiplies all these times by its raft_multiplier, 5 by default",
         ),
         "kafka_kraft": Preset(
             system="Apache Kafka 4 controllers (KRaft)",
@@ -131,10 +131,10 @@ presets: Mapping[str, Preset] = _Presets(
             source="Kafka QuorumConfig: controller.quorum.fetch.timeout.ms=2000, "
             "controller.quorum.election.timeout.ms=1000, election.backoff.max.ms=1000; KIP-595, "
             "KIP-996 (pre-vote), KAFKA-15489 (a leader resigns after 1.5 fetch timeouts, 3000 ms)",
-            differs="followers fetch (long polls of at most 500 ms) instead of being sent "
-            "heartbeats, and wait the fetch timeout of 2000 ms, which is not random; a candidate "
-            "waits 1000 to 2000 ms for votes, and a failed one up to 1000 ms more: the range of "
-            "2000 to 3000 ms stands for all",
+            differs="followers fetch (long polls of at most 500 ms) instead of receiving "
+            "heartbeats, and wait for the fetch timeout of 2000 ms, which is not random; a "
+            "candidate waits 1000 to 2000 ms for votes, and a failed one up to 1000 ms more; the "
+            "model uses one range of 2000 to 3000 ms for all of these",
         ),
         "zookeeper": Preset(
             system="Apache ZooKeeper 3.9, its own leader",
@@ -152,9 +152,9 @@ presets: Mapping[str, Preset] = _Presets(
             source="ZooKeeper zoo_sample.cfg: tickTime=2000, initLimit=10, syncLimit=5; "
             "FastLeaderElection: finalizeWait=200 ms, notifications repeated after 200 to 60000 "
             "ms; Learner: 5 tries, leaderConnectDelayDuringRetryMs=100",
-            differs="a crashed process closes its connections, which its peers see at once, and "
-            "nobody waits for syncLimit; here a crash says nothing, as a machine that loses its "
-            "power, unless the command CloseConnections comes right before",
+            differs="a crashed process closes its connections, so its peers notice immediately "
+            "and do not wait for syncLimit; in the model a crash is silent, like a power failure, "
+            "unless the command CloseConnections comes right before it",
         ),
         "curator_latch": Preset(
             system="Apache Curator 5 LeaderLatch on ZooKeeper",
@@ -169,10 +169,11 @@ presets: Mapping[str, Preset] = _Presets(
             },
             source="CuratorFrameworkFactory: curator-default-session-timeout=60000, which a "
             "server with tickTime=2000 cuts to maxSessionTimeout = 20 ticks = 40000 ms; "
-            "ClientCnxn of a service of three: a third of the time-out to connect, 13333 ms, "
-            "after a pause of up to 1000 ms, so up to 14333 ms",
-            differs="who leads is asked for when somebody wants to know (getLeader), here every "
-            "2000 ms; the service here is one machine, not an ensemble that elects",
+            "ClientCnxn with three servers: a third of the timeout to connect, 13333 ms, after a "
+            "pause of up to 1000 ms, so up to 14333 ms",
+            differs="Curator looks up the leader on demand (getLeader), while the model does so "
+            "every 2000 ms; the model's service is a single machine, not an ensemble with its own "
+            "election",
         ),
         "kafka_zookeeper": Preset(
             system="Apache Kafka 2.5 to 3.9 with ZooKeeper, its controller",
@@ -185,9 +186,10 @@ presets: Mapping[str, Preset] = _Presets(
                 "step_down_on_disconnect": False,
             },
             source="Kafka: zookeeper.session.timeout.ms=18000 (KIP-537; 6000 before 2.5); "
-            "zoo_sample.cfg: tickTime=2000; ClientCnxn of a service of three: a third of the "
-            "time-out to connect, 6000 ms, after a pause of up to 1000 ms, so up to 7000 ms",
-            differs="the service here is one machine, not an ensemble that elects",
+            "zoo_sample.cfg: tickTime=2000; ClientCnxn with three servers: a third of the timeout "
+            "to connect, 6000 ms, after a pause of up to 1000 ms, so up to 7000 ms",
+            differs="the model's service is a single machine, not an ensemble with its own "
+            "election",
         ),
         "yarn": Preset(
             system="Apache Hadoop 3 YARN, the active ResourceManager",
@@ -204,12 +206,13 @@ presets: Mapping[str, Preset] = _Presets(
             },
             source="YarnConfiguration: yarn.resourcemanager.zk-timeout-ms=10000; "
             "ActiveStandbyElector: SLEEP_AFTER_FAILURE_TO_BECOME_ACTIVE=1000; zoo_sample.cfg: "
-            "tickTime=2000; ClientCnxn of a service of three: a third of the time-out to connect, "
+            "tickTime=2000; ClientCnxn with three servers: a third of the timeout to connect, "
             "3333 ms, after a pause of up to 1000 ms, so up to 4333 ms",
-            differs="a ResourceManager ignores the call to fence the last one, whose writes its "
-            "store refuses; here it is asked, and waited for 1 ms. HDFS's failover controller "
-            "does fence (5000 ms for the request, then dfs.ha.fencing.methods). The service here "
-            "is one machine, not an ensemble that elects",
+            differs="a ResourceManager ignores the call to fence its predecessor, because its "
+            "store refuses the predecessor's writes; the model sends the request and waits 1 ms. "
+            "HDFS's failover controller does fence (5000 ms for the request, then "
+            "dfs.ha.fencing.methods). The model's service is a single machine, not an ensemble "
+            "with its own election",
         ),
         "kubernetes": Preset(
             system="Kubernetes client-go leader election (controller manager, scheduler)",
@@ -224,7 +227,7 @@ presets: Mapping[str, Preset] = _Presets(
             source="k8s.io/component-base: LeaseDuration=15 s, RenewDeadline=10 s, RetryPeriod=2 "
             "s; client-go tools/leaderelection: JitterFactor=1.2, that is 120 %; the controller "
             "manager's client for the lease: Timeout = RenewDeadline / 2, 5 s",
-            differs="the API server and its store are one machine here",
+            differs="the model treats the API server and its store as a single machine",
         ),
     }
 )

@@ -1,4 +1,4 @@
-"""Long work: its live line in a terminal or a notebook, and Ctrl-C without loss."""
+"""Progress bars for terminals and notebooks, and Ctrl-C handling that keeps partial results."""
 
 from __future__ import annotations
 
@@ -21,10 +21,10 @@ if TYPE_CHECKING:
 Told = Callable[[dict[str, Any]], "bool | None"]
 Counted = Callable[[int, int], object]
 
-#: Work that takes longer shows how far it is, unless it was told not to.
+#: By default, a progress bar appears after this many seconds.
 PATIENCE_S = 2.0
 
-#: Keeps the bar alive of the work that is under way.
+#: Refreshes the progress bar of the enclosing task.
 _outer: ContextVar[Callable[[], None] | None] = ContextVar("outer", default=None)
 
 
@@ -39,12 +39,12 @@ def bytes_text(count: float) -> str:
 
 @contextmanager
 def _bar(progress: bool | None, **options: Any) -> Iterator[Callable[[], tqdm[Any] | None]]:
-    """What gives the bar of some work, or None while there is none.
+    """Yields a function that returns the progress bar, or None while no bar is shown.
 
     Args:
-        progress: Whether there is one; None: when the work has taken `PATIENCE_S`. What is a part
-            of other work then has none of its own, but keeps the other's alive.
-        options: Of the bar.
+        progress: Whether to show a bar. With None, it appears after `PATIENCE_S`, and a nested task
+            refreshes the enclosing task's bar instead.
+        options: Options for tqdm.
     """
     outer = _outer.get()
     if progress is None and outer is not None:
@@ -88,7 +88,7 @@ def _new_bar(*, patient: bool, **options: Any) -> tqdm[Any]:
 
 @contextmanager
 def counted(progress: bool | Counted | None, unit: str) -> Iterator[Counted]:
-    """What hears how many are finished of how many: the function given, or a bar; see `_bar`."""
+    """Yields a callback for (finished, total): the given function, or one that draws a bar."""
     if callable(progress):
         with _bar(False):
             yield progress
@@ -110,7 +110,7 @@ def counted(progress: bool | Counted | None, unit: str) -> Iterator[Counted]:
 
 @contextmanager
 def told(progress: bool | Told | None) -> Iterator[Told | None]:
-    """What a search calls now and then: the function given, or one that draws; see `_bar`."""
+    """Yields a search's progress callback: the given function, or one that draws a bar."""
     if progress is False or callable(progress):
         with _bar(False):
             yield progress or None

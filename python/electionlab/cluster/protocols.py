@@ -19,21 +19,22 @@ from electionlab.cluster.renamed import outside
 
 
 class Protocol:
-    """A protocol of the engine with its options, checked.
+    """One of the engine's protocols, with validated options.
 
-    Warns (``UserWarning``) when heartbeats are not more frequent than a leader's silence may last.
+    Issues a ``UserWarning`` if the heartbeat interval is not shorter than the followers' timeout.
 
     Attributes:
-        name: Name in the catalogue: ``"raft"``.
-        nodes: How many members.
-        options: Every option by name, defaults filled in.
-        about: What the catalogue says: name, title, source, assumptions, cost and weaknesses in
-            words; epochs (whether they rise and name at most one leader each), majority (whether
-            it elects only with more than half of all members), fails_over (whether a crashed
-            leader is replaced), max_nodes; messages, commands, timers, peer_timers, disk and memory
-            (fields of a node's state), options, promises, properties.
-        library: Path of the library that it was loaded from; empty for the engine's own.
-        engine_name: What the engine knows it by: its name, or the build of its library.
+        name: Its name in the catalogue, such as ``"raft"``.
+        nodes: The number of members.
+        options: All options by name, including defaults.
+        about: Its catalogue entry. The keys name, title, source, assumptions, cost and weaknesses
+            hold text. The flags are epochs (epochs increase, and each has at most one leader),
+            majority (an election needs more than half of all members) and fails_over (a crashed
+            leader is replaced). The other keys are max_nodes, messages, commands, timers,
+            peer_timers, disk and memory (the fields of a node's state), options, promises and
+            properties.
+        library: The path of the library that it was loaded from. Empty for built-in protocols.
+        engine_name: Its identifier in the engine: its name, or the build of its library.
     """
 
     name: str = ""
@@ -75,7 +76,7 @@ class Protocol:
         """The same protocol with a resource that its leaders work on.
 
         Raises:
-            ValueError: Leaders of this protocol cannot be put to work.
+            ValueError: This protocol does not support a resource.
         """
         if not isinstance(resource, Resource):
             raise ValueError(f"resource={resource!r}: must be an electionlab.Resource")
@@ -127,10 +128,10 @@ def _class_doc(about: dict[str, Any]) -> str:
         "",
         f"Needs: {about['assumptions']}.",
         f"Cost: {about['cost']}.",
-        f"Weak where: {about['weaknesses']}.",
+        f"Weaknesses: {about['weaknesses']}.",
         "",
         "Args:",
-        f"    nodes: How many members, 1 to {about['max_nodes']}.",
+        f"    nodes: The number of members, from 1 to {about['max_nodes']}.",
     ]
     for option in about["options"]:
         doc = option["doc"]
@@ -152,13 +153,14 @@ _LOADED: dict[str, type[Protocol]] = {}
 
 
 def load_protocol(path: str | os.PathLike[str]) -> type[Protocol]:
-    """The protocol in a library that ``electionlab build`` made.
+    """Loads a protocol from a library that was compiled with ``electionlab build``.
 
-    From then on it is one of `PROTOCOLS`, and works wherever one of the engine does. If the file
-    was built again, load it again: each class runs the code that it was loaded with.
+    The protocol is added to `PROTOCOLS` and works wherever a built-in one does. Load the file again
+    after you rebuild it, because each class keeps the code that it was loaded with.
 
     Args:
-        path: The library, such as ``"lowest.so"``. It runs with all rights of this process.
+        path: The library, such as ``"lowest.so"``. Its code runs with the full privileges of this
+            process.
 
     Returns:
         A class like `electionlab.Raft`, with the protocol's options as keyword arguments.
@@ -180,7 +182,7 @@ def loaded_class(build: str, library: str) -> type[Protocol]:
     if build not in _LOADED:
         load_protocol(library)
     if build not in _LOADED:
-        raise ValueError(f"path={library!r}: was built again since it was loaded; load it again")
+        raise ValueError(f"path={library!r}: has been rebuilt since it was loaded; load it again")
     return _LOADED[build]
 
 
@@ -251,10 +253,10 @@ __all__ = [
 
 
 def make_protocol(name: str, nodes: int, options: dict[str, Any] | None = None) -> Protocol:
-    """A protocol by its name, or by the one that the engine knows it by.
+    """Creates a protocol from its name in the catalogue or its ``engine_name``.
 
     Raises:
-        ValueError: There is no such protocol, or an option is bad.
+        ValueError: There is no such protocol, or an option is invalid.
     """
     text = name if isinstance(name, str) else ""
     cls = PROTOCOLS.get(text) or _LOADED.get(text) or AT_WORK.get(text.removesuffix("_at_work"))

@@ -9,10 +9,10 @@ from typing import Any
 
 @dataclasses.dataclass(frozen=True)
 class Quorum:
-    """Which sets of nodes may decide; made by its class methods.
+    """Defines which sets of nodes can make a decision. Create one with a class method.
 
-    Any two quorums must share a node, or both could decide. The engine refuses others by name
-    unless they are ``unsafe``: then it can be seen what happens.
+    Any two quorums must share a node, because otherwise they could decide differently. The engine
+    rejects a definition that breaks this rule. Pass ``unsafe=True`` to see what goes wrong.
 
     Attributes:
         spec: The engine's form: ``{"weights": [2, 1, 1]}``.
@@ -36,36 +36,36 @@ class Quorum:
 
     @classmethod
     def at_least(cls, nodes: int, *, unsafe: bool = False) -> Quorum:
-        """Any so many nodes."""
+        """Any set of at least ``nodes`` nodes."""
         return cls(_spec("at_least", nodes, unsafe))
 
     @classmethod
     def weighted(
         cls, weights: Sequence[int], needed: int | None = None, *, unsafe: bool = False
     ) -> Quorum:
-        """Nodes of so much weight together.
+        """Any set of nodes whose weights add up to at least ``needed``.
 
         Args:
-            weights: Each node's weight, node 1 first, 0 and up.
-            needed: How much; more than half of all when None.
-            unsafe: Two quorums may share no node.
+            weights: Each node's weight (0 or greater), starting with node 1.
+            needed: The required weight. The default is more than half of the total.
+            unsafe: Allow quorums that share no node.
         """
         spec = _spec("weights", list(weights), unsafe)
         return cls(spec if needed is None else {**spec, "needed": needed})
 
     @classmethod
     def sets(cls, quorums: Iterable[Iterable[int]], *, unsafe: bool = False) -> Quorum:
-        """Whatever holds one of these sets of nodes."""
+        """Any set of nodes that contains one of the given sets."""
         return cls(_spec("sets", [list(nodes) for nodes in quorums], unsafe))
 
     @classmethod
     def grid(cls, rows: int, columns: int, *, unsafe: bool = False) -> Quorum:
-        """A whole row and a whole column of nodes 1, 2, ... in rows (Maekawa 1985).
+        """A full row plus a full column of a grid of nodes, numbered row by row (Maekawa 1985).
 
         Args:
-            rows: 1 to 32.
-            columns: 1 to 32.
-            unsafe: Has no effect here: a row and a column always meet.
+            rows: The number of rows, from 1 to 32.
+            columns: The number of columns, from 1 to 32.
+            unsafe: Has no effect, because a row and a column always meet.
         """
         return cls(_spec("grid", [rows, columns], unsafe))
 

@@ -25,7 +25,7 @@ def outside() -> int:
 
 
 def warn(old: str, new: str) -> None:
-    """Says that a name is another now."""
+    """Warns that something has been renamed."""
     warnings.warn(f"{old} is now {new}", DeprecationWarning, stacklevel=outside())
 
 

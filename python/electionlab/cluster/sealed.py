@@ -51,12 +51,14 @@ def read_sealed(path: str | os.PathLike[str]) -> Sealed:
         raise TraceError(f"{name}: not a trace: the first line does not say {FORMAT!r}")
     if header.get("version") != VERSION:
         version = outside.shown(repr(header.get("version")), 40)
-        raise TraceError(f"{name}: version {version} of the format; this is version {VERSION}")
+        raise TraceError(
+            f"{name}: the file has format version {version}; electionlab reads version {VERSION}"
+        )
     end = data.rfind(b"\n", 0, -1) + 1
     try:
         last = outside.parse_json(data[end:]) if end >= rows else None
     except ValueError:
-        raise TraceError(f"{name}: truncated: the last line is not finished") from None
+        raise TraceError(f"{name}: truncated: the last line is incomplete") from None
     if not isinstance(last, dict) or "checksum" not in last:
         raise TraceError(f"{name}: truncated: the checksum at the end is missing")
     if last["checksum"] != "sha256:" + hashlib.sha256(memoryview(data)[:end]).hexdigest():

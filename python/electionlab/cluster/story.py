@@ -1,4 +1,4 @@
-"""A run told event by event, for people: what happened, and why."""
+"""Describes a run event by event: what happened, and why."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from electionlab.cluster.cluster import Cluster
     from electionlab.cluster.trace import Trace
 
-# Messages and timers that only keep things as they are: they are told when something else follows.
+# Routine messages and timers are shown only when they change something.
 _ROUTINE_NAMES = ("heartbeat", "ack")
 # Rows that a routine step may have; any other says that something changed.
 _ROUTINE_ROWS = ("deliver", "drop", "timer", "send", "write", "wait")
@@ -31,11 +31,11 @@ def tell(
     names: Mapping[int, str] | None = None,
     from_step: int = 0,
 ) -> Iterator[str]:
-    """The run, line by line: what reaches a node, and set in below it what the node does and why.
+    """Describes a run. Below each event, indented lines say what the node does and why.
 
     Args:
         trace: The run.
-        routine: Also steps that change nothing: heartbeats, acknowledgements, their timers.
+        routine: Also show steps that change nothing: heartbeats, acknowledgements, their timers.
         names: Names of nodes, used instead of "node 1" and the like.
         from_step: Leaves out the steps before this one.
 
@@ -130,11 +130,11 @@ def _with_names(line: str, names: Mapping[int, str]) -> str:
 
 
 def outcome_of(cluster: Cluster) -> dict[str, Any]:
-    """Where a run stands: who leads, who names whom, what is broken.
+    """The current outcome of a run: the leader, whom each node follows, and any violations.
 
     Returns:
         leader and epoch (None: nobody acts as leader), acting_leaders, agreed, views (whom each
-        live node names), why_no_leader, violations and at_ms.
+        live node follows), why_no_leader, violations and at_ms.
     """
     leader = cluster.leader
     return {
@@ -170,11 +170,11 @@ def outcome_lines(cluster: Cluster) -> list[str]:
         when = f" of {word} {epoch}" if epoch else ""
         lines = [f"Leader: node {leader}{when}, at {cluster.now:.3f} ms"]
     if outcome["agreed"]:
-        lines.append("Every live node names it.")
+        lines.append("Every live node follows it.")
     elif set(outcome["views"].values()) == {leader}:
-        lines.append(f"Every live node names it, but {cluster.why_not_agreed}.")
+        lines.append(f"Every live node follows it, but {cluster.why_not_agreed}.")
     else:
-        views = ", ".join(f"{n} names {v or 'nobody'}" for n, v in outcome["views"].items())
+        views = ", ".join(f"{n} follows {v or 'nobody'}" for n, v in outcome["views"].items())
         lines.append(f"Live nodes do not all agree: {views}")
     return lines + [_broken(violation) for violation in outcome["violations"]]
 
@@ -196,9 +196,8 @@ def measure_lines(cluster: Cluster) -> list[str]:
     lines = [
         f"Messages: {traffic['sent']} sent ({kinds}); {lost} lost",
         f"Elections: {metrics['candidacies']} candidacies, {metrics['split_votes']} split votes, "
-        f"{metrics['leaderships']} leaderships; "
-        f"without a leader {metrics['no_leader_ms']:.3f} ms, split brain "
-        f"{metrics['split_brain_ms']:.3f} ms",
+        f"{metrics['leaderships']} leaderships; no leader for {metrics['no_leader_ms']:.3f} ms, "
+        f"split brain for {metrics['split_brain_ms']:.3f} ms",
     ]
     for failover in metrics["failovers"]:
         names = ("detection_ms", "until_elected_ms", "until_agreed_ms")
@@ -210,7 +209,9 @@ def measure_lines(cluster: Cluster) -> list[str]:
         lines.append(f"Node {failover['leader']} lost at {failover['lost_ms']:.3f} ms: {values}")
     for kind, count in report["actions"].items():
         if kind not in ("at", "when", "at_random"):
-            lines.append(f"Fault {kind}: asked {count['asked']}, took effect {count['effective']}")
+            lines.append(
+                f"Fault {kind}: {count['asked']} requested, {count['effective']} took effect"
+            )
     return lines
 
 

@@ -38,18 +38,18 @@ _ACTIONS = _core.action_kinds
 
 
 class TraceError(ValueError):
-    """A trace file is truncated, altered, foreign or of an unknown version."""
+    """A file is truncated, altered, not a trace, or in an unknown format version."""
 
 
 class Trace:
-    """What happened in a run, up to the moment it was taken.
+    """The record of a run, up to the moment the trace was taken.
 
     Attributes:
-        protocol: Name of the protocol.
-        nodes: How many members.
-        actors: Members and services together.
+        protocol: The protocol's name.
+        nodes: The number of members.
+        actors: The number of members plus services.
         seed: The seed of the run.
-        recipe: All that a replay needs, as a dictionary.
+        recipe: A dictionary with everything that is needed to replay the run.
     """
 
     def __init__(self, core: _core.Trace, recipe: dict[str, Any], about: dict[str, Any]) -> None:
@@ -68,30 +68,30 @@ class Trace:
     def columns(self) -> dict[str, npt.NDArray[Any]]:
         """Every column as a read-only NumPy array over the engine's memory; nothing is copied.
 
-        step, time_ns, kind, node, peer, message, message_kind, timer, detail, role, leader,
-        epoch, other_ns, body, text, first, second. Kinds and roles are numbers: positions in
+        The columns are step, time_ns, kind, node, peer, message, message_kind, timer, detail, role,
+        leader, epoch, other_ns, body, text, first and second. Kinds and roles are indices into
         ``row_kinds`` and ``roles``.
         """
         return self._core.columns()
 
     @property
     def row_kinds(self) -> list[str]:
-        """Names of the numbers in column ``kind``."""
+        """The names of the codes in the column ``kind``."""
         return list(_ROW_KINDS)
 
     @property
     def roles(self) -> list[str]:
-        """Names of the numbers in column ``role``."""
+        """The names of the codes in the column ``role``."""
         return list(_ROLES)
 
     @property
     def message_kinds(self) -> list[str]:
-        """Names of the numbers in column ``message_kind``."""
+        """The names of the codes in the column ``message_kind``."""
         return list(self._about["messages"])
 
     @property
     def timers(self) -> list[str]:
-        """Names of the numbers in column ``timer``."""
+        """The names of the codes in the column ``timer``."""
         return list(self._about["timers"])
 
     @property
@@ -105,13 +105,12 @@ class Trace:
         return fields
 
     def action(self, row: int) -> Action | None:
-        """What was done from outside in a row, with the node that it meant.
+        """The action in a row, with a name such as "leader" resolved to a node number.
 
-        It can be done again: ``cluster.act(trace.action(row))``.
+        You can repeat it with ``cluster.act(trace.action(row))``.
 
         Returns:
-            None where nothing was: the row tells something else, or a plan whose turn was passed
-            over.
+            The action, or None if the row is not an action or records a skipped random action.
         """
         done = self._core.action(row)
         return None if done is None else Action(done)
@@ -121,7 +120,7 @@ class Trace:
         return self._core.text(row)
 
     def line(self, row: int) -> str:
-        """One row as a line for people.
+        """Returns one row as a readable line of text.
 
         Raises:
             IndexError: There is no such row.
@@ -129,10 +128,10 @@ class Trace:
         return self._core.line(row)
 
     def lines(self, *, details: bool = True) -> Iterator[str]:
-        """The run, told row by row.
+        """Yields the rows as readable lines of text.
 
         Args:
-            details: Also what follows from an event: messages sent, writes, views, reasons.
+            details: Include each event's effects: messages sent, writes, views and reasons.
         """
         kinds = self.columns["kind"]
         leading = {
@@ -168,14 +167,14 @@ class Trace:
 
     @property
     def hash(self) -> str:
-        """Sixteen hexadecimal digits over every row: equal runs, equal digits, on any machine."""
+        """A hash of all rows as 16 hex digits. Equal runs have equal hashes on any machine."""
         return property_now(self._core.hash(), "trace.hash")  # type: ignore[no-any-return]
 
     def row(self, index: int) -> dict[str, Any]:
-        """One row by name, with names instead of numbers, as it stands in a trace file.
+        """Returns one row as a dictionary with names instead of codes, as in a trace file.
 
         Raises:
-            ValueError: ``index`` is no whole number.
+            ValueError: ``index`` is not a whole number.
             IndexError: There is no such row.
         """
         size = len(self)
@@ -223,13 +222,13 @@ class Trace:
             yield entry
 
     def to_frame(self) -> pd.DataFrame:
-        """The trace as a pandas table, one line a row.
+        """Returns the trace as a pandas DataFrame.
 
         Returns:
-            Columns step, time_ms, kind, node, peer, message, message_kind, timer, reason, action,
-            role, leader, epoch, sent_ms, due_ms, text. Times are milliseconds since the start.
-            Names (kind, message_kind, timer, reason, action, role) are categories. What a row
-            does not have is NaN in names and times, 0 in node, peer and leader, -1 in message,
+            A table with the columns step, time_ms, kind, node, peer, message, message_kind, timer,
+            reason, action, role, leader, epoch, sent_ms, due_ms, text. Times are milliseconds since
+            the start. Names (kind, message_kind, timer, reason, action, role) are categories.
+            Missing values are NaN in names and times, 0 in node, peer and leader, -1 in message,
             and "" in text.
         """
         import numpy as np
@@ -284,13 +283,13 @@ class Trace:
         yield from self.row_lines()
 
     def row_lines(self, first: int = 0) -> Iterator[str]:
-        """The rows from one on, as lines of the trace's file."""
+        """Yields the rows from ``first`` onward as lines of a trace file."""
         for start in range(first, len(self), 10_000):
             for entry in self._entries(start, min(start + 10_000, len(self))):
                 yield json.dumps(entry, ensure_ascii=False, allow_nan=False)
 
     def file_lines(self) -> Iterator[str]:
-        """The lines of the trace's file, without their ends; the last one is the checksum."""
+        """Yields the lines of the trace file, without newlines. The last one is the checksum."""
         digest = hashlib.sha256()
         for line in self._file_lines():
             digest.update(line.encode() + b"\n")
@@ -298,7 +297,7 @@ class Trace:
         yield json.dumps({"checksum": "sha256:" + digest.hexdigest()})
 
     def save(self, path: str | os.PathLike[str]) -> None:
-        """Writes the trace as JSON lines; a file that was there is replaced at once or not at all.
+        """Writes the trace as JSON lines. An existing file is replaced atomically.
 
         Raises:
             OSError: The file cannot be written.
@@ -315,21 +314,21 @@ class Trace:
     def load(path: str | os.PathLike[str], *, protocol: Any = None) -> Trace:
         """Reads a trace, replays its run, and compares every row.
 
-        A trace of real servers, which nobody can replay, is held against its checksum only.
+        A trace of real servers cannot be replayed, so it is only verified against its checksum.
 
         Args:
             path: A file that ``save`` wrote.
-            protocol: The protocol object, when the run was of one written in Python.
+            protocol: The protocol object, if the run used a protocol written in Python.
 
         Raises:
-            TraceError: The file is truncated, altered, foreign or of another version; the message
-                says which.
+            TraceError: The file is truncated, altered, not a trace, or in another format version;
+                the message says which.
             OSError: The file cannot be read.
         """
         return above.files.load_trace(path, protocol=protocol)
 
     def replay(self) -> Cluster:
-        """A new cluster in which this run has just happened; it can be stepped and undone."""
+        """Replays the run and returns a new cluster at its end, ready to step or undo."""
         return above.cluster.Cluster._from_recipe(self.recipe, self._about.get("object"))
 
     def __reduce__(self) -> tuple[Any, ...]:
@@ -346,45 +345,45 @@ class Trace:
         bookmarks: Mapping[str, int] | None = None,
         view: Literal["simple", "full"] = "simple",
     ) -> None:
-        """Writes the run as a page that plays it, in one file.
+        """Writes a single HTML file that plays the run.
 
-        The file needs neither a server nor Python, and loads nothing. It also holds the trace
-        file, which its page gives back.
+        The page needs no server, Python or network access. It also contains the trace file, which
+        you can download from it.
 
         Args:
-            path: A file that was there is replaced at once or not at all.
-            title: Of the page; None: protocol, nodes and seed.
-            positions: Where nodes stand, ``{node: (x, y)}``, x to the right and y up; None: on a
-                ring.
-            bookmarks: Events by name, ``{"Node 5 leads.": 12}``. The simple view tells them as a
-                story, sentence by sentence; the full view goes to them with a click. None: none.
-            view: What it opens with.
+            path: The file to write. An existing file is replaced atomically.
+            title: The page title. By default it shows the protocol, node count and seed.
+            positions: Where to draw the nodes, as ``{node: (x, y)}`` with x to the right and y up.
+                By default they form a ring.
+            bookmarks: Captions and their event numbers, such as ``{"Node 5 leads.": 12}``. The
+                simple view plays them as a story. In the full view, click one to jump to it.
+            view: The view that opens first.
 
         Raises:
             OSError: The file cannot be written.
-            ValueError: A position is not of a node or not two finite numbers, or a bookmark is not
-                of an event of the run.
+            ValueError: A position refers to an unknown node or is not two finite numbers, or a
+                bookmark refers to an unknown event.
         """
         above.debugger.write_html(
             self, path, title=title, positions=positions, bookmarks=bookmarks, view=view
         )
 
     def plot(self, *, ax: Axes | None = None, **options: Any) -> Axes:
-        """The space-time diagram; see `electionlab.look.plot_space_time`."""
+        """Draws the space-time diagram; see `electionlab.look.plot_space_time`."""
         return above.look.plot_space_time(self, ax=ax, **options)
 
     def animate(self, path: str | os.PathLike[str] | None = None, **options: Any) -> str:
-        """The run as a film, one SVG that moves; see `electionlab.look.animation_svg`.
+        """Renders the run as an animated SVG; see `electionlab.look.animation_svg`.
 
         Args:
-            path: A file to write it to, which ends in .svg; None: none is written.
+            path: The file to write, ending in .svg. By default no file is written.
             options: seconds, start_ms, end_ms, kinds, max_messages.
 
         Returns:
-            The text of the file.
+            The SVG source.
 
         Raises:
-            ValueError: An option is out of range, or the path ends in something else.
+            ValueError: An option is out of range, or the path does not end in .svg.
             OSError: The file cannot be written.
         """
         target = None if path is None else path_of("path", path)
@@ -396,7 +395,7 @@ class Trace:
         return text
 
     def plot_roles(self, *, ax: Axes | None = None, **options: Any) -> Axes:
-        """The roles over time; see `electionlab.look.plot_roles`."""
+        """Draws each node's role over time; see `electionlab.look.plot_roles`."""
         return above.look.plot_roles(self, ax=ax, **options)
 
 

@@ -1,4 +1,4 @@
-"""Protocols written in Python: one more protocol behind the engine's contract.
+"""Protocols written in Python, which the engine runs like its built-in ones.
 
 An event takes about a hundred times as long as with a protocol of the engine. Stepping, faults,
 traces, pictures and measures are the same::
@@ -46,7 +46,7 @@ def plain(value: Any, name: str = "state") -> Any:
         return value
     if isinstance(value, float):
         if not math.isfinite(value):
-            raise ValueError(f"{name}={value!r}: must be finite; None says 'not known' as well")
+            raise ValueError(f"{name}={value!r}: must be finite; use None for an unknown value")
         return value
     if dataclasses.is_dataclass(value) and not isinstance(value, type):
         value = {f.name: getattr(value, f.name) for f in dataclasses.fields(value)}
@@ -56,7 +56,7 @@ def plain(value: Any, name: str = "state") -> Any:
         try:
             return [plain(item, name) for item in sorted(value)]
         except TypeError:
-            raise ValueError(f"{name}={value!r}: must be a set whose items have an order") from None
+            raise ValueError(f"{name}={value!r}: must be a set whose items can be sorted") from None
     if isinstance(value, (list, tuple)):
         return [plain(item, name) for item in value]
     raise ValueError(
@@ -73,7 +73,7 @@ def _sent(fields: dict[str, Any], kind: str) -> dict[str, Any]:
     """A message's fields as they are now, every value of its own type.
 
     Raises:
-        ValueError: A value is none that a message can have; the message names it.
+        ValueError: A value is not allowed in a message; the error names it.
     """
     copy: dict[str, Any] | None = _core.copy_plain(fields)
     if copy is None:
@@ -111,7 +111,7 @@ def copied(value: Any, name: str) -> Any:
 
 @dataclasses.dataclass(frozen=True, init=False)
 class Message:
-    """A message, or a command, as a handler receives it; its fields are attributes, too."""
+    """A message or command that is passed to a handler. Its fields are also attributes."""
 
     kind: str
     fields: Mapping[str, Any]
@@ -128,19 +128,19 @@ class Message:
 
 
 class NodeContext:
-    """A node while it handles one input: its state, and what it wants done.
+    """A handler's access to its node: the state, the clock, messages and timers.
 
     Attributes:
-        node: This node, 1 to ``members`` (services: up to ``actors``).
+        node: This node's number, from 1 to ``members`` (or up to ``actors`` for a service).
         members: How many nodes take part in the election.
-        actors: Members and services together.
-        initial_leader: Who leads already at a warm start; 0 for a cold start.
-        clock_ms: The node's monotonic clock in milliseconds, with its offset and drift; no step of
-            the wall clock moves it.
-        about: In ``on_timer``, the peer that the expired timer is about; 0 for a timer that is
-            about nobody, and in other handlers.
-        disk: State that survives a crash once ``persist`` was called; change it in place.
-        memory: State that a crash loses; change it in place.
+        actors: The number of members plus services.
+        initial_leader: The leader at a warm start, or 0 for a cold start.
+        clock_ms: The node's monotonic clock in milliseconds, including its offset and drift. Jumps
+            of the wall clock do not affect it.
+        about: In ``on_timer``, the peer that the expired timer belongs to. It is 0 for other timers
+            and in other handlers.
+        disk: State that survives a crash once you call ``persist``. Change it in place.
+        memory: State that is lost in a crash. Change it in place.
     """
 
     def __init__(
@@ -171,52 +171,53 @@ class NodeContext:
 
     @property
     def peers(self) -> list[int]:
-        """The other members, ascending."""
+        """The other members, in ascending order."""
         return [n for n in range(1, self.members + 1) if n != self.node]
 
     @property
     def quorum(self) -> int:
-        """The smallest majority of all members."""
+        """The size of the smallest majority of all members."""
         return self.members // 2 + 1
 
     def persist(self) -> None:
-        """Make ``disk`` durable before any message of this handler leaves."""
+        """Makes ``disk`` durable before any message from this handler is sent."""
         self._persist = True
 
     def send(self, to: int, kind: str, /, **fields: Any) -> None:
-        """Send a message to one actor.
+        """Sends a message to one actor.
 
         Args:
-            to: Its number, 1 to ``actors``, not this node itself.
+            to: The receiver's number, from 1 to ``actors``. A node cannot send to itself.
             kind: One of the protocol's ``messages``.
-            fields: The message's fields, made of the same things as a state. They arrive as they
-                are now, with the types that they have.
+            fields: The message's fields, which may have the same types as a state. They are copied
+                when you send them and keep their types.
 
         Raises:
-            ValueError: No such receiver or kind of message, or a field of another make.
+            ValueError: The receiver or the kind is unknown, or a field has an unsupported type.
         """
         receiver = whole_number("to", to, 1, self.actors)
         if receiver == self.node:
-            raise ValueError(f"to={to!r}: must be another actor than the sender")
+            raise ValueError(f"to={to!r}: must be an actor other than the sender")
         self._sends.append((receiver, self._protocol._kind(kind), _sent(fields, kind)))
 
     def broadcast(self, kind: str, /, **fields: Any) -> None:
-        """Send a message to every other member."""
+        """Sends a message to every other member."""
         self._sends.append((0, self._protocol._kind(kind), _sent(fields, kind)))
 
     def set_timer(
         self, name: str, min_ms: float, max_ms: float | None = None, *, about: int = 0
     ) -> None:
-        """(Re-)arm a timer, after a time drawn uniformly from min_ms to max_ms.
+        """Sets or resets a timer to a duration drawn uniformly from ``min_ms`` to ``max_ms``.
 
         Args:
             name: One of the protocol's ``timers``.
             min_ms: The shortest wait, on the node's own clock.
-            max_ms: The longest; None: always min_ms.
-            about: Which peer, for a name in ``peer_timers``; each has a timer of its own.
+            max_ms: The longest wait. By default the wait is exactly ``min_ms``.
+            about: The peer, if ``name`` is in ``peer_timers``. Each peer has its own timer.
 
         Raises:
-            ValueError: No such timer, or a time that is negative, not finite or reversed.
+            ValueError: The timer is unknown, a time is negative or not finite, or ``max_ms`` is
+                less than ``min_ms``.
         """
         low = milliseconds("min_ms", min_ms)
         high = low if max_ms is None else milliseconds("max_ms", max_ms)
@@ -225,7 +226,7 @@ class NodeContext:
         self._timers.append((*self._timer(name, about), (low, high)))
 
     def cancel_timer(self, name: str, *, about: int = 0) -> None:
-        """Disarm a timer; nothing happens when it is not armed."""
+        """Cancels a timer. Does nothing if the timer is not running."""
         self._timers.append((*self._timer(name, about), None))
 
     def _timer(self, name: str, about: int) -> tuple[int, int]:
@@ -236,36 +237,37 @@ class NodeContext:
             return number, 0
         peer = whole_number("about", about, 1, self.actors)
         if peer == self.node:
-            raise ValueError(f"about={about!r}: must be another actor than this node")
+            raise ValueError(f"about={about!r}: must be an actor other than this node")
         return number, peer
 
     def note(self, text: str) -> None:
-        """Say why, for the trace."""
+        """Records the reason for the node's decision in the trace."""
         self._notes.append(str(text))
 
 
 class UserProtocol:
     """Base class of protocols written in Python.
 
-    Override the handlers, ``view``, and the class attributes. Handlers and ``view`` must be
-    deterministic: they look at nothing but their arguments and the protocol's own options, which
-    nobody changes; everything random is a timer's range. They get copies of the state, so that
-    going back, forking and replaying work. Where a handler draws numbers of its own, reads a
-    clock or counts in ``self``, a replay differs, and loading a trace refuses it.
+    Override the handlers, ``view`` and the class attributes. Handlers and ``view`` must be
+    deterministic, so they may read only their arguments and the protocol's constant options. For
+    randomness, give a timer a range. Handlers get copies of the state, so that undo, fork and
+    replay work. If a handler draws its own random numbers, reads a real clock or keeps state in
+    ``self``, replays will differ and its traces will fail to load.
 
-    What a handler raises comes out of the call that ran it, and the cluster stays at the event
-    before, ready to go on.
+    An exception in a handler propagates to the call that ran it. The cluster stays at the previous
+    event and can continue from there.
 
     Attributes:
         name: Shown in traces and pictures; the class name in lower case by default.
         messages: The kinds of messages that are sent.
         timers: The names of the timers that are set.
-        peer_timers: Those of them of which a node has one for each peer: a failure detector's.
+        peer_timers: The timers that exist once per peer, as in a failure detector.
         commands: What a client or user may ask of a node: ``cluster.command(2, "Write", value=7)``.
-        services: Actors beyond the members, as kind to count: ``{"storage": 1}``. They are numbered
-            after the members, in this order, and run the same handlers: ``ctx.node`` tells.
-        epochs: Whether epochs rise and name at most one leader each; then that is checked.
-        majority: Whether more than half of all members are needed to elect.
+        services: Extra actors and their counts, such as ``{"storage": 1}``. They are numbered after
+            the members, in this order. They run the same handlers, so use ``ctx.node`` to tell them
+            apart.
+        epochs: If true, the engine checks that epochs increase and have at most one leader each.
+        majority: Whether an election needs more than half of all members.
     """
 
     name: str = ""
@@ -303,45 +305,48 @@ class UserProtocol:
         left = _core.max_nodes - self.nodes
         for kind, count in self.services.items():
             if not isinstance(kind, str) or kind in ("", "member") or not kind.isprintable():
-                raise ValueError(f"services={self.services!r}: a kind must be a name of its own")
+                raise ValueError(
+                    f"services={self.services!r}: a kind must be a name other than 'member'"
+                )
             left -= whole_number(f"services[{kind!r}]", count, 1, left)
         self.services = dict(self.services)
 
     # --- what a protocol overrides ---
 
     def disk(self, node: int) -> Any:
-        """What is on a node's disk before its first start."""
+        """Returns the contents of a node's disk before its first start."""
         return None
 
     def empty_disk(self, node: int) -> Any:
-        """What a node finds after its disk was lost: what ``disk`` gives, unless overridden."""
+        """Returns a node's disk contents after it lost its disk. Calls ``disk`` by default."""
         return self.disk(node)
 
     def memory(self, node: int) -> Any:
-        """A node's memory at each start."""
+        """Returns a node's initial memory, at each start or restart."""
         return None
 
     def on_start(self, ctx: NodeContext) -> None:
-        """First start of a node."""
+        """Called when a node starts for the first time."""
 
     def on_restart(self, ctx: NodeContext) -> None:
-        """Start after a crash; ``on_start`` unless overridden."""
+        """Called when a node restarts after a crash. Calls ``on_start`` by default."""
         self.on_start(ctx)
 
     def on_message(self, ctx: NodeContext, sender: int, message: Message) -> None:
-        """A message has arrived."""
+        """Called when a message arrives."""
 
     def on_timer(self, ctx: NodeContext, timer: str) -> None:
-        """A timer has expired; ``ctx.about`` is the peer, of one in ``peer_timers``."""
+        """Called when a timer expires. For ``peer_timers``, ``ctx.about`` is the peer."""
 
     def on_command(self, ctx: NodeContext, command: Message) -> None:
-        """A client or user asks for something: one of ``commands``, by hand or by a schedule."""
+        """Called when a client or user issues one of ``commands``."""
 
     def view(self, ctx: NodeContext) -> tuple[str, int, int]:
-        """(role, believed leader, epoch): role is follower, candidate, leader or service.
+        """Returns the node's (role, leader, epoch).
 
-        The leader is 0 while it believes in none; the epoch is 0 and up, and 0 for ever in a
-        protocol without. It is asked after every input and changes nothing.
+        The role is "follower", "candidate", "leader" or "service". The leader is 0 if the node
+        follows nobody. The epoch is 0 or greater, and always 0 in a protocol without epochs. The
+        engine calls this method after every input, and it must not change anything.
         """
         raise NotImplementedError
 
@@ -406,11 +411,11 @@ class UserProtocol:
     ) -> tuple[int, int, int]:
         seen: Any = self.view(NodeContext(self, node, members, actors, 0, 0.0, disk, memory))
         if not isinstance(seen, (tuple, list)) or len(seen) != 3:
-            raise ValueError(f"view={seen!r}: must be (role, believed leader, epoch)")
+            raise ValueError(f"view={seen!r}: must be (role, leader, epoch)")
         role, leader, epoch = seen
         if role not in ("follower", "candidate", "leader", "service"):
             raise ValueError(
-                f"role={role!r}: view must give follower, candidate, leader or service"
+                f"role={role!r}: view must return follower, candidate, leader or service"
             )
         if leader is None:
             leader = 0
