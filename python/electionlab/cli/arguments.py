@@ -1,4 +1,4 @@
-"""What the command line's arguments mean: durations, nodes, faults, options of protocols.
+"""Parses command-line arguments: durations, nodes, faults and protocol options.
 
 Each function raises a ValueError that names the argument and what it must be.
 """
@@ -93,7 +93,7 @@ def _option(protocol: str, text: str) -> tuple[str, Any]:
 
 def protocol_of(name: str, nodes: int, options: Sequence[str]) -> Protocol:
     """A protocol with its options, each written as NAME=VALUE."""
-    make_protocol(name, nodes)  # a wrong name is told before its options are read
+    make_protocol(name, nodes)  # report a wrong name before parsing the options
     return make_protocol(name, nodes, dict(_option(name, text) for text in options))
 
 
@@ -119,30 +119,31 @@ def _texts(metavar: str, text: str) -> Any:
 
 @dataclasses.dataclass(frozen=True)
 class Faults:
-    """What is done at which time, as the options of `run` and `report` tell it."""
+    """The scheduled faults that `run` and `report` accept as options."""
 
     crash: Annotated[
         list[str] | None,
         _texts(
             "NODE@TIME[:DOWN]",
-            "Crash a node (a number, leader, follower, random); restart it after DOWN.",
+            "Crash a node (a number, leader, follower or random), such as leader@500ms. If DOWN "
+            "is given, restart it that much later.",
         ),
     ] = None
     restart: Annotated[list[str] | None, _texts("NODE@TIME", "Restart a crashed node.")] = None
     pause: Annotated[
         list[str] | None,
-        _texts("NODE@TIME[:LASTING]", "Hold a node still; let go after LASTING."),
+        _texts("NODE@TIME[:LASTING]", "Freeze a node; resume it after LASTING, if given."),
     ] = None
-    resume: Annotated[list[str] | None, _texts("NODE@TIME", "Let a paused node go on.")] = None
+    resume: Annotated[list[str] | None, _texts("NODE@TIME", "Resume a paused node.")] = None
     partition: Annotated[
         list[str] | None,
-        _texts("GROUPS@TIME", "Cut the groups off each other: 1,2/3,4,5@400ms."),
+        _texts("GROUPS@TIME", "Split the nodes into groups, such as 1,2/3,4,5@400ms."),
     ] = None
     cut: Annotated[
         list[str] | None,
-        _texts("FROM/TO@TIME", "Cut links in one direction: 1/2,3@400ms."),
+        _texts("FROM/TO@TIME", "Cut links in one direction, such as 1/2,3@400ms."),
     ] = None
-    heal: Annotated[list[str] | None, _texts("TIME", "Mend every link.")] = None
+    heal: Annotated[list[str] | None, _texts("TIME", "Restore all cut links.")] = None
 
     def actions(self) -> list[tuple[float, float, Action]]:
         """All of them as (time, end of what it starts, action), by time."""

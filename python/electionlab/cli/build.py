@@ -13,8 +13,8 @@ import typer
 
 from electionlab import _core
 
-#: What the exit of `build` says.
-EXITS = "Exit codes: 0 done; 1 it does not compile; 2 wrong use."
+#: The exit codes of `build`.
+EXITS = "Exit codes: 0 success; 1 compilation failed; 2 usage error."
 
 #: Where the wheel keeps headers, library and CMake package: beside the compiled engine.
 _FOLDER = Path(_core.__file__).parent
@@ -22,28 +22,35 @@ _FOLDER = Path(_core.__file__).parent
 
 def build(
     source: Annotated[
-        Path | None, typer.Argument(metavar="FILE.cpp", help="Its source, one file.")
+        Path | None, typer.Argument(metavar="FILE.cpp", help="The protocol's source file.")
     ] = None,
     output: Annotated[
         Path | None,
-        typer.Option("--output", "-o", metavar="FILE.so", help="Default: as the source, with .so."),
+        typer.Option(
+            "--output",
+            "-o",
+            metavar="FILE.so",
+            help="The library to write. By default it is named after the source file.",
+        ),
     ] = None,
     cxx: Annotated[
         str,
         typer.Option(
             metavar="COMMAND",
             envvar="CXX",
-            help="The compiler, with flags if you like: 'clang++ -g'. Default: c++.",
+            help="The compiler and any flags, such as 'clang++ -g'.",
         ),
     ] = "c++",
     cmake_dir: Annotated[
         bool,
         typer.Option(
-            "--cmake-dir", help="Only print the folder for -Delectionlab_protocol_DIR of CMake."
+            "--cmake-dir", help="Print the folder for CMake's -Delectionlab_protocol_DIR and exit."
         ),
     ] = False,
 ) -> None:
-    """Compile a protocol written in C++ into a library for `electionlab.load_protocol`.
+    """Compile your own C++ protocol into a library.
+
+    Load the library with `electionlab --load`, or with `electionlab.load_protocol` in Python.
 
     \b
     Examples:
@@ -54,7 +61,7 @@ def build(
         typer.echo(_FOLDER / "lib/cmake/electionlab_protocol")
         return
     if source is None or not source.is_file():
-        raise ValueError(f"FILE.cpp {str(source or '')!r}: must be a source file in C++")
+        raise ValueError(f"FILE.cpp {str(source or '')!r}: must be a C++ source file")
     compiler = shlex.split(cxx)
     if not compiler or shutil.which(compiler[0]) is None:
         raise ValueError(f"--cxx {cxx!r}: there is no such compiler; install g++ or clang++")

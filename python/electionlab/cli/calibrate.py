@@ -1,4 +1,4 @@
-"""The command that holds the simulation against real servers."""
+"""The command that compares the simulation with real servers."""
 
 from __future__ import annotations
 
@@ -30,31 +30,38 @@ def _whole_ms(name: str, text: str) -> float:
 
 def calibrate(
     system: Annotated[str, typer.Argument(metavar="SYSTEM", help=f"One of {', '.join(MEASURE)}.")],
-    kills: Annotated[int, typer.Option("--kills", "-k", help="How often the leader goes.")] = 50,
-    nodes: Annotated[int, typer.Option("--nodes", "-n", help="Servers, or contenders.")] = 3,
-    heartbeat: Annotated[str, _time("etcd: heartbeat interval, its tick.")] = "100ms",
+    kills: Annotated[int, typer.Option("--kills", "-k", help="Number of failovers.")] = 50,
+    nodes: Annotated[
+        int, typer.Option("--nodes", "-n", help="Number of servers or contenders.")
+    ] = 3,
+    heartbeat: Annotated[str, _time("etcd: heartbeat interval (one tick).")] = "100ms",
     election: Annotated[str, _time("etcd, etcd-lease: election timeout.")] = "1s",
-    pre_vote: Annotated[bool, typer.Option(help="etcd: ask before raising the term.")] = True,
-    tick: Annotated[str, _time("zookeeper, zk-session: tick.")] = "200ms",
+    pre_vote: Annotated[bool, typer.Option(help="etcd: use PreVote.")] = True,
+    tick: Annotated[str, _time("zookeeper, zk-session: tick length.")] = "200ms",
     fault: Annotated[
-        str, typer.Option(help="zookeeper: crash, which closes connections, or pause.")
+        str,
+        typer.Option(
+            help="zookeeper: how the leader fails, crash (closes its connections) or pause."
+        ),
     ] = "crash",
     ttl: Annotated[str, _time("etcd-lease: TTL; zk-session: session timeout.")] = "2s",
-    trials: Annotated[int, typer.Option(help="Simulated runs.")] = TRIALS,
+    trials: Annotated[int, typer.Option(help="Number of simulated runs.")] = TRIALS,
     seed: Seed = 1,
     measured: Annotated[
         Path | None,
-        typer.Option(metavar="FILE", help="Compare what an earlier --json measured; no servers."),
+        typer.Option(
+            metavar="FILE", help="Reuse earlier --json output instead of starting servers."
+        ),
     ] = None,
     as_json: AsJson = False,
     plot: PlotFile = None,
     quiet: Quiet = False,
 ) -> None:
-    """Kill leaders of real servers, simulate the same, and compare the downtimes.
+    """Compare simulated failovers with real etcd or ZooKeeper.
 
-    Starts etcd or ZooKeeper on loopback, in a temporary folder, and stops them at the end.
-    KS is the Kolmogorov-Smirnov distance; when both distributions are the same, it stays below
-    1.36 / sqrt(n) in 95 of 100 cases.
+    Starts the servers on loopback in a temporary folder, kills the leader repeatedly, and stops the
+    servers at the end. KS is the Kolmogorov-Smirnov distance between the real and simulated
+    downtimes. If the distributions are the same, it is below 1.36 / sqrt(n) in 95% of cases.
 
     \b
     Examples:
@@ -79,7 +86,9 @@ def calibrate(
     try:
         before = None if measured is None else Measured.load(measured)
         if before is not None and before.name != system:
-            raise ValueError(f"--measured {measured}: is of {before.name!r}, not {system!r}")
+            raise ValueError(
+                f"--measured {measured}: has measurements of {before.name!r}, not {system!r}"
+            )
         result = compare(before or system, trials=trials, seed=seed, **({} if before else own))
     except (NotInstalledError, ServerError) as error:
         typer.echo(f"error: {error}", err=True)

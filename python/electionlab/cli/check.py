@@ -31,10 +31,10 @@ from electionlab.cli.output import (
     write_table,
 )  # fmt: skip
 
-#: What the exit of `check` says.
+#: The exit codes of `check`.
 EXITS = (
-    "Exit codes: 0 nothing is violated (within what bounds, is said); 1 something is; 2 wrong use; "
-    "130 stopped by Ctrl-C before anything was found."
+    "Exit codes: 0 no violation within the reported bounds; 1 violation found; 2 usage error; 130 "
+    "stopped by Ctrl-C before anything was found."
 )
 _FAULTS = "crashes restarts reboots lost_disks losses duplicates pauses partitions one_way"
 _HOW = "network initial_leader symmetry drop_stale search exact runs seed"
@@ -46,13 +46,13 @@ def _timing(
     tick_ms: float | None = None,
     clock_drift: float = 0.0,
 ) -> Timing | None:
-    """What is asked about time.
+    """The timing model that the options describe, if any.
 
     Args:
-        one_way_delay_ms: With time: how long messages take. Without it a message may arrive, and an
-            armed timer fire, at any moment.
-        tick_ms: With time: its unit, 10ms if not given.
-        clock_drift: With time: rates of clocks are within 1 - DRIFT and 1 + DRIFT.
+        one_way_delay_ms: Model time, with this message delay. By default a message may arrive and a
+            timer may fire at any moment.
+        tick_ms: With --timing-delay: the length of a time step, 10ms by default.
+        clock_drift: With --timing-delay: how far clock rates may differ from 1, such as 0.1.
     """
     if one_way_delay_ms is None:
         for name, given in (("--tick", tick_ms), ("--clock-drift", clock_drift)):
@@ -81,13 +81,13 @@ def check(
             "--invariant",
             "-i",
             metavar="NAME",
-            help="What must hold always: one_leader_per_epoch, one_leader_at_a_time, or a promise "
-            "or property of the protocol. Without it: all that the protocol promises.",
+            help="An invariant to check: one_leader_per_epoch, one_leader_at_a_time, or a promise "
+            "or property of the protocol. By default, all of its promises are checked.",
         ),
     ] = None,
     option: ProtocolOptions = None,
     every: Annotated[
-        bool, typer.Option("--all", help="Go on after a violation: a run for each invariant.")
+        bool, typer.Option("--all", help="Continue after a violation, to check every invariant.")
     ] = False,
     threads: Threads = 0,
     as_json: AsJson = False,
@@ -95,9 +95,11 @@ def check(
     save: SaveFile = None,
     quiet: Quiet = False,
 ) -> None:
-    """Explore every order of events to a bound: a shortest run that breaks something, or none.
+    """Try every order of events to find a broken invariant.
 
-    Ctrl-C ends the search; what is known then is told.
+    Prints a shortest run that breaks an invariant, or reports that there is none within the bounds.
+    Fault options such as --crashes take a number or "unlimited". Ctrl-C stops the search and prints
+    the results so far.
 
     \b
     Examples:
@@ -114,7 +116,7 @@ def check(
     )  # fmt: skip
     run = result.counterexample
     if run is None and (plot is not None or save is not None):
-        typer.echo("no run to draw or save: nothing was found broken", err=True)
+        typer.echo("no run to draw or save, because no violation was found", err=True)
     if run is not None and save is not None:
         write_file("save", save, run.save)
     if run is not None and plot is not None:
@@ -151,12 +153,15 @@ def matrix(
     how: Annotated[dict[str, Any], taken(fill, "states")],
     rows: Annotated[
         list[str] | None,
-        typer.Argument(metavar="[ROW]...", help=f"Some of {', '.join(ROWS)}; none: all."),
+        typer.Argument(metavar="[ROW]...", help=f"Any of {', '.join(ROWS)}. Default: all."),
     ] = None,
     under: Annotated[
         list[str] | None,
         typer.Option(
-            "--under", "-u", metavar="TROUBLE", help=f"Only these: {', '.join(CONDITIONS)}."
+            "--under",
+            "-u",
+            metavar="TROUBLE",
+            help=f"Check only under this condition: {', '.join(CONDITIONS)}.",
         ),
     ] = None,
     threads: Threads = 0,
@@ -165,10 +170,10 @@ def matrix(
     csv: CsvFile = None,
     quiet: Quiet = False,
 ) -> None:
-    """Work out which protocols keep one leader, and under which troubles they do not.
+    """Check which protocols keep a single leader under which faults.
 
-    Each cell is a check: it holds (within what bounds, is said), it breaks in so many steps, or it
-    is open because there were too many states.
+    Each cell is one run of the checker. The invariant either holds within the reported bounds,
+    breaks after the given number of steps, or stays open because there are too many states.
 
     \b
     Examples:
@@ -190,5 +195,5 @@ def matrix(
     else:
         typer.echo(found.to_markdown().rstrip() if markdown else str(found))
     if any(cell.result.by_signal for cell in found):
-        typer.echo("interrupted: these are the cells that were finished", err=True)
+        typer.echo("interrupted: showing only the finished cells", err=True)
         raise typer.Exit(130)

@@ -12,8 +12,8 @@ from electionlab.cli import build, calibrate, check, grade, lessons, measure, ru
 from electionlab.cli.options import command
 from electionlab.cluster.protocols import load_protocol
 
-#: What the exit of most commands says.
-EXITS = "Exit codes: 0 done; 2 wrong use."
+#: The exit codes of most commands.
+EXITS = "Exit codes: 0 success; 2 usage error."
 
 app = typer.Typer(
     name="electionlab",
@@ -41,12 +41,12 @@ def start(
     ] = False,
     load: Annotated[
         list[Path] | None,
-        typer.Option(
-            metavar="FILE.so", help="A protocol that `build` compiled: every command knows it then."
-        ),
+        typer.Option(metavar="FILE.so", help="Load a protocol that was compiled with `build`."),
     ] = None,
 ) -> None:
     """A leader-election laboratory: simulate, break and measure election protocols.
+
+    Start with `run` or `story`. Use `electionlab COMMAND --help` for options and examples.
 
     \b
     Examples:
@@ -63,27 +63,27 @@ app.callback(epilog=runs.EXITS)(command(start))
 for _name, _function, _exits in (
     ("run", runs.run, runs.EXITS),
     ("replay", runs.replay, runs.EXITS),
-    ("scenario", runs.scenario, "Exit codes: 0 all hold; 1 an output differs; 2 wrong use."),
+    ("scenario", runs.scenario, "Exit codes: 0 all match; 1 some differ; 2 usage error."),
     ("list", runs.list_protocols, EXITS),
-    ("fig16", measure.fig16, "Exit codes: 0 done; 2 wrong use; 130 stopped by Ctrl-C."),
+    ("fig16", measure.fig16, "Exit codes: 0 success; 2 usage error; 130 stopped by Ctrl-C."),
     ("detectors", measure.detectors, EXITS),
     ("sweep", sweep.sweep_command, sweep.EXITS),
     ("plot", sweep.plot_command, EXITS),
     ("compare", measure.compare, EXITS),
-    ("soak", measure.soak, "Exit codes: 0 all held; 1 something broke; 2 wrong use."),
+    ("soak", measure.soak, "Exit codes: 0 success; 1 a promise was broken; 2 usage error."),
     ("report", measure.report, EXITS),
     ("case", lessons.case, EXITS),
     ("build", build.build, build.EXITS),
-    ("calibrate", calibrate.calibrate, "Exit codes: 0 done; 2 wrong use, or no such server."),
-    ("grade", grade.grade, "Exit codes: 0 all passed; 1 some did not; 2 wrong use."),
+    ("calibrate", calibrate.calibrate, "Exit codes: 0 success; 2 usage or server error."),
+    ("grade", grade.grade, "Exit codes: 0 all passed; 1 some failed; 2 usage error."),
     ("check", check.check, check.EXITS),
-    ("matrix", check.matrix, "Exit codes: 0 done; 2 wrong use; 130 stopped by Ctrl-C."),
+    ("matrix", check.matrix, "Exit codes: 0 success; 2 usage error; 130 stopped by Ctrl-C."),
     ("museum", lessons.museum, EXITS),
     ("story", lessons.story, EXITS),
     (
         "demo",
         lessons.demo,
-        "Exit codes: 0 done; 1 something did not end as it should; 2 wrong use.",
+        "Exit codes: 0 success; 1 an unexpected outcome; 2 usage error.",
     ),
 ):
     app.command(name=_name, epilog=_exits)(command(_function))

@@ -1,4 +1,4 @@
-"""The main job: elections and failovers, the textbooks' examples, Figure 16, pictures."""
+"""The demo: elections and failovers, textbook examples, Figure 16 and pictures."""
 
 from __future__ import annotations
 
@@ -32,8 +32,8 @@ ECDF_TRIALS = 2_000
 PATIENCE_MS = 60_000.0
 #: Silence after which a leader is suspected [ms].
 TIMEOUT_MS = 1000.0
-#: Nodes of the clusters that are told: Raft needs three, five show a majority; the story of the
-#: other two, where every node stands at the start, is longer than a screen with more than three.
+#: Cluster sizes for the event-by-event runs. Five nodes show Raft's majority well. In Bully and
+#: Ring every node starts an election, so more than three would not fit on a screen.
 CLUSTERS: dict[str, int] = {"raft": 5, "bully": 3, "ring": 3}
 
 
@@ -61,9 +61,9 @@ def run_demo(out: Path, *, seed: int = 7, trials: int = 1000, threads: int = 0) 
     _head("1. An election and a failover, event by event")
     told = {name: elect_and_fail_over(name, seed=seed) for name in CLUSTERS}
     good = [not failed(outcome_of(cluster)) and cluster.agreed for cluster in told.values()]
-    _head("2. An election with each protocol, and a failover where there is one")
+    _head("2. An election with each protocol, and a failover if it supports one")
     good += elect_with_each(seed)
-    _head("3. The textbooks' examples: nodes A, B and C, and the leader C fails")
+    _head("3. Textbook examples: nodes A, B and C, and the leader C fails")
     good += [tell_example(example) for example in EXAMPLES]
     _head("4. Figure 16 of the Raft paper: how long is a cluster without a leader?")
     result = run_fig16(trials, threads)
@@ -73,7 +73,7 @@ def run_demo(out: Path, *, seed: int = 7, trials: int = 1000, threads: int = 0) 
     for path, what in pictures:
         print(f"  {path!s:<{wide}}  {what}")
     print()
-    print("Everything ended as it should." if all(good) else "NOT everything ended as it should.")
+    print("Everything ended as it should." if all(good) else "Something did NOT end as it should.")
     return all(good)
 
 
@@ -83,7 +83,7 @@ def _head(text: str) -> None:
 
 
 def _say(text: str) -> None:
-    """One paragraph; what starts with "=> " is set in below its sign."""
+    """Prints a paragraph, with a hanging indent if it starts with "=> "."""
     inset = "   " if text.startswith(("=> ", "   ")) else ""
     print(textwrap.fill(text, WIDTH, subsequent_indent=inset))
 
@@ -96,12 +96,13 @@ def _indented(lines: Iterable[str]) -> None:
 # --- an election and a failover -------------------------------------------------------------------
 
 _RULES = {
-    "raft": "Who hears no leader for a random election timeout stands for the next term; who has a "
-    "majority of the votes leads it.",
-    "bully": "Who misses the leader asks all higher nodes; who gets no answer leads and says so to "
-    "all lower ones.",
-    "ring": "Who misses the leader sends a list round the ring, to which each live node adds "
-    "itself; back home, its highest node leads, and that goes round as well.",
+    "raft": "A node that hears from no leader for a random election timeout runs for election in "
+    "the next term. A candidate that gets a majority of the votes becomes leader.",
+    "bully": "A node that stops hearing from the leader contacts all higher nodes. If none "
+    "answers, it becomes leader and tells all lower nodes.",
+    "ring": "A node that stops hearing from the leader sends a list around the ring, and each "
+    "live node adds itself. When the list returns, its highest node becomes leader, and a second "
+    "round announces the result.",
 }
 
 
@@ -119,7 +120,7 @@ def elect_and_fail_over(name: str, *, seed: int) -> Cluster:
         _indented(outcome_lines(cluster))
         return cluster
     term = f" term {first.epoch}" if first.epoch else ""
-    _say(f"=> Node {first.node} leads{term}, and after {first.at_ms:.1f} ms every node names it.")
+    _say(f"=> Node {first.node} leads{term}. After {first.at_ms:.1f} ms, every node follows it.")
     print()
     cluster.run_for(100.0)
     cluster.crash("leader")
@@ -136,13 +137,13 @@ def elect_and_fail_over(name: str, *, seed: int) -> Cluster:
 def _failover(cluster: Cluster) -> str:
     last = next(f for f in reversed(cluster.metrics["failovers"]) if f["by_fault"])
     stages = {
-        "detection_ms": "until somebody noticed and stood",
-        "until_elected_ms": f"until node {last['successor']} led",
-        "until_agreed_ms": "until every live node named one leader",
+        "detection_ms": "until a node ran for election",
+        "until_elected_ms": f"until node {last['successor']} became leader",
+        "until_agreed_ms": "until every live node followed the same leader",
     }
     took = [f"{last[k]:.1f} ms {what}" for k, what in stages.items() if last[k] is not None]
     when = f"=> Node {last['leader']} failed at {last['lost_ms']:.1f} ms"
-    return f"{when}. From then it took {', '.join(took)}." if took else f"{when}."
+    return f"{when}. It then took {', '.join(took)}." if took else f"{when}."
 
 
 # --- each protocol --------------------------------------------------------------------------------
@@ -174,10 +175,10 @@ def fail_over(name: str, *, seed: int) -> tuple[Cluster, list[str]]:
 def elect_with_each(seed: int) -> list[bool]:
     """Prints a line for each protocol; returns whether each ended as it promises."""
     _say(
-        f"Five nodes of each, seed {seed}; timeouts of about {TIMEOUT_MS:g} ms for all that have "
-        "one. The first leader that all agree on, how long after the start and with how many "
-        "messages; then it crashes: the next, how long after the crash, and the messages "
-        "meanwhile, heartbeats included."
+        f"Each cluster has five nodes and seed {seed}. Timeouts, if any, are about {TIMEOUT_MS:g} "
+        "ms. The left column shows the first leader that all nodes agree on, with the time and "
+        "the messages that it took. Then that leader crashes. The right column shows its "
+        "successor, counting from the crash. Message counts include heartbeats."
     )
     print()
     good = []
@@ -202,9 +203,9 @@ class Example(NamedTuple):
 
     Attributes:
         protocol: Its name.
-        mistake: Number in `electionlab.museum.TEXTBOOK` of what notes make of it.
-        options: Timeouts so long that only the one that the example lets expire does.
-        timer: Whose timer finds out, and which.
+        mistake: The number of the related misconception in `electionlab.museum.TEXTBOOK`.
+        options: Timeouts so long that only the timer that the example fires will expire.
+        timer: The node that notices the failure, and the name of its timer.
         for_ms: How long the election is watched.
         leader: Who leads then.
         sent: Messages by kind that are sent meanwhile.
@@ -277,7 +278,7 @@ def tell_example(example: Example) -> bool:
     _indented(tell(cluster.trace, names=NAMES, from_step=4))
     print()
     _say(f"=> {NAMES[example.leader]} leads. {mistake.right} ({mistake.source})")
-    _say(f"   Notes often say: {mistake.claim}")
+    _say(f"   Lecture notes often claim: {mistake.claim}")
     wrong = differences(example, cluster)
     for text in wrong:
         _say(f"   NOT as in the textbook: {text}")
@@ -294,20 +295,20 @@ def tell_example(example: Example) -> bool:
 def run_fig16(trials: int, threads: int) -> fig16.Fig16:
     """Runs the experiment and prints it beside the published curves."""
     _say(
-        f"Five servers; the leader crashes at a random moment between two heartbeats; two of the "
-        f"four survivors have logs too short to win. {trials:,} trials a curve, each until all "
-        f"survivors follow a new leader. KS is the largest distance between the simulated and the "
-        f"published distribution at the published quantiles; two samples of one distribution stay "
-        f"below the limit in 95 % of cases."
+        "The leader of five servers crashes at a random moment between two heartbeats. Two of the "
+        f"four survivors have logs that are too short to win. Each curve has {trials:,} trials, "
+        "and a trial ends when all survivors follow a new leader. KS is the largest distance "
+        "between the simulated and published distributions at the published quantiles. Two "
+        "samples from the same distribution stay below the limit in 95% of cases."
     )
     print()
     result = fig16.run(trials, threads=threads, progress=sys.stderr.isatty())
     print(result)
     print()
     _say(
-        "The servers and links are a model fitted to these curves; docs/fig16.md tells each "
-        "choice and what it leaves open. Timeouts that are all alike (150-150) split the votes "
-        "again and again; a few milliseconds of chance end it."
+        "The model of the servers and links was fitted to these curves; docs/fig16.md explains "
+        "each choice and its limits. Identical timeouts (150-150) cause repeated split votes, but "
+        "a few milliseconds of randomness break the tie."
     )
     return result
 
@@ -336,17 +337,17 @@ def draw(
         longer.run_for(60.0)  # so that the last messages arrive in the picture
         yield (
             save(longer.trace.plot(), out / f"space_time_{name}.png"),
-            f"{name}: messages between life lines, the crash, both leaders",
+            f"{name}: the messages of both elections, and the crash between them",
         )
     yield (
         save(_split_brain(seed).trace.plot_roles(), out / "roles.png"),
-        "bully cut in two and healed: roles over time, and two leaders at once",
+        "bully: roles over time, with two leaders during a partition",
     )
     yield (
         save(plot.plot_cluster(_collecting_votes(seed)), out / "ring.png"),
-        "raft while votes are counted: nodes on a ring, votes and messages on their way",
+        "raft during an election: roles, votes and messages in flight",
     )
-    yield save(result.plot()[0], out / "fig16.png"), "Figure 16: lines simulated, marks published"
+    yield save(result.plot()[0], out / "fig16.png"), "Figure 16: simulated and published curves"
     times = {
         name: downtimes(make_protocol(name, 5), seed=seed, threads=threads) for name in CLUSTERS
     }

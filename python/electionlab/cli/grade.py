@@ -19,12 +19,15 @@ from electionlab.cli.output import check_targets, print_json, write_table
 def grade(
     paths: Annotated[
         list[Path] | None,
-        typer.Argument(metavar="TRACE...", help="Traces, or folders with traces."),
+        typer.Argument(metavar="TRACE...", help="Trace files, or folders that contain them."),
     ] = None,
     task: Annotated[
         str,
         typer.Option(
-            "--task", "-t", metavar="NAME|FILE.json", help=f"Which: {', '.join(tasks)}; or a file."
+            "--task",
+            "-t",
+            metavar="NAME|FILE.json",
+            help=f"A task file, or one of {', '.join(tasks)}.",
         ),
     ] = "",
     seeds: Annotated[
@@ -32,18 +35,19 @@ def grade(
         typer.Option(
             "--seeds",
             metavar="CLASS.csv",
-            help="Each student's seed: a name and a seed in each line. A run must have its own.",
+            help="A file with a student's name and seed on each line. Each run must use its "
+            "student's seed.",
         ),
     ] = None,
     as_json: AsJson = False,
     csv: CsvFile = None,
-    quiet: Annotated[bool, typer.Option("--quiet", "-q", help="Only the table.")] = False,
+    quiet: Annotated[bool, typer.Option("--quiet", "-q", help="Print only the table.")] = False,
 ) -> None:
-    """Judge runs that students hand in: replay each one, and see whether it shows what was asked.
+    """Grade the runs that students hand in.
 
-    A trace is replayed by the engine and compared row by row: one that was written or changed by
-    hand is refused. Runs that begin alike are pointed out. Without --task and traces, the tasks and
-    the goals of tasks are listed.
+    Replays each trace and checks whether it solves the task. A trace that was written or edited by
+    hand is rejected, and runs that begin the same way are flagged. Without arguments, lists the
+    built-in tasks and the goals that your own tasks can use.
 
     \b
     Examples:
@@ -58,7 +62,7 @@ def grade(
     if not task:
         raise ValueError(f"--task: must be one of {', '.join(tasks)}, or a JSON file")
     if not paths:
-        raise ValueError("TRACE: must be one trace or folder, or more")
+        raise ValueError("TRACE: must be at least one trace or folder")
     check_targets(csv=csv)
     chosen = Task.load(task) if task.endswith(".json") else tasks[task]
     grades = judge(paths, chosen, seeds=seeds)
@@ -124,7 +128,7 @@ def _list_tasks(as_json: bool) -> None:
     typer.echo("Tasks")
     for one in tasks.values():
         typer.echo(f"  {one.name:<16}{one.title}")
-    typer.echo("Goals, for tasks of your own")
+    typer.echo("Goals that your own tasks can use")
     for name, goal in GOALS.items():
         bounds = f" ({', '.join(goal.bounds)})" if goal.bounds else ""
         typer.echo(f"  {name:<22}{goal.text}{bounds}")

@@ -15,7 +15,7 @@ from electionlab.cli.options import AsJson, PlotFile, SaveFile, Seed, Threads, t
 from electionlab.cli.output import check_targets, print_json, save_picture, write_file
 
 Name = Annotated[
-    str | None, typer.Argument(metavar="[NAME]", help="Which; without one all are listed.")
+    str | None, typer.Argument(metavar="[NAME]", help="The one to show. Omit it to list them all.")
 ]
 
 
@@ -36,7 +36,7 @@ def case(
     as_json: AsJson = False,
     plot: PlotFile = None,
 ) -> None:
-    """Run a use case or a known hard case, with and without its cure, or list them.
+    """Run a use case or a known hard case, with and without its fix.
 
     \b
     Examples:
@@ -74,7 +74,7 @@ _EXHIBIT = "name group title story sources flag invariant length hides"
 def museum(
     name: Name = None, as_json: AsJson = False, plot: PlotFile = None, save: SaveFile = None
 ) -> None:
-    """Show a documented bug of an election: the shortest run in which it does harm, or list them.
+    """Show a documented election bug and its shortest failing run.
 
     \b
     Examples:
@@ -113,10 +113,13 @@ def story(
     name: Name = None,
     out: Annotated[
         Path | None,
-        typer.Option(metavar="FILE.html", help="Write the page; without a name, of all stories."),
+        typer.Option(
+            metavar="FILE.html",
+            help="Write a web page that plays the story (all stories if NAME is omitted).",
+        ),
     ] = None,
 ) -> None:
-    """Tell an election sentence by sentence, or write stories as a page that plays them.
+    """Explain an election step by step, as text or as a web page.
 
     \b
     Examples:
@@ -138,12 +141,14 @@ def story(
 
 
 def demo(
-    out: Annotated[Path, typer.Option(metavar="DIR", help="Where the pictures go.")] = Path("out"),
+    out: Annotated[Path, typer.Option(metavar="DIR", help="Folder for pictures.")] = Path("out"),
     seed: Seed = 7,
-    trials: Annotated[int, typer.Option(help="Trials of each curve of Figure 16.")] = 1000,
+    trials: Annotated[int, typer.Option(help="Trials per curve of Figure 16.")] = 1000,
     threads: Threads = 0,
 ) -> None:
-    """The main job: elections and failovers told, the textbooks' examples, Figure 16, pictures.
+    """Take a tour of elections, failovers and textbook examples.
+
+    Also reproduces Figure 16 of the Raft paper and writes pictures of the results.
 
     \b
     Example:

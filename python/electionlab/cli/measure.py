@@ -39,22 +39,26 @@ if TYPE_CHECKING:
 def fig16(
     how: Annotated[dict[str, Any], taken(figure16.run, "trials")],
     curves: Annotated[
-        str, typer.Option(metavar="RANGES", help="Only these, such as 150-150,150-151.")
+        str,
+        typer.Option(
+            metavar="RANGES", help="Run only these timeout ranges (in ms), such as 150-150,150-151."
+        ),
     ] = "",
     seed: Seed = 16,
     threads: Threads = 0,
     model: Annotated[
-        str, typer.Option(help=f"Servers and links: {', '.join(figure16.MODELS)}.")
+        str, typer.Option(help=f"Model of the servers and links: {', '.join(figure16.MODELS)}.")
     ] = "fitted",
     as_json: AsJson = False,
     plot: PlotFile = None,
     csv: CsvFile = None,
     quiet: Quiet = False,
 ) -> None:
-    """Run the experiment behind Figure 16 of the Raft paper and compare with the published curves.
+    """Reproduce Figure 16 of the Raft paper (time without a leader).
 
-    Five servers; the leader crashes; how long until all others follow a new one? KS is the
-    Kolmogorov-Smirnov distance to the published quantiles, limit what chance allows in 95 %.
+    Crashes the leader of five servers and measures the time until all others follow a new one. In
+    the output, KS is the Kolmogorov-Smirnov distance to the published quantiles. Sampling noise
+    alone stays below the printed limit in 95% of cases.
 
     \b
     Examples:
@@ -70,7 +74,7 @@ def fig16(
         curves=[curve.strip() for curve in curves.split(",")] if curves else None, **how,
     )  # fmt: skip
     if result.interrupted:
-        typer.echo("interrupted: these are the trials that were finished", err=True)
+        typer.echo("interrupted: showing only the finished trials", err=True)
     if result.curves:
         write_table(csv, result.to_frame)
     if as_json:
@@ -100,18 +104,18 @@ def detectors(
             "--detector",
             "-d",
             metavar="NAME[=VALUES]",
-            help=f"Only these: {', '.join(detection.PARAMETERS)}; with the values of its parameter "
-            "to try, such as fixed=100,200.",
+            help=f"Measure only this detector: {', '.join(detection.PARAMETERS)}. You can add the "
+            "parameter values to try, such as fixed=100,200.",
         ),
     ] = None,
     delay: Annotated[
         str,
         typer.Option(
             metavar="TIME[:TIME]",
-            help="One-way delay of messages, or its range. Without it: log-normal, median 20ms.",
+            help="One-way message delay, or a range. Default: log-normal with a median of 20ms.",
         ),
     ] = "",
-    loss: Annotated[float, typer.Option(help="Chance that a message is lost, 0 to 1.")] = 0.02,
+    loss: Annotated[float, typer.Option(help="Probability of message loss, 0 to 1.")] = 0.02,
     seed: Seed = 1,
     threads: Threads = 0,
     as_json: AsJson = False,
@@ -119,10 +123,10 @@ def detectors(
     csv: CsvFile = None,
     quiet: Quiet = False,
 ) -> None:
-    """Measure what fast detection costs in false alarms, for several failure detectors.
+    """Compare failure detectors by speed and false alarms.
 
-    Node 2 watches node 1 over a lossy, jittery link. While node 1 lives, each suspicion is a
-    mistake; then it crashes: how long until node 2 knows?
+    Node 2 monitors node 1 over a lossy, jittery link. While node 1 is up, every suspicion is a
+    false alarm. Then node 1 crashes, and the command measures how long node 2 takes to notice.
 
     \b
     Examples:
@@ -150,7 +154,8 @@ def compare(
         dict[str, Any], taken(comparison.compare, "runs trials hours", timeout="timeout_ms")
     ],
     protocols: Annotated[
-        list[str] | None, typer.Argument(metavar="[PROTOCOL]...", help="Names; none: all.")
+        list[str] | None,
+        typer.Argument(metavar="[PROTOCOL]...", help="The protocols to compare. Default: all."),
     ] = None,
     nodes: Nodes = 5,
     seed: Seed = 1,
@@ -160,9 +165,10 @@ def compare(
     csv: CsvFile = None,
     quiet: Quiet = False,
 ) -> None:
-    """Measure the trade-offs of protocols: guarantees, speed, cost, load, stability.
+    """Compare protocols by guarantees, speed, cost and stability.
 
-    The same network and comparable timeouts for all; docs/compare.md defines every figure.
+    All protocols get the same network and comparable timeouts. docs/compare.md defines every
+    measure.
 
     \b
     Examples:
@@ -184,7 +190,7 @@ def compare(
     _print_rows(result.table())
     familiar = result.familiar()
     if len(familiar):
-        typer.echo("\nThe table of lecture notes, beside what was measured [95 % confidence]")
+        typer.echo("\nWhat lecture notes say, and what was measured [95 % confidence]")
         _print_rows(familiar)
 
 
@@ -202,21 +208,25 @@ def soak(
     how: Annotated[dict[str, Any], taken(soaking.soak, "faults")],
     protocols: Annotated[
         list[str] | None,
-        typer.Argument(metavar="[PROTOCOL]...", help="Names, or lines of the table; none: all."),
+        typer.Argument(
+            metavar="[PROTOCOL]...",
+            help="Protocols, or rows of the table in docs/soak.md. Default: all.",
+        ),
     ] = None,
     seed: Seed = 0,
     threads: Threads = 0,
     save: Annotated[
         Path | None,
-        typer.Option(metavar="FOLDER", help="Where failures go, as files for `scenario`."),
+        typer.Option(metavar="FOLDER", help="Save failing runs here, as files for `scenario`."),
     ] = None,
     as_json: AsJson = False,
     quiet: Quiet = False,
 ) -> None:
-    """Try every fault at random, end them all, and see whether all agree on one leader in time.
+    """Stress-test protocols with random faults.
 
-    Every promise of a protocol is checked meanwhile. A run that breaks one is made as short as it
-    can be. docs/soak.md has the table of a long soak, and the bounds.
+    Each run injects random faults, repairs them, and checks that the nodes agree on one leader in
+    time. The protocol's promises are checked throughout, and a failing run is reduced to a minimal
+    example. docs/soak.md lists the time limits and the results of a long test.
 
     \b
     Examples:
@@ -252,17 +262,17 @@ def report(
     option: ProtocolOptions = None,
     fault: Annotated[
         list[str] | None,
-        typer.Option(help=f"Only this kind of trouble, of {', '.join(FAULTS)}."),
+        typer.Option(help=f"Test only this kind of fault: {', '.join(FAULTS)}."),
     ] = None,
     seed: Seed = 1,
     threads: Threads = 0,
     as_json: AsJson = False,
 ) -> None:
-    """Measure what elections are asked for, under trouble.
+    """Measure how well one protocol copes with faults.
 
-    Uniqueness, liveness, fault tolerance, performance, stability; agreement and fairness.
-    Faults at times, as for `run`, are a plan of your own, and then it alone is tried unless --fault
-    names others as well. Network and machine hold for all.
+    Reports uniqueness, liveness, fault tolerance, performance, stability, agreement and fairness.
+    You can schedule your own faults as for `run`. They replace the built-in faults, except those
+    that you select with --fault. Network and machine options apply to all runs.
 
     \b
     Examples:

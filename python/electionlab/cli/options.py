@@ -1,4 +1,4 @@
-"""How commands take parameters of the library: their defaults and their help come from there.
+"""Turns library parameters into command options, with the library's defaults and help texts.
 
 A parameter of a command stands for several options if its annotation says so:
 
@@ -26,25 +26,30 @@ from electionlab.cluster.protocols import PROTOCOLS
 # --- options that several commands have -----------------------------------------------------------
 
 ProtocolName = Annotated[
-    str, typer.Argument(metavar="PROTOCOL", help=f"Its name: {', '.join(PROTOCOLS)}.")
+    str, typer.Argument(metavar="PROTOCOL", help=f"One of {', '.join(PROTOCOLS)}.")
 ]
-Nodes = Annotated[int, typer.Option("--nodes", "-n", help="How many members.")]
+Nodes = Annotated[int, typer.Option("--nodes", "-n", help="Number of nodes.")]
 ProtocolOptions = Annotated[
     list[str] | None,
-    typer.Option("--option", "-o", metavar="NAME=VALUE", help="An option of the protocol."),
+    typer.Option(
+        "--option",
+        "-o",
+        metavar="NAME=VALUE",
+        help="Set a protocol option; see `electionlab list`.",
+    ),
 ]
-Seed = Annotated[int, typer.Option(help="Fixes everything that chance decides; 0 and up.")]
-Threads = Annotated[int, typer.Option(help="Threads; 0: all cores.")]
+Seed = Annotated[int, typer.Option(help="Random seed. The same seed gives the same result.")]
+Threads = Annotated[int, typer.Option(help="Number of threads; 0 uses all cores.")]
 AsJson = Annotated[bool, typer.Option("--json", help="Print one JSON document instead of text.")]
-Quiet = Annotated[bool, typer.Option("--quiet", "-q", help="No progress bar.")]
+Quiet = Annotated[bool, typer.Option("--quiet", "-q", help="Hide the progress bar.")]
 PlotFile = Annotated[
-    Path | None, typer.Option("--plot", metavar="FILE", help="Draw it: .png, .svg or .pdf.")
+    Path | None, typer.Option("--plot", metavar="FILE", help="Save a picture (.png, .svg or .pdf).")
 ]
 SaveFile = Annotated[
     Path | None, typer.Option("--save", metavar="FILE", help="Save the run for `replay`.")
 ]
 CsvFile = Annotated[
-    Path | None, typer.Option("--csv", metavar="FILE", help="Write every figure as a table.")
+    Path | None, typer.Option("--csv", metavar="FILE", help="Save the results as a CSV table.")
 ]
 
 # --- options that are parameters of the library ---------------------------------------------------
@@ -93,7 +98,7 @@ def _helps(source: Callable[..., Any]) -> dict[str, str]:
         )
         found.update(entries)
     return {
-        name: re.sub(r"\s+", " ", text.replace("`", "")).replace("None:", "not given:")
+        name: re.sub(r"\s+", " ", text.replace("`", "")).replace("None:", "if omitted:")
         for name, text in found.items()
     }
 
@@ -151,7 +156,7 @@ def taken(source: Callable[..., Any], names: str = "", **others: str) -> Taken:
 
 
 def command(function: Callable[..., None]) -> Callable[..., None]:
-    """A function as typer takes it: with an option for each parameter that it takes together."""
+    """Wraps a function for typer, expanding each `taken` parameter into its options."""
     hints = get_type_hints(function, include_extras=True)
     groups: dict[str, Taken] = {}
     parameters = []

@@ -27,7 +27,7 @@ PICTURES = (".png", ".svg", ".pdf")
 
 
 def forget_stdout() -> None:
-    """For when nobody reads what is still to come: it goes nowhere."""
+    """Discards further output, after the reader has closed the pipe."""
     os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
 
 
@@ -68,7 +68,7 @@ def _clean(value: Any) -> Any:
 
 
 def print_json(value: Any) -> None:
-    """One document of standard JSON, without characters that a terminal would obey."""
+    """Prints one standard JSON document, with terminal control characters escaped."""
     text = json.dumps(_clean(value), indent=2, ensure_ascii=False, allow_nan=False)
     if not text.replace("\n", "").isprintable():
         text = "".join(c if c.isprintable() or c == "\n" else json.dumps(c)[1:-1] for c in text)
@@ -76,7 +76,7 @@ def print_json(value: Any) -> None:
 
 
 def print_lines(text: str, *, err: bool = False) -> None:
-    """A text that came from outside, as it is but for what a terminal would obey."""
+    """Prints untrusted text, with terminal control characters escaped."""
     for line in text.removesuffix("\n").split("\n"):
         typer.echo("\t".join(shown(part, len(part)) for part in line.split("\t")), err=err)
 
@@ -89,9 +89,9 @@ def check_targets(*, plot: Path | None = None, **others: Path | None) -> None:
         if path is not None and not path.parent.is_dir():
             raise ValueError(f"--{name} {str(path)!r}: there is no folder {str(path.parent)!r}")
         if path is not None and path.is_dir():
-            raise ValueError(f"--{name} {str(path)!r}: must be a file, this is a folder")
+            raise ValueError(f"--{name} {str(path)!r}: must be a file, not a folder")
         if path is not None and name != "plot" and plot is not None and path == plot:
-            raise ValueError(f"--{name} {str(path)!r}: must be another file than --plot's")
+            raise ValueError(f"--{name} {str(path)!r}: must differ from the --plot file")
 
 
 def write_file(name: str, path: Path, write: Callable[[Path], object]) -> None:
@@ -128,7 +128,7 @@ def report_run(
     """Tells a run that is over, draws it if asked to, and ends the command."""
     trace = cluster.trace
     outcome = outcome_of(cluster)
-    if plot is not None:  # before any text, of which a reader may have seen enough
+    if plot is not None:  # first, because the reader may close the pipe during the text
         save_picture(trace.plot, plot)
     try:
         _print_run(cluster, outcome, as_json=as_json, quiet=quiet, everything=everything)

@@ -34,16 +34,15 @@ from electionlab.cluster.network import Machine, Network
 from electionlab.cluster.outside import Budget, OutsideError, read_text, shown
 from electionlab.cluster.protocols import PROTOCOLS
 
-#: What the exit of a run says.
+#: The exit codes of `run` and `replay`.
 EXITS = (
-    "Exit codes: 0 done; 1 ran, but without a leader at the end or with a broken invariant; "
-    "2 wrong use."
+    "Exit codes: 0 success; 1 the run ended without a leader or broke an invariant; 2 usage error."
 )
 #: Without --until, a run ends when all agree, or so long after the last fault.
 SETTLE_MS = 5_000.0
 
-Everything = Annotated[bool, typer.Option("--all", help="Also tell routine steps: heartbeats.")]
-Quiet = Annotated[bool, typer.Option("--quiet", "-q", help="Only the outcome and the measures.")]
+Everything = Annotated[bool, typer.Option("--all", help="Also show routine steps (heartbeats).")]
+Quiet = Annotated[bool, typer.Option("--quiet", "-q", help="Print only the summary.")]
 NetworkOptions = Annotated[
     Network,
     taken(
@@ -68,18 +67,18 @@ def run(
         str,
         typer.Option(
             metavar="TIME",
-            help="Run so long. Without it: until after the last fault every live node names one "
-            "leader, at most 5s after that fault.",
+            help="Stop at this time. By default the run continues after the last fault until all "
+            "live nodes follow one leader, for at most 5s.",
         ),
     ] = "",
     option: ProtocolOptions = None,
     initial_leader: Annotated[
-        int | None, typer.Option(metavar="NODE", help="Start with this leader in office.")
+        int | None, typer.Option(metavar="NODE", help="Start with this node as the leader.")
     ] = None,
     one_leader: Annotated[
         bool,
         typer.Option(
-            "--one-leader-at-a-time", help="Two nodes that act as leader at once are a failure."
+            "--one-leader-at-a-time", help="Fail if two nodes act as leader at the same time."
         ),
     ] = False,
     as_json: AsJson = False,
@@ -90,9 +89,10 @@ def run(
         Path | None, typer.Option("--trace", metavar="FILE", help="Save the run for `replay`.")
     ] = None,
 ) -> None:
-    """Run a protocol in a simulated cluster and tell what happens, event by event.
+    """Simulate a cluster and show what happens, event by event.
 
-    Times are 500ms, 2s, 250us; a bare number is in ms. Faults may be given several times.
+    Write times as 500ms, 2s or 250us, and ranges as 5ms:10ms. A bare number means milliseconds. You
+    can repeat fault options such as --crash.
 
     \b
     Examples:
@@ -121,13 +121,13 @@ def run(
 
 
 def replay(
-    file: Annotated[Path, typer.Argument(help="A trace that `run --trace` or Python saved.")],
+    file: Annotated[Path, typer.Argument(help="A trace saved by `run --trace` or from Python.")],
     as_json: AsJson = False,
     everything: Everything = False,
     quiet: Quiet = False,
     plot: PlotFile = None,
 ) -> None:
-    """Run a saved trace again, check that every step comes out the same, and tell it.
+    """Replay a saved trace and verify every step.
 
     \b
     Example:
@@ -139,12 +139,14 @@ def replay(
 
 def scenario(
     files: Annotated[list[Path], typer.Argument(help="Scenario files.")],
-    quiet: Annotated[bool, typer.Option("--quiet", "-q", help="Only which files hold.")] = False,
+    quiet: Annotated[bool, typer.Option("--quiet", "-q", help="Do not print the runs.")] = False,
     rewrite: Annotated[
-        bool, typer.Option("--rewrite", help="Put what came out into the files.")
+        bool, typer.Option("--rewrite", help="Update the files with the actual output.")
     ] = False,
 ) -> None:
-    """Play scenarios: runs as text, with the output that they must have.
+    """Run scenario files and check their expected output.
+
+    A scenario is a text file of commands, each followed by the output that it should produce.
 
     \b
     Example:
@@ -188,7 +190,7 @@ def _difference(written: list[str], played: list[str]) -> Iterator[str]:
 
 
 def list_protocols(as_json: AsJson = False) -> None:
-    """List the protocols: what each is, its source, its cost and its options.
+    """List the protocols with their sources, costs and options.
 
     \b
     Example:

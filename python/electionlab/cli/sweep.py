@@ -28,7 +28,7 @@ from electionlab.sweeps.formulas import FORMULAS
 from electionlab.sweeps.result import Sweep
 from electionlab.sweeps.sweep import Precision, sweep
 
-EXITS = "Exit codes: 0 done; 2 wrong use; 130 interrupted (--resume goes on)."
+EXITS = "Exit codes: 0 success; 2 usage error; 130 interrupted (continue with --resume)."
 
 #: Entries of a sweep's file, and of its tables.
 _ENTRIES = (
@@ -46,7 +46,7 @@ def read_toml(path: Path) -> dict[str, Any]:
     """The content of a sweep's file.
 
     Raises:
-        ValueError: It is no TOML.
+        ValueError: It is not valid TOML.
         OSError: It cannot be read.
     """
     if sys.version_info >= (3, 11):
@@ -56,9 +56,9 @@ def read_toml(path: Path) -> dict[str, Any]:
     try:
         return tomllib.loads(read_text(path).decode())
     except OutsideError as error:
-        raise ValueError(f"{path}: is no sweep: {error}") from None
+        raise ValueError(f"{path}: not a sweep file: {error}") from None
     except (tomllib.TOMLDecodeError, RecursionError) as error:
-        raise ValueError(f"{path}: is no TOML: {error}") from None
+        raise ValueError(f"{path}: not valid TOML: {error}") from None
 
 
 def _setting(value: Any) -> Any:
@@ -94,7 +94,7 @@ def _table(document: Mapping[str, Any], name: str) -> dict[str, Any]:
 
 
 def _made(name: str, cls: Any, given: Mapping[str, Any]) -> Any:
-    """An object of keyword arguments; one that it has not is named."""
+    """Creates an object from keyword arguments, and reports an unknown one by name."""
     try:
         return cls(**given)
     except TypeError as error:
@@ -123,7 +123,7 @@ def _moment(entry: Any) -> tuple[Any, Any]:
     """{at_ms = 500, action = "crash", node = "leader"} of a schedule."""
     if not isinstance(entry, Mapping) or not {"at_ms", "action"} <= set(entry):
         raise ValueError(
-            f"experiment.actions={entry!r}: must be such as "
+            f"experiment.actions={entry!r}: must look like "
             '{ at_ms = 500, action = "crash", node = "leader" }'
         )
     action = {key: value for key, value in entry.items() if key != "at_ms"}
@@ -134,7 +134,7 @@ def _over(document: Mapping[str, Any]) -> Any:
     """What is swept, in the one way that the file has chosen."""
     chosen = [way for way in _WAYS if way in document]
     if len(chosen) > 1:
-        raise ValueError(f"{' and '.join(chosen)}: must be only one of them")
+        raise ValueError(f"{' and '.join(chosen)}: give only one of them")
     if not chosen:
         return ()
     way = chosen[0]
@@ -169,7 +169,9 @@ def sweep_arguments(document: Mapping[str, Any]) -> dict[str, Any]:
         del document["scenario"]
     for name in document:
         if name not in _ENTRIES:
-            raise ValueError(f"{name}: is no entry of a sweep; these are: {', '.join(_ENTRIES)}")
+            raise ValueError(
+                f"{name}: unknown entry; a sweep file may contain {', '.join(_ENTRIES)}"
+            )
     if "protocol" not in document:
         raise ValueError('protocol: must be given, such as protocol = "raft"')
     options = _table(document, "options")
@@ -198,27 +200,27 @@ def sweep_arguments(document: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def sweep_command(
-    file: Annotated[Path, typer.Argument(help="What to sweep; docs/sweeps.md tells how.")],
+    file: Annotated[Path, typer.Argument(help="The sweep's TOML file; see docs/sweeps.md.")],
     out: Annotated[
-        Path, typer.Option("--out", metavar="FILE", help="Where the trials go: a .parquet file.")
+        Path, typer.Option("--out", metavar="FILE", help="The .parquet file for the results.")
     ],
     resume: Annotated[
-        bool, typer.Option("--resume", help="Go on where an earlier run was ended.")
+        bool, typer.Option("--resume", help="Continue an interrupted sweep.")
     ] = False,
     threads: Threads = 0,
     trials: Annotated[
-        int | None, typer.Option(help="Trials of each point, instead of the file's.")
+        int | None, typer.Option(help="Trials per point. Overrides the file.")
     ] = None,
-    seed: Annotated[int | None, typer.Option(help="The seed, instead of the file's.")] = None,
+    seed: Annotated[int | None, typer.Option(help="Random seed. Overrides the file.")] = None,
     as_json: AsJson = False,
     quiet: Annotated[
-        bool, typer.Option("--quiet", "-q", help="No progress bar and no table.")
+        bool, typer.Option("--quiet", "-q", help="Hide the progress bar and the table.")
     ] = False,
 ) -> None:
-    """Run the trials that a TOML file describes, and write them to a Parquet file.
+    """Run a parameter sweep that is described in a TOML file.
 
-    While it runs, finished trials are in a journal beside it, FILE.journal: whatever ends the run,
-    --resume goes on there, and the result is the same to the byte.
+    During the sweep, finished trials are saved in a .journal file next to the output. If the sweep
+    is interrupted for any reason, --resume continues it and gives exactly the same result.
 
     \b
     Examples:
@@ -234,7 +236,8 @@ def sweep_command(
     journal = out.with_name(out.name + ".journal")
     if journal.exists() and not resume:
         raise ValueError(
-            f"{journal}: an earlier run was ended; --resume goes on with it, or remove it"
+            f"{journal}: an earlier run was interrupted; continue with --resume, or remove this "
+            "file"
         )
     result = sweep(
         **arguments,
@@ -245,7 +248,8 @@ def sweep_command(
     )
     if result.interrupted:
         typer.echo(
-            f"interrupted: {len(result):,} trials are in {journal}; --resume goes on", err=True
+            f"interrupted: {len(result):,} trials are in {journal}; continue with --resume",
+            err=True,
         )
         raise typer.Exit(130)
     write_file("out", out, result.to_parquet)
@@ -281,37 +285,41 @@ def table_of(result: Sweep) -> str:
 
 
 def plot_command(
-    file: Annotated[Path, typer.Argument(help="A result that `sweep` wrote.")],
+    file: Annotated[Path, typer.Argument(help="A .parquet file written by `sweep`.")],
     measure: Annotated[
-        str, typer.Option("--measure", "-m", help="Which column: agreed_ms, split_votes, ...")
+        str, typer.Option("--measure", "-m", help="The measure to plot, such as split_votes.")
     ] = "agreed_ms",
     x: Annotated[
-        str, typer.Option("--x", metavar="NAME", help="Swept name to the right: curves over it.")
+        str, typer.Option("--x", metavar="NAME", help="Swept parameter for the x axis.")
     ] = "",
     y: Annotated[
-        str, typer.Option("--y", metavar="NAME", help="Swept name upwards, with --x: a map.")
+        str, typer.Option("--y", metavar="NAME", help="Swept parameter for the y axis.")
     ] = "",
     statistic: Annotated[
-        str, typer.Option(help="mean, median, p99 and the like, or share (of trials above 0).")
+        str,
+        typer.Option(help="mean, median, a percentile such as p99, or share (of trials above 0)."),
     ] = "median",
     formula: Annotated[
-        str, typer.Option(help=f"The closed form beside the curves: {', '.join(FORMULAS)}.")
+        str, typer.Option(help=f"Also draw a formula's prediction: {', '.join(FORMULAS)}.")
     ] = "",
     pool: Annotated[
         list[str] | None,
-        typer.Option(metavar="NAME", help="Swept name whose trials are taken together."),
+        typer.Option(metavar="NAME", help="Combine the trials for all values of this parameter."),
     ] = None,
     out: Annotated[
         Path | None,
-        typer.Option("--out", metavar="FILE", help="The picture; without it: FILE's name, .png."),
+        typer.Option(
+            "--out", metavar="FILE", help="The picture to write. Default: the input name with .png."
+        ),
     ] = None,
     log: Annotated[
-        bool, typer.Option("--log", help="Distributions on a logarithmic axis.")
+        bool, typer.Option("--log", help="Draw distributions on a logarithmic axis.")
     ] = False,
 ) -> None:
-    """Draw a sweep's result: distributions, curves over one swept value, or a map over two.
+    """Plot the results of a sweep.
 
-    Without --x: the distribution of the measure at every point.
+    By default, draws the distribution of the measure at every point. With --x, draws curves over
+    that parameter. With both --x and --y, draws a heat map.
 
     \b
     Examples:
@@ -328,7 +336,7 @@ def plot_command(
     if y and not x:
         raise ValueError("--y: needs --x as well")
     if (formula or pool) and (y or not x):
-        raise ValueError("--formula, --pool: are for curves, with --x and without --y")
+        raise ValueError("--formula, --pool: apply only to curves, with --x and without --y")
     result = Sweep.read_parquet(file)
     if not x:
         save_picture(lambda: result.plot_ecdf(measure, log=log), target)
