@@ -1,1 +1,1 @@
-"""A room."""
+"""The model checker, which tries every order of events."""

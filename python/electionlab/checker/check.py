@@ -1,4 +1,4 @@
-"""Every order of events to a bound: proofs within it, or the shortest run that breaks something.
+"""Explores every order of events within bounds, to find the shortest run that breaks an invariant.
 
 >>> import electionlab as el
 >>> result = el.check(el.Raft(nodes=3), bounds=el.Bounds(epoch=1, copies=1))
@@ -26,23 +26,24 @@ from electionlab.cluster.user_protocol import UserProtocol
 
 @dataclasses.dataclass(frozen=True, kw_only=True)
 class Budget:
-    """Faults that the checker may choose, and how often in a run; ``"unlimited"``: uncounted.
+    """The faults that the checker may inject in a run. Each count may also be ``"unlimited"``.
 
     Attributes:
-        crashes: Nodes that stop; they keep what their disks have.
-        restarts: Of nodes that crashed.
-        reboots: Crash and restart in one step: fewer states than a crash and a restart apart.
-        lost_disks: Restarts that find an empty disk.
-        losses: Messages lost.
-        duplicates: Second copies of messages in flight.
-        pauses: Nodes that stand still; each may go on at any moment.
-        partitions: How often the network is cut; each cut may heal at any moment.
-        partition_family: Which partitions there are, ``[[{1}, {2, 3}], ...]``; None: every split
-            in two, services included.
-        one_way: Also cuts in one direction only.
-        heals: Cuts may end, and in `check_eventually` do; False: a cut stays.
-        cut_from_start: The first partition of `partition_family` is there from the start, besides
-            those that `partitions` counts.
+        crashes: Maximum number of crashes. A crashed node keeps its disk.
+        restarts: Maximum number of restarts of crashed nodes.
+        reboots: Maximum number of reboots. A reboot is a crash and a restart in a single step, so
+            it produces fewer states.
+        lost_disks: Maximum number of restarts with an empty disk.
+        losses: Maximum number of lost messages.
+        duplicates: Maximum number of duplicated messages.
+        pauses: Maximum number of pauses. A paused node may resume at any moment.
+        partitions: Maximum number of partitions. A partition may heal at any moment.
+        partition_family: The partitions to try, such as ``[[{1}, {2, 3}], ...]``. The default is
+            every split into two groups, including services.
+        one_way: Also try partitions that block only one direction.
+        heals: Whether partitions can heal. If true, `check_eventually` assumes that they do.
+        cut_from_start: Start with the first partition of `partition_family` in place. It does not
+            count towards `partitions`.
     """
 
     crashes: int | str = 0
@@ -61,21 +62,20 @@ class Budget:
 
 @dataclasses.dataclass(frozen=True, kw_only=True)
 class Bounds:
-    """Where the exploration ends; None: nowhere. What a bound cuts off, the result names.
+    """Limits on a search. None means no limit.
 
-    Without any, a search ends when it takes 1 GB.
+    The result lists the bounds that cut the search short. By default only memory is limited.
 
     Attributes:
-        epoch: No node goes beyond this term, ballot, view, ...; in `check_eventually`, where a
-            protocol tells which of its fields are epochs, counted from the least that a node or a
-            message still has: a bound on how far they are apart.
-        depth: Steps from the start.
-        messages: In flight at once.
-        copies: Equal messages in flight; a further one adds nothing. Without this bound a leader
-            that repeats its heartbeats has no end of states.
-        states: Different states seen; the search stops soon after.
-        seconds: Time of the search, which stops soon after.
-        memory_bytes: Memory of the states, 1 GB by default; the search stops soon after.
+        epoch: Highest epoch (term, ballot or view) that a node may reach. In `check_eventually`, if
+            the protocol declares its epoch fields, it counts from the lowest epoch still in use.
+        depth: Maximum number of steps in a run.
+        messages: Maximum number of messages in flight at once.
+        copies: Maximum number of identical messages in flight; further copies are ignored. Without
+            this bound, repeated heartbeats produce infinitely many states.
+        states: Stop soon after this many distinct states.
+        seconds: Stop soon after this many seconds.
+        memory_bytes: Stop soon after the states use this much memory, 1 GB by default.
     """
 
     epoch: int | None = None
@@ -89,22 +89,23 @@ class Bounds:
 
 @dataclasses.dataclass(frozen=True, kw_only=True)
 class Timing:
-    """Time in whole ticks, for protocols whose safety rests on it.
+    """A model of time in whole ticks, for protocols whose safety depends on timing.
 
-    Where a duration is no whole number of ticks its bounds are widened, so that nothing that can
-    happen is left out.
+    If a duration is not a whole number of ticks, its range is widened so that no possible behaviour
+    is missed.
 
     Attributes:
-        tick_ms: Length of a tick.
-        one_way_delay_ms: How long a message takes, at least and at most.
-        clock_drift: Timers run at rates within 1 - drift and 1 + drift, each time others; at most
-            0.9. A protocol that reads its clock needs `rates` instead.
-        rates: How fast each node's clock goes, and its timers on it, ``{1: 1.25, 2: 0.8}``; 1 for
-            the others; from 0.5 to 1.5. A tick must be a whole number of nanoseconds on each.
-        horizon_ms: How far back a moment of a clock is told apart from earlier ones. None: twice
-            the longest time among the protocol's options and the longest delay.
-        until_ms: Explore no longer than this, and let clocks show the time since the start: for
-            protocols that do things at certain times of their clocks. None: without end.
+        tick_ms: The length of a tick.
+        one_way_delay_ms: The message delay, as a constant or a (min, max) pair.
+        clock_drift: Each time a timer is set, it may run at any rate from 1 - drift to 1 + drift.
+            The maximum is 0.9. A protocol that reads its clock needs `rates` instead.
+        rates: The speed of each node's clock and timers, such as ``{1: 1.25, 2: 0.8}``. Rates range
+            from 0.5 to 1.5 and default to 1. A tick must be a whole number of nanoseconds on every
+            clock.
+        horizon_ms: Clock readings older than this are treated as equal. The default is twice the
+            longest time among the protocol's options and the longest delay.
+        until_ms: Explore only up to this time, with clocks that show the time since the start. Use
+            it for protocols that act at fixed clock times. By default there is no limit.
     """
 
     tick_ms: float = 10.0
@@ -119,7 +120,7 @@ class CheckError(RuntimeError):
     """A handler or a predicate failed while the checker ran it.
 
     Attributes:
-        result: What was found before.
+        result: The results up to the failure.
     """
 
     def __init__(self, message: str, result: CheckResult | EventualResult) -> None:
@@ -135,35 +136,35 @@ StepPredicate = Callable[[CheckedState, CheckedState], bool]
 
 
 class CheckResult:
-    """What a check found.
+    """The result of `check`.
 
     Attributes:
-        protocol: What was checked.
-        invariants: Names of all that was asked to hold always.
-        states: Different states seen, the start included; with symmetry, of each orbit one. Of
-            walks and swarms: states looked at, again if seen again.
-        transitions: Steps that could be taken in them.
-        terminal: States in which none could.
-        with_leader: States in which a node acts as leader.
-        depth: Steps to the last new state.
-        levels: New states by their distance from the start.
-        exhausted: Every state within the bounds was seen.
-        bounds_hit: Which bounds cut something off: "epoch", "depth", "messages", "copies",
-            "states", "seconds", "memory", "runs"; "time" (`Timing.until_ms`); "clock"
-            when a handler does something else at another time: without `Timing` all clocks stand at
-            0, and with it they are followed if handlers only look how far moments are apart;
-            "draws" when a handler draws by lot in a way that is not explored.
-        interrupted: It was told to stop.
-        by_signal: By Ctrl-C.
-        counterexamples: One run for each invariant that was found broken; a shortest one if the
-            search was breadth first.
-        witnesses: Of each name in `sometimes` a run to such a state, or None.
-        seconds: What the search took.
-        peak_bytes: Memory of the states.
-        omission_probability: That two different states had one fingerprint and one of them was
-            passed over, at most; 0 when exact.
-        collisions: When exact: fingerprints that belonged to several states.
-        shortest: No run found is longer than need be.
+        protocol: The protocol that was checked.
+        invariants: The names of the invariants that were checked.
+        states: The number of distinct states, including the initial one. With symmetry, equivalent
+            states count once. Walks and swarms count every visit to a state.
+        transitions: The number of steps that were possible in these states.
+        terminal: The number of states with no possible step.
+        with_leader: The number of states in which a node acts as leader.
+        depth: The number of steps to the last new state.
+        levels: The number of new states at each distance from the start.
+        exhausted: Whether every state within the bounds was explored.
+        bounds_hit: The bounds that cut the search short: "epoch", "depth", "messages", "copies",
+            "states", "seconds", "memory", "runs" or "time" (`Timing.until_ms`). "clock" means that
+            a handler would behave differently at another clock reading. Without `Timing` all clocks
+            stay at 0, and with it only differences between readings are modelled. "draws" means
+            that a handler makes a random choice that is not explored.
+        interrupted: Whether the search was stopped on request.
+        by_signal: Whether Ctrl-C stopped it.
+        counterexamples: One run for each violated invariant. A breadth-first search finds a
+            shortest one.
+        witnesses: For each name in `sometimes`, a run that reaches such a state, or None.
+        seconds: How long the search took.
+        peak_bytes: The peak memory used for states.
+        omission_probability: An upper bound on the probability that a state was skipped because it
+            had the same fingerprint as another. It is 0 for an exact search.
+        collisions: In an exact search, the number of fingerprints that several states shared.
+        shortest: Whether the runs found are guaranteed to be as short as possible.
     """
 
     def __init__(
@@ -209,21 +210,21 @@ class CheckResult:
         self._report: _core.CheckReport | None = report
 
     def __getstate__(self) -> dict[str, Any]:
-        return self.__dict__ | {"_report": None}  # the engine's part does not travel
+        return self.__dict__ | {"_report": None}  # the engine's report cannot be pickled
 
     def graph(self, limit: int = 60) -> StateGraph:
-        """The states nearest to the start and the steps between them, to be drawn.
+        """Returns a graph of the states nearest to the start, for drawing.
 
         Args:
-            limit: At most so many states, 1 to 100,000.
+            limit: The maximum number of states, from 1 to 100,000.
 
         Raises:
             ValueError: ``limit`` is out of range, or the result was pickled.
-            CheckError: A handler or a predicate raised.
+            CheckError: A handler or a predicate raised an exception.
         """
         most = whole_number("limit", limit, 1, 100_000)
         if self._report is None:
-            raise ValueError("result: was pickled, and has its figures and runs only")
+            raise ValueError("result: was pickled, so it has only its statistics and runs")
         try:
             found = self._report.graph(most)
         except Exception as failure:
@@ -232,22 +233,22 @@ class CheckResult:
 
     @property
     def bounds(self) -> Bounds:
-        """What was asked as bounds."""
+        """The bounds that the search was given."""
         return Bounds(**self._asked["bounds"])
 
     @property
     def violated(self) -> bool:
-        """Whether an invariant was found broken."""
+        """Whether the search found a violation."""
         return bool(self.counterexamples)
 
     @property
     def proved(self) -> bool:
-        """Whether every state there is was seen, and none breaks anything; no bound was hit."""
+        """Whether all reachable states were explored without a violation or hitting a bound."""
         return self.exhausted and not self.bounds_hit and not self.violated
 
     @property
     def counterexample(self) -> Run | None:
-        """The first of `counterexamples`; None: nothing was found broken."""
+        """The first of `counterexamples`, or None if there is none."""
         return self.counterexamples[0] if self.counterexamples else None
 
     def __repr__(self) -> str:
@@ -255,7 +256,7 @@ class CheckResult:
 
     @property
     def verdict(self) -> str:
-        """What was found, in a line."""
+        """A one-line summary of the result."""
         if self.counterexamples:
             run = self.counterexamples[0]
             more = "" if self.shortest else ", perhaps in fewer"
@@ -265,29 +266,33 @@ class CheckResult:
         if self.exhausted:
             bounds, timing = self._asked["bounds"], self._asked["timing"] or {}
             others = {
-                "clock": "clocks that show other times" if timing else "clocks that stand",
-                "draws": "one seed's draws",
+                "clock": "the modelled clock readings" if timing else "frozen clocks",
+                "draws": "one seed's random choices",
                 "time": f"{timing.get('until_ms')} ms",
             }
             said = ", ".join(
                 others.get(name) or f"{name} <= {bounds[name]}" for name in self.bounds_hit
             )
-            return f"nothing is violated within {said}: no proof beyond"
+            return (
+                f"nothing is violated within the bounds ({said}); this proves nothing beyond them"
+            )
         if self.interrupted:
-            return "nothing is violated so far: it was stopped"
+            return "nothing is violated so far, but the search was stopped"
         if self.witnesses and None not in self.witnesses.values() and not self.invariants:
-            return "all that was wanted was found"
-        return "nothing is violated so far: bound hit: " + ", ".join(self.bounds_hit)
+            return "every requested state was found"
+        return ("nothing is violated so far, but the search hit a bound: ") + ", ".join(
+            self.bounds_hit
+        )
 
     def __str__(self) -> str:
         passed_over = ""
         if self.omission_probability:
             passed_over = (
-                f"; a state was passed over with probability below {self.omission_probability:.1g}"
+                f"; the probability of a missed state is below {self.omission_probability:.1g}"
             )
         lines = [
             f"{self.protocol!r}: {self.verdict}",
-            f"  asked: {', '.join(self.invariants) or 'nothing'}",
+            f"  checked: {', '.join(self.invariants) or 'nothing'}",
             f"  {self.states:,} states, {self.transitions:,} steps between them, to depth "
             f"{self.depth}; {self.seconds:.2f} s, {self.peak_bytes / 1e6:.1f} MB{passed_over}",
         ]
@@ -357,7 +362,7 @@ def _request(
     commands: Iterable[Action],
     initial_leader: int | None,
 ) -> dict[str, Any]:
-    """What every kind of check is asked."""
+    """Builds the part of the request that all kinds of check share."""
     if not isinstance(protocol, (Protocol, UserProtocol)):
         raise ValueError(f"protocol={protocol!r}: must be a protocol such as electionlab.Raft(3)")
     for name, value, kind in (
@@ -457,60 +462,62 @@ def check(
     debug: bool = False,
     progress: bool | Told | None = None,
 ) -> CheckResult:
-    """Explores every order of events of a protocol, to a bound.
+    """Checks a protocol's invariants under every order of events, within bounds.
 
-    The code that is explored is that of the simulator. Time is left out: a message may arrive, and
-    an armed timer fire, at any moment. So what holds here holds for any delays and time-outs; and a
-    protocol whose safety rests on time will be refuted.
+    The checker runs the same protocol code as the simulator. By default it ignores time, so a
+    message may arrive and a running timer may fire at any moment. An invariant that holds then
+    holds for all delays and timeouts. A protocol whose safety depends on time will fail the check
+    unless you pass ``timing``.
 
     Args:
-        protocol: `Raft(nodes=3)`, or a `UserProtocol`.
-        invariants: What must hold always: names (``"one_leader_per_epoch"``,
-            ``"one_leader_at_a_time"``, promises and properties of the protocol, see
-            ``protocol.about``) and functions of a `CheckedState`. None: all that the protocol
-            promises, and one leader per epoch if it has epochs.
-        faults: What may go wrong, and how often; None: nothing.
-        bounds: Where the exploration ends; None: when it takes 1 GB. Protocols with rising epochs
-            have no end of states.
-        timing: Messages take as long as it says, and timers as long as the protocol says. None: a
-            message may arrive, and an armed timer fire, at any moment.
-        network: "multiset": any message in flight may arrive next; "fifo": of each link the one
-            sent first; "duplicating": as multiset, and what arrived may arrive again for ever.
-        between: What must hold of each step: functions of the `CheckedState` before it and the one
-            after it, by name. The slowest kind: a call for each step.
-        sometimes: What should be reachable: functions of a `CheckedState`, by name. It shows that a
-            check is not vacuous.
-        commands: What clients may ask: ``[el.command(1, "Propose", value=7)]``; each is given at
-            most once, at any moment.
-        initial_leader: A warm start: everybody has just heard from this leader.
-        symmetry: Take states that differ by the names of the nodes only for one. For protocols that
-            declare that they treat all nodes alike.
-        drop_stale: Take messages out of flight that can do nothing any more: far fewer states, and
-            the same states of nodes. For protocols that tell which they are; with `debug` what they
-            tell is checked.
-        search: "breadth": by distance from the start, so that the run found is a shortest one;
-            "depth": one run to its end, then back; "walks": `runs` random runs, of at most
-            ``bounds.depth`` steps (200 if there is no such bound); "swarm": `runs` small
-            depth-first searches in random order, 16 at a time, each time twice as deep and as large
-            (Holzmann, Joshi and Groce 2011).
-        exact: Keep and compare whole states instead of 64-bit fingerprints: slower, and none is
-            passed over. For "breadth", without `symmetry`; one thread.
-        runs: Of walks and swarms; None: 1000 walks, 128 searches of a swarm.
-        seed: Of walks and swarms, a whole number from 0 to 2^62.
-        stop_at_first: Stop at the first violation; else go on, and give a run for each invariant.
-        threads: None: all cores. The result does not depend on it. Protocols and predicates in
-            Python use one.
-        debug: Run each handler twice, and tell when it is not deterministic.
-        progress: Whether to show a live line; None: if it takes longer than 2 s. A function is
-            called now and then with a dict: states, transitions, depth, frontier, bytes, seconds;
-            returning False stops the search.
+        protocol: The protocol to check, such as `Raft(nodes=3)` or a `UserProtocol`.
+        invariants: What must always hold, as functions of a `CheckedState` or as names:
+            ``"one_leader_per_epoch"``, ``"one_leader_at_a_time"``, or a promise or property from
+            ``protocol.about``. The default is all of the protocol's promises, plus one leader per
+            epoch if it has epochs.
+        faults: Which faults may occur, and how often. By default there are none.
+        bounds: Limits on the search. By default it stops at 1 GB of memory. A protocol whose epochs
+            keep rising has infinitely many states.
+        timing: Model time, using these message delays and the protocol's own timeouts.
+        network: The order of delivery. With "multiset", any message in flight may arrive next. With
+            "fifo", each link delivers in order. "duplicating" is like "multiset", but a message may
+            arrive any number of times.
+        between: What must hold for every step, as named functions of the `CheckedState` before and
+            after it. This is the slowest kind of check, because it makes a call per step.
+        sometimes: What should be reachable, as named functions of a `CheckedState`. Use it to show
+            that a check is not vacuous.
+        commands: Commands that clients may issue, such as ``[el.command(1, "Propose", value=7)]``.
+            Each is issued at most once, at any moment.
+        initial_leader: Start as if every node had just heard from this leader.
+        symmetry: Merge states that differ only in how the nodes are numbered. The protocol must
+            declare that it treats all nodes alike.
+        drop_stale: Discard messages that can no longer have an effect. This reaches the same node
+            states with a much smaller search. The protocol must declare which messages are stale.
+        search: The search strategy. "breadth" (breadth-first) finds a shortest run. "depth" is
+            depth-first. "walks" tries random runs up to the depth bound, 200 steps by default.
+            "swarm" runs small randomised depth-first searches in batches of 16, doubling their
+            depth and size with each batch (Holzmann, Joshi and Groce 2011).
+        exact: Compare whole states instead of 64-bit fingerprints. This is slower and uses one
+            thread, but never misses a state. Requires a "breadth" search without `symmetry`.
+        runs: Number of random walks (1000 by default) or swarm searches (128 by default).
+        seed: Random seed for walks and swarms, from 0 to 2^62.
+        stop_at_first: Stop at the first violation. If false, find a run for each violated
+            invariant.
+        threads: The number of threads, by default one per core. It does not affect the result.
+            Protocols and predicates written in Python use one thread.
+        debug: Run each handler twice to detect nondeterminism. With `drop_stale`, also verify that
+            the discarded messages are really stale.
+        progress: Whether to show progress. By default it appears after 2 s. If you pass a function,
+            it is called periodically with a dict (states, transitions, depth, frontier, bytes,
+            seconds) and can return False to stop the search.
 
     Returns:
-        What was found. Ctrl-C ends a search as well, and what is known comes back.
+        The result. If you stop the search with Ctrl-C, it holds what was found so far.
 
     Raises:
         ValueError: An argument is unknown or out of range; the message names it.
-        CheckError: A handler or a predicate raised; its ``result`` has what was found before.
+        CheckError: A handler or a predicate raised an exception. The error's ``result`` holds what
+            was found until then.
     """
     if isinstance(invariants, str) or callable(invariants):
         invariants = [invariants]
@@ -550,22 +557,23 @@ def check(
 
 
 class EventualResult:
-    """Whether something happens in the end, in every fair run.
+    """The result of `check_eventually`: whether every fair run reaches a goal.
 
     Attributes:
-        protocol: What was checked.
-        goal: What should happen.
-        states: Different states seen before it has happened.
-        transitions: Steps that could be taken in them.
-        exhausted: All of them were seen.
-        interrupted: It was told to stop.
-        bounds_hit: Which bounds cut something off.
-        prefix: The steps to a circle, or to a state in which nothing must happen any more; None:
-            no such run was found.
-        cycle: A circle of steps, which may go on for ever without the goal; of no steps when the
-            run ends after `prefix`; None: no such run was found.
-        shift: By how much the circle raises all epochs: its last state is its first, but for that.
-        seconds: What the search took.
+        protocol: The protocol that was checked.
+        goal: The name of the goal.
+        states: The number of distinct states explored before the goal is reached.
+        transitions: The number of steps that were possible in these states.
+        exhausted: Whether all such states were explored.
+        interrupted: Whether the search was stopped on request.
+        bounds_hit: The bounds that cut the search short.
+        prefix: The steps that lead to a cycle, or to a state in which nothing more has to happen.
+            None if no counterexample was found.
+        cycle: Steps that can repeat forever without reaching the goal. Empty if the run ends after
+            `prefix`, and None if no counterexample was found.
+        shift: How much each round of the cycle raises all epochs. Apart from that, the cycle ends
+            in the state in which it began.
+        seconds: How long the search took.
     """
 
     def __init__(
@@ -596,31 +604,31 @@ class EventualResult:
 
     @property
     def violated(self) -> bool:
-        """Whether a fair run without the goal was found."""
+        """Whether the search found a fair run that never reaches the goal."""
         return self.cycle is not None
 
     @property
     def proved(self) -> bool:
-        """Whether every fair run reaches the goal; never with a bound hit."""
+        """Whether every fair run reaches the goal. Always false if a bound was hit."""
         return self.exhausted and not self.bounds_hit and not self.violated
 
     def __getstate__(self) -> dict[str, Any]:
-        return self.__dict__ | {"_unrolled": None}  # the engine's part does not travel
+        return self.__dict__ | {"_unrolled": None}  # the engine's report cannot be pickled
 
     def __repr__(self) -> str:
         return f"<EventualResult {self.verdict}, {self.states} states>"
 
     def run(self, rounds: int = 1) -> Run:
-        """The run that was found: `prefix`, and then its circle so many times.
+        """The counterexample: `prefix`, followed by ``rounds`` repetitions of the cycle.
 
         Raises:
             ValueError: No such run was found, or `rounds` is out of range.
         """
         rounds = whole_number("rounds", rounds, 0, 1000)
         if self._unrolled is None:
-            raise ValueError("result: was pickled, and has its prefix and its circle only")
+            raise ValueError("result: was pickled, so it has only its prefix and its cycle")
         if self.prefix is None:
-            raise ValueError(f"rounds={rounds}: there is no run, as {self.verdict}")
+            raise ValueError(f"rounds={rounds}: there is no run to show ({self.verdict})")
         steps, states = self._unrolled(rounds)
         run = copy.copy(self.prefix)
         run.steps, run.states = steps, [CheckedState(*state) for state in states]
@@ -628,27 +636,29 @@ class EventualResult:
 
     @property
     def verdict(self) -> str:
-        """What was found, in a line."""
+        """A one-line summary of the result."""
         if self.prefix is not None and self.cycle:
-            higher = f", each time in epochs higher by {self.shift}" if self.shift else ""
+            higher = f", raising the epochs by {self.shift} each time" if self.shift else ""
             return (
                 f"{self.goal} may never happen: {in_steps(len(self.prefix))}, and then "
-                f"{in_steps(len(self.cycle))} for ever{higher}"
+                f"{in_steps(len(self.cycle))} repeated forever{higher}"
             )
         if self.prefix is not None:
-            return f"{self.goal} may never happen: after {in_steps(len(self.prefix))} nothing must"
+            return (
+                f"{self.goal} may never happen: the run can stop after {in_steps(len(self.prefix))}"
+            )
         if self.proved:
             return f"{self.goal} happens in every fair run"
         if self.interrupted:
-            return "no run without it so far: it was stopped"
-        return f"no run without it within the bounds: {', '.join(self.bounds_hit)}"
+            return "no run misses the goal so far, but the search was stopped"
+        return f"no run misses the goal within the bounds: {', '.join(self.bounds_hit)}"
 
     def __str__(self) -> str:
         lines = [f"{self.protocol!r}: {self.verdict}"]
         if self.prefix is not None and self.cycle is not None:
             lines.append(str(self.prefix))
             if self.cycle:
-                lines.append("and again and again:")
+                lines.append("and then, repeated forever:")
                 lines += [f"{number:>4}  {in_words(s)}" for number, s in enumerate(self.cycle, 1)]
         return "\n".join(lines)
 
@@ -665,33 +675,34 @@ def check_eventually(
     initial_leader: int | None = None,
     progress: bool | Told | None = None,
 ) -> EventualResult:
-    """Asks whether something happens in the end, in every fair run from the start.
+    """Checks whether every fair run eventually reaches a goal.
 
-    A run is fair if nothing that can happen from some moment on for ever waits for ever: a message
-    that may arrive, an armed timer that may fire, time that may pass, a pause or a cut that may
-    end. Faults, restarts and commands need not happen.
+    A run is fair if no event that stays possible is postponed forever. So messages eventually
+    arrive, timers fire, time passes, and pauses and partitions end. Faults, restarts and commands
+    do not have to happen.
 
-    Where a protocol tells which of its fields are epochs (Raft's terms, the rounds of Paxos'
-    ballots), states that differ by one shift of all of them are one: so a run is found in which
-    each round takes new epochs. It is repeated three times in true epochs before it is reported.
+    If the protocol declares its epoch fields (Raft's terms, the rounds of Paxos ballots), states
+    count as equal when all their epochs differ by the same amount. This lets the checker find
+    cycles in which every round uses new epochs. It verifies such a cycle by repeating it three
+    times with the actual epochs.
 
     Args:
-        protocol: `Raft(nodes=3)`, or a `UserProtocol`.
-        goal: A function of a `CheckedState`: what should happen. It must not depend on the numbers
-            of epochs where the protocol tells which they are.
-        faults: As for `check`, as are all others.
-        bounds: What a step leads to that a bound cuts off is not known: no run is reported that
-            must take one.
-        timing: How long messages take.
-        network: How messages in flight are kept.
-        commands: What clients may ask.
-        initial_leader: A warm start.
+        protocol: The protocol to check, such as `Raft(nodes=3)` or a `UserProtocol`.
+        goal: A function of a `CheckedState` that should eventually return True. If the protocol
+            declares its epoch fields, the goal must not depend on their absolute values.
+        faults: Which faults may occur, as for `check`.
+        bounds: Limits on the search. A run that has to take a step beyond them is not reported,
+            because its outcome is unknown.
+        timing: The model of time, as for `check`.
+        network: The order of delivery, as for `check`.
+        commands: Commands that clients may issue, as for `check`.
+        initial_leader: Start as if every node had just heard from this leader.
         progress: As for `check`.
 
     Raises:
         ValueError: An argument is unknown or out of range; the message names it.
-        CheckError: A handler or the goal raised, the goal depends on the numbers of epochs, or
-            what the protocol tells to be epochs are none.
+        CheckError: A handler or the goal raised an exception, the goal depends on absolute epoch
+            values, or the declared epoch fields do not behave like epochs.
     """
     if not callable(goal):
         raise ValueError(f"goal={goal!r}: must be a function of a CheckedState")
@@ -711,19 +722,18 @@ def state_graph(
     limit: int = 60,
     **options: Any,
 ) -> StateGraph:
-    """The states nearest to the start and the steps between them, to be drawn.
+    """Returns a graph of the states nearest to the start, for drawing.
 
     Args:
-        protocol: `LeLann(nodes=2)`, or a `UserProtocol`.
-        invariants: What must hold always, as for `check`: states and steps that break something
-            are marked.
-        limit: At most so many states, 1 to 100,000.
+        protocol: The protocol to explore, such as `LeLann(nodes=2)` or a `UserProtocol`.
+        invariants: As for `check`. States and steps that violate one are marked.
+        limit: The maximum number of states, from 1 to 100,000.
         **options: As for `check`: faults, bounds, timing, network, between, commands,
             initial_leader, symmetry.
 
     Raises:
         ValueError: An argument is unknown or out of range; the message names it.
-        CheckError: A handler or a predicate raised.
+        CheckError: A handler or a predicate raised an exception.
     """
     most = whole_number("limit", limit, 1, 100_000)
     allowed = ("faults", "bounds", "timing", "network", "between", "commands", "initial_leader",
@@ -731,7 +741,7 @@ def state_graph(
     for name in options:
         if name not in allowed:
             raise ValueError(f"{name}={options[name]!r}: {meant(name, allowed)}")
-    # The search itself is over at once: only what it is made of is asked for.
+    # Stop the search immediately, because the graph needs only its setup.
     result = check(protocol, invariants, progress=lambda _: False, threads=1, **options)
     return result.graph(most)
 

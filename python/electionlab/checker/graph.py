@@ -22,9 +22,9 @@ class GraphState(NamedTuple):
 
     Attributes:
         state: The state itself.
-        depth: Steps from the start.
-        broken: Names of the invariants that do not hold here, or that a step to here breaks.
-        open: Steps lead from here to states that are not in the graph.
+        depth: The number of steps from the start.
+        broken: The invariants that are violated in this state or by a step that leads to it.
+        open: Whether some steps from here lead outside the graph.
     """
 
     state: CheckedState
@@ -39,11 +39,11 @@ class GraphState(NamedTuple):
 
 
 class GraphStep(NamedTuple):
-    """A step between two states of a graph, which are given by their places in it.
+    """A step between two states of a graph.
 
     Attributes:
-        source: Where it is taken.
-        target: Where it leads.
+        source: The index of the state before the step.
+        target: The index of the state after it.
         step: What happens, as in ``Run.steps``.
         broken: Names of the invariants that the step itself breaks.
     """
@@ -55,17 +55,22 @@ class GraphStep(NamedTuple):
 
     @property
     def label(self) -> str:
-        """What happens, in few letters."""
+        """A short description of the step."""
         return label_of(self.step)
 
 
 def label_of(step: Mapping[str, Any]) -> str:
-    """A step in few letters: "2>1 VoteReply" is a message that arrives, "2 election" a timer."""
+    """A short label, such as "2>1 VoteReply" for a delivery or "2 election" for a timer."""
     kind = step["step"]
     node = step.get("node", "")
     if "message" in step:
         m = step["message"]
-        signs = {"deliver": "", "lose": "lose ", "duplicate": "copy ", "arrive_in_vain": "in vain "}
+        signs = {
+            "deliver": "",
+            "lose": "lose ",
+            "duplicate": "copy ",
+            "arrive_in_vain": "undelivered ",
+        }
         return f"{signs[kind]}{m['from']}>{m['to']} {m['kind']}"
     if kind == "fire":
         return f"{node} {step['timer']}" + (f" of {step['about']}" if "about" in step else "")
@@ -78,14 +83,14 @@ def label_of(step: Mapping[str, Any]) -> str:
 
 
 class StateGraph:
-    """States and the steps between them, from the start on.
+    """A graph of reachable states and the steps between them.
 
     Attributes:
-        states: Each a `GraphState`, nearest to the start first.
-        steps: Each a `GraphStep`.
-        complete: Nothing was left out: these are all states within the bounds.
-        broken: Names of the invariants that are broken somewhere here.
-        title: What it is of.
+        states: A list of `GraphState`, ordered by distance from the start.
+        steps: A list of `GraphStep`.
+        complete: Whether the graph contains every state within the bounds.
+        broken: The names of the invariants that are violated anywhere in the graph.
+        title: The protocol and its options.
     """
 
     def __init__(self, protocol: Any, invariants: Sequence[str], found: Mapping[str, Any]) -> None:
@@ -113,7 +118,7 @@ class StateGraph:
         return f"<StateGraph {whole} {len(self.states)} states, {len(self.steps)} steps>"
 
     def plot(self, *, ax: Axes | None = None, **options: Any) -> Axes:
-        """A picture, states coloured by how many lead; see `plot_state_graph`."""
+        """Draws the graph, colouring states by their number of leaders; see `plot_state_graph`."""
         from electionlab.checker.pictures import plot_state_graph
 
         return plot_state_graph(self, ax=ax, **options)
@@ -124,7 +129,7 @@ class StateGraph:
         return svg(self.plot())
 
     def to_dot(self) -> str:
-        """The graph in the language of Graphviz, with the same colours and shapes."""
+        """The graph in Graphviz's DOT language, with the same colours and shapes."""
         shapes = ("ellipse", "hexagon", "diamond")
         colours = ("#8CCBF0", "#0072B2", "#E69F00")
         lines = ["digraph states {", "  rankdir=LR;", '  node [style=filled, color="#000000"];']

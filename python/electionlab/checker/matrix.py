@@ -1,4 +1,4 @@
-"""Which protocols hold what they are asked for, and under which troubles: worked out, not written.
+"""Uses the checker to find out which protocols keep a single leader under which faults.
 
 >>> import electionlab as el
 >>> print(el.matrix(["bully"], ["crashes", "pause"], threads=1).cell("bully", "pause").text)
@@ -24,15 +24,15 @@ if TYPE_CHECKING:
 
 @dataclasses.dataclass(frozen=True, kw_only=True)
 class Condition:
-    """A kind of trouble.
+    """A kind of fault, which is one column of the matrix.
 
     Attributes:
-        name: What it is called.
-        title: What the table says.
+        name: Its identifier.
+        title: Its column heading.
         doc: What may happen.
-        faults: How often.
-        late: Messages may take longer than the time-outs allow for.
-        drift: How far rates of clocks may be from 1.
+        faults: The faults that the checker may inject.
+        late: Messages may take longer than the timeouts allow for.
+        drift: How far clock rates may differ from 1.
     """
 
     name: str
@@ -48,15 +48,15 @@ CONDITIONS: dict[str, Condition] = {
     for condition in (
         Condition(
             name="crashes", title="crashes", faults=Budget(crashes=2, restarts=0),
-            doc="two nodes crash for good; messages come in time",
+            doc="two nodes crash permanently; messages arrive on time",
         ),
         Condition(
             name="restart", title="restart", faults=Budget(crashes=1, restarts=1),
-            doc="a node crashes and comes back; messages come in time",
+            doc="a node crashes and restarts; messages arrive on time",
         ),
         Condition(
             name="delay", title="delay beyond T", late=True,
-            doc="messages may take longer than the time-outs allow for",
+            doc="messages may take longer than the timeouts allow for",
         ),
         Condition(
             name="partition", title="partition", faults=Budget(partitions=1),
@@ -64,11 +64,11 @@ CONDITIONS: dict[str, Condition] = {
         ),
         Condition(
             name="pause", title="pause", faults=Budget(pauses=1),
-            doc="a node stands still once, for as long as it likes",
+            doc="a node pauses once, for any length of time",
         ),
         Condition(
             name="clock", title="clock rate", drift=0.5,
-            doc="clocks run at half to one and a half of the rate of time",
+            doc="clocks run at 0.5 to 1.5 times the correct speed",
         ),
     )
 }  # fmt: skip
@@ -78,7 +78,7 @@ CONDITIONS: dict[str, Condition] = {
 class _Row:
     protocol: Callable[[], Protocol]
     invariant: str
-    #: Delays in time and too late; None: the order of events alone, which holds for all of time.
+    #: The tick, and the normal and late delays. Without a tick, the check ignores time.
     tick_ms: float | None = None
     in_time_ms: tuple[float, float] = (10, 10)
     late_ms: tuple[float, float] = (10, 60)
@@ -126,7 +126,7 @@ ROWS: dict[str, _Row] = {
     ),
     "raft": _Row(protocol=lambda: p.Raft(3), invariant=PER_EPOCH, copies=1, epoch=1),
     "multi_paxos": _Row(
-        # Ballot 1003 is the first round of node 3: every node may stand once.
+        # Ballot 1003 is the first round of node 3: every node may run for election once.
         protocol=lambda: p.MultiPaxos(3), invariant=PER_EPOCH, copies=1, epoch=1003,
     ),
     "viewstamped": _Row(
@@ -141,12 +141,12 @@ class Cell(NamedTuple):
     Attributes:
         row: Name of the row.
         condition: Name of the condition.
-        protocol: With its options.
-        invariant: What was asked.
+        protocol: The protocol, with its options.
+        invariant: The invariant that was checked.
         verdict: "holds", "violated" or "open".
-        note: Within which bounds, in how many steps, or why it is open.
-        timing: How long messages take; None: any time.
-        result: All that the checker tells; ``result.counterexample`` is the run.
+        note: The bounds within which it holds, the length of the violation, or why it is open.
+        timing: The model of time, or None if messages may take any time.
+        result: The checker's full result. ``result.counterexample`` is the violating run.
     """
 
     row: str
@@ -160,12 +160,12 @@ class Cell(NamedTuple):
 
     @property
     def text(self) -> str:
-        """The cell as the table has it."""
+        """The verdict and its note, as shown in the table."""
         return f"{self.verdict}: {self.note}"
 
     @property
     def short(self) -> str:
-        """The same in one word or two."""
+        """The verdict in one or two words."""
         return (
             f"breaks: {len(self.run)}" if self.run and self.verdict == "violated" else self.verdict
         )
@@ -196,25 +196,25 @@ def _judged(result: CheckResult) -> tuple[str, str]:
     if result.exhausted or result.bounds_hit == ["depth"]:
         return "holds", within
     if "states" in result.bounds_hit:
-        return "open", f"none to depth {result.depth - 1}"
+        return "open", f"no violation to depth {result.depth - 1}"
     return "holds", within
 
 
 class Matrix:
-    """Protocols and conditions, and what holds.
+    """The checker's verdict for each protocol under each condition.
 
     Attributes:
-        cells: All of them, row by row.
+        cells: All cells, row by row.
     """
 
     def __init__(self, cells: Sequence[Cell]) -> None:
         self.cells = list(cells)
 
     def cell(self, row: str, condition: str) -> Cell:
-        """One of them.
+        """Returns the cell for a row and a condition.
 
         Raises:
-            ValueError: There is none.
+            ValueError: There is no such cell.
         """
         for cell in self.cells:
             if (cell.row, cell.condition) == (row, condition):
@@ -229,12 +229,12 @@ class Matrix:
         return iter(self.cells)
 
     def to_frame(self) -> pd.DataFrame:
-        """A line for each cell.
+        """Returns a DataFrame with one row per cell.
 
         Returns:
-            Columns row, protocol, invariant, condition, verdict, note, steps (of the shortest
-            violation; 0: none), states, depth, exhausted, proved, delay_ms, tick_ms (NaN: any
-            time), seconds.
+            A table with the columns row, protocol, invariant, condition, verdict, note, steps (of
+            the shortest violation, or 0), states, depth, exhausted, proved, delay_ms, tick_ms (NaN
+            if time is ignored) and seconds.
         """
         import pandas as pd
 
@@ -259,7 +259,7 @@ class Matrix:
         ])  # fmt: skip
 
     def table(self) -> pd.DataFrame:
-        """A line for each protocol, a column for each condition."""
+        """Returns a DataFrame with one row per protocol and one column per condition."""
         import pandas as pd
 
         titles = {name: condition.title for name, condition in CONDITIONS.items()}
@@ -291,7 +291,7 @@ class Matrix:
             if c.verdict != "violated":
                 key = (c.verdict, f"{c.protocol.name}, {c.invariant.replace('_', ' ')}", c.note)
                 notes.setdefault(key, []).append(CONDITIONS[c.condition].title)
-        lines += ["", "breaks: n: the shortest run that does has n steps"]
+        lines += ["", "'breaks: n' means that the shortest violation takes n steps"]
         for (verdict, who, note), under in notes.items():
             where = "all" if len(under) == len(titles) else ", ".join(under)
             lines.append(f"{verdict}: {who}: {note} ({where})")
@@ -335,18 +335,20 @@ def matrix(
     threads: int | None = None,
     progress: bool | Told | None = None,
 ) -> Matrix:
-    """Checks protocols under every kind of trouble.
+    """Checks several protocols under each kind of fault.
 
-    "One leader at a time" is asked of protocols whose safety rests on time, with time: three nodes
-    (the lease: two and a manager), short time-outs in whole ticks. "One leader per epoch" is asked
-    without time: what is found holds for any delays, pauses and clocks.
+    Protocols whose safety depends on time are checked for "one leader at a time" with a model of
+    time. These checks use three nodes (for the lease, two and a manager) and short timeouts in
+    whole ticks. "One leader per epoch" is checked without time, so its results hold for all delays,
+    pauses and clocks.
 
     Args:
-        rows: Some of bully, ring, garcia_molina, lease, raft_at_a_time, raft, multi_paxos,
-            viewstamped; None: all.
-        conditions: Some of crashes, restart, delay, partition, pause, clock; None: all.
-        states: A cell is given up, and says so, after so many states.
-        threads: None: all cores. The result does not depend on it.
+        rows: Any of bully, ring, garcia_molina, lease, raft_at_a_time, raft, multi_paxos,
+            viewstamped. The default is all of them.
+        conditions: Any of crashes, restart, delay, partition, pause, clock. The default is all of
+            them.
+        states: Give up on a cell after this many states, and mark it as open.
+        threads: The number of threads, by default one per core. It does not affect the result.
         progress: As for `check`.
 
     Raises:

@@ -1,4 +1,4 @@
-"""Runs that the checker found: told in words, repeated in the simulator, drawn and saved."""
+"""Describes, replays, draws and saves the runs that the checker finds."""
 
 from __future__ import annotations
 
@@ -22,22 +22,22 @@ if TYPE_CHECKING:
     from electionlab.cluster.trace import Trace
     from electionlab.look.debugger.widget import Debugger
 
-#: In a replay nothing comes by itself: messages and timers take this long, ms.
+#: The delay of messages and timers in a replay, so long that nothing happens on its own.
 NEVER_MS = 4e8
 #: Between two steps of a replay, ms; the checker knows an order, not times.
 STEP_MS = 10.0
 
 
 class CheckedState(NamedTuple):
-    """A state as a predicate sees it; it must not change anything in it.
+    """The state that is passed to a predicate. The predicate must not modify it.
 
     Attributes:
-        nodes: Of each actor, node 1 first, a dict: node, role, leader, epoch, disk, durable,
-            memory, timers (the armed ones). The memory of a node that is down is empty; None in
-            protocols written in Python. With `Timing`, moments of a clock are told from now on: 5.0
-            is in 5 ms, by that clock; one further back than the horizon is at minus the horizon.
-        messages: In flight, each a dict: from, to, kind, fields.
-        partition: What is cut: ``"1 2 | 3"``; empty when nothing is.
+        nodes: One dict per actor, node 1 first: node, role, leader, epoch, disk, durable, memory
+            and (running) timers. A crashed node's memory is empty, or None in a Python protocol.
+            With `Timing`, clock readings are relative to now, so 5.0 means in 5 ms on that clock.
+            Readings older than the horizon appear as minus the horizon.
+        messages: One dict per message in flight: from, to, kind and fields.
+        partition: The current partition, such as ``"1 2 | 3"``, or an empty string.
     """
 
     nodes: tuple[dict[str, Any], ...]
@@ -54,7 +54,7 @@ def state_of(cluster: Cluster) -> CheckedState:
     """A cluster as the checker's predicates see one."""
     actors = range(1, cluster.actors + 1)
     kept = ("node", "role", "leader", "epoch", "disk", "durable", "memory")
-    every = [cluster.node_fields(number) for number in actors]  # plain data, also of Python's
+    every = [cluster.node_fields(number) for number in actors]  # plain data, even for Python
     nodes = [
         {name: node[name] for name in kept} | {"timers": sorted(node["timers_due_ms"])}
         for node in every
@@ -69,7 +69,7 @@ def state_of(cluster: Cluster) -> CheckedState:
 
 
 class ReplayedRun:
-    """Steps that are taken by hand in a cluster in which nothing comes by itself."""
+    """A list of steps that is replayed in a cluster where nothing happens on its own."""
 
     _network = "multiset"
     _tick_ms: float | None = None
@@ -99,11 +99,11 @@ class ReplayedRun:
         return "\n".join(lines)
 
     def notes(self) -> list[list[str]]:
-        """Of each step why the nodes did what they did."""
+        """The nodes' reasons for what they did, as one list per step."""
         return [reasons[1:] for reasons in self._told()]
 
     def _told(self) -> list[list[str]]:
-        """Of each step what happens, and why the node did what it did."""
+        """For each step, its description followed by the node's reasons."""
         cluster, events = self._replay(len(self.steps))
         trace = cluster.trace
         frame = trace.to_frame()
@@ -112,7 +112,7 @@ class ReplayedRun:
         for step, end in zip(self.steps, events[1:], strict=True):
             if step["step"] == "tick" and self._tick_ms is not None:
                 ticks += 1
-                told.append([f"it is {ticks * self._tick_ms:g} ms"])
+                told.append([f"time advances to {ticks * self._tick_ms:g} ms"])
                 continue
             rows = frame[(frame["step"] > begin) & (frame["step"] <= end)]
             notes = [str(text) for text in rows.loc[rows["kind"] == "note", "text"]]
@@ -133,20 +133,20 @@ class ReplayedRun:
         return cluster, events
 
     def cluster(self, step: int | None = None) -> Cluster:
-        """A simulated cluster after so many steps (None: all), to look at, undo and go on with.
+        """Returns a cluster after ``step`` steps (by default all), to inspect, undo or continue.
 
-        Nothing comes by itself in it: messages are delivered and timers fired by hand. In a run of
-        the checker without `Timing` steps are 10 ms apart, for pictures; it then knows an order
-        only.
+        Nothing happens on its own in this cluster, so you deliver messages and fire timers
+        yourself. Without `Timing`, only the order of the steps is meaningful. They are placed 10 ms
+        apart so that they can be drawn.
         """
         most = len(self.steps)
         last = most if step is None else whole_number("step", step, 0, most)
         return self._replay(last)[0]
 
     def debug(self, **options: Any) -> Debugger:
-        """The debugger at the start of this run; options as for `electionlab.Cluster.debug`.
+        """Opens the debugger at the start of this run; see `electionlab.Cluster.debug`.
 
-        Nothing comes by itself beyond its end: messages and timers are chosen by hand there.
+        After the last step nothing happens on its own, so you choose each message and timer.
         """
         from electionlab.look import debugger
 
@@ -156,13 +156,13 @@ class ReplayedRun:
 
     @property
     def trace(self) -> Trace:
-        """The whole run as a trace, and a moment more to see how it ends."""
+        """The whole run as a trace, extended slightly so that the final state is visible."""
         cluster = self.cluster()
         cluster.run_for(STEP_MS if self._tick_ms is None else self._tick_ms)
         return cluster.trace
 
     def plot(self, *, ax: Axes | None = None, **options: Any) -> Axes:
-        """The space-time diagram of the run; options as for `Trace.plot`."""
+        """Draws the run's space-time diagram. Takes the same options as `Trace.plot`."""
         return self.trace.plot(ax=ax, **options)
 
     def save(self, path: str | os.PathLike[str]) -> None:
@@ -171,13 +171,13 @@ class ReplayedRun:
 
 
 class Run(ReplayedRun):
-    """A run that the checker found: its steps, its states, and a cluster anywhere in it.
+    """A run that the checker found. You can print it, draw it or replay it up to any step.
 
     Attributes:
         name: The invariant that its last step breaks, or what its last state shows.
-        steps: Each a dict: step ("deliver", "fire", "crash", ...), node, and what it is about.
-        states: After each step, the start first: one more than steps.
-        cut: The groups of nodes that are cut from each other from the start; None: none are.
+        steps: One dict per step, with step ("deliver", "fire", "crash", ...), node and details.
+        states: The initial state, followed by the state after each step.
+        cut: The groups of the partition that exists from the start, or None.
     """
 
     def __init__(
@@ -233,19 +233,18 @@ class Run(ReplayedRun):
         return self._tick_ms * passed
 
     def and_then(self, steps: Sequence[dict[str, Any]]) -> Run:
-        """The run that goes on with more steps."""
+        """Returns this run extended by more steps."""
         return self._like(self._protocol, [*self.steps, *steps])
 
     def taken_by(self, protocol: Protocol | UserProtocol) -> tuple[Run, list[int]]:
-        """As many of its steps, from the first on, as a cluster of another protocol can take.
+        """Replays this run with another protocol, for as many steps as possible.
 
-        Where a message is not in flight there, one of its kind from the same node to the same node
-        stands for it. A timer can fire whenever it is armed; with `Timing` it fires when it is due:
-        no sooner, and no time passes before, unless it does here. One that is armed only there
-        fires before more time passes.
+        A missing message is replaced by one of the same kind on the same link. A running timer can
+        fire at any moment. With `Timing` it must fire exactly when due, unless it is early or late
+        in this run too. Timers that only the other protocol sets fire before time advances.
 
         Returns:
-            The other's run, and how many steps of it come to no step, one step, ... of this one.
+            The other protocol's run, and its length after 0, 1, 2, ... steps of this run.
         """
         other = copy.copy(self)
         other._protocol, other.steps, other.states = protocol, [], []
@@ -290,12 +289,12 @@ class Run(ReplayedRun):
         return run
 
 
-#: Seeds among which one is looked for with which a cluster draws as a run does.
+#: How many seeds to try in order to reproduce a run's random choices.
 _MOST_SEEDS = 1 << 26
 
 
 def _seed_that_draws(steps: Sequence[Mapping[str, Any]]) -> int:
-    """A seed with which nodes draw by lot as they do in these steps."""
+    """A seed with which the nodes make the same random choices as in these steps."""
     lives: dict[int, int] = {}
     drawn: dict[int, int] = {}
     draws = []
@@ -340,7 +339,7 @@ def in_words(step: Mapping[str, Any]) -> str:
             "deliver": f"node {m['to']} receives {what} from node {m['from']}",
             "arrive_in_vain": f"{what} from node {m['from']} does not reach node {m['to']}",
             "lose": f"{what} from node {m['from']} to node {m['to']} is lost",
-            "duplicate": f"{what} from node {m['from']} to node {m['to']} is copied",
+            "duplicate": f"{what} from node {m['from']} to node {m['to']} is duplicated",
         }[kind]
     node: Any = step.get("node")
     if kind == "fire":
@@ -354,7 +353,7 @@ def in_words(step: Mapping[str, Any]) -> str:
     if kind == "act":
         return f"by hand: {Action(step['action'])!r}"
     if kind == "command":
-        return f"node {node} is asked: {step['command']}({words(step['fields'])})"
+        return f"node {node} gets the command {step['command']}({words(step['fields'])})"
     return {
         "start": f"node {node} starts",
         "tick": "time passes",
@@ -362,9 +361,9 @@ def in_words(step: Mapping[str, Any]) -> str:
         "crash": f"node {node} crashes",
         "restart": f"node {node} restarts",
         "restart_empty": f"node {node} restarts with an empty disk",
-        "reboot": f"node {node} crashes and restarts at once",
-        "pause": f"node {node} stands still",
-        "resume": f"node {node} goes on",
+        "reboot": f"node {node} crashes and restarts immediately",
+        "pause": f"node {node} pauses",
+        "resume": f"node {node} resumes",
     }[kind]
 
 
@@ -402,7 +401,7 @@ def _in_time(step: Mapping[str, Any], here: Cluster, there: Cluster) -> bool:
 
 
 def _in_flight(cluster: Cluster, message: Mapping[str, Any], *, alike: bool) -> PendingEvent | None:
-    """Such a message; with `alike` one of other contents, the oldest, if there is none."""
+    """Finds the message. With `alike`, falls back to the oldest of its kind on that link."""
     found = [
         pending
         for pending in cluster.pending
@@ -433,13 +432,13 @@ def _may_be(fields: Any, asked: Any) -> bool:
 def take(
     cluster: Cluster, step: Mapping[str, Any], network: str = "multiset", *, alike: bool = False
 ) -> dict[str, Any]:
-    """Takes a step of a `Run` in a cluster that stands where it was taken.
+    """Applies a step of a `Run` to a cluster that is in the state before that step.
 
     Args:
-        cluster: Where.
-        step: What.
+        cluster: The cluster to change.
+        step: The step to take.
         network: How messages in flight are kept.
-        alike: Take a message of the same kind on the same link for one that is not in flight.
+        alike: If the message is not in flight, use one of the same kind on the same link.
 
     Returns:
         The step that was taken.

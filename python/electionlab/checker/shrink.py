@@ -1,4 +1,4 @@
-"""A long run that breaks something, made short: delta debugging of faults and schedule.
+"""Shortens a run that breaks an invariant, by delta debugging its faults and schedule.
 
 >>> import electionlab as el
 >>> cluster = el.Cluster(el.Bully(nodes=3), one_leader_at_a_time=True, seed=1)
@@ -21,20 +21,20 @@ from electionlab.cluster.trace import Trace
 
 Step = dict[str, Any]
 
-#: Actions at a node whose effects are steps of their own, or bind no run by hand.
+#: Actions to omit, because their effects are separate steps or do not matter in a replay.
 _OTHERWISE = ("fire", "slow", "set_disk", "start")
 Holds = Callable[[Cluster], bool]
 T = TypeVar("T")
 
 
 class ShrunkRun(ReplayedRun):
-    """What is left of a run that breaks something: without any of its steps it breaks it no more.
+    """A minimal run that breaks an invariant. Removing any one step removes the violation.
 
     Attributes:
         name: The invariant that its last step breaks.
-        steps: Each a dict: step ("deliver", "fire", "crash", ...), node, what it is about, and
-            at_ms, when it is taken.
-        steps_before: Steps of the run it was made from, up to the violation.
+        steps: One dict per step, with step ("deliver", "fire", "crash", ...), node, details and the
+            time at_ms.
+        steps_before: The number of steps in the original run, up to the violation.
         replays: How many runs were tried.
     """
 
@@ -47,7 +47,7 @@ class ShrunkRun(ReplayedRun):
         self.replays = replays
 
     def __repr__(self) -> str:
-        return f"<Run to {self.name} in {in_steps(len(self))}, made of {self.steps_before}>"
+        return f"<Run to {self.name} in {in_steps(len(self))}, shrunk from {self.steps_before}>"
 
     def _start(self) -> Cluster:
         return _by_hand(self._original, record=True)
@@ -57,7 +57,7 @@ class ShrunkRun(ReplayedRun):
 
 
 def _by_hand(original: Cluster, *, record: bool) -> Cluster:
-    """The cluster of a run at its start, but one in which nothing comes by itself."""
+    """A run's initial cluster, changed so that nothing happens on its own."""
     config = dict(original.config)
     never = network.Network(one_way_delay_ms=NEVER_MS)
     still = {
@@ -165,8 +165,8 @@ def _ddmin(steps: list[T], fails: Callable[[Sequence[T]], list[T] | None]) -> li
     """Zeller and Hildebrandt's minimising delta debugging: the result is 1-minimal.
 
     Args:
-        steps: What fails.
-        fails: Of some of the steps, those that it takes to fail; None: they do not.
+        steps: A list of steps that fails.
+        fails: Given a subset, returns the steps up to the failure, or None if it does not fail.
     """
 
     def first(candidates: Iterable[list[T]]) -> list[T] | None:
@@ -195,7 +195,7 @@ def _ddmin(steps: list[T], fails: Callable[[Sequence[T]], list[T] | None]) -> li
 
 
 def smallest(steps: Sequence[T], fails: Callable[[Sequence[T]], bool]) -> list[T]:
-    """The steps of which none can be left out if it is still to fail."""
+    """Reduces a failing list of steps until no single step can be removed."""
     return _ddmin(list(steps), lambda some: list(some) if fails(some) else None)
 
 
@@ -210,22 +210,21 @@ def _first_violation(cluster: Cluster, holds: Holds) -> int | None:
 
 
 def shrink(run: Trace | Cluster, invariant: str | Holds | None = None) -> ShrunkRun:
-    """Makes a small run of one that breaks an invariant, by delta debugging.
+    """Reduces a run that breaks an invariant to a minimal one, by delta debugging.
 
-    What happened at the nodes (messages that arrived, timers that fired, crashes, restarts, pauses,
-    commands, what was set by hand) becomes a list of steps. Parts of it are taken by hand in a
-    fresh cluster, each step at its time in the run; what can be left out is left out, until no
-    single step can. Links and time-outs do not bind such a run: a message that did not arrive is
-    one that nobody delivers.
+    The events at the nodes (deliveries, timers, crashes, restarts, pauses, commands and manual
+    changes) become a list of steps. Subsets of the list are replayed in a fresh cluster, each step
+    at its original time, until no single step can be removed. These replays ignore link settings
+    and timeouts. A lost message is simply never delivered.
 
     Args:
         run: A recorded cluster, or a trace; it is not changed.
-        invariant: Which to break: a name, as in ``cluster.violations``, or a function of a
-            cluster that says whether it holds. None: the first that the run broke.
+        invariant: A name from ``cluster.violations``, or a function of a cluster that returns
+            whether the invariant holds. The default is the first invariant that the run broke.
 
     Raises:
-        ValueError: The run does not break it, or not when it is repeated by hand: because what
-            happened rests on how long writes took, say.
+        ValueError: The run does not break the invariant, or replaying its steps does not. That can
+            happen if the violation depends on how long writes took, for example.
 
     Source:
         A. Zeller, R. Hildebrandt: Simplifying and isolating failure-inducing input. IEEE
@@ -263,10 +262,10 @@ def shrink(run: Trace | Cluster, invariant: str | Holds | None = None) -> Shrunk
     if steps is None:
         raise ValueError(
             f"invariant={name!r}: the run does not break it when its {in_steps(len(before))} are "
-            "taken by hand; it rests on something else: how long writes took, or a link"
+            "replayed; the violation depends on something else, such as write delays or a link"
         )
     steps = _ddmin(steps, trials.violating)
-    # For pictures: steps at even distances, unless a handler looks at the clock and minds.
+    # Space the steps evenly for pictures, unless that changes the run.
     even = [step | {"at_ms": STEP_MS * number} for number, step in enumerate(steps, 1)]
     if trials.violating(even) == even:
         steps = even
