@@ -1,1 +1,1 @@
-"""A room."""
+"""Parameter sweeps, their statistics, and formulas to compare them with."""

@@ -1,6 +1,6 @@
 """Where a sweep's trials run: chunks of them, on threads or on whatever executor was given.
 
-How trials are cut into chunks decides nothing but speed: a trial depends on its point and number.
+Chunk sizes affect only speed, because a trial depends only on its point and its number.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ SHORT_S, LONG_S = 0.04, 0.4
 #: Trials of the first chunk of a point, and by how much the next may be larger.
 FIRST_TRIALS, GROWTH = 16, 8
 MOST_TRIALS = 1_000_000
-#: A chunk whose worker died is given to others so often.
+#: How many times a chunk is retried after its worker has died.
 MOST_LOSSES = 8
 #: How often Ctrl-C is looked for, and how long it waits for what is nearly done, seconds.
 POLL_S, LAST_S = 0.01, 0.06
@@ -64,7 +64,7 @@ def _run_custom(
     """Trials that a function drives, one after the other.
 
     Raises:
-        ValueError: The function returned something else than numbers, or other names than before.
+        ValueError: The function returned non-numbers, or its measure names changed.
     """
     rows: list[dict[str, Any]] = []
     for trial in range(first, first + trials):
@@ -112,7 +112,7 @@ def run_chunk(
 
 @dataclasses.dataclass
 class Progress:
-    """How far a point is: what is to be done, what is under way, and what is finished."""
+    """A point's pending, running and finished trials."""
 
     point: Point
     first: int
@@ -125,7 +125,7 @@ class Progress:
     last_trials: int = 0
 
     def plan(self) -> None:
-        """Makes what neither is finished nor under way the open ranges; nothing is under way."""
+        """Collects all unfinished trials into open ranges. No chunk may be running."""
         self.open_ranges = []
         at = self.first
         for start, size in sorted((s, size_of(c)) for s, c in self.chunks.items()):
@@ -171,7 +171,7 @@ def _workers(executor: Any) -> int:
 
 
 class Runner:
-    """Gives chunks to an executor and hears of their end.
+    """Submits chunks to an executor and collects their results.
 
     Args:
         executor: Any ``concurrent.futures.Executor``, a Dask ``Client``, or None for threads here.
@@ -206,7 +206,7 @@ class Runner:
 
     @property
     def busy(self) -> int:
-        """How many chunks are under way."""
+        """How many chunks are running."""
         return len(self._pending)
 
     def submit(self, progress: Progress, first: int, count: int, losses: int = 0) -> None:
@@ -248,7 +248,7 @@ class Runner:
         return progress, first, count, columns, seconds
 
     def stop(self) -> None:
-        """Asks what is under way on threads to end soon, and forgets what has not begun."""
+        """Asks chunks on local threads to stop soon, and cancels those that have not started."""
         self._stop.set()
         for future in list(self._pending):
             if future.cancel():

@@ -1,4 +1,4 @@
-"""How good failure detectors are: fast detection against false alarms, measured.
+"""Measures the trade-off between fast failure detection and false alarms.
 
     >>> import electionlab as el
     >>> quality = el.nfd_s_quality(
@@ -102,17 +102,19 @@ class DetectorCurve:
     """What `detector_curve` measured.
 
     Attributes:
-        figures: A line for each detector and value of its parameter: detector, parameter, value,
-            trials; detection_ms (mean), _low and _high (95 % confidence), _p50, _p95, _p99, _max;
-            undetected (trials in which the crashed node was still trusted at the horizon);
-            observed_s, mistakes, mistakes_per_s (1 / T_MR) with low and high; recurrence_ms (mean
-            T_MR; inf without mistakes); duration_ms (mean T_M; NaN without) with low and high;
-            accuracy (P_A, share of the time in which it was right) with low and high; seed. The
-            intervals of duration and accuracy are NaN with fewer than five mistakes.
-        network: The link.
-        machine: The nodes.
-        heartbeat_interval_ms: eta.
-        seed: Fixes every trial.
+        figures: One row per detector and parameter value. The columns detector, parameter, value,
+            trials, observed_s and seed describe the experiment. detection_ms is the mean detection
+            time (see also _p50, _p95, _p99 and _max). undetected counts the trials in which the
+            crashed node was still trusted at the horizon. mistakes counts false alarms, and
+            mistakes_per_s is their rate (1 / T_MR). recurrence_ms is the mean T_MR and duration_ms
+            the mean T_M; without mistakes they are inf and NaN. accuracy (P_A) is the fraction of
+            time during which the detector was right. Columns with _low and _high hold 95%
+            confidence limits. For duration and accuracy, these are NaN if there were fewer than
+            five mistakes.
+        network: The link's settings.
+        machine: The nodes' settings.
+        heartbeat_interval_ms: The time between heartbeats (eta).
+        seed: The random seed of the trials.
     """
 
     figures: pd.DataFrame
@@ -127,11 +129,11 @@ class DetectorCurve:
 
     @property
     def detectors(self) -> tuple[str, ...]:
-        """Those that were run."""
+        """The names of the detectors that were measured."""
         return tuple(dict.fromkeys(self.figures["detector"]))
 
     def plot(self, *, ax: Axes | None = None, size: Size | None = None) -> Axes:
-        """Draws it; see `electionlab.plot_detector_curve`."""
+        """Draws the curves; see `electionlab.plot_detector_curve`."""
         from electionlab.sweeps.detectors_pictures import draw_detector_curve
 
         return draw_detector_curve(self, ax=ax, size=size)
@@ -139,11 +141,11 @@ class DetectorCurve:
     frame = Renamed("figures")
 
     def to_frame(self) -> pd.DataFrame:
-        """The figures as a table, as other results give theirs."""
+        """Returns `figures`, a DataFrame."""
         return self.figures
 
     def table(self) -> str:
-        """The same as `str`, under its old name."""
+        """Deprecated: use `str` instead."""
         warn("DetectorCurve.table()", "str()")
         return str(self)
 
@@ -167,10 +169,10 @@ class DetectorCurve:
         return "\n".join(lines)
 
     def nfd_s(self, value: float) -> NfdQuality | None:
-        """The closed form of NFD-S on this link; None where it does not apply.
+        """The exact quality of NFD-S with freshness shift ``value`` (ms) on this link.
 
-        It applies when every heartbeat meets the same independent delay and loss: no duplicates, no
-        reordering, no order kept, no link with settings of its own.
+        Returns None unless every heartbeat has independent, identically distributed delay and loss.
+        That rules out duplicates, reordering, FIFO links, link overrides and non-default machines.
         """
         n = self.network
         plain_link = not (n.duplicate_probability or n.reorder_probability or n.fifo or n.links)
@@ -221,30 +223,31 @@ def detector_curve(
     threads: int = 0,
     progress: bool | None = None,
 ) -> DetectorCurve:
-    """Measures what fast detection costs in false alarms, for several failure detectors.
+    """Measures detection time and false alarms for several failure detectors.
 
-    In every trial node 2 watches node 1 through the election ``Heartbeat``: it suspects node 1
-    while it does not name it as its leader. After the warm-up it is observed for a while; node 1
-    lives, so that every suspicion is a mistake. Then node 1 crashes, at a uniformly random moment
-    of a heartbeat interval; the detection time lasts until the last change to suspicion.
+    In each trial, node 2 monitors node 1 with the ``Heartbeat`` protocol. It suspects node 1
+    whenever it does not follow it. After a warm-up, node 1 stays up for an observation period, so
+    every suspicion is a mistake. Then node 1 crashes at a uniformly random moment in a heartbeat
+    interval. The detection time runs from the crash until node 2 suspects it permanently.
 
     Args:
-        detectors: Which, with the values of the parameter in `PARAMETERS` to try:
-            ``{"fixed": [100, 200], "phi": [1, 8]}``; or only names; None: all four.
-        network: The link; None: `JITTERY`.
+        detectors: Detector names, or a dict that also gives the values to try for each one's
+            parameter (see `PARAMETERS`), such as ``{"fixed": [100, 200], "phi": [1, 8]}``. The
+            default is all four detectors.
+        network: The link's settings, `JITTERY` by default.
         machine: What the nodes run on.
-        heartbeat_interval_ms: Heartbeat interval of all of them, eta.
+        heartbeat_interval_ms: Time between heartbeats (eta).
         options: More options of ``Heartbeat``, such as ``{"phi_window": 1000}``.
-        trials: For each point.
-        observe_ms: How long each of them is observed.
-        warm_up_ms: Before that, not counted.
-        horizon_ms: How long the watcher is looked at after the crash.
-        seed: Fixes everything, whatever the number of threads.
-        threads: How many; 0: all cores.
-        progress: Whether to show a progress bar; None: if it takes longer than 2 s.
+        trials: Number of trials per detector and parameter value.
+        observe_ms: How long mistakes are counted in each trial.
+        warm_up_ms: The time before counting begins.
+        horizon_ms: How long a trial continues after the crash.
+        seed: The random seed. The result does not depend on the number of threads.
+        threads: The number of threads; 0 uses all cores.
+        progress: Whether to show a progress bar. By default it appears after 2 s.
 
     Returns:
-        The frame and its picture.
+        The measurements, which you can print, plot or convert to a DataFrame.
 
     Raises:
         ValueError: An argument is out of range; the message names it.
@@ -282,17 +285,16 @@ def detector_curve(
 def plot_detector_curve(
     curve: DetectorCurve | None = None, *, ax: Axes | None = None, size: Size | None = None
 ) -> Axes:
-    """Detection time against mistakes, both logarithmic: the nearer to the corner, the better.
+    """Plots mistakes against detection time on logarithmic axes. The lower left is best.
 
     Args:
-        curve: What `detector_curve` returned; None: it is measured now, as by default.
-        ax: Axes to draw on; None for new ones.
-        size: What a new figure is for: "screen", "paper" (7 inches) or "slide"; None: a screen.
+        curve: The result of `detector_curve`. If omitted, it is measured with default settings.
+        ax: The axes to draw on. By default a new figure is created.
+        size: The size of a new figure: "screen" (the default), "paper" (7 inches) or "slide".
 
     Returns:
-        The axes: mean detection time in ms to the right, mistakes per second upwards, with 95 %
-        confidence intervals. A triangle that points down says that there was no mistake: its place
-        is the upper end of the confidence interval. The dashed line is the closed form of NFD-S,
-        where it applies.
+        The axes, with the mean detection time in ms on x, mistakes per second on y, and 95%
+        confidence intervals. Where no mistake occurred, a downward triangle marks the upper
+        confidence limit. The dashed line is the formula for NFD-S, where it applies.
     """
     return (detector_curve() if curve is None else curve).plot(ax=ax, size=size)

@@ -1,4 +1,4 @@
-"""What a column of trials says: a figure and its 95 % interval, by the method that suits it."""
+"""Estimates statistics and their 95% confidence intervals from a column of trials."""
 
 from __future__ import annotations
 
@@ -23,14 +23,14 @@ _BOOTSTRAPS = 999
 
 @dataclasses.dataclass(frozen=True)
 class Estimate:
-    """A figure with its interval of 95 % confidence.
+    """An estimated value with its 95% confidence interval.
 
     Attributes:
-        value: NaN: it cannot be told, because too many trials ended before.
-        low: Lower end; NaN where it is not known.
-        high: Upper end; inf: beyond the horizon of the trials.
-        trials: How many it rests on.
-        missing: How many of them ended before what was waited for.
+        value: The estimate, or NaN if too many trials ended without a value.
+        low: The lower confidence limit, or NaN if it is unknown.
+        high: The upper confidence limit, or inf if it lies beyond the trials' horizon.
+        trials: The number of trials that the estimate is based on.
+        missing: How many of them ended before the measured event happened.
     """
 
     value: float
@@ -41,7 +41,7 @@ class Estimate:
 
     @property
     def relative_half_width(self) -> float:
-        """Half the interval as a share of the figure; inf when it cannot be told."""
+        """Half the interval's width divided by the estimate, or inf if that is undefined."""
         half = (self.high - self.low) / 2
         if half == 0:
             return 0.0
@@ -69,26 +69,26 @@ def level_of(statistic: Any) -> float | None:
 
 
 def check_statistic(statistic: Any) -> None:
-    """Refuses what is no statistic.
+    """Checks that a statistic is valid.
 
     Raises:
-        ValueError: It is none; the message tells what is allowed.
+        ValueError: It is invalid; the message says what is allowed.
     """
     if callable(statistic) or statistic in ("mean", "share") or level_of(statistic) is not None:
         return
     raise ValueError(
-        f"statistic={statistic!r}: must be 'mean', 'median', 'p99' and the like, a probability, "
-        "'share' (of the trials in which it is above 0) or a function of an array"
+        f"statistic={statistic!r}: must be 'mean', 'median', a percentile such as 'p99', a "
+        "probability, 'share' (of the trials in which it is above 0) or a function of an array"
     )
 
 
 def estimate(values: Array, statistic: Statistic, *, seed: int = 0) -> Estimate:
     """A statistic of a column, with its interval.
 
-    Quantiles count NaN (not reached within the horizon) as later than all others, by order
-    statistics; "share" is the share of trials above 0, by Wilson; "mean" is of the trials that have
-    a value, by Student's t on a scale that suits what is never negative; a function is of the
-    trials that have a value, by the percentile bootstrap.
+    Quantiles use order statistics, and treat NaN (not reached within the horizon) as the largest
+    value. "share" is the fraction of trials above 0, with Wilson's interval. "mean" uses Student's
+    t, on a logarithmic scale if no value is negative. A function uses the percentile bootstrap.
+    Means and functions ignore trials without a value.
 
     Raises:
         ValueError: There is no such statistic.

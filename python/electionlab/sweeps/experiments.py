@@ -6,7 +6,7 @@ An experiment is a frozen value with named parameters; ``"experiment.NAME"`` swe
     >>> experiments.leader_crash(at=0.5)
     leader_crash(at=0.5)
 
-All but `custom` are played by the engine; docs/sweeps.md tells what each measures.
+The engine runs all experiments except `custom`. docs/sweeps.md says what each one measures.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ from electionlab.cluster.checks import meant, milliseconds, no_such, truth, whol
 if TYPE_CHECKING:
     from typing_extensions import Self
 
-#: What may end a trial: all name one leader, somebody acts as leader, or only the horizon.
+#: What may end a trial: all follow one leader, somebody acts as leader, or only the horizon.
 UNTIL: tuple[str, ...] = ("agreed", "elected", "horizon")
 
 Moment = tuple[Any, Action]
@@ -79,13 +79,13 @@ def heartbeat_interval_of(protocol: Any, given_ms: float | None) -> float:
 
 @dataclasses.dataclass(frozen=True, kw_only=True)
 class Experiment:
-    """What is done to a cluster in a trial, from when on it is measured, and what ends it.
+    """Defines a trial: what happens to the cluster, when measuring starts and when it ends.
 
     Attributes:
-        until: What ends a trial, once all that is to be done was done: "agreed": every live node
-            names the node that acts as leader; "elected": a node acts as leader; "horizon": nothing
-            else than the horizon.
-        horizon_ms: A trial ends so long after the moment that is measured from; above 0.
+        until: What ends a trial after its last action. With "agreed", every live node must follow
+            the acting leader. With "elected", some node must act as leader. With "horizon", the
+            trial always runs to the horizon.
+        horizon_ms: A trial's time limit, counted from the start of measuring. Must be above 0.
     """
 
     kind: ClassVar[str] = ""
@@ -113,7 +113,7 @@ class Experiment:
         return {f.name: getattr(self, f.name) for f in dataclasses.fields(self)}
 
     def replaced(self, **changes: Any) -> Self:
-        """The same experiment with other parameters.
+        """Returns a copy with some parameters changed.
 
         Raises:
             ValueError: A parameter is unknown or out of range; the message names it.
@@ -124,20 +124,23 @@ class Experiment:
         return dataclasses.replace(self, **changes)
 
     def initial_leader(self, protocol: Any) -> int | None:
-        """Who leads already at the start; None: nobody."""
+        """The leader at the start of a trial, or None."""
         leader = getattr(self, "leader", 0)
         return whole_number("leader", leader, 1, protocol.nodes) if leader else None
 
     def moments(self, protocol: Any) -> list[Moment]:
-        """When what is done, for a protocol: (ms since the start or a range, action)."""
+        """The schedule for a protocol, as pairs of a time (or range) in ms and an action."""
         return []
 
     def measured(self) -> tuple[int, bool]:
-        """Which moment is measured from (-1: the start), and whether only if a leader is lost."""
+        """The index of the action that starts the measuring, and whether a leader must be lost.
+
+        An index of -1 means the start of the trial.
+        """
         return -1, False
 
     def engine_form(self, protocol: Any) -> dict[str, Any]:
-        """The engine's form, for a protocol.
+        """Returns the experiment for a protocol, as a dictionary for the engine.
 
         Raises:
             ValueError: A parameter does not fit the protocol; the message names it.
@@ -165,24 +168,24 @@ class Experiment:
 
 @dataclasses.dataclass(frozen=True, kw_only=True, repr=False)
 class ColdStart(Experiment):
-    """All nodes start at once and nobody leads: how long until somebody does?"""
+    """Starts all nodes at once, without a leader, and measures the first election."""
 
     kind: ClassVar[str] = "cold_start"
 
 
 @dataclasses.dataclass(frozen=True, kw_only=True, repr=False)
 class WithLeader(Experiment):
-    """A leader is in office, and something happens at a moment of its heartbeat interval.
+    """Base class of experiments in which a fault hits an established leader.
 
     Attributes:
-        at: Where in the heartbeat interval: 0 is when the leader sends a heartbeat (at the start:
-            when all have just heard one), 1 when it sends the next; a range is drawn from
-            uniformly.
-        after_heartbeats: How many whole intervals pass before, 0 and up. With 0 all nodes have
-            armed their timers at the same instant, so more of them run for election at once.
-        heartbeat_interval_ms: The interval; None: the protocol's option of that name.
-        leader: Who leads at the start: all have just heard from it. 0: nobody does; whoever is
-            elected within ``warm_up_ms``.
+        at: When the fault happens, as a fraction of the heartbeat interval. 0 is when the leader
+            sends a heartbeat (or, at the start, when all nodes have just heard one), and 1 is when
+            it sends the next. A range is sampled uniformly.
+        after_heartbeats: The number of whole intervals before the fault. With 0, all nodes have set
+            their timers at the same instant, so more of them run for election at once.
+        heartbeat_interval_ms: The interval. The default is the protocol's option of that name.
+        leader: The initial leader, which all nodes have just heard from. With 0, the cluster elects
+            its own leader during ``warm_up_ms``.
         warm_up_ms: Time before the first interval.
     """
 
@@ -206,7 +209,7 @@ class WithLeader(Experiment):
             )
 
     def moment_ms(self, protocol: Any) -> float | tuple[float, float]:
-        """When it happens, ms since the start."""
+        """The time of the fault, in ms since the start."""
         interval = heartbeat_interval_of(protocol, self.heartbeat_interval_ms)
         start = self.warm_up_ms + self.after_heartbeats * interval
         if isinstance(self.at, tuple):
@@ -214,16 +217,16 @@ class WithLeader(Experiment):
         return start + self.at * interval
 
     def measured(self) -> tuple[int, bool]:
-        """From what happens to the leader; a trial in which nobody led measures nothing."""
+        """Measures from the fault. A trial that has no leader at that time is not measured."""
         return 0, True
 
 
 @dataclasses.dataclass(frozen=True, kw_only=True, repr=False)
 class LeaderCrash(WithLeader):
-    """The leader crashes: how long until the others have another?
+    """Crashes the leader and measures how long the other nodes take to replace it.
 
     Attributes:
-        restart_after_ms: It starts again after so long; None: it does not.
+        restart_after_ms: Restart the node after this time. By default it stays down.
     """
 
     kind: ClassVar[str] = "leader_crash"
@@ -243,10 +246,10 @@ class LeaderCrash(WithLeader):
 
 @dataclasses.dataclass(frozen=True, kw_only=True, repr=False)
 class Pause(WithLeader):
-    """The leader stands still for a while and goes on (garbage collection, SIGSTOP).
+    """Freezes the leader for a while, as garbage collection or SIGSTOP would.
 
     Attributes:
-        lasting_ms: For how long.
+        lasting_ms: The length of the pause.
     """
 
     kind: ClassVar[str] = "pause"
@@ -265,17 +268,18 @@ class Pause(WithLeader):
 
 @dataclasses.dataclass(frozen=True, kw_only=True, repr=False)
 class Partition(WithLeader):
-    """The leader is cut off with a minority, and the partition heals.
+    """Cuts off the leader together with a minority, and later heals the partition.
 
-    The old leader may go on acting: ``no_majority_leader_ms`` and ``split_brain_ms`` tell more here
-    than ``elected_ms``, which counts from the loss of the last leader.
+    The old leader may keep acting as leader. So ``no_majority_leader_ms`` and ``split_brain_ms``
+    are more useful here than ``elected_ms``, which counts from the loss of the last leader.
 
     Attributes:
-        at: Where in the heartbeat interval the links are cut, 0 to 1. No range: the moment of
-            healing is drawn by itself, and the partition is to last as long as is said.
-        lasting_ms: How long it lasts; a range is drawn from uniformly.
-        leader_side: How many nodes are on the leader's side, the leader among them; None: as many
-            as fit in a minority.
+        at: When the links are cut, as a fraction of the heartbeat interval from 0 to 1. A range is
+            not allowed, because the healing time is drawn independently, which would change the
+            partition's length.
+        lasting_ms: How long the partition lasts. A range is sampled uniformly.
+        leader_side: The number of nodes on the leader's side, including the leader. The default is
+            the largest minority.
     """
 
     kind: ClassVar[str] = "partition"
@@ -309,22 +313,22 @@ class Partition(WithLeader):
         return [(at, cut_apart(side, others)), (_later(at, self.lasting_ms), heal())]
 
     def measured(self) -> tuple[int, bool]:
-        """From the cut, whoever leads."""
+        """Measures from the cut, whether or not a leader is lost."""
         return 0, False
 
 
 @dataclasses.dataclass(frozen=True, kw_only=True, repr=False)
 class RollingRestart(Experiment):
-    """Every node is restarted, one after the other: how long is nobody in office?
+    """Restarts the nodes one at a time and measures the time without a leader.
 
-    Measured from the first shutdown until, after the last start, all agree.
+    Measuring starts at the first shutdown and ends when all nodes agree after the last restart.
 
     Attributes:
-        start_ms: The first shutdown, ms since the start.
+        start_ms: The time of the first shutdown.
         down_ms: How long each node is down.
-        every_ms: Time from one shutdown to the next, more than ``down_ms``.
-        leader: Who leads at the start; 0: nobody.
-        leader_goes: Whether that node is restarted "first" or "last"; the others ascend.
+        every_ms: The time between shutdowns. Must be above ``down_ms``.
+        leader: The initial leader, or 0 for none.
+        leader_goes: Whether that node restarts "first" or "last". The others go in ascending order.
     """
 
     kind: ClassVar[str] = "rolling_restart"
@@ -359,25 +363,25 @@ class RollingRestart(Experiment):
         return found
 
     def measured(self) -> tuple[int, bool]:
-        """From the first shutdown."""
+        """Measures from the first shutdown."""
         return 0, False
 
 
 @dataclasses.dataclass(frozen=True, kw_only=True, repr=False)
 class Watch(Experiment):
-    """One node watches another, which lives for a while and then crashes.
+    """One node monitors another, which stays up for a while and then crashes.
 
-    Measured are ``mistakes`` (how often it suspects the living), ``suspected_ms`` (for how long),
-    and ``detection_ms``, from the crash until the last change to suspicion. It suspects the other
-    while it does not name it as its leader.
+    The watcher suspects the other node whenever it does not follow it. The measures are
+    ``mistakes`` (the number of false suspicions), ``suspected_ms`` (their total length) and
+    ``detection_ms`` (the time from the crash until the suspicion becomes permanent).
 
     Attributes:
-        watched: Who is watched.
-        watcher: Who watches.
+        watched: The node that is monitored.
+        watcher: The node that monitors it.
         warm_up_ms: Time before anything counts.
         observe_ms: How long mistakes are counted, above 0. The crash follows at a uniformly random
             moment of the next heartbeat interval.
-        heartbeat_interval_ms: The interval; None: the protocol's option of that name.
+        heartbeat_interval_ms: The interval. The default is the protocol's option of that name.
     """
 
     kind: ClassVar[str] = "watch"
@@ -398,9 +402,9 @@ class Watch(Experiment):
             raise ValueError(f"observe_ms={self.observe_ms!r}: must be above 0")
 
     def engine_form(self, protocol: Any) -> dict[str, Any]:
-        """The engine's form, for a protocol."""
+        """Returns the experiment for a protocol, as a dictionary for the engine."""
         if not hasattr(protocol, "engine_name"):
-            raise ValueError(f"protocol={protocol!r}: watch needs one of the engine's")
+            raise ValueError(f"protocol={protocol!r}: watch needs one of the engine's protocols")
         names = ("watched", "watcher", "warm_up_ms", "observe_ms", "horizon_ms")
         interval = heartbeat_interval_of(protocol, self.heartbeat_interval_ms)
         own = {name: getattr(self, name) for name in names}
@@ -419,7 +423,7 @@ class _Called(Experiment):
 
     @property
     def parameters(self) -> dict[str, Any]:
-        """Every parameter that can be swept, by name; the function's own among them."""
+        """Every parameter that can be swept, by name, including the function's own."""
         own = {
             f.name: getattr(self, f.name)
             for f in dataclasses.fields(self)
@@ -428,7 +432,7 @@ class _Called(Experiment):
         return {**own, **self.given}
 
     def replaced(self, **changes: Any) -> Self:
-        """The same experiment with other parameters; for those of the function, any it takes."""
+        """Returns a copy with some parameters changed, which may include the function's."""
         names = {f.name for f in dataclasses.fields(self)} - {"given", "function", "actions"}
         own = {name: value for name, value in changes.items() if name in names}
         passed = {name: value for name, value in changes.items() if name not in names}
@@ -464,7 +468,7 @@ def check_parameters(
 
 @dataclasses.dataclass(frozen=True, kw_only=True, repr=False)
 class Schedule(_Called):
-    """What `schedule` makes: actions of the user's own at times."""
+    """An experiment with your own timed actions. Create one with `schedule`."""
 
     kind: ClassVar[str] = "schedule"
 
@@ -509,13 +513,13 @@ class Schedule(_Called):
         return self._read()
 
     def measured(self) -> tuple[int, bool]:
-        """As the user says."""
+        """Measures as ``measure_from`` and ``lost_leader_only`` specify."""
         return -1 if self.measure_from is None else self.measure_from, self.lost_leader_only
 
 
 @dataclasses.dataclass(frozen=True, kw_only=True, repr=False)
 class Custom(_Called):
-    """What `custom` makes: a function that drives a `Cluster`, one for each trial."""
+    """An experiment in which your function drives each trial. Create one with `custom`."""
 
     kind: ClassVar[str] = "custom"
     in_python: ClassVar[bool] = True
@@ -535,14 +539,14 @@ class Custom(_Called):
         check_parameters(self.kind, self.function, self.given, taken=1)
 
     def replaced(self, **changes: Any) -> Self:
-        """The same experiment with other parameters; for those of the function, any it takes."""
+        """Returns a copy with some parameters changed, which may include the function's."""
         names = {"until", "horizon_ms", "leader"}
         own = {name: value for name, value in changes.items() if name in names}
         passed = {name: value for name, value in changes.items() if name not in names}
         return dataclasses.replace(self, **own, given={**self.given, **passed})
 
     def engine_form(self, protocol: Any) -> dict[str, Any]:
-        """What stands for the function where a point is named: its name and its parameters."""
+        """The function's name and parameters, which identify it in a point's definition."""
         name = f"{self.function.__module__}.{self.function.__qualname__}"
         return {"function": name, "parameters": dict(self.given)}
 
@@ -567,18 +571,18 @@ def schedule(
     horizon_ms: float = 60_000.0,
     **parameters: Any,
 ) -> Schedule:
-    """A schedule of the user's own.
+    """Creates an experiment from your own list of timed actions.
 
     Args:
-        actions: What is done when: ``[(500, el.crash("leader")), ((900, 1100), el.heal())]``; a
-            range is drawn from uniformly, each by itself. Or a function that returns such a list,
-            whose parameters can be swept.
-        measure_from: Which of them is measured from, 0 and up; None: the start.
-        leader: Who leads at the start; 0: nobody.
-        lost_leader_only: A trial measures nothing unless the last leader is lost at that moment.
+        actions: Pairs of a time in ms and an action, such as ``[(500, el.crash("leader")), ((900,
+            1100), el.heal())]``. Each range is sampled uniformly and independently. You can also
+            pass a function that returns such a list, and sweep its parameters.
+        measure_from: The index of the action to measure from. The default is the trial's start.
+        leader: The initial leader, or 0 for none.
+        lost_leader_only: Measure a trial only if that action leaves the cluster without a leader.
         until: What ends a trial; see `Experiment`.
-        horizon_ms: A trial ends so long after the moment that is measured from.
-        parameters: For the function.
+        horizon_ms: A trial's time limit, counted from the start of measuring.
+        parameters: Keyword arguments for the function.
 
     Raises:
         ValueError: An argument is out of range; the message names it.
@@ -599,17 +603,18 @@ def schedule(
 def custom(
     function: Callable[..., Mapping[str, float]], *, leader: int = 0, **parameters: Any
 ) -> Custom:
-    """A function that drives a cluster in Python: slower than the engine, with all it can do.
+    """Creates an experiment that a Python function drives. It is slower, but can do anything.
 
     Args:
-        function: Called for each trial with a fresh `Cluster`, whose seed and trial number fix all
-            that chance decides, and with the parameters; returns a number for each measure, the
-            same names every time. None or NaN: it did not happen. It must draw nothing itself.
-        leader: Who leads at the start; 0: nobody.
-        parameters: For the function; they can be swept.
+        function: Called once per trial with a fresh `Cluster` and the parameters. It returns a dict
+            of numbers with the same keys every time, using None or NaN for something that did not
+            happen. It must not draw its own random numbers, so that the seed and the trial number
+            determine the result.
+        leader: The initial leader, or 0 for none.
+        parameters: Keyword arguments for the function. They can be swept.
 
     Raises:
-        ValueError: It is no function, or takes no such parameter.
+        ValueError: ``function`` is not callable, or does not accept one of the parameters.
     """
     return Custom(function=function, leader=leader, given=parameters)
 

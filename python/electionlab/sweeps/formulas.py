@@ -1,4 +1,4 @@
-"""Closed forms to hold measured curves against.
+"""Closed-form results to compare with measured curves.
 
 >>> from electionlab.sweeps import formulas
 >>> formulas.first_timeout_ms(4, (150, 300))
@@ -27,10 +27,10 @@ Array = npt.NDArray[np.float64]
 
 
 def first_timeout_ms(waiting: int, election_timeout_ms: tuple[float, float]) -> float:
-    """Mean of the first of so many independent, uniform timeouts.
+    """The mean of the earliest of several independent, uniform timeouts.
 
     Args:
-        waiting: How many, 1 and up.
+        waiting: The number of timeouts, at least 1.
         election_timeout_ms: The range that each is drawn from.
 
     Returns:
@@ -47,16 +47,17 @@ def first_timeout_ms(waiting: int, election_timeout_ms: tuple[float, float]) -> 
 
 
 def split_vote_probability(nodes: int, waiting: int, latency: float) -> float:
-    """Chance that an election's first term has no winner, when every message takes equally long.
+    """The probability that an election's first term has no winner, given a constant delay.
 
-    All whose timeout ends before they hear of the first candidate stand as well; the others vote
-    for the first. It fails when c or more stand, c = waiting - floor(nodes / 2) + 1, and the
-    distance from the least to the c-th of so many uniform numbers is a Beta's.
+    Every node that times out before it hears from the first candidate also runs for election. The
+    others vote for the first candidate. The election fails if there are at least c candidates,
+    where ``c = waiting - floor(nodes / 2) + 1``. The gap between the first and the c-th timeout has
+    a beta distribution.
 
     Args:
-        nodes: All members, the dead included.
-        waiting: Live members without a leader, more than half of all.
-        latency: One-way delay as a share of the range of the timeout, 0 and up.
+        nodes: The number of members, including crashed ones.
+        waiting: The number of live members without a leader. Must be a majority.
+        latency: The one-way delay divided by the width of the timeout range, 0 or greater.
 
     Returns:
         P(Binomial(waiting, latency) >= c - 1).
@@ -77,13 +78,13 @@ def split_vote_probability(nodes: int, waiting: int, latency: float) -> float:
 
 
 def chang_roberts_messages(nodes: int) -> float:
-    """Mean messages of Chang and Roberts' election over all orders of the ring, all beginning.
+    """The mean message count of Chang-Roberts over all ring orders, if every node starts.
 
     Args:
-        nodes: Members, 1 and up.
+        nodes: The number of members, at least 1.
 
     Returns:
-        n H_n messages of the election, and n that tell who is elected.
+        n H_n election messages, plus n messages that announce the winner.
 
     Raises:
         ValueError: The number is out of range.
@@ -97,18 +98,18 @@ def chang_roberts_messages(nodes: int) -> float:
 def swim_detection_periods(nodes: int, *, round_robin: bool = False) -> float:
     """Mean number of SWIM's protocol periods until somebody probes a member that has crashed.
 
-    Nothing is lost, and the crash comes when a period begins. The period in which the first probe
-    goes out counts; its end is when that member is suspected.
+    Assumes that no message is lost and that the crash happens at the start of a period. The period
+    of the first probe is included, because the member is suspected at its end.
 
     Args:
-        nodes: Members, the crashed one included; 2 and up.
-        round_robin: False: every target is drawn anew from the m = nodes - 1 others, so that a
-            period passes without a probe with probability (1 - 1/m)^m. True: every member goes
-            through all others in an order of its own, and the crash comes when all begin a round.
+        nodes: The number of members, including the crashed one. At least 2.
+        round_robin: If false, each target is drawn independently from the m = nodes - 1 others, so
+            a period has no probe with probability (1 - 1/m)^m. If true, each member probes the
+            others in its own order, and the crash happens when they all begin a round.
 
     Returns:
-        1 / (1 - (1 - 1/m)^m); round-robin: the sum of (1 - k/m)^m over k from 0 to m. Both come
-        from below to e / (e - 1) = 1.582 as nodes grow.
+        1 / (1 - (1 - 1/m)^m), or for round-robin the sum of (1 - k/m)^m over k from 0 to m. Both
+        rise towards e / (e - 1) = 1.582 as the cluster grows.
 
     Raises:
         ValueError: The number is out of range.
@@ -124,7 +125,7 @@ def swim_detection_periods(nodes: int, *, round_robin: bool = False) -> float:
 def phi(
     silence_ms: npt.ArrayLike, *, mean_ms: npt.ArrayLike, deviation_ms: npt.ArrayLike
 ) -> Array | float:
-    """Suspicion level of a silence, when gaps between heartbeats are normal.
+    """The suspicion level after a silence, assuming normally distributed heartbeat gaps.
 
     Args:
         silence_ms: Time since the last heartbeat.
@@ -132,8 +133,8 @@ def phi(
         deviation_ms: Standard deviation of the gaps, above 0.
 
     Returns:
-        -log10 of the chance that a gap is longer; of the arguments' common shape. The relative
-        error is below 1e-12 however long the silence.
+        -log10 of the probability that a gap is longer, in the arguments' broadcast shape. The
+        relative error is below 1e-12 however long the silence.
 
     Raises:
         ValueError: A deviation is not above 0, or a number is not finite.
@@ -149,7 +150,9 @@ def phi(
         raise ValueError(f"deviation_ms={deviation_ms!r}: must be above 0")
     z = (np.asarray(silence_ms, dtype=np.float64) - np.asarray(mean_ms)) / deviation
     if not np.all(np.isfinite(z)):
-        raise ValueError(f"silence_ms={silence_ms!r}: must be finite, as the mean and deviation")
+        raise ValueError(
+            f"silence_ms={silence_ms!r}: must be finite, as must the mean and deviation"
+        )
     level = _core.phi_of_deviations(z)
     return float(level) if np.ndim(level) == 0 else np.asarray(level)
 
@@ -215,14 +218,14 @@ class NfdQuality:
     """What NFD-S promises on a link whose delays and losses are independent.
 
     Attributes:
-        detection_bound_ms: No crash is detected later: delta + eta.
-        mistake_recurrence_ms: E(T_MR), mean time from one mistake to the next; inf: there are none.
-        mistake_duration_ms: E(T_M), mean time until a mistake is corrected; NaN: there are none.
-        query_accuracy: P_A, chance that it is right at a random moment.
-        p_0: Chance that a heartbeat is not there at its freshness point.
-        q_0: Chance that one is there at the next one's.
-        p_s: Chance that a mistake begins at a freshness point.
-        u_0: Chance that none of the heartbeats that count is there at a freshness point.
+        detection_bound_ms: The maximum detection time, delta + eta.
+        mistake_recurrence_ms: E(T_MR), the mean time between mistakes, or inf if there are none.
+        mistake_duration_ms: E(T_M), the mean length of a mistake, or NaN if there are none.
+        query_accuracy: P_A, the probability that the detector is right at a random moment.
+        p_0: The probability that a heartbeat has not arrived by its freshness point.
+        q_0: The probability that a heartbeat has arrived by the next freshness point.
+        p_s: The probability that a mistake begins at a freshness point.
+        u_0: The probability that no fresh heartbeat has arrived by a freshness point.
     """
 
     detection_bound_ms: float
@@ -236,7 +239,7 @@ class NfdQuality:
 
     @property
     def mistakes_per_s(self) -> float:
-        """How often it is wrong: 1 / E(T_MR)."""
+        """The rate of false alarms, 1 / E(T_MR)."""
         return 1e3 / self.mistake_recurrence_ms
 
 
@@ -250,19 +253,20 @@ def nfd_s_quality(
     """The exact quality of the failure detector NFD-S.
 
     Args:
-        heartbeat_interval_ms: eta, above 0.
-        freshness_shift_ms: delta, at least 0.
-        one_way_delay_ms: Of each heartbeat, independent of the others.
-        loss_probability: Chance that one is lost, 0 to 1.
+        heartbeat_interval_ms: The time between heartbeats (eta). Must be above 0.
+        freshness_shift_ms: The time from sending a heartbeat to its freshness point (delta). Must
+            be at least 0.
+        one_way_delay_ms: The delay, which is drawn independently for each heartbeat.
+        loss_probability: The probability that a heartbeat is lost, from 0 to 1.
 
     Returns:
-        Theorem 5 of the paper: with p_j(x) the chance that the heartbeat that is sent j intervals
-        after the i-th is not there x after the i-th freshness point, u(x) their product over
-        j = 0..ceil(delta/eta) and p_s = q_0 u(0): E(T_MR) = eta / p_s, E(T_M) = integral of u over
-        an interval / p_s, P_A = 1 - the same / eta. The integral is Gauss-Legendre quadrature,
-        accurate to about 1e-9. A heartbeat that arrives at the very moment of a freshness point
-        counts as there (the engine sees it just after); that matters only where a delay of exactly
-        delta has a probability of its own.
+        The quantities of Theorem 5 in the paper. Let p_j(x) be the probability that heartbeat i + j
+        has not arrived by time x after freshness point i. Let u(x) be their product over j =
+        0..ceil(delta/eta), U its integral over one interval, and p_s = q_0 u(0). Then E(T_MR) = eta
+        / p_s, E(T_M) = U / p_s and P_A = 1 - U / eta. The integral uses Gauss-Legendre quadrature
+        and is accurate to about 1e-9. A heartbeat that arrives exactly at a freshness point counts
+        as on time, although the engine sees it just afterwards. This matters only if a delay of
+        exactly delta has a nonzero probability.
 
     Raises:
         ValueError: An argument is out of range; the message names it.
@@ -310,12 +314,12 @@ def nfd_s_quality(
 
 
 def phi_timeout_ms(*, mean_ms: float, deviation_ms: float, threshold: float) -> float:
-    """The silence at which phi reaches a threshold, when gaps between heartbeats are normal.
+    """The silence after which phi reaches a threshold, assuming normally distributed gaps.
 
     Args:
         mean_ms: Mean gap.
         deviation_ms: Standard deviation of the gaps.
-        threshold: Of phi, above 0.
+        threshold: The threshold for phi. Must be above 0.
 
     Returns:
         The x for which P(gap > x) is 10 to the power of -threshold.
@@ -338,10 +342,10 @@ def _range(name: str, value: Any) -> tuple[float, float]:
 
 
 class Setting:
-    """A point's experiment, as formulas ask for it.
+    """The settings of a sweep point, in the form that formulas need.
 
     Args:
-        definition: As of `electionlab.Sweep.points`.
+        definition: The definition of one of `electionlab.Sweep.points`.
     """
 
     def __init__(self, definition: Mapping[str, Any]) -> None:
@@ -350,7 +354,7 @@ class Setting:
         self.definition = definition
 
     def option(self, name: str) -> Any:
-        """An option of the protocol, its default if it was not given."""
+        """The value of a protocol option, or its default if it was not given."""
         cls = PROTOCOLS.get(self.protocol)
         defaults = {o["name"]: o["default"] for o in cls.about["options"]} if cls else {}
         return self.definition["options"].get(name, defaults.get(name))
@@ -368,7 +372,7 @@ class Setting:
 
     @property
     def lost_at_ms(self) -> float:
-        """Mean moment at which the leader of the start crashes; NaN: another experiment."""
+        """The mean time at which the initial leader crashes, or NaN for other experiments."""
         moments = self.definition["experiment"].get("moments", [])
         crash = len(moments) == 1 and moments[0]["action"].get("action") == "crash"
         if not crash or not self.definition["config"].get("initial_leader"):
@@ -378,7 +382,7 @@ class Setting:
 
     @property
     def since_heartbeat_ms(self) -> float:
-        """Mean time of that crash since the leader last sent heartbeats."""
+        """The mean time from the leader's last heartbeat to its crash."""
         interval = float(self.option("heartbeat_interval_ms") or math.nan)
         moments = self.definition["experiment"].get("moments", [])
         if math.isnan(self.lost_at_ms) or math.isnan(interval):
@@ -417,7 +421,7 @@ def _chang_roberts(point: Setting) -> float:
 
 
 def _nfd_s(point: Setting) -> float:
-    """Mean detection time of NFD-S: its next freshness point but for the time already gone."""
+    """Mean detection time of NFD-S: its next freshness point minus the elapsed time."""
     if point.option("detector") != "nfd_s":
         return math.nan
     interval, shift = point.option("heartbeat_interval_ms"), point.option("freshness_shift_ms")
@@ -436,8 +440,8 @@ def _phi(point: Setting) -> float:
     return silence + point.delay_ms - point.since_heartbeat_ms
 
 
-#: By name, for `electionlab.Sweep.plot_lines`: what a point's figure should be; NaN: no formula.
-#: The measure that each is about stands in docs/sweeps.md.
+#: The formulas for `electionlab.Sweep.plot_lines`. Each predicts a point's value, or returns NaN if
+#: it does not apply. docs/sweeps.md says which measure each one predicts.
 FORMULAS: dict[str, Callable[[Setting], float]] = {
     "first_timeout": _first_timeout,
     "split_vote": _split_vote,

@@ -1,4 +1,4 @@
-"""Confidence intervals of 95 %, each by the method that suits what was counted or measured."""
+"""Methods for 95% confidence intervals."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ def _ranks(size: int, level: float) -> tuple[int, int]:
 
 @functools.lru_cache(maxsize=4096)
 def of_share(hits: int, trials: int) -> Interval:
-    """Of a probability, from hits in trials: Wilson's score interval (1927).
+    """Wilson's score interval (1927) for a probability.
 
     Raises:
         ValueError: There are no trials, or more hits than trials.
@@ -51,7 +51,7 @@ def of_share(hits: int, trials: int) -> Interval:
 
 
 def of_mean(values: npt.ArrayLike) -> Interval:
-    """Of a mean: Student's t (1908); unknown (NaN) with fewer than two values."""
+    """Student's t interval (1908) for a mean. NaN with fewer than two values."""
     known = np.asarray(values, dtype=np.float64)
     if known.size < 2:
         return _UNKNOWN
@@ -62,11 +62,11 @@ def of_mean(values: npt.ArrayLike) -> Interval:
 
 
 def of_bounded_mean(values: npt.ArrayLike, low: float, high: float = math.inf) -> Interval:
-    """Of a mean of values from `low` to `high`: never beyond these.
+    """An interval for the mean of bounded values that stays between `low` and `high`.
 
-    Student's t on a scale that has no ends, by the delta method: the logit of the mean's place
-    between `low` and `high`, or the logarithm of its distance from `low`. Where all values lie at
-    one end there is no spread to tell from: both ends are there.
+    Student's t on an unbounded scale, by the delta method: the logit of the mean's place between
+    `low` and `high`, or the logarithm of its distance from `low`. If all values equal one bound,
+    the interval is that single point.
 
     Raises:
         ValueError: A value is out of the range.
@@ -81,7 +81,7 @@ def of_bounded_mean(values: npt.ArrayLike, low: float, high: float = math.inf) -
     half = (ends[1] - ends[0]) / 2
     if math.isinf(high):
         half /= mean - low
-        if half > 700:  # it says nothing, and its exponential is no number
+        if half > 700:  # uninformative, and exp() would overflow
             return low, math.inf
         return low + (mean - low) * math.exp(-half), low + (mean - low) * math.exp(half)
     place = (mean - low) / (high - low)
@@ -95,7 +95,7 @@ def of_bounded_mean(values: npt.ArrayLike, low: float, high: float = math.inf) -
 
 
 def of_quantile(values: npt.ArrayLike, level: float) -> Interval:
-    """Of a quantile of any continuous distribution: two of the values, by order statistics.
+    """An interval for a quantile of any continuous distribution, from order statistics.
 
     The number of values below the quantile is binomial. Where there are too few values for an end
     at 95 %, that end is the least or the greatest of them. Unknown (NaN) without values.
@@ -108,7 +108,7 @@ def of_quantile(values: npt.ArrayLike, level: float) -> Interval:
 
 
 def of_count(count: int) -> Interval:
-    """Of the mean of a Poisson distribution, from one count: exact (Garwood 1936)."""
+    """The exact interval for a Poisson mean, from one count (Garwood 1936)."""
     from scipy import stats
 
     low = float(stats.chi2.ppf(_TAIL, 2 * count)) / 2 if count else 0.0
@@ -116,10 +116,10 @@ def of_count(count: int) -> Interval:
 
 
 def of_rate(counts: npt.ArrayLike, span: float) -> Interval:
-    """Of events per unit of time, from their counts in trials that each lasted `span`.
+    """An interval for events per unit of time, from counts in trials of length `span`.
 
-    Few events or trials: as of one Poisson count over all of the time. Else: from the spread
-    between the trials, which also holds when events come in bursts.
+    With few events or trials, the total is treated as one Poisson count. Otherwise the interval
+    comes from the variation between trials, which also works if events come in bursts.
     """
     each = np.asarray(counts)
     total = int(each.sum())
@@ -131,7 +131,7 @@ def of_rate(counts: npt.ArrayLike, span: float) -> Interval:
 
 
 def of_ratio(above: npt.ArrayLike, below: npt.ArrayLike) -> Interval:
-    """Of sum(above) / sum(below) over trials: delta method (Cochran, Sampling Techniques, 2.11).
+    """A delta-method interval for sum(above) / sum(below) (Cochran, Sampling Techniques, 2.11).
 
     Unknown (NaN) with fewer than two trials, and when all of `below` is 0.
     """

@@ -32,7 +32,7 @@ _MOST_JSON = 1 << 26
 
 
 class JournalError(ValueError):
-    """A journal is foreign, altered, of another sweep, or in use."""
+    """A file is not a journal, was altered, belongs to another sweep, or is in use."""
 
 
 def _sum(*parts: bytes | memoryview) -> bytes:
@@ -82,7 +82,7 @@ def _columns(about: Mapping[str, Any], payload: memoryview, count: int) -> Colum
 
 
 class Journal:
-    """A journal that is open, and this process's alone.
+    """An open journal, locked by this process.
 
     Args:
         path: The file.
@@ -90,8 +90,8 @@ class Journal:
         resume: Whether to go on with a file that is there; without one, a new one is begun.
 
     Raises:
-        ValueError: The file is there and ``resume`` is False; or it is no journal, was altered, is
-            of another sweep or version, or is in use by another process.
+        ValueError: The file exists and ``resume`` is False. Also raised if it is not a journal, was
+            altered, belongs to another sweep or version, or is in use by another process.
     """
 
     def __init__(self, path: Path, identity: Mapping[str, Any], *, resume: bool) -> None:
@@ -100,7 +100,7 @@ class Journal:
             raise ValueError(f"save={str(path)!r}: there is no folder {str(path.parent)!r}")
         if not resume and path.exists():
             raise ValueError(
-                f"save={str(path)!r}: is there already; resume=True goes on with it, or remove it"
+                f"save={str(path)!r}: already exists; continue it with resume=True, or remove it"
             )
         if path.exists():
             try:
@@ -133,7 +133,7 @@ class Journal:
         first = _record_at(data, 0)
         if first is None:
             if bytes(data[: len(_MAGIC)]) != _MAGIC[: len(data)]:
-                raise self._refuse("is no journal of a sweep")
+                raise self._refuse("is not a sweep journal")
             self._refuse_later_records(data, 1)
             os.ftruncate(self._file, 0)  # it ended before anything was done
             self._append(_record({"identity": identity}, {}))
@@ -191,10 +191,10 @@ def _difference(found: Mapping[str, Any], wanted: Mapping[str, Any]) -> str:
     for name in wanted:
         if found.get(name) != wanted[name]:
             return (
-                f"is of another sweep: {name} is {shown(repr(found.get(name)))} there, "
+                f"belongs to another sweep: {name} is {shown(repr(found.get(name)))} there, "
                 f"{wanted[name]!r} here"
             )
-    return "is of another sweep"
+    return "belongs to another sweep"
 
 
 __all__: Sequence[str] = ["Journal", "JournalError"]

@@ -77,9 +77,9 @@ class Point:
     """One point of a sweep.
 
     Attributes:
-        values: What was swept: value by name.
-        id: 32 hexadecimal digits that name the experiment; equal experiments, equal digits.
-        seed: Of its trials.
+        values: The values of the swept parameters, by name.
+        id: A hash of the experiment as 32 hex digits. Equal experiments have equal ids.
+        seed: The random seed of its trials.
         definition: The whole experiment as plain data: protocol, nodes, options that are not
             defaults, config, experiment.
     """
@@ -111,7 +111,7 @@ def canonical(value: Any) -> Any:
 
 
 def canonical_json(value: Any) -> str:
-    """The one text of plain data.
+    """The canonical JSON text of plain data.
 
     Raises:
         ValueError: A number is not finite.
@@ -236,7 +236,9 @@ def _actions(faults: Any, parameters: Mapping[str, Any]) -> list[Any]:
     if isinstance(faults, Mapping):
         faults = [faults]
     if isinstance(faults, str) or not isinstance(faults, Iterable):
-        raise ValueError(f"faults={faults!r}: must be a list of actions, or a function of one")
+        raise ValueError(
+            f"faults={faults!r}: must be a list of actions, or a function that returns one"
+        )
     return list(faults)
 
 

@@ -1,4 +1,4 @@
-"""The result of a sweep: its points, its trials, and what they say, with an interval each."""
+"""The result of a sweep: its points, its trials, and statistics with confidence intervals."""
 
 from __future__ import annotations
 
@@ -45,12 +45,12 @@ def _joined(parts: Sequence[Array], kind: Any = None) -> Array:
 
 @dataclasses.dataclass(frozen=True, eq=False, repr=False)
 class Sweep:
-    """The trials of a sweep; it never changes.
+    """The immutable result of `sweep`.
 
     Attributes:
         points: Its points, in order.
-        seed: The seed they came from.
-        version: Version of the package that ran them.
+        seed: The sweep's random seed.
+        version: The version of electionlab that ran it.
         common_random_numbers: Whether all points had the same seed.
         interrupted: Whether Ctrl-C ended it early.
     """
@@ -76,7 +76,7 @@ class Sweep:
         common_random_numbers: bool = False,
         interrupted: bool = False,
     ) -> Sweep:
-        """A result of finished chunks, by point and in order."""
+        """Builds a result from each point's finished chunks, given in order."""
         return cls(
             tuple(points),
             seed,
@@ -90,12 +90,12 @@ class Sweep:
 
     @property
     def parameters(self) -> tuple[str, ...]:
-        """Names of what was swept."""
+        """The names of the swept parameters."""
         return tuple(self.points[0].values) if self.points else ()
 
     @property
     def measures(self) -> tuple[str, ...]:
-        """Names of the columns of every trial, with their units."""
+        """The names of the measures that each trial has, such as "agreed_ms"."""
         return next((tuple(table) for each in self._chunks for _, table in each), ())
 
     @property
@@ -124,8 +124,10 @@ class Sweep:
             -len(self.points) <= number < len(self.points)
         ):
             if isinstance(number, (int, np.integer)):
-                raise IndexError(f"point {number}: there are {len(self.points)}")
-            raise ValueError(f"point={number!r}: must be a whole number; at() finds by value")
+                raise IndexError(f"point {number}: the number of points is {len(self.points)}")
+            raise ValueError(
+                f"point={number!r}: must be a whole number; use at() to select by value"
+            )
         number = int(number) % len(self.points)
         trials = self.column("trial", point=number)
         starts = np.flatnonzero(np.diff(trials, prepend=-2) != 1)
@@ -140,10 +142,11 @@ class Sweep:
         )
 
     def at(self, **values: Any) -> Sweep:
-        """The points with these values, as a result of their own.
+        """Selects the points that have the given parameter values, as a new `Sweep`.
 
         Args:
-            values: By name; a dot is written as two underscores: ``network__loss_probability=0``.
+            values: The values by name. Write a dot as two underscores, as in
+                ``network__loss_probability=0``.
 
         Raises:
             ValueError: A name was not swept, or no point has these values.
@@ -151,7 +154,9 @@ class Sweep:
         wanted = {name.replace("__", "."): value for name, value in values.items()}
         for name in wanted:
             if name not in self.parameters:
-                raise ValueError(f"{name}: was not swept; {', '.join(self.parameters)} were")
+                raise ValueError(
+                    f"{name}: was not swept; the swept parameters are {', '.join(self.parameters)}"
+                )
         found = [
             number
             for number, point in enumerate(self.points)
@@ -167,15 +172,16 @@ class Sweep:
         )
 
     def column(self, name: str, *, point: int | None = None, measured: bool = False) -> Array:
-        """A measure of every trial, point after point; read-only, and not copied.
+        """Returns one measure for all trials, ordered by point, as a read-only view.
 
         Args:
-            name: One of `measures`; or "trial", the trial's number, or "point".
-            point: Only of this point.
-            measured: Without the trials that measured nothing (a copy, if there are any).
+            name: One of `measures`, or "trial" or "point" for their numbers.
+            point: Return only the trials of the point with this index.
+            measured: Omit trials that measured nothing. If there are any, the result is a copy.
 
         Returns:
-            float64, int64 or uint8; times in ms, NaN where the trial ended before.
+            An array of float64, int64 or uint8. Times are in ms, and NaN if the trial ended before
+            the event.
 
         Raises:
             ValueError: There is no such measure.
@@ -216,7 +222,7 @@ class Sweep:
 
     @property
     def digest(self) -> str:
-        """64 hexadecimal digits over all points and trials: equal results, equal digits."""
+        """A hash of all points and trials as 64 hex digits. Equal results have equal digests."""
         found = hashlib.sha256(canonical_json([self._about(), self.measures]).encode())
         for name in ("point", "trial", *self.measures):
             column = self.column(name)
@@ -228,15 +234,16 @@ class Sweep:
     def estimate(
         self, measure: str, statistic: Statistic = "median", *, point: int = 0
     ) -> Estimate:
-        """A figure of one point, with its interval of 95 % confidence.
+        """Estimates a statistic at one point, with its 95% confidence interval.
 
         Args:
-            measure: Which column.
-            statistic: "median", "p99" or a probability: by order statistics, trials that never got
-                there counted as the latest. "share": of the trials in which it is above 0, by
-                Wilson. "mean": of the trials that have a value, by Student's t. A function of an
-                array: of the trials that have a value, by the bootstrap.
-            point: Which point.
+            measure: The name of the measure.
+            statistic: A quantile ("median", "p99" or a probability), "share", "mean", or a function
+                of an array. Quantiles use order statistics and count trials without a value as the
+                slowest. "share" is the fraction of trials above 0, with Wilson's interval. "mean"
+                uses Student's t and a function uses the bootstrap; both ignore trials without a
+                value.
+            point: The index of the point.
 
         Raises:
             ValueError: There is no such measure, statistic or point.
@@ -246,7 +253,7 @@ class Sweep:
         return estimate(self.column(measure, point=point, measured=True), statistic, seed=self.seed)
 
     def estimates(self, measure: str, statistic: Statistic = "median") -> pd.DataFrame:
-        """A figure of every point: what was swept, value, low, high, trials, missing.
+        """Returns a DataFrame with the swept values and the `estimate` for every point.
 
         Raises:
             ValueError: There is no such measure or statistic.
@@ -272,8 +279,8 @@ class Sweep:
         """The empirical distribution function of a measure at one point.
 
         Returns:
-            The values at which it steps, ascending, and the share of the trials at or below each;
-            it ends below 1 where trials never got there.
+            The distinct values in ascending order, and the fraction of trials at or below each. The
+            last fraction is below 1 if some trials have no value.
         """
         values = self.column(measure, point=point, measured=True).astype(np.float64)
         known = values[~np.isnan(values)]
@@ -295,20 +302,20 @@ class Sweep:
         )
 
     def to_frame(self, per: str = "point") -> pd.DataFrame:
-        """The result as a table.
+        """Returns the result as a pandas DataFrame.
 
         Args:
-            per: "point": a line for each point, with one figure for each measure that was asked
-                for: the median of a time, the mean of a count, or the share of trials. Without
-                ``measures=`` in the sweep these are elected_ms and agreed_ms. "all": the same with
-                every measure; a time also has its mean, its 99 % quantile and how many trials have
-                no value, a count the share of the trials in which it is above 0. "trial": a line
-                for each trial, with all measures.
+            per: With "point", there is one row per point and one statistic per requested measure
+                (elected_ms and agreed_ms by default). It is the median of a time, the mean of a
+                count, or the share of trials. "all" includes every measure. It adds the mean, the
+                99th percentile and the number of missing values for times, and the share of trials
+                above 0 for counts. With "trial", there is one row per trial with all measures.
 
         Returns:
-            What was swept, trials, and each figure with the ends of its 95 % interval, as in
-            agreed_p50_ms, agreed_p50_low_ms and agreed_p50_high_ms; "all" and "trial" also have the
-            number of the point and its seed or the number of the trial. A range is text: "150-300".
+            The swept values, the number of trials, and each statistic with its 95% confidence
+            limits, as in agreed_p50_ms, agreed_p50_low_ms and agreed_p50_high_ms. "all" adds the
+            point's number and seed, and "trial" the point and trial numbers. Ranges appear as text,
+            such as "150-300".
 
         Raises:
             ValueError: ``per`` is none of these.
@@ -375,9 +382,10 @@ class Sweep:
         }
 
     def to_parquet(self, path: str | os.PathLike[str]) -> None:
-        """Writes every trial, the points, the seed and the version; equal results, equal bytes.
+        """Writes the trials, points, seed and version. Equal results give identical files.
 
-        Columns as of ``to_frame("trial")``. Needs pyarrow (``pip install electionlab[parquet]``).
+        The columns are those of ``to_frame("trial")``. Needs pyarrow (``pip install
+        electionlab[parquet]``).
         """
         import pyarrow as pa
         from pyarrow import parquet
@@ -390,10 +398,10 @@ class Sweep:
 
     @classmethod
     def read_parquet(cls, path: str | os.PathLike[str]) -> Sweep:
-        """The result that `to_parquet` wrote. Swept values that are no plain data are their text.
+        """Reads a file from `to_parquet`. Swept values that are not plain data become strings.
 
         Raises:
-            ValueError: The file is something else, or damaged.
+            ValueError: The file is damaged or is not a sweep result.
         """
         import pyarrow as pa
         from pyarrow import parquet
@@ -408,7 +416,7 @@ class Sweep:
             about = outside.parse_json((table.schema.metadata or {})[_METADATA])
             outside.check_words("a name", about["points"])
             if about["format"] != _FORMAT:
-                raise ValueError(f"is of format {about['format']}, not {_FORMAT}")
+                raise ValueError(f"has format {about['format']}, not {_FORMAT}")
             points = tuple(
                 Point(
                     {n: tuple(v) if isinstance(v, list) else v for n, v in p["values"].items()},
@@ -447,12 +455,12 @@ class Sweep:
         ) as error:  # fmt: skip
             text = str(error).splitlines()[0] if str(error) else type(error).__name__
             text = outside.shown(text, 300)
-            raise ValueError(f"path={str(source)!r}: is no result of a sweep ({text})") from None
+            raise ValueError(f"path={str(source)!r}: is not a sweep result ({text})") from None
 
     # --- joining ----------------------------------------------------------------------------------
 
     def __add__(self, other: Any) -> Sweep:
-        """Both together: more trials of the same points, more points, or both.
+        """Combines two results, which may add trials, points or both.
 
         Raises:
             ValueError: Seed, version, measures or swept names differ, or both have the same trials.
@@ -462,7 +470,7 @@ class Sweep:
         for name in ("seed", "version", "common_random_numbers", "measures", "parameters"):
             mine, theirs = getattr(self, name), getattr(other, name)
             if mine != theirs and not (name == "measures" and (not mine or not theirs)):
-                raise ValueError(f"{name}: {mine!r} and {theirs!r} do not fit together")
+                raise ValueError(f"{name}: {mine!r} and {theirs!r} do not match")
         points = list(self.points)
         chunks = [list(each) for each in self._chunks]
         places = {point.id: number for number, point in enumerate(points)}
@@ -492,7 +500,7 @@ class Sweep:
     # --- pictures ---------------------------------------------------------------------------------
 
     def plot_ecdf(self, measure: str, *, ax: Axes | None = None, **options: Any) -> Axes:
-        """The distribution of a measure at every point; see `electionlab.sweeps.pictures`."""
+        """Plots a measure's distribution at every point; see `electionlab.sweeps.pictures`."""
         from electionlab.sweeps.pictures import plot_sweep_ecdf
 
         return plot_sweep_ecdf(self, measure, ax=ax, **options)
@@ -508,7 +516,7 @@ class Sweep:
         ax: Axes | None = None,
         size: Size | None = None,
     ) -> Axes:
-        """A figure with its intervals over a swept value; see `electionlab.sweeps.pictures`."""
+        """Plots a statistic against one swept parameter; see `electionlab.sweeps.pictures`."""
         from electionlab.sweeps.pictures import plot_sweep_lines
 
         return plot_sweep_lines(
@@ -525,7 +533,7 @@ class Sweep:
         ax: Axes | None = None,
         size: Size | None = None,
     ) -> Axes:
-        """A figure over two swept values; see `electionlab.sweeps.pictures`."""
+        """Plots a statistic against two swept parameters; see `electionlab.sweeps.pictures`."""
         from electionlab.sweeps.pictures import plot_sweep_heatmap
 
         return plot_sweep_heatmap(self, x, y, measure, statistic, ax=ax, size=size)

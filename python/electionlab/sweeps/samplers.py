@@ -69,13 +69,13 @@ def _may_be_range(name: str) -> bool:
 
 
 def grid(over: Mapping[str, Iterable[Any]]) -> list[dict[str, Any]]:
-    """Every combination; the last name changes fastest.
+    """Returns every combination of the values. The last parameter changes fastest.
 
     Args:
-        over: Names, each with its values.
+        over: A list of values for each parameter name.
 
     Raises:
-        ValueError: A list of values is empty or none, or there are too many combinations.
+        ValueError: An entry is empty or not a list, or there are too many combinations.
     """
     lists = _lists(over)
     count = math.prod(len(values) for values in lists.values())
@@ -85,33 +85,33 @@ def grid(over: Mapping[str, Iterable[Any]]) -> list[dict[str, Any]]:
 
 
 def zipped(over: Mapping[str, Iterable[Any]]) -> list[dict[str, Any]]:
-    """The first values together, the second ones, and so on.
+    """Combines the first values of all parameters, then the second values, and so on.
 
     Args:
-        over: Names, each with as many values as the others.
+        over: A list of values for each parameter name. All lists must have the same length.
 
     Raises:
-        ValueError: A list of values is empty or none, or they are not equally long.
+        ValueError: An entry is empty or not a list, or the lengths differ.
     """
     lists = _lists(over)
     if len({len(values) for values in lists.values()}) > 1:
         sizes = ", ".join(f"{name!r} has {len(values)}" for name, values in lists.items())
-        raise ValueError(f"over: must have equally many values for each name; {sizes}")
+        raise ValueError(f"over: must have the same number of values for each name; {sizes}")
     return [dict(zip(lists, each, strict=True)) for each in zip(*lists.values(), strict=True)]
 
 
 def latin_hypercube(
     ranges: Mapping[str, tuple[float, float]], points: int, *, seed: int = 0
 ) -> list[dict[str, Any]]:
-    """Points that fill a box evenly: each value's range is cut into as many cells as points.
+    """Samples points evenly, by splitting each parameter's range into one cell per point.
 
     Args:
-        ranges: Names, each with the least and the greatest value; whole numbers where both are.
-        points: How many, 1 and up.
-        seed: Fixes them, for one version of SciPy and NumPy.
+        ranges: The (min, max) for each parameter name. If both are integers, so are the samples.
+        points: The number of points, at least 1.
+        seed: The random seed. The points also depend on the versions of SciPy and NumPy.
 
     Raises:
-        ValueError: A range is none, or a number is out of range.
+        ValueError: A range is invalid, or a number is out of range.
 
     Source: McKay, Beckman and Conover, Technometrics 21(2), 1979; scipy.stats.qmc.
     """
@@ -157,7 +157,7 @@ def points_of(over: Any) -> list[dict[str, Any]]:
             raise ValueError(f"over[{number}]={each!r}: must be a dict of names and values")
         if set(each) != set(found[0]):
             raise ValueError(
-                f"over[{number}]={each!r}: must have the names of the first, "
+                f"over[{number}]={each!r}: must have the same names as the first point: "
                 f"{', '.join(found[0]) or 'none'}"
             )
     if len(found) > MOST_POINTS:

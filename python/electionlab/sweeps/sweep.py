@@ -1,4 +1,4 @@
-"""Sweeps: many trials of an experiment at many points, on all cores, and what they say.
+"""Runs many trials of an experiment for many parameter values, on all cores.
 
 >>> import electionlab as el
 >>> result = el.sweep(
@@ -7,7 +7,7 @@
 >>> result
 Sweep(2 points over election_timeout_ms; 400 trials; seed=1)
 
-docs/sweeps.md tells what can be swept, what is measured, and where it runs.
+docs/sweeps.md explains what can be swept, what is measured, and where it runs.
 """
 
 from __future__ import annotations
@@ -35,23 +35,23 @@ from electionlab.sweeps.result import Sweep
 if TYPE_CHECKING:
     import os
 
-#: The cap of `Precision` unless told otherwise, as a multiple of ``trials``.
+#: By default, `Precision` doubles ``trials`` at most this many times.
 MOST_DOUBLINGS = 10
 
 
 @dataclasses.dataclass(frozen=True)
 class Precision:
-    """When a point has had enough trials.
+    """A stopping rule that adds trials to a point until an estimate is precise enough.
 
-    Looked at when it has had ``trials`` of them, twice as many, four times, and so on, up to the
-    cap: so the number of trials depends on their outcome alone, never on speed or order. (An
-    interval that is looked at several times holds a little less often than its 95 %.)
+    The rule is checked after ``trials`` trials, and again each time that number has doubled, up to
+    the limit. So the number of trials depends only on their outcomes, never on speed or order.
+    Because the interval is checked repeatedly, its true coverage is slightly below 95%.
 
     Attributes:
-        measure: Which column: "agreed_ms".
-        statistic: What of it: "median", "mean", "p99", 0.9, "share".
-        relative_half_width: Enough when half the interval is at most this share of the figure.
-        max_trials: The cap; None: 1024 times ``trials``.
+        measure: The measure to estimate, such as "agreed_ms".
+        statistic: Its statistic, such as "median", "mean", "p99", 0.9 or "share".
+        relative_half_width: Stop when half the interval is at most this fraction of the estimate.
+        max_trials: The limit per point, by default 1024 times ``trials``.
 
     Raises:
         ValueError: A value is out of range; the message names it.
@@ -92,45 +92,47 @@ def sweep(
     resume: bool = False,
     progress: bool | Counted | None = None,
 ) -> Sweep:
-    """Runs many trials of an experiment at every point.
+    """Runs many trials of an experiment for each combination of parameter values (a point).
 
-    Point i, trial k comes out the same whatever the number of threads, chunks, processes or
-    machines, alone or in a larger sweep.
+    A trial's result does not depend on the number of threads, chunks, processes or machines, or on
+    which other points the sweep has.
 
     Args:
-        protocol: What runs, unless "protocol" is swept: ``el.Raft(nodes=5)``, or a `UserProtocol`.
-        over: What is swept. A dict of lists is a grid; a list of dicts is taken as it is, and
-            `grid`, `zipped` and `latin_hypercube` make such lists. Names are options of the
-            protocol, "nodes", "protocol", and "network.NAME", "machine.NAME", "experiment.NAME",
-            "faults.NAME", "config.NAME" for what these hold. Empty: one point.
-        experiment: What happens in a trial; see `electionlab.experiments`. None: a leader crash if
-            the protocol has a heartbeat interval and replaces a crashed leader, else a cold start.
-        network: Its links; by default one-way delays of 5 to 10 ms and no faults.
-        machine: What every node runs on.
-        faults: Actions from the start of each trial, such as ``el.at_random``; or a function that
-            returns them, whose parameters are swept as "faults.NAME".
-        trials: How many for each point, 1 and up; with ``until`` the first look.
-        first_trial: Number of the first, 0 and up: to add trials to an earlier result.
-        seed: Fixes every trial; 0 and up.
-        measures: Columns to keep, to save memory; None: all. measured, censored and violated are
-            always kept.
-        common_random_numbers: All points use the same seed, so that they are compared trial by
-            trial. Their figures then are not independent of each other.
-        until: More trials until a figure is precise enough.
-        threads: How many, when they run here; 0: all cores.
-        executor: Where else they run: any ``concurrent.futures.Executor`` (its workers need this
-            package), or a ``distributed.Client`` of Dask.
-        save: A journal: each finished chunk is on the disk before the next counts.
-        resume: Go on with the journal if it is there.
-        progress: Whether to show a progress bar; None: if it takes longer than 2 s. Or a function
-            of (finished, planned) trials.
+        protocol: The protocol to run, such as ``el.Raft(nodes=5)`` or a `UserProtocol`. Sweeping
+            "protocol" overrides it.
+        over: The parameters to vary. A dict of lists means every combination. A list of dicts gives
+            the points directly; see `grid`, `zipped` and `latin_hypercube`. A name can be a
+            protocol option, "nodes", "protocol", "network.NAME", "machine.NAME", "experiment.NAME",
+            "faults.NAME" or "config.NAME". By default there is a single point.
+        experiment: What happens in a trial; see `electionlab.experiments`. The default is a leader
+            crash if the protocol has a heartbeat interval and replaces crashed leaders, and a cold
+            start otherwise.
+        network: The links. By default they have one-way delays of 5 to 10 ms and no faults.
+        machine: The disk, clock and processing settings of every node.
+        faults: Actions to apply at the start of each trial, such as ``el.at_random``. You can also
+            pass a function that returns them, and sweep its parameters as "faults.NAME".
+        trials: The number of trials per point, at least 1. With ``until``, it is the minimum.
+        first_trial: The number of the first trial. Use it to add trials to an earlier result.
+        seed: The random seed, 0 or greater. It determines every trial.
+        measures: The measures to keep, by default all. Keeping fewer saves memory. The flags
+            measured, censored and violated are always kept.
+        common_random_numbers: Use the same seed at all points, so that they can be compared trial
+            by trial. Their estimates are then not independent.
+        until: A `Precision` rule that adds trials until an estimate is precise enough.
+        threads: The number of local threads; 0 uses all cores.
+        executor: Run the trials on a ``concurrent.futures.Executor`` or a Dask
+            ``distributed.Client`` instead. Its workers need this package.
+        save: The path of a journal, to which each chunk of trials is written when it finishes.
+        resume: Continue from the journal if it exists.
+        progress: Whether to show a progress bar. By default it appears after 2 s. You can also pass
+            a function, which gets the numbers of finished and planned trials.
 
     Returns:
-        The trials. After Ctrl-C those that are finished, with ``interrupted`` True.
+        The result. After Ctrl-C it holds the finished trials, and ``interrupted`` is True.
 
     Raises:
-        ValueError: A name or value is bad; the message names it, and nothing has run.
-        Exception: What a worker raised.
+        ValueError: A name or value is invalid. This is reported before any trial runs.
+        Exception: Any exception that a worker raised.
     """
     if not isinstance(protocol, (Protocol, UserProtocol)):
         raise ValueError(
@@ -144,7 +146,7 @@ def sweep(
     common = truth("common_random_numbers", common_random_numbers)
     resume = truth("resume", resume)
     if resume and save is None:
-        raise ValueError("resume=True: needs save=, the journal to go on with")
+        raise ValueError("resume=True: needs save=, the journal to continue from")
     if until is not None and not isinstance(until, Precision):
         raise ValueError(f"until={until!r}: must be an electionlab.Precision")
     base = Base(
@@ -204,14 +206,14 @@ def for_each_seed(
     threads: int = 0,
     progress: bool | Counted | None = None,
 ) -> Columns:
-    """Runs that a function plays with clusters of its own, several at once.
+    """Calls a function for each of a range of seeds, in parallel.
 
     Args:
-        play: Takes a seed; returns a number for each measure, the same names every time. None or
-            NaN: it did not happen.
-        runs: How many.
-        seed: Of the first run; run i has ``seed + i``.
-        threads: How many at once; 0: all cores.
+        play: Takes a seed and returns a dict of numbers, with the same keys every time. None or NaN
+            means that something did not happen.
+        runs: The number of runs.
+        seed: The first seed. Run i gets ``seed + i``.
+        threads: The number of threads; 0 uses all cores.
         progress: As for `sweep`.
 
     Returns:
@@ -251,7 +253,7 @@ def _run_points(
     until: Precision | None = None,
     journal: Journal | None = None,
 ) -> Sweep:
-    """Every trial of this package that is one of many is run from here."""
+    """Runs the trials of all points. Every batch of trials in the package goes through here."""
     states = [Progress(point, first, first + trials) for point in points]
     try:
         run = _Run(runner, journal, states, until, trials)
@@ -287,9 +289,7 @@ class _Run:
         if until is not None:
             self._cap = until.max_trials or trials * 2**MOST_DOUBLINGS
             if self._cap < trials:
-                raise ValueError(
-                    f"max_trials={self._cap}: must be at least trials={trials}, the first look"
-                )
+                raise ValueError(f"max_trials={self._cap}: must be at least trials={trials}")
         self._finished = 0
         self._planned = 0
         if journal is not None:
