@@ -1,6 +1,6 @@
-"""Real etcd and ZooKeeper beside the simulated ones: clusters, elections, and a comparison.
+"""Runs real etcd and ZooKeeper servers, and compares them with the simulation.
 
-Nothing here runs at import; the servers are looked for when a cluster is made.
+Importing this package starts nothing. It looks for the servers when you create a cluster.
 """
 
 from electionlab.cluster.observed import ObservedTrace

@@ -1,7 +1,7 @@
-"""Snippets as they are published, on real servers: each elects everybody, or nobody for good.
+"""Flawed election snippets, as published. Each can elect several leaders, or none at all.
 
-Their mistakes are the lesson; nothing else here is careless. They take the place of the proper
-recipes in a `Contest`.
+The mistakes are deliberate. You can use these snippets in a `Contest` in place of the correct
+recipes.
 
 - `UnconditionalPut`: puts its name under one key, reads it back, and leads if the name is its own.
 - `UnreadRenewal`: wins properly, then renews its lease and never reads what the renewal answers.
@@ -41,21 +41,21 @@ class _OneKey:
                 self.gateway.call("lease/keepalive", {"ID": lease})
 
     def abandon(self) -> None:
-        """Nothing."""
+        """Does nothing."""
 
     def close(self) -> None:
-        """Nothing."""
+        """Does nothing."""
 
 
 class UnconditionalPut(_OneKey):
-    """Put the key; if it holds my name, I lead: the last to put does not ask the first.
+    """Puts its name under a key, overwriting any other, and leads if it reads that name back.
 
     Two contenders whose put and get interleave as put, get, put, get both lead, and neither ever
     looks again.
     """
 
     def campaign(self) -> int:
-        """Puts, reads back, and believes it."""
+        """Puts the key, reads it back, and trusts the result."""
         key, lease = self.key, self._renewed_lease()
         body = {"key": key, "value": to_json(self.name), "lease": lease}
         self.gateway.call("kv/put", body)
@@ -68,14 +68,14 @@ class UnconditionalPut(_OneKey):
             time.sleep(0.1)
 
     def resign(self) -> None:
-        """Stops acting; the key stays until the lease ends, and that is renewed."""
+        """Stops acting as leader. The key stays, because its lease is still being renewed."""
         self.leads = False
 
 
 class UnreadRenewal(_OneKey):
-    """A proper transaction, then a loop that renews and takes no answer for an answer.
+    """Wins with a correct transaction, but then ignores the replies to its renewals.
 
-    A keep-alive of a lease that is gone is answered with status 200, too: with no TTL in it.
+    etcd also answers a keep-alive for an expired lease with status 200. Only the TTL is missing.
     """
 
     def campaign(self) -> int:
@@ -98,10 +98,10 @@ class UnreadRenewal(_OneKey):
 
 
 def ignored_vanishing(endpoints: Sequence[str], path: str, name: str, session_s: float) -> Any:
-    """ZooKeeper's recipe without a look at what `exists` returns.
+    """ZooKeeper's recipe, except that it ignores what `exists` returns.
 
-    When the predecessor goes between the listing and the `exists`, nothing is left to be told of,
-    and this contender waits for ever: if all before it go, nobody leads.
+    If the predecessor disappears between the listing and `exists`, the watch never fires and this
+    contender waits forever. Once all earlier contenders are gone, there is no leader.
     """
     from electionlab.real.zookeeper_election import ZooKeeperElection, _number
 
@@ -126,6 +126,6 @@ def ignored_vanishing(endpoints: Sequence[str], path: str, name: str, session_s:
 
 
 def keys_left(gateway: Gateway, prefix: str) -> list[str]:
-    """The keys that stand under a prefix."""
+    """The keys under a prefix."""
     body = {"key": to_json(prefix), "range_end": to_json(prefix_end(prefix)), "keys_only": True}
     return [from_json(kv["key"]) for kv in gateway.call("kv/range", body).get("kvs", [])]

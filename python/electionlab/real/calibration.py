@@ -1,4 +1,4 @@
-"""What a calibration found: real downtimes beside those of models, and how far they lie apart."""
+"""The result of a calibration: real and modelled downtimes, and the distance between them."""
 
 from __future__ import annotations
 
@@ -29,10 +29,10 @@ class Measured:
         name: What was measured: "etcd", "zookeeper", "etcd-lease" or "zk-session".
         fault: What was done to leaders: "crash" or "pause".
         system: Servers, versions and settings.
-        real_ms: From the fault to the next leader.
-        real_epochs: By how much each election raised the epoch; empty when it does not apply.
-        since_renewal_ms: From the last renewal of what ended to the next leader; empty when it does
-            not apply.
+        real_ms: The time from each fault to the next leader.
+        real_epochs: How much each election raised the epoch (etcd's term). Empty if not applicable.
+        since_renewal_ms: The time from the last renewal of the lease or session to the next leader.
+            Empty if not applicable.
     """
 
     name: str
@@ -47,7 +47,7 @@ class Measured:
         """Reads what `electionlab calibrate --json` printed.
 
         Raises:
-            ValueError: The file is not that.
+            ValueError: The file is not a calibration.
             OSError: It cannot be read.
         """
         try:
@@ -66,7 +66,7 @@ class Measured:
 
 @dataclasses.dataclass(frozen=True)
 class Formula:
-    """What a rule in one line says of the time since the last renewal: uniform between two ends.
+    """A rule of thumb that predicts a uniformly distributed time since the last renewal.
 
     Attributes:
         text: The rule.
@@ -91,10 +91,10 @@ class Calibration:
     """Downtimes of a real system, of its simulation, and of the naive model.
 
     Attributes:
-        measured: What really happened.
-        simulated_ms: From the fault to the next leader, simulated.
-        naive_ms: The same by the naive model.
-        naive: What that model is.
+        measured: The measurements from the real system.
+        simulated_ms: The simulated times from the fault to the next leader.
+        naive_ms: The same times according to the naive model.
+        naive: A description of the naive model.
         simulated_epochs: By how much each simulated election raised the epoch.
         formula: The rule for the time since the last renewal, where there is one.
     """
@@ -113,15 +113,15 @@ class Calibration:
 
     @property
     def real_ms(self) -> Floats:
-        """From the fault to the next leader, real."""
+        """The real times from the fault to the next leader."""
         return self.measured.real_ms
 
     @property
     def limit(self) -> float:
-        """What chance allows in 95 % when the model is right: 1.36 / sqrt(n), n real downtimes.
+        """The distance that a correct model stays below in 95% of cases.
 
-        That is the limit against a known distribution; so many runs are simulated that theirs is
-        as good as known.
+        It is 1.36 / sqrt(n) for n real downtimes. This one-sample limit applies because there are
+        so many simulated runs that their distribution is effectively known.
         """
         return 1.36 / float(np.sqrt(len(self.real_ms)))
 
@@ -132,7 +132,7 @@ class Calibration:
 
     @property
     def naive_distance(self) -> float:
-        """The same for the naive model."""
+        """The Kolmogorov-Smirnov distance between the real downtimes and the naive model."""
         return _distance(self.real_ms, self.naive_ms)
 
     @property
@@ -143,10 +143,10 @@ class Calibration:
         return self.formula.distance(self.measured.since_renewal_ms)
 
     def interval(self, model_ms: Floats, *, seed: int = 1) -> tuple[float, float]:
-        """The middle 95 % of the distance when the real downtimes are drawn again (bootstrap).
+        """A 95% bootstrap interval for the distance between the real downtimes and a model's.
 
-        Drawing again adds chance of its own, so that the interval lies above the distance when the
-        two distributions are close.
+        Resampling adds its own noise, so the interval lies above the measured distance if the two
+        distributions are close.
         """
         rng = np.random.default_rng(seed)
         size = len(self.real_ms)
@@ -155,7 +155,7 @@ class Calibration:
         return float(low), float(high)
 
     def summary(self) -> dict[str, Any]:
-        """All figures, for JSON."""
+        """Returns all results as a dictionary for JSON."""
 
         def about(values: Floats) -> dict[str, float]:
             names = ("least", "median", "p90", "most")
@@ -224,7 +224,7 @@ class Calibration:
         return f"{'within' if distance <= self.limit else 'beyond'} {self.limit:.3f}"
 
     def plot(self, *, ax: Axes | None = None) -> Axes:
-        """The three distributions; see `electionlab.real.pictures`."""
+        """Plots the three distributions; see `electionlab.real.pictures`."""
         from electionlab.real.pictures import plot_calibration
 
         return plot_calibration(self, ax=ax)

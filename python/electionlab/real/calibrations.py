@@ -1,7 +1,7 @@
 """Real systems against their simulation: leaders are killed, and the downtimes compared.
 
-For each system the parameters of the simulation follow from those of the servers; nothing is
-fitted. Beside it stands the naive model, what one expects who knows the time-out alone.
+The simulation's parameters are derived from the servers' settings, without any fitting. Each
+comparison also includes a naive model, which is what you would expect from the timeout alone.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ from electionlab.sweeps.sweep import for_each_seed
 
 #: Loopback, between processes that have to be woken: assumed, not fitted.
 LOOPBACK = Network(one_way_delay_ms=(0.05, 0.3))
-#: Simulated runs for each calibration: so many more than kills that chance lies in those alone.
+#: Simulated runs per calibration: enough that the real runs dominate the sampling error.
 TRIALS = 20_000
 #: How often etcd looks for leases that are over.
 LEASE_LOOK_MS = 500.0
@@ -108,13 +108,13 @@ def _kill_contenders(
 ) -> Iterator[tuple[float, float]]:
     """Kills the leading contender again and again, not before it has renewed some times.
 
-    Leases and sessions end when the server looks for such, at its ticks. So a leader begins at a
-    tick, and its first renewals keep to that; and who was killed must not come back at a tick.
+    Leases and sessions expire at the server's ticks. So a new leader starts at a tick, and its
+    first renewals are aligned with them. Random waits before kills and restarts remove that bias.
 
     Yields:
-        The time from the kill until another leads, and from the last renewal to its end, in ms.
-        `ended` tells when something that was over after a moment was found to be, both on the
-        monotonic clock; None: when another led.
+        The times from the kill to the next leader and from the last renewal to the expiry, in ms.
+        `ended` returns the first expiry after a given moment, on the monotonic clock. If it returns
+        None, the start of the next leader is used.
     """
     moments = random.Random(seed)
     for _ in range(kills):
@@ -177,9 +177,9 @@ def measure_etcd(
 def compare_etcd(measured: Measured, *, trials: int = TRIALS, seed: int = 1) -> Calibration:
     """Simulates what was measured.
 
-    A follower's time-out is T to 2T - 1 ticks of the heartbeat interval, and votes are withheld by
-    ticks. The naive model draws the time-out uniformly from one to two election time-outs, and
-    counts no ticks.
+    A follower's timeout is T to 2T - 1 ticks of the heartbeat interval, and votes are withheld by
+    ticks. The naive model draws the timeout uniformly from one to two election timeouts, and counts
+    no ticks.
     """
     about = measured.system
     nodes, tick, election = about["nodes"], about["heartbeat_ms"], about["election_ms"]
@@ -194,7 +194,7 @@ def compare_etcd(measured: Measured, *, trials: int = TRIALS, seed: int = 1) -> 
     preset, moments = presets["etcd"], (3.0 * election, 2.0 * tick)
     simulated, rises = _simulate(preset.make(nodes, **options), *moments, seed, trials)
     plain, _ = _simulate(preset.make(nodes, **naive), *moments, seed, trials)
-    text = "time-outs uniform in [E, 2E), no ticks"
+    text = "timeouts uniform in [E, 2E), no ticks"
     return Calibration(measured, simulated, plain, text, rises)
 
 
@@ -207,8 +207,8 @@ def measure_zookeeper(
 ) -> Measured:  # fmt: skip
     """Breaks the leader of a real ZooKeeper ensemble again and again.
 
-    A process that is killed closes its connections, which is noticed at once; one that is paused is
-    silent, as a machine that loses its power.
+    A killed process closes its connections, so its peers notice immediately. A paused process goes
+    silent, like a machine that loses power.
 
     Raises:
         ValueError: An argument is out of range.
@@ -228,7 +228,7 @@ def measure_zookeeper(
 def compare_zookeeper(measured: Measured, *, trials: int = TRIALS, seed: int = 1) -> Calibration:
     """Simulates what was measured.
 
-    The naive model elects in no time: at once after a crash, after syncLimit ticks of silence.
+    The naive model elects instantly after a crash, or after syncLimit ticks of silence.
     """
     about = measured.system
     tick, limit, crash = about["tick_ms"], about["sync_limit"], measured.fault == "crash"
@@ -240,7 +240,7 @@ def compare_zookeeper(measured: Measured, *, trials: int = TRIALS, seed: int = 1
     )  # fmt: skip
     naive = np.full(trials, 0.0 if crash else float(limit * tick))
     text = "" if crash else "syncLimit ticks, then "
-    return Calibration(measured, simulated, naive, text + "an election in no time", rises)
+    return Calibration(measured, simulated, naive, text + "an instant election", rises)
 
 
 # --- contenders with etcd's leases ----------------------------------------------------------------
@@ -273,9 +273,9 @@ def measure_etcd_lease(
 def compare_etcd_lease(measured: Measured, *, trials: int = TRIALS, seed: int = 1) -> Calibration:
     """Simulates what was measured.
 
-    The lease is over its granted TTL after the last renewal, and etcd looks for such leases each
-    half second. Renewals leave a third of the TTL after the last answer. The naive model takes the
-    TTL from the kill.
+    A lease expires one granted TTL after its last renewal, and etcd checks for expired leases every
+    half second. A renewal is sent a third of the TTL after the last reply. The naive model counts
+    the TTL from the kill.
     """
     granted = 1000.0 * measured.system["granted_s"]
     make = getattr(protocols, "Etcd")  # noqa: B009  (made by name, for each protocol)
@@ -321,9 +321,9 @@ def measure_zk_session(
 def compare_zk_session(measured: Measured, *, trials: int = TRIALS, seed: int = 1) -> Calibration:
     """Simulates what was measured.
 
-    The session ends its time-out after the last message, at the server's next tick. kazoo pings
-    after a third of the time-out less 10 to 400 ms, and after those 10 to 400 ms where that is
-    longer. The naive model takes the time-out from the kill.
+    A session expires at the first server tick after one timeout of silence. kazoo draws a jitter of
+    10 to 400 ms, and pings after a third of the timeout minus the jitter, or after the jitter if
+    that is longer. The naive model counts the timeout from the kill.
     """
     session, tick = float(measured.system["session_ms"]), float(measured.system["tick_ms"])
     pings = [max(session / 3 - 10.0 * j, 10.0 * j) for j in range(1, 41)]
@@ -336,9 +336,9 @@ def compare_zk_session(measured: Measured, *, trials: int = TRIALS, seed: int = 
     simulated, _ = _simulate(
         protocol, 2 * session, session, seed, trials, contenders=measured.system["contenders"]
     )
-    rule = Formula("session time-out + U(0, tickTime)", session, session + tick)
+    rule = Formula("session timeout + U(0, tickTime)", session, session + tick)
     naive = np.full(trials, session)
-    text = "the session time-out after the kill"
+    text = "the session timeout after the kill"
     return Calibration(measured, simulated, naive, text, (), rule)
 
 
@@ -361,13 +361,13 @@ def calibrate(
     system: str | Measured | os.PathLike[str], *, trials: int = TRIALS, seed: int = 1,
     **settings: Any,
 ) -> Calibration:  # fmt: skip
-    """Breaks leaders of a real system again and again, simulates the same, and compares.
+    """Measures repeated failovers of a real system and compares them with a simulation.
 
     Args:
-        system: "etcd", "zookeeper", "etcd-lease" or "zk-session"; or what was measured before, or
-            the path of its JSON document: then no server is needed.
+        system: "etcd", "zookeeper", "etcd-lease" or "zk-session". To work without servers, pass an
+            earlier `Measured` or the path of its JSON file.
         trials: How many runs are simulated.
-        seed: Of the simulation, and of the moments of the faults.
+        seed: The random seed for the simulation and for the timing of the real faults.
         settings: As for `measure_etcd` and the others: ``kills``, ``nodes`` and so on.
 
     Raises:
@@ -382,10 +382,10 @@ def calibrate(
     else:
         measured = system if isinstance(system, Measured) else Measured.load(system)
         if settings:
-            raise ValueError(f"{next(iter(settings))}: was settled when it was measured")
+            raise ValueError(f"{next(iter(settings))}: cannot be changed after measuring")
     if measured.name not in COMPARE:
         raise ValueError(f"system={measured.name!r}: must be one of {', '.join(COMPARE)}")
     try:
         return COMPARE[measured.name](measured, trials=trials, seed=seed)
     except KeyError as error:
-        raise ValueError(f"system: what was measured says nothing of {error}") from None
+        raise ValueError(f"system: the measurement has no entry {error}") from None

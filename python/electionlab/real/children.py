@@ -1,4 +1,4 @@
-"""Child processes that never stay behind, in a temporary folder of their own."""
+"""Child processes that run in their own temporary folder and are always cleaned up."""
 
 from __future__ import annotations
 
@@ -27,11 +27,11 @@ _PASSED = ("PATH", "LANG", "LC_ALL", "TZ", "JAVA_HOME", "VIRTUAL_ENV")
 
 
 class ServerError(RuntimeError):
-    """A real server did not start, or is not there to be asked; the message says why."""
+    """A real server did not start or cannot be reached; the message says why."""
 
 
 class Children:
-    """Processes started and stopped by name, by a keeper that outlives nobody.
+    """Starts and stops named processes through a keeper, which ends when this process does.
 
     Leaving the context kills them all and removes the folder. That also happens when this process
     is killed: see `electionlab.real.keeper`. Safe to use from several threads.
@@ -53,7 +53,7 @@ class Children:
     def _ask(self, do: str, **command: Any) -> dict[str, Any]:
         with self._lock:
             if self._keeper.stdin is None or self._keeper.stdin.closed:
-                raise ServerError("the servers were stopped already")
+                raise ServerError("the servers have already been stopped")
             assert self._keeper.stdout is not None
             try:
                 self._keeper.stdin.write(json.dumps({"do": do, **command}).encode() + b"\n")
@@ -62,7 +62,7 @@ class Children:
             except BrokenPipeError:
                 line = b""
         if not line:
-            raise ServerError("the process that keeps the servers has ended, and they with it")
+            raise ServerError("the servers have stopped because their supervising process ended")
         answer: dict[str, Any] = json.loads(line)
         if "error" in answer:
             raise ServerError(answer["error"])
@@ -112,7 +112,7 @@ class Children:
         return self.signal(name, signal.SIGKILL)
 
     def stop(self, name: str) -> None:
-        """Ends a child in order: SIGTERM, and SIGKILL when that does not help in 3 s."""
+        """Stops a child with SIGTERM, followed by SIGKILL if it is still running after 3 s."""
         self._ask("stop", name=name)
 
     def codes(self) -> dict[str, int | None]:
@@ -121,7 +121,7 @@ class Children:
         return codes
 
     def close(self) -> None:
-        """Kills all and removes the folder; more than once does no harm."""
+        """Kills all children and removes the folder. It is safe to call this more than once."""
         with self._lock:
             if self._keeper.stdin is None or self._keeper.stdin.closed:
                 return

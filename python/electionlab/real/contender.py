@@ -17,7 +17,7 @@ from pathlib import Path
 from typing import Any
 
 if __name__ == "__main__":
-    # The package without its front: tables and pictures would take a second to import.
+    # Skip the package's __init__, because tables and pictures take a second to import.
     _HERE = Path(__file__).resolve().parent
     for _name, _folder in (("electionlab", _HERE.parent), ("electionlab.real", _HERE)):
         _package = types.ModuleType(_name)

@@ -1,4 +1,4 @@
-"""Real processes that contend for leadership on real servers, and a storage for the leader."""
+"""Real processes that compete for leadership on real servers, and the storage they write to."""
 
 from __future__ import annotations
 
@@ -45,9 +45,9 @@ class Write:
     Attributes:
         sent_ms: When it left the contender, in ms since the contest's start.
         at_ms: When it reached the storage.
-        node: Whose.
+        node: The contender that sent it.
         token: The fencing token that came with it.
-        accepted: Whether it was taken.
+        accepted: Whether the storage accepted it.
     """
 
     sent_ms: float
@@ -59,12 +59,12 @@ class Write:
 
 @dataclasses.dataclass(frozen=True)
 class Takeover:
-    """A crash of a leader that another followed, on the machine's monotonic clock.
+    """A leader's crash and its replacement, timed on the machine's monotonic clock.
 
     Attributes:
-        renewed_ns: When the leader sent what last kept its lease or session alive.
+        renewed_ns: When the leader last renewed its lease or session.
         crashed_ns: When it was killed.
-        led_ns: When another led.
+        led_ns: When another contender became leader.
     """
 
     renewed_ns: int
@@ -73,10 +73,10 @@ class Takeover:
 
 
 class Storage:
-    """Where leaders write: an HTTP server in this process.
+    """The storage that leaders write to. It is an HTTP server in this process.
 
     Args:
-        fenced: Whether a write with a smaller token than it has seen is refused.
+        fenced: Whether to refuse a write whose token is lower than one seen before.
     """
 
     def __init__(self, fenced: bool) -> None:
@@ -111,7 +111,7 @@ class Storage:
         self._thread.start()
 
     def close(self) -> None:
-        """Ends the server."""
+        """Stops the server."""
         self._server.shutdown()
         self._thread.join()
         self._server.server_close()
@@ -129,23 +129,24 @@ class Said:
 
 
 class Contest:
-    """Contenders for leadership, each a process of its own; a context manager as `RealCluster` is.
+    """Runs processes that compete for leadership. Use it in a ``with`` statement.
 
-    A contender that leads works in rounds: it looks whether it still leads, works for a while, and
-    writes to the storage. Contenders are numbered from 1.
+    The leader works in rounds. It checks that it still leads, works for a while, and then writes to
+    the storage. Contenders are numbered from 1.
 
     Args:
-        cluster: A running `EtcdCluster` or `ZooKeeperEnsemble`; None: existing servers.
-        contenders: How many, 1 to 20.
-        ttl_s: Time to live of leases, or session time-out, in s. etcd takes whole seconds.
-        recipe: "etcd" or "zookeeper", by default as the cluster is; "kazoo", the library's own; or
-            a published mistake: "unconditional_put", "unread_renewal", "ignored_vanishing".
-        fenced: Whether the storage refuses tokens smaller than it has seen.
-        work_ms: How long a round of work lasts, between the look and the write.
+        cluster: A running `EtcdCluster` or `ZooKeeperEnsemble`. Omit it to use ``endpoints``.
+        contenders: The number of contenders, from 1 to 20.
+        ttl_s: The lease TTL or session timeout in seconds. etcd requires a whole number.
+        recipe: The election recipe. The default is "etcd" or "zookeeper", to match the cluster.
+            "kazoo" is that library's own recipe. "unconditional_put", "unread_renewal" and
+            "ignored_vanishing" are published mistakes.
+        fenced: Whether the storage refuses a token that is lower than one seen before.
+        work_ms: The time between the leadership check and the write in each round.
         rest_s: How long a contender rests after it has resigned, before it campaigns again.
         partitions: Whether contenders reach the servers through proxies, so that `cut_off` works.
         endpoints: "host:port" of existing servers, when there is no cluster.
-        place: Where in the servers the election is held; by default one of its own.
+        place: The election's key prefix or znode path. By default a unique one is generated.
 
     Raises:
         ValueError: An argument is out of range.
@@ -209,7 +210,7 @@ class Contest:
             NotInstalledError: The client library is missing.
         """
         if self._children is not None:
-            raise ServerError("the contest runs already")
+            raise ServerError("the contest is already running")
         if RECIPES[self.recipe] == "zookeeper":
             servers.need_kazoo()
         endpoints = self.endpoints
@@ -251,7 +252,7 @@ class Contest:
             "rest_s": self.rest_s, "storage": self.storage.address,
         }  # fmt: skip
         self._launched[node] = time.monotonic_ns()
-        # The way to the client library, and for existing servers what their guards ask for.
+        # The client library's path, and the credentials for existing servers.
         env = {"PYTHONPATH": ":".join(p for p in sys.path if p)} | servers.credentials()
         self.children.start(
             f"contender{node}", [sys.executable, str(_CONTENDER), json.dumps(plan)], env=env
@@ -259,7 +260,7 @@ class Contest:
         self._note("start", node)
 
     def stop(self) -> None:
-        """Kills all contenders; what was seen is kept. More than once does no harm."""
+        """Kills all contenders but keeps the trace. It is safe to call this more than once."""
         if self._children is None:
             return
         try:
@@ -291,7 +292,9 @@ class Contest:
             ServerError: The contest is not running.
         """
         if self._children is None:
-            raise ServerError("the contest is not running: use it as `with Contest(...) as it:`")
+            raise ServerError(
+                "the contest is not running: use it as `with Contest(...) as contest:`"
+            )
         return self._children
 
     # --- faults -----------------------------------------------------------------------------------
@@ -310,7 +313,7 @@ class Contest:
         return whole_number("node", node, 1, self.nodes)
 
     def crash(self, node: int | str = "leader") -> int:
-        """Kills a contender with SIGKILL; returns which."""
+        """Kills a contender with SIGKILL and returns its number."""
         node = self._chosen(node)
         self._note("crash", node, at_ns=self.children.kill(f"contender{node}")["mono_ns"])
         return node
@@ -322,41 +325,41 @@ class Contest:
         self._note("restart", node)
 
     def pause(self, node: int | str = "leader", *, at_work: bool = True) -> int:
-        """Holds a contender still with SIGSTOP; returns which.
+        """Freezes a contender with SIGSTOP and returns its number.
 
         Args:
-            node: Which.
-            at_work: Wait until it has just looked whether it leads, and has not written yet.
+            node: Its number, or "leader".
+            at_work: Wait until it has checked that it leads but has not written yet.
         """
         node = self._chosen(node)
         if at_work:
             before = sum(s.what == "works" for s in self._said(node))
             self._wait(
                 lambda: sum(s.what == "works" for s in self._said(node)) > before,
-                10.0, f"contender {node} does not work", every_s=0.002,
+                10.0, f"contender {node} did no work", every_s=0.002,
             )  # fmt: skip
         when = self.children.signal(f"contender{node}", signal.SIGSTOP)
         self._note("pause", node, at_ns=when["mono_ns"])
         return node
 
     def resume(self, node: int) -> None:
-        """Lets a paused contender go on."""
+        """Resumes a paused contender."""
         node = whole_number("node", node, 1, self.nodes)
         when = self.children.signal(f"contender{node}", signal.SIGCONT)
         self._note("resume", node, at_ns=when["mono_ns"])
 
     def resign(self, node: int | str = "leader") -> int:
-        """Makes a leader give its leadership back; returns which."""
+        """Makes a leader step down and returns its number."""
         node = self._chosen(node)
         when = self.children.signal(f"contender{node}", signal.SIGUSR1)
         self._note("command", node, when["mono_ns"], {"command": "Resign"})
         return node
 
     def cut_off(self, node: int | str = "leader") -> int:
-        """Cuts a contender off the servers, silently, both ways; returns which.
+        """Silently blocks all traffic between a contender and the servers; returns its number.
 
         Raises:
-            ValueError: There are no proxies.
+            ValueError: The contest was created without ``partitions=True``.
         """
         if self._links is None:
             raise ValueError("partitions=False: contenders are cut off only with partitions=True")
@@ -366,7 +369,7 @@ class Contest:
         return node
 
     def heal(self) -> None:
-        """Mends every link."""
+        """Restores every link that is cut."""
         if self._links is None:
             raise ValueError("partitions=False: there is nothing to mend")
         self._links.set_cut(())
@@ -391,13 +394,13 @@ class Contest:
 
     @property
     def said(self) -> list[Said]:
-        """What all contenders said so far, in order of time."""
+        """Everything that the contenders have logged so far, in time order."""
         every = [said for node in range(1, self.nodes + 1) for said in self._said(node)]
         return sorted(every, key=lambda said: said.mono_ns)
 
     @property
     def leaders(self) -> list[int]:
-        """The running contenders that believe they lead, paused ones too, by their tokens."""
+        """The contenders that consider themselves leader, even if paused, ordered by token."""
         codes = self.children.codes()
         tokens: dict[int, int] = {}
         for node in range(1, self.nodes + 1):
@@ -406,7 +409,7 @@ class Contest:
             states = [
                 said
                 for said in self._said(node)
-                if said.mono_ns > self._launched[node]  # not of a life before
+                if said.mono_ns > self._launched[node]  # since its last start
                 and said.what in ("waits", "leads", "resigns", "stops", "ends")
             ]
             if states and states[-1].what == "leads":
@@ -419,25 +422,25 @@ class Contest:
         deadline = time.monotonic() + within_s
         while not done():
             if time.monotonic() > deadline:
-                raise ServerError(f"{else_} within {within_s:g} s; last said: {self.said[-5:]}")
+                raise ServerError(
+                    f"{else_} within {within_s:g} s; last log entries: {self.said[-5:]}"
+                )
             time.sleep(every_s)
 
     def wait_leader(self, within_s: float = 30.0, *, other_than: int = 0) -> int:
-        """Waits until a contender leads, another one than given.
+        """Waits until a contender other than ``other_than`` leads, and returns its number.
 
         Raises:
-            ServerError: Nobody does in time.
+            ServerError: No such leader appears within ``within_s`` seconds.
         """
-        self._wait(
-            lambda: any(node != other_than for node in self.leaders), within_s, "nobody leads"
-        )
+        self._wait(lambda: any(node != other_than for node in self.leaders), within_s, "no leader")
         return next(node for node in reversed(self.leaders) if node != other_than)
 
     def wait_waiting(self, within_s: float = 30.0) -> None:
         """Waits until every running contender leads or waits.
 
         Raises:
-            ServerError: Not in time.
+            ServerError: That takes longer than ``within_s`` seconds.
         """
 
         def all_there() -> bool:
@@ -451,7 +454,7 @@ class Contest:
                 if codes.get(f"contender{node}") is None
             )
 
-        self._wait(all_there, within_s, "some contender does not start")
+        self._wait(all_there, within_s, "some contender did not start")
 
     @property
     def writes(self) -> list[Write]:
@@ -471,12 +474,12 @@ class Contest:
 
     @property
     def takeovers_ms(self) -> list[float]:
-        """For each crash, pause, cut or resignation of a leader: until another one led, in ms."""
+        """The time from each crash, pause or resignation of a leader until the next leader."""
         return self.trace.downtimes_ms
 
     @property
     def crash_takeovers(self) -> list[Takeover]:
-        """Each crash of a leader that another followed."""
+        """The leader crashes after which another contender took over."""
         if self._children is None and hasattr(self, "_kept_crashes"):
             return self._kept_crashes
         said = self.said
@@ -494,7 +497,7 @@ class Contest:
 
     @property
     def trace(self) -> ObservedTrace:
-        """What was seen so far; its epochs are the fencing tokens."""
+        """The events observed so far. The trace's epochs are the fencing tokens."""
         if self._children is None:
             if not hasattr(self, "_kept"):
                 raise ServerError("the contest was never started")

@@ -31,12 +31,12 @@ _WATCH_EVERY_S = 0.05
 
 @dataclasses.dataclass(frozen=True)
 class RealLeader:
-    """Who leads a real cluster.
+    """The leader of a real cluster.
 
     Attributes:
         node: Its number, from 1.
         epoch: Its term (etcd) or epoch (ZooKeeper).
-        at_ms: When it began to lead, in ms since the cluster's start, by its own log.
+        at_ms: When it began to lead, in ms since the cluster's start, according to its log.
     """
 
     node: int
@@ -78,20 +78,20 @@ def wall_and_mono_ns() -> tuple[int, int]:
 class RealCluster(ABC):
     """Real servers as child processes on loopback, in a temporary folder.
 
-    A context manager: leaving it stops what it started, whatever the reason. The servers also end
-    when this process is killed. Members are numbered from 1.
+    Use it in a ``with`` statement, which always stops the servers at the end. They also stop if
+    this process is killed. Members are numbered from 1.
 
-    Servers that exist already, given by ``endpoints``, are only watched: each is asked for its role
-    twenty times a second, contests can be held on them, and no fault can be done to them.
+    Existing servers, given as ``endpoints``, are only observed. Each is asked for its role twenty
+    times a second. You can hold contests on them, but you cannot inject faults.
 
     Attributes:
-        nodes: How many members.
+        nodes: The number of members.
         endpoints: Where clients connect, "host:port" by member.
-        system: Server, versions, settings and machine, as they stand in traces.
+        system: Server, versions, settings and machine, as recorded in traces.
     """
 
     protocol = ""
-    #: What a start of all members may take.
+    #: The time limit for starting all members.
     start_within_s = 60.0
 
     def __init__(
@@ -153,10 +153,10 @@ class RealCluster(ABC):
 
         Raises:
             NotInstalledError: The server is not installed.
-            ServerError: A member ends, or does not serve in time; the message has its last words.
+            ServerError: A member exits or is not ready in time. The message quotes its log.
         """
         if self._running:
-            raise ServerError("the cluster runs already")
+            raise ServerError("the cluster is already running")
         self._running = True
         self._read = {}
         try:
@@ -214,9 +214,9 @@ class RealCluster(ABC):
                 sights.append(sight)
 
     def stop(self) -> None:
-        """Stops all members and removes their folder; more than once does no harm.
+        """Stops all members and removes their folder. It is safe to call this more than once.
 
-        What was seen is kept: `trace` can still be asked for.
+        The `trace` remains available.
         """
         if not self._running:
             return
@@ -253,7 +253,7 @@ class RealCluster(ABC):
             ServerError: The cluster is not running, or its servers were not started here.
         """
         if self.exists:
-            raise ServerError("these servers were not started here: they are only watched")
+            raise ServerError("these servers were not started here, so they are only watched")
         if self._children is None:
             raise ServerError("the cluster is not running: use it as `with ... as cluster:`")
         return self._children
@@ -267,19 +267,19 @@ class RealCluster(ABC):
         """Waits until these members serve clients.
 
         Raises:
-            ServerError: One ends, or does not serve in time.
+            ServerError: A member exits or is not ready in time.
         """
         deadline = time.monotonic() + within_s
         for node in nodes:
             while not self.is_ready(node):
                 late = time.monotonic() > deadline
                 if late and self.exists:
-                    raise ServerError(f"member {node} does not serve within {within_s:g} s")
+                    raise ServerError(f"member {node} was not ready within {within_s:g} s")
                 ended = not self.exists and self.children.codes().get(_name(node)) is not None
                 if ended or late:
-                    what = "ended" if ended else f"does not serve within {within_s:g} s"
+                    what = "ended" if ended else f"was not ready within {within_s:g} s"
                     words = last_words(self.children.log(_name(node)))
-                    raise ServerError(f"member {node} {what}; its last words: {words}")
+                    raise ServerError(f"member {node} {what}; its log ends with: {words}")
                 time.sleep(_ASK_EVERY_S)
 
     # --- faults -----------------------------------------------------------------------------------
@@ -304,7 +304,7 @@ class RealCluster(ABC):
             node: Its number, or "leader".
 
         Returns:
-            The member.
+            The member's number.
 
         Raises:
             ValueError: There is no such member, or nobody leads.
@@ -318,17 +318,17 @@ class RealCluster(ABC):
         return node
 
     def restart(self, node: int) -> None:
-        """Starts a member that crashed, with its disk; `wait_ready` tells when it serves."""
+        """Restarts a crashed member with its disk. Use `wait_ready` to wait until it is ready."""
         node = whole_number("node", node, 1, self.nodes)
         self._launch(node)
         self._down.discard(node)
         self._note("restart", node=node)
 
     def pause(self, node: int | str = "leader") -> int:
-        """Holds a member still with SIGSTOP: its connections stay open, and it says nothing.
+        """Freezes a member with SIGSTOP. It goes silent, but its connections stay open.
 
         Returns:
-            The member.
+            The member's number.
         """
         node = self._chosen(node)
         self._note("pause", self.children.signal(_name(node), signal.SIGSTOP), node=node)
@@ -336,15 +336,15 @@ class RealCluster(ABC):
         return node
 
     def resume(self, node: int) -> None:
-        """Lets a paused member go on."""
+        """Resumes a paused member."""
         node = whole_number("node", node, 1, self.nodes)
         self._note("resume", self.children.signal(_name(node), signal.SIGCONT), node=node)
         self._paused.discard(node)
 
     def partition(self, *groups: Iterable[int]) -> None:
-        """Cuts the members of each group off those of the others, silently.
+        """Silently blocks all traffic between the groups.
 
-        Members that are named nowhere are a group of their own.
+        Members that are not listed form one more group.
 
         Raises:
             ValueError: A member is unknown or named twice, or the cluster has no proxies.
@@ -360,7 +360,7 @@ class RealCluster(ABC):
         self._note("partition", fields={"groups": sides})
 
     def cut(self, sender: int, receiver: int, *, both_ways: bool = False) -> None:
-        """Cuts one link, one way or both: what is sent on it waits.
+        """Cuts a link in one or both directions. Data that is sent on it is held back.
 
         Raises:
             ValueError: A member is unknown, or the cluster has no proxies.
@@ -372,7 +372,7 @@ class RealCluster(ABC):
         self._note("cut", fields={"from": [a], "to": [b], "both_ways": both_ways})
 
     def heal(self) -> None:
-        """Mends every link; connections that had to wait are reset."""
+        """Restores every link, and resets the connections that were blocked."""
         self._need_links().set_cut(())
         self._note("heal")
 
@@ -407,7 +407,7 @@ class RealCluster(ABC):
 
     @property
     def leader(self) -> RealLeader | None:
-        """The running member that says it leads, of the highest epoch; None: nobody."""
+        """The running member with the highest epoch that claims to be leader, or None."""
         if not self._running:
             raise ServerError("the cluster is not running: use it as `with ... as cluster:`")
         found: list[RealLeader] = []
@@ -421,10 +421,10 @@ class RealCluster(ABC):
         return max(found, key=lambda leader: leader.epoch, default=None)
 
     def wait_leader(self, within_ms: float = 60_000.0, *, after_epoch: int = -1) -> RealLeader:
-        """Waits for a leader of an epoch above a given one.
+        """Waits for a leader whose epoch (its term, in etcd) is above ``after_epoch``.
 
         Raises:
-            ServerError: There is none in time.
+            ServerError: No such leader appears within ``within_ms``.
         """
         deadline = time.monotonic() + within_ms / 1e3
         while True:
@@ -437,7 +437,7 @@ class RealCluster(ABC):
 
     @property
     def trace(self) -> ObservedTrace:
-        """What was seen: roles and epochs by the members' logs, and what was done to them."""
+        """The roles and epochs from the members' logs, and the faults that were injected."""
         if not self._running:
             if not hasattr(self, "_kept"):
                 raise ServerError("the cluster was never started")
@@ -471,7 +471,7 @@ class RealCluster(ABC):
 
 
 def check_endpoints(endpoints: Sequence[str]) -> None:
-    """Refuses what is no list of addresses.
+    """Checks that ``endpoints`` is a list of addresses.
 
     Raises:
         ValueError: It is a string, is empty, or one of them is not "host:port".

@@ -19,25 +19,25 @@ _ELECTED = re.compile(r"^raft\.node: ([0-9a-f]+) (?:elected|changed leader from 
 
 
 class EtcdCluster(RealCluster):
-    """Real etcd servers on loopback: `RealCluster` says what can be done with them.
+    """Real etcd servers on loopback. See `RealCluster` for the methods.
 
     Args:
-        nodes: How many members, 1 to 9.
+        nodes: The number of members, from 1 to 9.
         heartbeat_ms: etcd's --heartbeat-interval, one tick of its Raft.
         election_ms: etcd's --election-timeout, T; at least five heartbeats.
         pre_vote: etcd's --pre-vote.
-        durable: Whether members wait for the disk. Without it, all that a power failure would lose
-            survives a crash of the process, and elections do not depend on the disk's speed.
-        partitions: Whether links between members go through proxies, so that they can be cut; it
-            costs each message some tenths of a millisecond.
-        program: The etcd to use; None: as `electionlab.real.servers.etcd` finds it.
-        endpoints: Members that exist already, "host:port" or "https://host:port": they are watched,
-            and all other arguments mean nothing. TLS and credentials: see
+        durable: Whether members sync their writes to disk. If false, elections do not depend on
+            disk speed, and data still survives a process crash, though not a power failure.
+        partitions: Whether links between members go through proxies, so that they can be cut. This
+            adds a few tenths of a millisecond to each message.
+        program: The path of the etcd program. By default `electionlab.real.servers.etcd` finds it.
+        endpoints: Existing members to observe, as "host:port" or "https://host:port". All other
+            arguments are then ignored. For TLS and credentials, see
             `electionlab.real.etcd_gateway`.
 
     Raises:
         ValueError: An argument is out of range.
-        NotInstalledError: There is no etcd.
+        NotInstalledError: etcd is not installed.
     """
 
     protocol = "etcd"
@@ -78,13 +78,13 @@ class EtcdCluster(RealCluster):
 
     @property
     def least_ttl_s(self) -> int:
-        """The shortest lease that the servers grant, in s: 1.5 election time-outs, rounded up.
+        """The shortest lease that the servers grant, in s: 1.5 election timeouts, rounded up.
 
         Raises:
-            ServerError: The servers were not started here, so that it is not known.
+            ServerError: The servers were not started here, so their settings are unknown.
         """
         if self.exists:
-            raise ServerError("these servers were not started here: their election time-out is "
+            raise ServerError("these servers were not started here, so their election timeout is "
                               "not known")  # fmt: skip
         ticks = self.election_ms // self.heartbeat_ms
         return -(-(3 * ticks // 2) * self.heartbeat_ms // 1000)
@@ -146,7 +146,7 @@ class EtcdCluster(RealCluster):
         if self.exists:
             self.system["server"] = f"etcd {status['version']}"
         role = "leader" if own == leads else "follower"
-        # Another leads whose endpoint may not have been given: then it is nobody that is known.
+        # The leader is unknown if its endpoint was not given.
         leader = self._ids.get(f"{leads:x}", -1 if leads else 0)
         return role, leader, int(status.get("raftTerm", 0))
 

@@ -1,13 +1,14 @@
-"""Leader election with etcd's leases, as it should be done; read it top to bottom.
+"""A correct leader election with etcd's leases, written to be read from top to bottom.
 
-Every contender has a session, a lease that it renews, and puts one key under a common prefix, tied
-to its lease. Keys stand in line by the revision that created them. The first leads; each of the
-others waits for the deletion of the one before its own. The create revision is the fencing token:
-whoever comes later has a greater one.
+Each contender keeps renewing a lease (its session), and attaches to it one key under a common
+prefix. The keys form a queue, ordered by create revision. The owner of the first key leads, and
+every other contender waits for the key before its own to be deleted. The create revision is the
+fencing token, because a later leader always has a higher one.
 
-What published snippets forget, each marked below: (1) put only if absent, in one transaction;
-(2) read what a renewal answers; (3) an own deadline, counted from the sending; (4) look again
-after waiting, and at the own key too; (5) resign, so that nobody has to wait for the lease.
+Published snippets often miss these steps, which are marked below. (1) Put the key only if it is
+absent, in one transaction. (2) Read the reply to each renewal. (3) Keep a local deadline, counted
+from when the renewal was sent. (4) After waiting, check again, including your own key. (5) Resign,
+so that nobody has to wait for the lease to expire.
 
 Source: etcd 3.5, client/v3/concurrency (election.go, session.go); Kleppmann, How to do distributed
 locking, 2016, for the token.
@@ -24,7 +25,7 @@ from electionlab.real.etcd_gateway import Gateway, GatewayError, from_json, pref
 
 
 class SessionOverError(Exception):
-    """The lease is gone, and the place in the line with it: begin anew."""
+    """The lease has expired, so the contender has lost its place and must start again."""
 
 
 class EtcdElection:
@@ -54,7 +55,7 @@ class EtcdElection:
 
     @property
     def leads(self) -> bool:
-        """Whether this contender may act. It may be wrong after a pause: hence the token."""
+        """Whether this contender may act. A pause can make this stale, so writes need the token."""
         return self._wins and self.in_session
 
     @property
@@ -132,7 +133,7 @@ class EtcdElection:
         return self.token
 
     def _created(self, revision: int) -> dict[str, Any]:
-        """True in a transaction when the own key was created by this revision; 0: is not there."""
+        """A comparison: our key was created at this revision, or is absent if that is 0."""
         return {
             "key": to_json(self._key),
             "target": "CREATE",
@@ -141,7 +142,7 @@ class EtcdElection:
         }
 
     def _one_before(self) -> tuple[str, int] | None:
-        """The key before the own one and the revision of this look; None: the own one is first."""
+        """The key before ours and the revision of this read, or None if ours is first."""
         if not self.in_session:
             raise SessionOverError
         look = {
@@ -156,7 +157,7 @@ class EtcdElection:
             "kv/txn",
             {"compare": [self._created(self.token)], "success": [{"request_range": look}]},
         )
-        if not answer.get("succeeded"):  # (4) the own key went first
+        if not answer.get("succeeded"):  # (4) our own key is gone
             self._deadline = 0.0
             raise SessionOverError
         keys = answer["responses"][0]["response_range"].get("kvs", [])
@@ -173,7 +174,7 @@ class EtcdElection:
                     return
 
     def resign(self) -> None:
-        """Gives the leadership back: the next in line leads at once.  (5)."""
+        """Steps down, so that the next contender leads immediately (5)."""
         self._wins = False
         with contextlib.suppress(GatewayError):
             delete = {"request_delete_range": {"key": to_json(self._key)}}
@@ -198,7 +199,7 @@ class EtcdElection:
     # --- writes that a former leader cannot make --------------------------------------------------
 
     def put_guarded(self, key: str, value: str) -> bool:
-        """Puts a key into etcd itself, only while the own key is the one that won.
+        """Writes a key to etcd, but only if this contender's winning key still exists.
 
         Returns:
             Whether it was put.

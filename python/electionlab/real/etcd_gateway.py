@@ -1,9 +1,9 @@
 """etcd's v3 calls as JSON over HTTP: the gateway that every etcd server has built in.
 
-Imports the standard library only. TLS and credentials come from files and the environment and are
-kept in no trace: ``ETCDCTL_CACERT``, ``ETCDCTL_CERT``, ``ETCDCTL_KEY``, and ``ETCDCTL_USER`` as
-"name:password", as etcdctl has them. Where users are asked for, the gateway takes a client's
-certificate only if it has no common name.
+This module imports only the standard library. It reads the same environment variables as etcdctl:
+``ETCDCTL_CACERT``, ``ETCDCTL_CERT``, ``ETCDCTL_KEY`` and ``ETCDCTL_USER`` ("name:password"). They
+are never stored in a trace. If authentication is enabled, the gateway accepts a client certificate
+only if it has no common name.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from typing import Any
 
 
 class GatewayError(ConnectionError):
-    """No server answered, or the one that did refused; whether it was done is not known."""
+    """No server answered, or one refused the request. It may still have taken effect."""
 
 
 class _TokenOverError(GatewayError):
@@ -46,7 +46,7 @@ class Gateway:
 
     Args:
         endpoints: "host:port", or "https://host:port" for TLS.
-        timeout_s: An endpoint that does not answer for so long is given up.
+        timeout_s: How long to wait for an endpoint before trying the next.
     """
 
     def __init__(self, endpoints: Sequence[str], *, timeout_s: float = 5.0) -> None:
@@ -81,15 +81,14 @@ class Gateway:
         Args:
             path: Such as "kv/range".
             body: The request's fields.
-            timeout_s: Instead of the usual.
+            timeout_s: Overrides the gateway's timeout.
 
         Raises:
-            GatewayError: No endpoint answered. Something that writes may have been done all the
-                same.
+            GatewayError: No endpoint answered. A write may still have taken effect.
         """
         try:
             return self._call(path, body, timeout_s or self.timeout_s)
-        except _TokenOverError:  # after minutes: a new one
+        except _TokenOverError:  # tokens expire after some minutes
             self._token = ""
             return self._call(path, body, timeout_s or self.timeout_s)
 
@@ -127,9 +126,9 @@ class Gateway:
         """The changes of one key, from a revision on, as they happen.
 
         Args:
-            key: Which.
-            from_revision: The first revision that is told.
-            idle_s: After so long without news the iterator ends.
+            key: The key to watch.
+            from_revision: The first revision to report.
+            idle_s: The iterator ends after this many seconds without a change.
         """
         request = {"create_request": {"key": to_json(key), "start_revision": str(from_revision)}}
         link = self._connect(self.endpoints[0], idle_s)

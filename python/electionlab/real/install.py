@@ -1,7 +1,8 @@
 """Installs ZooKeeper's jars from Maven Central: ``python -m electionlab.real.install zookeeper``.
 
-Ivy brings them (Debian and Ubuntu: ``apt-get install ivy``, small and quick), or else Maven.
-Imports the standard library only, so that it can run as a script before anything is built.
+It downloads them with Ivy (Debian and Ubuntu: ``apt-get install ivy``, small and quick), or else
+Maven. It imports the standard library only, so that it can run as a script before anything is
+built.
 """
 
 from __future__ import annotations
@@ -35,13 +36,13 @@ def zookeeper_folder() -> Path:
 
 
 def zookeeper() -> Path:
-    """Brings ZooKeeper's server and what it needs into the user's cache; again does nothing.
+    """Downloads ZooKeeper and its dependencies to the user's cache, unless they are there.
 
     Returns:
         The folder of the jars.
 
     Raises:
-        NotInstalledError: Java, or Ivy and Maven, are missing, or could not bring the jars; the
+        NotInstalledError: Java, or Ivy and Maven, are missing, or could not download the jars; the
             message says why.
     """
     folder = zookeeper_folder()
@@ -55,7 +56,7 @@ def zookeeper() -> Path:
         _bring(java, Path(scratch))
         jars = Path(scratch, "jars")
         if not any(jars.glob(f"zookeeper-{ZOOKEEPER_VERSION}.jar")):
-            raise NotInstalledError("what was brought is not ZooKeeper")
+            raise NotInstalledError("the download does not contain ZooKeeper")
         try:
             os.rename(jars, folder)
         except OSError:

@@ -1,10 +1,10 @@
-"""kazoo's own recipe, beside `ZooKeeperElection`: what a library does for its user, and what not.
+"""kazoo's own election recipe, for comparison with `ZooKeeperElection`.
 
-`kazoo.recipe.election.Election` runs a function while it holds a `kazoo.recipe.lock.Lock`; this
-holds that lock. It does the line of numbered znodes, the lost answer to a create, and the vanished
-predecessor. Left to its user are the fencing token (here: the czxid of the lock's znode), and to
-stop when the connection is SUSPENDED or the session LOST: the lock says all the same that it is
-held.
+`kazoo.recipe.election.Election` runs a function while it holds a `kazoo.recipe.lock.Lock`. This
+module uses that lock directly. The lock handles the queue of numbered znodes, a lost reply to a
+create, and a vanished predecessor. The user must supply the fencing token (here, the czxid of the
+lock's znode). The user must also stop when the connection is SUSPENDED or the session is LOST,
+because the lock still claims to be held.
 
 Source: kazoo 2.11, kazoo.recipe.election and kazoo.recipe.lock.
 """
@@ -49,7 +49,7 @@ class KazooElection(ZooKeeperElection):
         return self.token
 
     def resign(self) -> None:
-        """Gives the lock back: the next in line leads at once."""
+        """Releases the lock, so that the next contender leads immediately."""
         self._wins = False
         with contextlib.suppress(KazooException):
             self._lock.release()

@@ -1,4 +1,4 @@
-"""The program that starts real servers and outlives nobody: when its caller is gone, so are they.
+"""A supervisor that starts real servers and kills them when its caller ends.
 
 Started as a script by `children.Children`. It reads one JSON command a line from its standard
 input and answers each with one line. Whatever ends the caller (an exception, Ctrl-C, kill -9 of a
@@ -52,7 +52,7 @@ class Keeper:
         """Starts a program; its output is appended to a file."""
         old = self.children.get(name)
         if old is not None and old.poll() is None:
-            return {"error": f"{name} runs already"}
+            return {"error": f"{name} is already running"}
         flags = os.O_WRONLY | os.O_CREAT | os.O_APPEND
         with open(os.open(log, flags, 0o600), "ab", buffering=0) as out:
             child = subprocess.Popen(
@@ -72,7 +72,7 @@ class Keeper:
         """Sends a signal, and says when; a killed child is also waited for."""
         child = self.children.get(name)
         if child is None or child.poll() is not None:
-            return {"error": f"{name} does not run"}
+            return {"error": f"{name} is not running"}
         wall_ns, mono_ns = time.time_ns(), time.monotonic_ns()
         child.send_signal(number)
         if number == signal.SIGKILL:
@@ -84,7 +84,7 @@ class Keeper:
         return {"codes": {name: child.poll() for name, child in self.children.items()}}
 
     def stop(self, name: str) -> dict[str, Any]:
-        """Ends a child in order, and if it does not end, with force."""
+        """Stops a child gracefully, and kills it if that takes too long."""
         child = self.children.get(name)
         if child is None or child.poll() is not None:
             return {"code": None if child is None else child.returncode}

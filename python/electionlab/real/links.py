@@ -42,7 +42,7 @@ class ProxiedLinks:
                 self._socket.close()
                 if time.monotonic() > deadline or children.codes()["proxy"] is not None:
                     said = last_words(children.log("proxy"))
-                    raise ServerError(f"the proxy does not start: {said}") from None
+                    raise ServerError(f"the proxy did not start: {said}") from None
                 time.sleep(0.01)
         self._answers = self._socket.makefile("rb")
 

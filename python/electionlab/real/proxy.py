@@ -73,7 +73,7 @@ class Proxy:
         return 0
 
     async def serve(self, ends: dict[str, Any]) -> None:
-        """Listens at one address: connections to `target`, of `dialler` or of whom it turns out."""
+        """Forwards one port to `target`. Identifies the caller unless `dialler` is given."""
 
         async def handle(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
             dialler = ends.get("dialler") or self.who_dialled(writer.get_extra_info("peername")[1])
@@ -139,7 +139,7 @@ class Proxy:
         self.changed = asyncio.Event()
 
     async def commands(self, path: str) -> None:
-        """Takes commands until the end of all days."""
+        """Serves commands forever."""
 
         async def handle(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
             while line := await reader.readline():

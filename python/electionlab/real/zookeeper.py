@@ -26,27 +26,27 @@ _CONNECTED = re.compile(r"connected to leader, using address: \S*:(\d+)")
 
 
 class ZooKeeperEnsemble(RealCluster):
-    """Real ZooKeeper servers on loopback: `RealCluster` says what can be done with them.
+    """Real ZooKeeper servers on loopback. See `RealCluster` for the methods.
 
-    A member leads when it serves ("leading - broadcast" in its log); before, while it looks for a
-    leader or brings its followers up to date, it is a candidate.
+    A member counts as leader once it serves clients ("leading - broadcast" in its log). While it is
+    looking for a leader or bringing its followers up to date, it counts as a candidate.
 
     Args:
-        nodes: How many members, 1 to 9.
+        nodes: The number of members, from 1 to 9.
         tick_ms: ZooKeeper's tickTime.
         init_limit: ZooKeeper's initLimit, in ticks.
         sync_limit: ZooKeeper's syncLimit, in ticks.
         durable: Whether members wait for the disk (ZooKeeper's forceSync).
         partitions: Whether links between members go through proxies, so that they can be cut.
-        folder: The folder of ZooKeeper's jars; None: as `electionlab.real.servers.zookeeper` finds
-            it.
-        endpoints: Members that exist already, "host:port" or "tls://host:port": they are watched
-            (by the command srvr), and all other arguments mean nothing. TLS and credentials: see
+        folder: The folder of ZooKeeper's jars. By default `electionlab.real.servers.zookeeper`
+            finds it.
+        endpoints: Existing members to observe with the srvr command, as "host:port" or
+            "tls://host:port". All other arguments are then ignored. For TLS and credentials, see
             `electionlab.real.zookeeper_guards`.
 
     Raises:
         ValueError: An argument is out of range.
-        NotInstalledError: There is no ZooKeeper, or no Java.
+        NotInstalledError: ZooKeeper or Java is not installed.
     """
 
     protocol = "zookeeper"
@@ -87,9 +87,9 @@ class ZooKeeperEnsemble(RealCluster):
         return 2 * self.tick_ms
 
     def expired_ns(self, after_ns: int) -> int | None:
-        """When a member first ended a session after a moment, by its log; None: not yet.
+        """The time of the first session expiry logged after ``after_ns``, or None.
 
-        Both on the machine's monotonic clock.
+        Both times are on the machine's monotonic clock.
         """
         ahead = time.time_ns() - time.monotonic_ns()
         found = []

@@ -1,15 +1,15 @@
-"""ZooKeeper's election recipe with kazoo, as it should be done; read it top to bottom.
+"""A correct ZooKeeper election with kazoo, written to be read from top to bottom.
 
-Everybody creates a numbered ephemeral znode; the smallest number leads; each waits for the one
-right before its own. The znode's czxid, the transaction that created it, is the fencing token.
+Each contender creates a numbered ephemeral znode. The one with the lowest number leads, and each of
+the others watches the znode just before its own. The fencing token is the znode's czxid, the
+transaction that created it.
 
-What published snippets forget, each marked below: (1) a create whose answer got lost has made a
-znode all the same; (2) order by number, not by name; (3) `exists` that returns nothing: the
-predecessor went between two looks, so look again; (4) SUSPENDED: others may hold the leadership
-already, so stop acting; (5) the own znode may be gone; (6) resign by deleting it.
+Published snippets often miss these points, which are marked below. (1) A create can succeed even if
+its reply is lost. (2) Sort by number, not by name. (3) If `exists` returns nothing, the predecessor
+has just disappeared, so check again. (4) Stop acting when SUSPENDED, because another contender may
+already lead. (5) Your own znode may be gone. (6) Resign by deleting it.
 
-kazoo has a recipe of its own, which stands beside this in kazoo_election.py; use it where you need
-no token.
+kazoo has its own recipe, shown in kazoo_election.py. Use that if you do not need a token.
 
 Source: ZooKeeper Recipes and Solutions, Leader Election and Locks; kazoo 2.11.
 """
@@ -30,7 +30,7 @@ from electionlab.real.zookeeper_guards import kazoo_arguments
 
 
 class SessionOverError(Exception):
-    """The session is gone, and the znode with it: begin anew."""
+    """The session has expired and its znode is gone, so the contender must start again."""
 
 
 class ZooKeeperElection:
@@ -40,7 +40,7 @@ class ZooKeeperElection:
         endpoints: The servers, "host:port" each, or "tls://host:port".
         path: The election's znode, such as "/elections/backup".
         name: The contender's value, by which others know it.
-        session_s: The session time-out it asks for; servers grant 2 to 20 ticks.
+        session_s: The session timeout it asks for; servers grant 2 to 20 ticks.
     """
 
     def __init__(self, endpoints: Sequence[str], path: str, name: str, session_s: float) -> None:
@@ -58,7 +58,7 @@ class ZooKeeperElection:
 
     @property
     def leads(self) -> bool:
-        """Whether this contender may act. It may be wrong after a pause: hence the token."""
+        """Whether this contender may act. A pause can make this stale, so writes need the token."""
         return self._wins and self.client.state == KazooState.CONNECTED  # (4)
 
     def _on_state(self, state: str) -> None:
@@ -137,14 +137,14 @@ class ZooKeeperElection:
             self._changed.wait(0.1)
 
     def resign(self) -> None:
-        """Gives the leadership back: the next in line leads at once.  (6)."""
+        """Steps down, so that the next contender leads immediately (6)."""
         self._wins = False
         own, self._own = self._own, ""
         with contextlib.suppress(NoNodeError, ConnectionLoss, SessionExpiredError):
             self.client.delete(f"{self.path}/{own}")
 
     def abandon(self) -> None:
-        """Nothing: what a lost session leaves behind is forgotten already."""
+        """Does nothing, because the state of a lost session has already been cleared."""
 
     def close(self) -> None:
         """Ends the session: the znode is gone at once."""

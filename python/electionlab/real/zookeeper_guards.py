@@ -1,8 +1,8 @@
-"""How clients reach guarded ZooKeeper servers: TLS and credentials, from files and the environment.
+"""Reads TLS settings and credentials for ZooKeeper from the environment.
 
-They are kept in no trace: ``ZK_CACERT``, ``ZK_CERT`` and ``ZK_KEY`` name files in PEM, and
-``ZK_AUTH`` is "scheme:credentials", such as "digest:name:password". Imports the standard library
-only.
+``ZK_CACERT``, ``ZK_CERT`` and ``ZK_KEY`` name PEM files. ``ZK_AUTH`` is "scheme:credentials", such
+as "digest:name:password". They are never stored in a trace. This module imports only the standard
+library.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ def connect(endpoint: str, timeout_s: float) -> socket.socket:
     """A connection to "host:port" or "tls://host:port".
 
     Raises:
-        OSError: There is none to be had.
+        OSError: The connection failed.
     """
     host, _, port = endpoint.removeprefix(TLS).rpartition(":")
     link = socket.create_connection((host.strip("[]"), int(port)), timeout_s)
