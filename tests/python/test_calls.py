@@ -213,7 +213,7 @@ def test_arguments_that_do_not_fit_are_explained(name: str) -> None:
     with pytest.raises(ValueError, match=r"such_a_thing(=1)?: ") as unknown:
         call(*args, **given, such_a_thing=1)
     assert not INTERNALS.search(str(unknown.value))
-    with pytest.raises(ValueError, match=r"without a name|takes nothing|must") as many:
+    with pytest.raises(ValueError, match=r"by position|takes nothing|must") as many:
         call(*args, *range(1, 20), **given)
     assert not INTERNALS.search(str(many.value))
     if args and parameters(name)[0].default is inspect.Parameter.empty:
@@ -225,8 +225,11 @@ def test_arguments_that_do_not_fit_are_explained(name: str) -> None:
 @pytest.mark.parametrize(
     ("call", "says"),
     [
-        (lambda: el.Raft(), "nodes: must be given to Raft: How many members, 1 to 10000"),
-        (lambda: el.Raft(5, 3), "3: Raft takes only nodes without a name; name it: one of elec"),
+        (lambda: el.Raft(), "nodes: must be given to Raft: The number of members, from 1 to 10000"),
+        (
+            lambda: el.Raft(5, 3),
+            "3: Raft takes only nodes by position; use one of the keywords elec",
+        ),
         (lambda: el.Raft(5, election_timeout=9), "=9: did you mean election_timeout_ms[?] Known"),
         (lambda: el.Raft(5, timeout_policy="redraw"), "did you mean 'redrawn'[?] Must be one of"),
         (lambda: el.Network(latency_ms=5), "latency_ms=5: did you mean 'one_way_delay_ms'[?] Net"),

@@ -32,7 +32,10 @@ ONE_TERM = el.Bounds(epoch=1, copies=1)
 
 def test_check_tells_what_holds_within_which_bounds() -> None:
     told = call("check", "raft", "--epoch", "1", "--copies", "1").stdout
-    assert "nothing is violated within epoch <= 1, copies <= 1: no proof beyond" in told
+    assert (
+        "nothing is violated within the bounds (epoch <= 1, copies <= 1); this proves nothing"
+        in told
+    )
     assert "10,141 states, 45,018 steps between them, to depth 15" in told
 
 
@@ -155,7 +158,7 @@ def test_ctrl_c_ends_a_check_with_what_is_known(
     said = json.loads(stdout)
     assert said["interrupted"] is True
     assert said["states"] > 1000
-    assert said["verdict"] == "nothing is violated so far: it was stopped"
+    assert said["verdict"] == "nothing is violated so far, but the search was stopped"
 
 
 def test_kill_leaves_nothing_behind(
@@ -501,7 +504,7 @@ def test_the_matrix_tells_what_holds() -> None:
 def test_a_cell_that_was_not_explored_says_so() -> None:
     cell = el.matrix(["raft"], ["pause"], states=1000, threads=1).cell("raft", "pause")
     assert cell.verdict == "open"
-    assert re.fullmatch(r"none to depth \d+", cell.note)
+    assert re.fullmatch(r"no violation to depth \d+", cell.note)
     assert not cell.result.exhausted
 
 
@@ -519,7 +522,7 @@ def test_the_matrix_as_a_table() -> None:
         "one leader at a time  crashes     pause",
         "bully                 holds       breaks: 14",
         "",
-        "breaks: n: the shortest run that does has n steps",
+        "'breaks: n' means that the shortest violation takes n steps",
         "holds: bully, one leader at a time: proof (crashes)",
     ]
     assert repr(matrix) == "<Matrix 1 holds, 1 violated, 0 open>"
@@ -562,4 +565,4 @@ def test_ctrl_c_may_come_while_python_is_at_work(where: str) -> None:
         result = el.check(el.Raft(3), [pressed], bounds=bounds)
     assert result.interrupted
     assert result.by_signal
-    assert result.verdict == "nothing is violated so far: it was stopped"
+    assert result.verdict == "nothing is violated so far, but the search was stopped"

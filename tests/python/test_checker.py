@@ -31,7 +31,7 @@ def test_raft_keeps_its_promises_within_a_term_a_crash_and_a_loss() -> None:
     assert sorted(result.bounds_hit) == ["copies", "epoch"]
     assert {"one_leader_per_epoch", "one_vote_per_term"} <= set(result.invariants)
     assert result.with_leader > 0
-    assert "no proof beyond" in str(result)
+    assert "this proves nothing beyond them" in str(result)
     assert sum(result.levels) == result.states
     assert len(result.levels) == result.depth + 1
     assert 0 < result.omission_probability < 1e-6
@@ -418,7 +418,7 @@ def test_a_circle_is_a_counterexample() -> None:
     assert [(step["step"], step["node"]) for step in result.cycle] == [
         ("deliver", 2), ("deliver", 3), ("deliver", 4), ("deliver", 1),
     ]  # fmt: skip
-    assert "4 steps for ever" in str(result)
+    assert "4 steps repeated forever" in str(result)
     assert result.states == 4
 
 

@@ -68,14 +68,14 @@ def test_run_tells_an_election_and_a_failover(protocol: str) -> None:
     assert lines[0].endswith("(nodes=5), seed 7")
     assert any("begins to act as leader" in line for line in lines)
     assert any(line.startswith("    500.000 ms") and "crash" in line for line in lines)
-    assert "Every live node names it." in lines
-    assert "Fault crash: asked 1, took effect 1" in lines
+    assert "Every live node follows it." in lines
+    assert "Fault crash: 1 requested, 1 took effect" in lines
 
 
 @pytest.mark.parametrize("protocol", [protocol.name for protocol in ELECT_ONCE])
 def test_run_says_that_a_protocol_elects_only_once(protocol: str) -> None:
     told = call("run", protocol, "--nodes", "5", "--seed", "7").stdout.splitlines()
-    assert "Every live node names it." in told
+    assert "Every live node follows it." in told
     crashed = document("run", protocol, "-n", "5", "--crash", "leader@500ms", code=1)
     assert crashed["metrics"]["leaderships"] == 1
     assert crashed["outcome"]["leader"] is None
@@ -320,7 +320,7 @@ def test_fig16_model_is_used() -> None:
         ("run raft --plot x.foo", "--plot 'x.foo': must end in one of .png, .svg, .pdf"),
         ("run raft --plot no/x.png", "--plot 'no/x.png': there is no folder 'no'"),
         ("run raft --trace no/x", "--trace 'no/x': there is no folder 'no'"),
-        ("run raft --trace .", "--trace '.': must be a file, this is a folder"),
+        ("run raft --trace .", "--trace '.': must be a file, not a folder"),
         ("fig16 --model x", "--model='x': must be one of fitted, constant, constant_whole_ms"),
         ("fig16 --curves 5", "curves='5': must be ranges"),
         ("fig16 --curves 300-150", "curves='300-150': must be ranges"),
@@ -402,7 +402,7 @@ def test_ctrl_c_keeps_the_finished_trials() -> None:
         process.send_signal(signal.SIGINT)
         out, err = process.communicate(timeout=60)
     assert process.returncode == 130
-    assert "interrupted: these are the trials that were finished" in err
+    assert "interrupted: showing only the finished trials" in err
     (line,) = json.loads(out)["curves"]
     assert 0 < line["trials"] < 3_000_000
     with Path("trials.csv").open(encoding="utf-8") as file:
@@ -428,5 +428,5 @@ def test_two_outputs_need_two_files() -> None:
         capture_output=True, text=True, check=False,
     )  # fmt: skip
     assert result.returncode == 2
-    assert result.stderr == "error: --trace 'a.png': must be another file than --plot's\n"
+    assert result.stderr == "error: --trace 'a.png': must differ from the --plot file\n"
     assert not Path("a.png").exists()

@@ -67,7 +67,9 @@ def test_run_to_a_time() -> None:
     cluster.run_for(49.25)
     assert cluster.now == 450.25
     assert cluster.events > events
-    with pytest.raises(ValueError, match=r"until=450: must not lie in the past; it is 450.25 ms"):
+    with pytest.raises(
+        ValueError, match=r"until=450: must not be in the past; the time is now 450.25 ms"
+    ):
         cluster.run(450)
 
 

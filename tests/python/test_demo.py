@@ -51,7 +51,7 @@ def test_demo_exits_1_when_an_example_ends_otherwise(
     result = CliRunner().invoke(app, ["demo", "--out", str(tmp_path), "--trials", "2"])
     assert result.exit_code == 1
     assert "NOT as in the textbook: leader 2, agreed: True; the textbook says A" in result.stdout
-    assert "NOT everything ended as it should." in result.stdout
+    assert "Something did NOT end as it should." in result.stdout
 
 
 @pytest.mark.parametrize("name", demo.CLUSTERS)

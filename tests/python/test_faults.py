@@ -241,7 +241,7 @@ def test_pending_tells_what_waits_and_why() -> None:
     assert "waits='paused'" in repr(held[0])
     assert all(e.waits == "" for e in cluster.pending if e.kind != "waiting")
     for refused in (cluster.drop, cluster.deliver, cluster.duplicate, cluster.peek):
-        with pytest.raises(ValueError, match="in its turn only"):
+        with pytest.raises(ValueError, match="cannot happen out of turn"):
             refused(held[0])
     with pytest.raises(ValueError, match=rf"arrived at node {other}, where it waits its turn"):
         cluster.drop(held[0].message)

@@ -522,7 +522,7 @@ def test_the_command(tmp_path: Path) -> None:
     assert [one["points"] for one in document["grades"]] == [1.0, 0.0]
     for arguments, said in (
         ((good,), "--task: must be one of"),
-        (("-t", "failover"), "TRACE: must be one"),
+        (("-t", "failover"), "TRACE: must be at least one"),
         ((good, "-t", "nothing"), "task='nothing'"),
         ((good, "-t", tmp_path / "no.json"), "No such file"),
         ((tmp_path / "no.jsonl", "-t", "failover"), "there is no such file"),

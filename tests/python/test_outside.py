@@ -133,9 +133,9 @@ def test_a_packed_file_that_ends_early_is_refused(tmp_path: Path) -> None:
         ("[" * 60 + "]" * 60, "nested deeper than 50"),
         ("[" * 5000 + "]" * 5000, "nested deeper than 50"),
         ("[" + "[]," * 1_000_001 + "1]", "more than 2,000,000 values"),
-        ('{"a": 1, "b": 2, "a": 3}', "'a' stands there twice"),
+        ('{"a": 1, "b": 2, "a": 3}', "'a' appears twice"),
         ("1e999", "too large"),
-        ("[NaN]", "NaN is no number"),
+        ("[NaN]", "NaN is not a JSON number"),
         ('{"\\ud800": 1}', "surrogates"),
         ("9" * 5000, "digits"),
     ],
@@ -190,7 +190,7 @@ def test_a_small_file_takes_little_memory(tmp_path: Path) -> None:
     billion = json.loads(next(Recorder("etcd", 3, {}).trace(100).file_lines()))
     billion["protocol"]["nodes"] = 10**9
     for data, said in (
-        (_seal(storm, "{}\n" * 13_000), "is not what the replay gives"),
+        (_seal(storm, "{}\n" * 13_000), "does not match the replay"),
         (_seal(billion, ""), "nodes=1000000000: must be a whole number from 1 to 1000"),
     ):
         path = tmp_path / "run.jsonl"

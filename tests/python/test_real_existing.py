@@ -170,5 +170,5 @@ def test_what_is_refused() -> None:
     nobody.start_within_s = 1.0
     with pytest.raises(el.real.ServerError, match="does not answer"):
         nobody.start()
-    with pytest.raises(el.real.ServerError, match="election time-out is not known"):
+    with pytest.raises(el.real.ServerError, match="election timeout is not known"):
         _ = el.real.EtcdCluster(endpoints=["127.0.0.1:2379"]).least_ttl_s

@@ -100,13 +100,13 @@ def test_what_is_refused(tmp_path: Path) -> None:
             el.real.calibrate(other)
     with pytest.raises(ValueError, match="system='consul'"):
         el.real.calibrate("consul")
-    with pytest.raises(ValueError, match="kills: was settled"):
+    with pytest.raises(ValueError, match="kills: cannot be changed"):
         el.real.calibrate(MEASURED / "etcd_3.json", kills=5)
     run = CliRunner().invoke(
         app, ["calibrate", "etcd", "--measured", str(MEASURED / "etcd_lease.json")]
     )
     assert run.exit_code == 2
-    assert "is of 'etcd-lease'" in run.output
+    assert "has measurements of 'etcd-lease'" in run.output
 
 
 # --- what the comparison asked of the engine ------------------------------------------------------

@@ -65,7 +65,7 @@ def test_the_exact_search_sees_the_same_and_passes_over_nothing() -> None:
     assert exact.levels == usual.levels
     assert exact.collisions == 0
     assert exact.omission_probability == 0
-    assert "passed over" not in str(exact)
+    assert "missed state" not in str(exact)
     assert usual.omission_probability > 0
 
 

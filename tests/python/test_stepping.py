@@ -178,7 +178,9 @@ def test_settle_ends_when_messages_do_not() -> None:
             ctx.send(sender, "Ping")
 
     cluster = el.Cluster(Echo(2), seed=1)
-    with pytest.raises(RuntimeError, match="max_events=500: messages still answer messages at 0"):
+    with pytest.raises(
+        RuntimeError, match="max_events=500: nodes are still exchanging messages at 0"
+    ):
         cluster.settle(max_events=500)
     assert cluster.events == 500
 
@@ -276,7 +278,7 @@ def test_run_until_a_condition_within_a_time() -> None:
     assert cluster.run(stop="leader", within_ms=5000)
     with pytest.raises(ValueError, match=r"until.role='boss'"):
         cluster.run({"role": "boss"})
-    with pytest.raises(ValueError, match="within_ms=5: only with a condition"):
+    with pytest.raises(ValueError, match="within_ms=5: allowed only with a condition"):
         cluster.run(1e5, within_ms=5)
 
 
@@ -322,7 +324,7 @@ MISTAKES: list[tuple[Callable[[el.Cluster], Any], str]] = [
     (lambda c: c.send("VoteReply", 1, 2, vote=1), r"VoteReply.vote"),
     (lambda c: c.send("VoteReply", 1, 2, term="x"), r"VoteReply.term='x': must be a whole number"),
     (lambda c: c.drop("VoteReply", 1, 2), r"message='VoteReply': no such message is in flight"),
-    (lambda c: c.drop(1, 1, 2), r"only with the kind of a message"),
+    (lambda c: c.drop(1, 1, 2), r"only with a message kind"),
     (lambda c: c.tick(1, -1), r"tick.for_ms=-1"),
     (lambda c: c.set_timer(1, "election", None), r"set_timer.after_ms=None"),
     (lambda c: c.set_timer(1, "x", 5), r"set_timer.timer='x': must be one of 'election'"),

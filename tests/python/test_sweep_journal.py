@@ -197,11 +197,11 @@ def test_adaptive_sweep_resumes_to_the_same_number_of_trials(tmp_path: Path) -> 
 
 def test_damage_and_other_sweeps_are_refused(journal: Path) -> None:
     data, ends = journal.read_bytes(), ends_of_records(journal)
-    with pytest.raises(ValueError, match="is there already; resume=True goes on with it"):
+    with pytest.raises(ValueError, match="already exists; continue it with resume=True"):
         run(save=journal)
     for options, message in (
-        ({"seed": 5}, "is of another sweep: seed is 4 there, 5 here"),
-        ({"measures": None}, "is of another sweep: measures"),
+        ({"seed": 5}, "belongs to another sweep: seed is 4 there, 5 here"),
+        ({"measures": None}, "belongs to another sweep: measures"),
         ({"common_random_numbers": True}, "common_random_numbers is False there"),
     ):
         with pytest.raises(JournalError, match=message):
@@ -216,7 +216,7 @@ def test_damage_and_other_sweeps_are_refused(journal: Path) -> None:
             run(save=journal, resume=True)
     for text in (b"hello", b"PAR1" * 100, data[8:]):
         journal.write_bytes(text)
-        with pytest.raises(JournalError, match="is no journal of a sweep"):
+        with pytest.raises(JournalError, match="is not a sweep journal"):
             run(save=journal, resume=True)
         assert journal.read_bytes() == text  # and nothing was written over it
     with pytest.raises(ValueError, match="there is no folder"):

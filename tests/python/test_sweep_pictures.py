@@ -258,7 +258,7 @@ def test_sweep_command_resumes(file: Path, tmp_path: Path) -> None:
     journal.write_bytes(journal.read_bytes()[:-5000])
     refused = call("sweep", file, "--out", out)
     assert refused.exit_code == 2
-    assert "--resume goes on with it" in refused.stderr
+    assert "continue with --resume" in refused.stderr
     assert call("sweep", file, "--out", out, "--resume", "-q").exit_code == 0
     assert out.read_bytes() == whole
     assert not journal.exists()
@@ -267,10 +267,10 @@ def test_sweep_command_resumes(file: Path, tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("text", "message"),
     [
-        ("protocl = 1", "protocl: is no entry of a sweep"),
+        ("protocl = 1", "protocl: unknown entry"),
         ("nodes = 3", "protocol: must be given"),
         ('protocol = "rift"', "protocol='rift': did you mean 'raft'"),
-        ("a =", "is no TOML"),
+        ("a =", "not valid TOML"),
         ('protocol = "raft"\nexperiment = "crash"', "its kind must be one of cold_start"),
         (
             'protocol = "raft"\n[network]\nlos = 1',
@@ -278,7 +278,7 @@ def test_sweep_command_resumes(file: Path, tmp_path: Path) -> None:
         ),
         ('protocol = "raft"\n[over]\nnodes = 3', "over.nodes=3: must be a list"),
         ('protocol = "raft"\n[over]\nx = [1]', "x: must be an option, one of"),
-        ('protocol = "raft"\n[over]\nnodes=[3]\n[zipped]\nnodes=[3]', "must be only one"),
+        ('protocol = "raft"\n[over]\nnodes=[3]\n[zipped]\nnodes=[3]', "give only one"),
         ('protocol = "raft"\n[until]\nmeasure = "x"', "measures='x'"),
         ('protocol = "raft"\n[latin_hypercube]\nnodes=[3, 5]', "points=0"),
         (
@@ -303,10 +303,10 @@ def test_bad_use_is_told_in_one_line(file: Path, tmp_path: Path) -> None:
     for arguments, message in (
         (("sweep", file, "--out", tmp_path / "r.csv"), "must end in .parquet"),
         (("sweep", tmp_path / "none.toml", "--out", tmp_path / "r.parquet"), "No such file"),
-        (("plot", file), "is no result of a sweep"),
+        (("plot", file), "is not a sweep result"),
         (("plot", tmp_path / "none.parquet"), "there is no such file"),
         (("plot", file, "--y", "nodes"), "--y: needs --x"),
-        (("plot", file, "--formula", "split_vote"), "are for curves"),
+        (("plot", file, "--formula", "split_vote"), "apply only to curves"),
         (("plot", file, "--out", "x.txt"), "must end in one of"),
     ):
         refused = call(*arguments)

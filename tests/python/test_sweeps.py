@@ -198,7 +198,10 @@ def test_grids_pairs_and_latin_hypercubes() -> None:
         ({"over": {"nodes": [3, 0]}}, r"nodes=0: must be .*\(point 1: nodes=0\)"),
         ({"over": {"nodes": 3}}, "must be a list of values"),
         ({"over": {"nodes": []}}, "must be a list of values, not empty"),
-        ({"over": [{"nodes": 3}, {"node": 3}]}, r"over\[1\]=.*must have the names of the first"),
+        (
+            {"over": [{"nodes": 3}, {"node": 3}]},
+            r"over\[1\]=.*must have the same names as the first",
+        ),
         ({"over": {"network.los": [1]}}, "network.los: did you mean 'loss_probability'"),
         ({"over": {"network.loss_probability": [2]}}, "network.loss_probability=2"),
         ({"over": {"machine.write_delay_ms": [-1]}}, "machine.write_delay_ms=-1"),
@@ -480,7 +483,7 @@ def test_results_add_up_where_they_fit(whole: el.Sweep) -> None:
     assert list(gap.column("trial")) == [*range(10), *range(30, 40)]
     for other, message in (
         (raft(over, trials=1), "both have trial 0"),
-        (raft(over, seed=6), "seed: 5 and 6 do not fit"),
+        (raft(over, seed=6), "seed: 5 and 6 do not match"),
         (raft(), "parameters"),
         (raft(over, measures=["agreed_ms"]), "measures"),
         (raft(over, common_random_numbers=True), "common_random_numbers"),
@@ -502,10 +505,10 @@ def test_parquet_keeps_everything(whole: el.Sweep, tmp_path: Path) -> None:
     assert len(back + half) == 300
     for damage in (b"", path.read_bytes()[:200], b"x" * 500):
         (tmp_path / "c.parquet").write_bytes(damage)
-        with pytest.raises(ValueError, match="is no result of a sweep"):
+        with pytest.raises(ValueError, match="is not a sweep result"):
             el.Sweep.read_parquet(tmp_path / "c.parquet")
     whole.to_frame("trial").to_parquet(tmp_path / "d.parquet")
-    with pytest.raises(ValueError, match="is no result of a sweep"):
+    with pytest.raises(ValueError, match="is not a sweep result"):
         el.Sweep.read_parquet(tmp_path / "d.parquet")
 
 

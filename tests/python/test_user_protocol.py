@@ -275,7 +275,7 @@ def test_detector_with_one_timer_for_each_peer(tmp_path: Path) -> None:
     [
         (lambda ctx: ctx.set_timer("suspect", 5), "about=0: must be a whole number from 1 to 3"),
         (lambda ctx: ctx.set_timer("suspect", 5, about=4), "about=4: must be a whole number"),
-        (lambda ctx: ctx.set_timer("suspect", 5, about=1), "about=1: must be another actor"),
+        (lambda ctx: ctx.set_timer("suspect", 5, about=1), "about=1: must be an actor other than"),
         (lambda ctx: ctx.set_timer("beat", 5, about=2), "about=2: 'beat' is not in the class's"),
         (lambda ctx: ctx.cancel_timer("beat", about=2), "about=2: 'beat' is not in the class's"),
         (lambda ctx: ctx.cancel_timer("suspect"), "about=0: must be a whole number from 1 to 3"),
@@ -615,7 +615,7 @@ BAD: dict[str, tuple[Callable[[el.NodeContext], Any], str]] = {
     "nobody": (lambda ctx: ctx.send(9, "Ping"), "to=9: must be a whole number from 1 to 3"),
     "zero": (lambda ctx: ctx.send(0, "Ping"), "to=0: must"),
     "negative": (lambda ctx: ctx.send(-1, "Ping"), "to=-1: must"),
-    "itself": (lambda ctx: ctx.send(ctx.node, "Ping"), "to=2: must be another actor"),
+    "itself": (lambda ctx: ctx.send(ctx.node, "Ping"), "to=2: must be an actor other than"),
     "truth": (lambda ctx: ctx.send(True, "Ping"), "to=True: must"),
     "text": (lambda ctx: ctx.send("1", "Ping"), "to='1': must"),  # type: ignore[arg-type]
     "kind": (lambda ctx: ctx.send(1, "Pong"), "kind='Pong': did you mean 'Ping'"),
@@ -668,7 +668,7 @@ def showing(answer: Any) -> el.UserProtocol:
 @pytest.mark.parametrize(
     ("answer", "says"),
     [
-        (None, r"view=None: must be \(role, believed leader, epoch\)"),
+        (None, r"view=None: must be \(role, leader, epoch\)"),
         ("follower", "view='follower'"),
         (("follower", 0), "view="),
         (("king", 0, 0), "role='king'"),
@@ -723,8 +723,8 @@ def test_protocol_without_a_view_says_so() -> None:
         ({"services": {"lock": 0}}, r"services\['lock'\]=0: must be a whole number from 1"),
         ({"services": {"lock": 10**9}}, r"services\['lock'\]=1000000000"),
         ({"services": {"lock": True}}, r"services\['lock'\]=True"),
-        ({"services": {"member": 1}}, "a name of its own"),
-        ({"services": {3: 1}}, "a name of its own"),
+        ({"services": {"member": 1}}, "a name other than 'member'"),
+        ({"services": {3: 1}}, "a name other than 'member'"),
     ],
 )
 def test_bad_class_attributes_are_named(attributes: dict[str, Any], says: str) -> None:
@@ -923,7 +923,7 @@ def test_non_determinism_is_found_by_a_replay(tmp_path: Path) -> None:
     cluster = el.Cluster(Fickle(2, mishap), seed=1)
     cluster.run_for(200)
     cluster.trace.save(tmp_path / "run.jsonl")
-    with pytest.raises(el.TraceError, match=r"altered|not what the replay gives"):
+    with pytest.raises(el.TraceError, match=r"altered|does not match the replay"):
         el.Trace.load(tmp_path / "run.jsonl", protocol=Fickle(2, mishap))
 
 

@@ -103,7 +103,7 @@ class Timing:
             from 0.5 to 1.5 and default to 1. A tick must be a whole number of nanoseconds on every
             clock.
         horizon_ms: Clock readings older than this are treated as equal. The default is twice the
-            longest time among the protocol's options and the longest delay.
+            longest time among the protocol's options, plus the longest delay.
         until_ms: Explore only up to this time, with clocks that show the time since the start. Use
             it for protocols that act at fixed clock times. By default there is no limit.
     """

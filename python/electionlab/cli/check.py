@@ -153,14 +153,14 @@ def matrix(
     how: Annotated[dict[str, Any], taken(fill, "states")],
     rows: Annotated[
         list[str] | None,
-        typer.Argument(metavar="[ROW]...", help=f"Any of {', '.join(ROWS)}. Default: all."),
+        typer.Argument(metavar="ROW", help=f"Any of {', '.join(ROWS)}. Default: all."),
     ] = None,
     under: Annotated[
         list[str] | None,
         typer.Option(
             "--under",
             "-u",
-            metavar="TROUBLE",
+            metavar="CONDITION",
             help=f"Check only under this condition: {', '.join(CONDITIONS)}.",
         ),
     ] = None,

@@ -19,7 +19,7 @@ from electionlab.cli.output import check_targets, print_json, write_table
 def grade(
     paths: Annotated[
         list[Path] | None,
-        typer.Argument(metavar="TRACE...", help="Trace files, or folders that contain them."),
+        typer.Argument(metavar="TRACE", help="Trace files, or folders that contain them."),
     ] = None,
     task: Annotated[
         str,

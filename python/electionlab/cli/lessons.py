@@ -15,7 +15,7 @@ from electionlab.cli.options import AsJson, PlotFile, SaveFile, Seed, Threads, t
 from electionlab.cli.output import check_targets, print_json, save_picture, write_file
 
 Name = Annotated[
-    str | None, typer.Argument(metavar="[NAME]", help="The one to show. Omit it to list them all.")
+    str | None, typer.Argument(metavar="NAME", help="The one to show. Omit it to list them all.")
 ]
 
 

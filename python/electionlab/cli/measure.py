@@ -155,7 +155,7 @@ def compare(
     ],
     protocols: Annotated[
         list[str] | None,
-        typer.Argument(metavar="[PROTOCOL]...", help="The protocols to compare. Default: all."),
+        typer.Argument(metavar="PROTOCOL", help="The protocols to compare. Default: all."),
     ] = None,
     nodes: Nodes = 5,
     seed: Seed = 1,
@@ -209,7 +209,7 @@ def soak(
     protocols: Annotated[
         list[str] | None,
         typer.Argument(
-            metavar="[PROTOCOL]...",
+            metavar="PROTOCOL",
             help="Protocols, or rows of the table in docs/soak.md. Default: all.",
         ),
     ] = None,

@@ -173,8 +173,10 @@ class Resource:
 class Link:
     """Settings for one direction of a link. A field that is None keeps the network's setting.
 
+    Each delay is a constant, a (min, max) pair for a uniform range, or a `Delay`.
+
     Attributes:
-        one_way_delay_ms: A message's travel time: a constant, a (min, max) pair or a `Delay`.
+        one_way_delay_ms: The time that a message takes to arrive.
         loss_probability: The probability that a message is lost, from 0 to 1.
         duplicate_probability: The probability that a message is duplicated. The copy gets its own
             delay.

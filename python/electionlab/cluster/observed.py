@@ -47,6 +47,7 @@ class _Numbered:
     rows: Sequence[Mapping[str, Any]]
     messages: Sequence[str]
     names: Sequence[str]
+    epoch_word: str
 
     def __len__(self) -> int:
         return len(self.rows)
@@ -115,9 +116,9 @@ class _Numbered:
             case "view":
                 epoch, leader = entry.get("epoch", 0), entry.get("leader", 0)
                 led = f"leader {leader}" if leader else "no leader known"
-                return f"{node}: {entry.get('role')}, {led}, epoch {epoch}"
+                return f"{node}: {entry.get('role')}, {led}, {self.epoch_word} {epoch}"
             case "leader":
-                return f"{node} acts as leader in epoch {entry.get('epoch', 0)}"
+                return f"{node} acts as leader in {self.epoch_word} {entry.get('epoch', 0)}"
             case "action":
                 return " ".join(part for part in (entry["action"], node, fields or text) if part)
             case "send":
@@ -152,8 +153,10 @@ class ObservedTrace(Trace):
         self.seed = 0
         self._about = {"services": about["services"], "messages": about["messages"], "timers": []}
         names = [f"node {node}" for node in range(1, self.nodes + 1)] + about["services"]
+        # etcd's members run Raft. In a contest on etcd, the epochs are fencing tokens.
+        word = "term" if self.protocol == "etcd" and not about["services"] else "epoch"
         # The engine's rows and these answer the same questions.
-        self._core = cast(_core.Trace, _Numbered(self._rows, about["messages"], names))
+        self._core = cast(_core.Trace, _Numbered(self._rows, about["messages"], names, word))
 
     def __repr__(self) -> str:
         return (

@@ -158,6 +158,7 @@ def outcome_lines(cluster: Cluster) -> list[str]:
     """The outcome in sentences."""
     outcome = outcome_of(cluster)
     leader, epoch = outcome["leader"], outcome["epoch"]
+    word = "term" if cluster.protocol.name in ("raft", "raft_at_work") else "epoch"
     if leader is None:
         why = outcome["why_no_leader"]
         lines = [f"No leader at {cluster.now:.3f} ms" + (f": {why}" if why else "")]
@@ -166,7 +167,6 @@ def outcome_lines(cluster: Cluster) -> list[str]:
             f"Split brain at {cluster.now:.3f} ms: {outcome['acting_leaders']} nodes act as leader"
         ]
     else:
-        word = {"raft": "term"}.get(cluster.protocol.name, "epoch")
         when = f" of {word} {epoch}" if epoch else ""
         lines = [f"Leader: node {leader}{when}, at {cluster.now:.3f} ms"]
     if outcome["agreed"]:
@@ -176,14 +176,14 @@ def outcome_lines(cluster: Cluster) -> list[str]:
     else:
         views = ", ".join(f"{n} follows {v or 'nobody'}" for n, v in outcome["views"].items())
         lines.append(f"Live nodes do not all agree: {views}")
-    return lines + [_broken(violation) for violation in outcome["violations"]]
+    return lines + [_broken(violation, word) for violation in outcome["violations"]]
 
 
-def _broken(violation: Mapping[str, Any]) -> str:
+def _broken(violation: Mapping[str, Any], epoch_word: str) -> str:
     nodes = f"node {violation['node']}"
     if violation["other"]:
         nodes = f"nodes {violation['node']} and {violation['other']}"
-    epoch = f", epoch {violation['epoch']}" if violation["epoch"] else ""
+    epoch = f", {epoch_word} {violation['epoch']}" if violation["epoch"] else ""
     return f"BROKEN: {violation['invariant']}, {nodes}{epoch}, at {violation['at_ms']:.3f} ms"
 
 

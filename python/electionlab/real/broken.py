@@ -6,7 +6,7 @@ recipes.
 - `UnconditionalPut`: puts its name under one key, reads it back, and leads if the name is its own.
 - `UnreadRenewal`: wins properly, then renews its lease and never reads what the renewal answers.
 - `IgnoredVanishing`: ZooKeeper's recipe, but when the predecessor is gone already, it waits for an
-  event that has been.
+  event that has already happened.
 """
 
 from __future__ import annotations

@@ -205,7 +205,8 @@ class Calibration:
         lines.append(f"naive: {self.naive}")
         if about.real_epochs:
             real, simulated = map(share_above_one, (about.real_epochs, self.simulated_epochs))
-            lines.append(f"needed more than one epoch: real {real:.1%}, simulated {simulated:.1%}")
+            word = "term" if self.name == "etcd" else "epoch"
+            lines.append(f"needed more than one {word}: real {real:.1%}, simulated {simulated:.1%}")
         if self.formula is not None and len(about.since_renewal_ms):
             numbers = "".join(f"{x:8.0f}" for x in np.quantile(about.since_renewal_ms, QUANTILES))
             rule = self.formula
