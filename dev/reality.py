@@ -21,7 +21,7 @@ import matplotlib.pyplot as plt
 from kazoo.client import KazooClient
 
 import electionlab as el
-from electionlab.look.lanes import write_title
+from electionlab.look.style import write_title
 from electionlab.real.pictures import plot_calibration, plot_formula
 
 ROOT = Path(__file__).resolve().parents[1]
@@ -55,7 +55,7 @@ def save(trace: Any, name: str, title: str, *, around: str = "") -> None:
     before_ms = 500 if around else 150
     start_ms = max(0.0, first["time_ns"] / 1e6 - before_ms)
     ax = trace.plot(start_ms=start_ms, late_after_ms=1000)
-    write_title(ax, f"{title} ({trace.system['server']})")
+    write_title(ax, title)
     ax.figure.savefig(PICTURES / f"{name}.png", dpi=100, bbox_inches="tight")
     plt.close(ax.figure)
 
@@ -182,7 +182,7 @@ def downtimes(name: str, rows: list[tuple[str, str]], draw: Any) -> None:
     figure, axes = plt.subplots(len(rows), 1, figsize=(8.0, 3.0 * len(rows)), squeeze=False)
     for ax, (measured, title) in zip(axes[:, 0], rows, strict=True):
         draw(el.real.calibrate(MEASURED / f"{measured}.json"), ax=ax)
-        ax.set_title(title, loc="left", fontsize=10)
+        write_title(ax, None, title)
     figure.tight_layout()
     figure.savefig(PICTURES / f"{name}.png", dpi=100)
     plt.close(figure)
@@ -208,9 +208,9 @@ def zookeeper_downtimes() -> None:
 def renewals() -> None:
     rows = [
         ("etcd_lease", "etcd: asked for 2 s, granted 2 s; formula: granted TTL + U(0, 500 ms)"),
-        ("etcd_lease_short", "etcd: asked for 1 s, granted 2 s (election time-out 1 s)"),
-        ("zk_session_200", "ZooKeeper, tick 200 ms; formula: session time-out 2 s + U(0, tick)"),
-        ("zk_session_500", "ZooKeeper, tick 500 ms; formula: session time-out 2 s + U(0, tick)"),
+        ("etcd_lease_short", "etcd: asked for 1 s, granted 2 s (election timeout 1 s)"),
+        ("zk_session_200", "ZooKeeper, tick 200 ms; formula: session timeout 2 s + U(0, tick)"),
+        ("zk_session_500", "ZooKeeper, tick 500 ms; formula: session timeout 2 s + U(0, tick)"),
     ]
     downtimes("reality_renewals", rows, plot_formula)
 

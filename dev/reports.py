@@ -16,7 +16,7 @@ import matplotlib.pyplot as plt
 import public_reports
 from public_reports import CASES
 
-from electionlab.look.lanes import write_title
+from electionlab.look.style import write_title
 
 PAGE = Path(public_reports.__file__).with_suffix(".md")
 PICTURES = PAGE.parent / "pictures" / "reports"
@@ -75,7 +75,7 @@ def draw(name: str) -> Any:
         figure = traces[0].plot(start_ms=start_ms, end_ms=end_ms).get_figure()
     else:
         figure, rows = plt.subplots(
-            len(traces), 1, figsize=(7.5, 1.9 * len(traces)), layout="tight"
+            len(traces), 1, figsize=(7.5, 2.2 * len(traces)), layout="tight"
         )
         for trace, ax in zip(traces, rows, strict=True):
             trace.plot_roles(ax=ax, start_ms=start_ms, end_ms=end_ms, legend=ax is rows[1])

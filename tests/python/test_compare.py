@@ -498,16 +498,17 @@ def test_the_picture_shows_every_protocol(three: Comparison) -> None:
     import matplotlib.pyplot as plt
 
     axes = three.plot()
-    for panel in axes[:2]:
-        assert [label.get_text() for label in panel.get_yticklabels()] == list(three.protocols)
+    split, downtime, cost = ([label.get_text() for label in ax.get_yticklabels()] for ax in axes)
+    assert set(split) == set(downtime) == set(filter(three.fails_over, three.protocols))
+    assert set(cost) == set(three.protocols)
+    medians = [three.measurement(name, "downtime_ms_p50").value for name in downtime]
+    assert np.array_equal(axes[1].lines[0].get_xdata(), sorted(medians))
+    assert medians == sorted(medians)
     assert "ms" in axes[1].get_xlabel()
-    lines = {line.get_label() for line in axes[2].get_lines()}
-    assert lines == {f"{name}: {order.name}" for name, order in three.orders.items()}
-    assert "bully: n^2" in lines
-    assert np.all([panel.get_title() for panel in axes])
-    title = axes[0].figure.get_suptitle()
-    assert "5 nodes" in title
-    assert "20 runs" in title
+    bully = three.measurement("bully", "failover_messages", nodes=25).value
+    assert axes[2].texts[cost.index("bully")].get_text() == f"{bully:,.0f}   (n²)"
+    assert "two leaders at once in 2 of" in axes[0].get_title(loc="left")
+    assert "5 nodes, 20 runs" in axes[0].texts[-1].get_text()
     with pytest.raises(ValueError, match="must be three axes"):
         three.plot(ax=axes[:2])
     plt.close("all")

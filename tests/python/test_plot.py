@@ -26,6 +26,7 @@ import electionlab as el
 from electionlab import look as plot
 from electionlab.cluster import history
 from electionlab.look import style
+from electionlab.look.headline import headline
 
 
 @pytest.fixture(autouse=True)
@@ -205,14 +206,49 @@ def test_a_space_time_diagram_says_what_it_shows() -> None:
     assert [t.get_text() for t in ax.get_yticklabels()] == [f"node {n}" for n in range(1, 6)]
     assert ax.get_ylim()[0] > ax.get_ylim()[1]  # node 1 on top
     assert ax.get_xlim() == (0.0, 650.0)
-    assert ax.get_title(loc="left") == "Space-time diagram: raft, 5 nodes, seed 7"
+    assert artists(ax, "caption")[0].get_text() == "raft, 5 nodes, seed 7"
     entries = legend_of(ax)
     assert entries[:4] == ["follower", "candidate", "leader", "down"]
     sent = {"VoteRequest", "VoteReply", "Heartbeat", "HeartbeatReply"}
     assert sent <= set(entries)
     assert set(trace.message_kinds) & set(entries) == sent  # no others: none was sent
-    assert {"crash", "restart", "begins to lead", "framed: epoch (term)"} <= set(entries)
+    assert {"crash", "restart", "becomes leader", "new term"} <= set(entries)
     assert len(set(entries)) == len(entries)
+
+
+@pytest.mark.parametrize("name", ["raft", "bully", "ring", "zab", "lease", "multi_paxos"])
+def test_the_title_agrees_with_the_measured_failover(name: str) -> None:
+    cluster = el.Cluster(el.comparable(name, 5, 1000), seed=7)
+    cluster.run(until=5000)
+    old = cluster.leader
+    cluster.crash("leader")
+    new = cluster.run_until_leader(agreed=True).node
+    took = cluster.metrics["failovers"][-1]["until_agreed_ms"]
+    trace, crash = cluster.trace, f"Node {old} crashes at 5,000 ms"
+    assert (
+        headline(trace, 4000, 1e9) == f"{crash}; {took:,.0f} ms later everyone follows node {new}"
+    )
+    assert headline(trace, 4000, 5001) == f"{crash}; there is no leader at 5,001 ms"
+    assert headline(trace, 4000, 4999) == f"Node {old} remains the leader"
+
+
+def test_the_title_reports_two_leaders() -> None:
+    trace = two_leaders().trace
+    ((start, end),) = history.split_brain_spans(trace)
+    assert trace.plot_roles().get_title(loc="left") == (
+        f"The network splits at 60 ms; nodes 3 and 5 both lead from {start:.0f} ms to {end:.0f} ms"
+    )
+
+
+def test_zoom_gives_most_of_the_width_to_the_elections() -> None:
+    trace = failover().trace
+    ax = trace.plot(zoom=True)
+    bands = [band.get_window_extent() for band in artists(ax, "zoom")]
+    assert 0.6 < sum(band.width for band in bands) / ax.bbox.width < 0.75
+    stars = ax.transData.transform(artists(ax, "mark-leader")[0].get_offsets())
+    assert all(band.containsx(x) for band, (x, _) in zip(bands, stars, strict=True))
+    assert "time is stretched" in texts_of(ax)
+    assert trace.plot(zoom=True, end_ms=100).get_xscale() == "linear"  # no election yet
 
 
 def test_marks_stand_where_the_frame_says() -> None:
@@ -301,7 +337,7 @@ def test_a_paused_receiver_takes_messages_up_later() -> None:
     ax = plot.plot_space_time(cluster.trace)
     render(ax)
     assert paths(ax, "message-waits") == len(waited) > 0
-    assert {"pause", "resume", "paused", "waits for its receiver"} <= set(legend_of(ax))
+    assert {"pause", "resume", "paused", "queued at the receiver"} <= set(legend_of(ax))
 
 
 def test_a_message_dropped_by_hand_ends_where_it_was() -> None:
@@ -468,10 +504,10 @@ def test_the_ring_shows_votes_quorum_messages_and_cuts() -> None:
     ax = plot.plot_cluster(cluster)
     render(ax)
     assert len(artists(ax, "vote")) == len(voters) > 1
-    assert "quorum 3 of 5" in ax.get_title(loc="left")
-    assert "nobody leads" in ax.get_title(loc="left")
+    assert "quorum 3 of 5" in texts_of(ax)
+    assert f"no leader; node {candidate.node} is running" in ax.get_title(loc="left")
     beside = artists(ax, f"node-{candidate.node}")[0].get_text()
-    assert beside == f"epoch {candidate.epoch}\n2 votes, quorum 3"
+    assert beside == f"term {candidate.epoch}\n2 of 5 votes"
     flying = [p for p in cluster.pending if p.kind == "message"]
     assert points(ax, "message-arrows") == points(ax, "message-places") == len(flying) > 0
     assert paths(ax, "cut-links") == points(ax, "cut-marks") == 1
@@ -490,8 +526,8 @@ def test_the_ring_shows_two_leaders_and_who_is_down() -> None:
     ax = cluster.plot()
     render(ax)
     assert cluster.fingerprint == before
-    title = ax.get_title(loc="left")
-    assert "split brain: nodes 3, 5 act as leader" in title
+    title = texts_of(ax)
+    assert "Split brain: nodes 3 and 5 both lead" in title
     assert "quorum" not in title  # Bully asks for no majority
     assert points(ax, "nodes-down") == 1
     assert points(ax, "nodes-leader") == 2
@@ -510,7 +546,9 @@ def test_a_vote_of_an_older_term_is_not_drawn() -> None:
     cluster.fire(leader, "election")
     assert (cluster.node(leader).role, cluster.node(leader).epoch) == ("candidate", 2)
     assert cluster.node(voter)["voted_for"] == leader
-    assert not artists(plot.plot_cluster(cluster), "vote")
+    ax = plot.plot_cluster(cluster)
+    assert not artists(ax, "vote")
+    assert artists(ax, f"node-{voter}")[0].get_text() == "term 1"
 
 
 @pytest.mark.parametrize("nodes", [1, 2, 9, 30, 150])
@@ -539,6 +577,7 @@ def test_the_curve_is_the_share_of_runs_at_or_below() -> None:
     assert ax.get_xlabel() == "downtime (ms)"
     assert ax.get_ylabel() == "share of runs at or below"
     assert legend_of(ax) == ["8 runs, 2 never"]
+    assert ax.get_title(loc="left") == "The median downtime is 25 ms"  # "never" counts as longest
 
 
 def test_the_band_is_that_of_dvoretzky_kiefer_and_wolfowitz() -> None:
@@ -625,7 +664,7 @@ def test_nothing_has_happened_yet() -> None:
     cluster = el.Cluster(el.Raft(nodes=3), seed=1)
     for ax in (cluster.trace.plot(), cluster.trace.plot_roles()):
         render(ax)
-        assert "nothing has happened yet" in texts_of(ax)
+        assert "Nothing has happened yet" in texts_of(ax)
     render(cluster.plot())
     assert "0 rows" in cluster.trace._repr_html_()
 
@@ -744,7 +783,7 @@ def test_hostile_names_are_shown_as_text_and_break_nothing() -> None:
         assert shown in entries
     assert "x" * 21 + "…" in entries
     assert [t.get_text() for t in ax.get_yticklabels()][-1] == "sto$r$age<b>"
-    assert ax.get_title(loc="left").startswith("Space-time diagram: </script><b>$x$, 3 nodes")
+    assert artists(ax, "caption")[0].get_text().startswith("</script><b>$x$, 3 nodes")
     everything = [*ax.texts, ax.title, *ax.get_yticklabels(), *ax.get_legend().get_texts()]
     assert not [t for t in everything if "$" in t.get_text() and t.get_parse_math()]
     render(cluster.trace.plot_roles())

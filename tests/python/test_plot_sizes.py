@@ -168,7 +168,6 @@ def test_every_picture_can_be_had_in_every_size() -> None:
         if name.startswith("plot_") and inspect.isfunction(function)
     }
     assert len(found) >= 14
-    panels = {"plot_guarantees", "plot_downtimes", "plot_costs"}  # of a figure that has a size
     for name, function in found.items():
-        assert ("size" in inspect.signature(function).parameters) != (name in panels), name
-        assert hasattr(function, "__wrapped__") != (name in panels), name
+        assert "size" in inspect.signature(function).parameters, name
+        assert hasattr(function, "__wrapped__"), name

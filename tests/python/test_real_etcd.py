@@ -123,7 +123,7 @@ def test_leaders_are_killed_paused_and_cut_off(tmp_path: Path) -> None:
     actions = [row["action"] for row in map(trace.row, range(len(trace))) if "action" in row]
     assert actions == ["crash", "restart"] * 3 + ["pause", "resume", "partition", "heal"]
     axes = trace.plot()
-    assert "etcd 3." in axes.get_title(loc="left") + axes.get_title()
+    assert "etcd 3." in axes.texts[-1].get_text()
     assert axes.get_xlabel() == "time (ms)"
 
     path = tmp_path / "real.jsonl"

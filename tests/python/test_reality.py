@@ -71,7 +71,7 @@ def test_plots_and_command(tmp_path: Path) -> None:
     result = compared("etcd_lease")
     axes = plot_calibration(result)
     assert axes.get_xlabel() == "downtime (ms)"
-    assert "granted TTL + U(0, 500 ms)" in plot_formula(result).get_title(loc="left")
+    assert "granted TTL + U(0, 500 ms)" in plot_formula(result).texts[-1].get_text()
     with pytest.raises(ValueError, match="has no rule"):
         plot_formula(el.real.calibrate(MEASURED / "etcd_3.json", trials=2))
     picture = tmp_path / "lease.png"

@@ -121,7 +121,7 @@ def test_lines_show_figures_intervals_and_the_closed_form(result: el.Sweep) -> N
 def test_ranges_stand_side_by_side(result: el.Sweep) -> None:
     ax = result.plot_lines("election_timeout_ms", "agreed_ms", "p99")
     assert [text.get_text() for text in ax.get_xticklabels()] == ["150-200", "150-300"]
-    assert ax.get_ylabel() == "99 % quantile of agreed (ms)"
+    assert ax.get_ylabel() == "99 % quantile of time to agreement (ms)"
 
 
 def test_trials_of_pooled_points_are_taken_together() -> None:
@@ -160,7 +160,7 @@ def test_map_has_a_cell_for_every_pair(result: el.Sweep) -> None:
 
 def test_distributions_are_labelled_by_their_point(result: el.Sweep) -> None:
     ax = result.plot_ecdf("agreed_ms", confidence=0.95)
-    assert ax.get_xlabel() == "agreed (ms)"
+    assert ax.get_xlabel() == "time to agreement (ms)"
     legend = ax.get_legend()
     assert legend is not None
     assert legend.get_texts()[0].get_text() == "3, 150-200\n1,500 runs"

@@ -11,6 +11,7 @@ from matplotlib.axes import Axes
 from matplotlib.lines import Line2D
 from matplotlib.patches import FancyArrowPatch
 
+from electionlab.checker.runs import in_steps
 from electionlab.look import sizes, style
 from electionlab.look.sizes import Size
 
@@ -76,10 +77,18 @@ def plot_state_graph(
             style.write(ax, x + 0.13, y, "...", ha="left", va="bottom", zorder=4)
     ax.set_xlim(-0.4, columns - 0.6)
     ax.set_ylim(-rows / 2 - 0.2, rows / 2 + 0.2)
-    style.write_title(ax, graph.title)
+    style.write_title(ax, _message(graph), graph.title)
     if legend:
         style.show_legend(ax, _entries(graph))
     return ax
+
+
+def _message(graph: StateGraph) -> str:
+    depths = [state.depth for state in graph.states if state.broken]
+    depths += [graph.states[step.source].depth + 1 for step in graph.steps if step.broken]
+    if not depths:
+        return f"None of these {len(graph.states):,} states violates an invariant"
+    return f"The shortest path to a violated invariant has {in_steps(min(depths))}"
 
 
 def layered(graph: StateGraph) -> list[tuple[float, float]]:

@@ -19,6 +19,8 @@ from electionlab.cluster.network import Network
 from electionlab.cluster.protocols import PROTOCOLS, Protocol, make_protocol
 from electionlab.cluster.story import failed, measure_lines, outcome_lines, outcome_of, tell
 from electionlab.look.files import save
+from electionlab.look.fitting import fit
+from electionlab.look.style import write_title
 from electionlab.museum import TEXTBOOK
 from electionlab.studies import fig16
 from electionlab.studies.comparable import comparable
@@ -335,8 +337,9 @@ def draw(
     for name, cluster in told.items():
         longer = cluster.fork()
         longer.run_for(60.0)  # so that the last messages arrive in the picture
+        kinds = [kind for kind in longer.trace.message_kinds if kind != "HeartbeatReply"]
         yield (
-            save(longer.trace.plot(), out / f"space_time_{name}.png"),
+            save(longer.trace.plot(kinds=kinds, zoom=True), out / f"space_time_{name}.png"),
             f"{name}: the messages of both elections, and the crash between them",
         )
     yield (
@@ -352,7 +355,8 @@ def draw(
         name: downtimes(make_protocol(name, 5), seed=seed, threads=threads) for name in CLUSTERS
     }
     ax = plot.plot_ecdf(times, quantity="time to agreement")
-    ax.set_title(f"After the leader's crash: 5 nodes, seed {seed}", loc="left", fontsize=10)
+    write_title(ax, None, f"after the leader crashes; 5 nodes, seed {seed}")
+    fit(ax.get_figure(root=True), None)
     yield save(ax, out / "ecdf.png"), "time to agreement after a crash: three protocols, five nodes"
 
 

@@ -14,6 +14,7 @@ from electionlab.cluster import history
 from electionlab.cluster.history import Flight
 from electionlab.cluster.trace import Trace
 from electionlab.look import lanes, style
+from electionlab.look.headline import epoch_word, headline
 
 MOST_NODES = 64
 _WIDTH, _HEIGHT = 960.0, 540.0
@@ -104,9 +105,10 @@ def animation_svg(
         if f.kind in wanted and f.end_ms > shown.start_ms and f.sent_ms < shown.end_ms
     ]
     places = _places(trace.nodes, trace.actors)
+    message = headline(trace, shown.start_ms, shown.end_ms)
     parts = [
-        _text(20, 34, f"{lanes.describe(trace)}", size=20, weight="bold"),
-        _text(_LEFT - 60, 62, "who is what, over time", size=15),
+        _text(20, 34, message, size=min(20, 1550 / len(message)), weight="bold"),
+        _text(_RIGHT, 62, lanes.describe(trace), size=14, anchor="end", colour=style.GREY),
         *_links(places, trace.nodes),
         *_cuts(shown, sheet),
         *_messages(trace, flights[:max_messages], places, sheet),
@@ -117,7 +119,7 @@ def animation_svg(
     if len(flights) > max_messages:
         said = f"only the first {max_messages:,} of {len(flights):,} messages are shown"
         parts.append(_text(20, _HEIGHT - 14, said, size=14, colour=style.VERMILLION))
-    title = html.escape(f"Animation of a run: {lanes.describe(trace)}")
+    title = html.escape(f"{message} ({lanes.describe(trace)})")
     return (
         f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {_WIDTH:g} {_HEIGHT:g}" '
         f'role="img" aria-label="{title}" font-family="DejaVu Sans, Verdana, sans-serif">\n'
@@ -300,6 +302,7 @@ def _epochs(
 ) -> list[str]:
     if radius < 14:
         return []
+    word = epoch_word(shown.trace.protocol)
     changes: dict[int, list[tuple[float, int]]] = {}
     for node, at, epoch in history.epoch_changes(shown.trace):
         if node <= shown.trace.nodes:
@@ -316,7 +319,7 @@ def _epochs(
                 continue
             still = 1.0 if place + 1 == len(steps) else 0.0
             more = _animated(sheet.seen([seen]), still)
-            found.append(_text(x, y, f"epoch {epoch}", size=14, anchor="middle", more=more))
+            found.append(_text(x, y, f"{word} {epoch}", size=14, anchor="middle", more=more))
     return found
 
 

@@ -104,9 +104,27 @@ def plot_ecdf(
     ax.set_axisbelow(True)
     for side in ("right", "top"):
         ax.spines[side].set_visible(False)
+    style.write_title(ax, _medians(arrays, names, style.plain(quantity), style.plain(unit)))
     if legend:
         style.show_legend(ax, entries)
     return ax
+
+
+def _medians(
+    arrays: Sequence[npt.NDArray[np.float64]], names: Sequence[str], quantity: str, unit: str
+) -> str:
+    """Returns the title. A run that never finished counts as infinitely long."""
+    medians = [float(np.median(np.where(np.isnan(array), np.inf, array))) for array in arrays]
+    if math.isinf(min(medians)):
+        return "At least half of the runs never finish"
+    values = [f"{style.digits(median)} {unit}".strip() for median in medians]
+    if len(set(values)) == 1:
+        return f"The median {quantity} is {values[0]}"
+    low, high = (
+        ("never" if math.isinf(medians[k]) else values[k]) + (f" ({names[k]})" if names[k] else "")
+        for k in (int(np.argmin(medians)), int(np.argmax(medians)))
+    )
+    return f"The median {quantity} ranges from {low} to {high}"
 
 
 def _band(confidence: float) -> str:

@@ -15,10 +15,12 @@ from matplotlib.artist import Artist
 from matplotlib.axes import Axes
 from matplotlib.collections import LineCollection, PolyCollection
 from matplotlib.patches import Patch
+from matplotlib.transforms import ScaledTranslation
 
 from electionlab.cluster import history
 from electionlab.cluster.trace import Trace
 from electionlab.look import style
+from electionlab.look.headline import epoch_word, headline
 
 Entry = tuple[Artist, str]
 Box = list[tuple[float, float]]
@@ -212,41 +214,69 @@ def draw_marks(ax: Axes, lanes: Lanes) -> list[Entry]:
     return [style.mark_entry(kind) for kind in style.MARKS if kind in places]
 
 
-def points_per_ms(ax: Axes, lanes: Lanes) -> float:
-    """How many points on paper a millisecond takes."""
-    figure = ax.get_figure(root=True)
-    dpi = figure.dpi if figure is not None else 72.0
-    return float(ax.bbox.width) / dpi * 72.0 / (lanes.end_ms - lanes.start_ms)
+def _points(ax: Axes, at_ms: float) -> float:
+    """Returns the horizontal position of a time on the page, in points."""
+    return float(ax.transData.transform((at_ms, 0.0))[0]) / ax.figure.dpi * 72.0
+
+
+def zoom_on_elections(ax: Axes, lanes: Lanes, margin_ms: float) -> float:
+    """Stretches the time axis around candidacies, and returns the factor; 1 if there is no need."""
+    edges: list[float] = []
+    for span in sorted(history.role_spans(lanes.trace), key=lambda span: span.start_ms):
+        seen = lanes.clip(span.start_ms - margin_ms / 4, span.end_ms + margin_ms)
+        if span.role != "candidate" or seen is None:
+            continue
+        if edges and seen[0] <= edges[-1]:
+            edges[-1] = max(edges[-1], seen[1])
+        else:
+            edges += seen
+    busy = sum(edges[1::2]) - sum(edges[::2])
+    factor = round(2 * (lanes.end_ms - lanes.start_ms - busy) / busy) if edges else 1  # 2/3 of it
+    if factor <= 1:
+        return 1
+    times = np.array([-1e9, *edges, lanes.end_ms + 1e9])
+    places = np.cumsum([times[0], *(np.diff(times) * np.resize([1, factor], len(times) - 1))])
+    scale = (lambda t: np.interp(t, times, places), lambda x: np.interp(x, places, times))
+    ax.set_xscale("function", functions=scale)
+    ticks: list[float] = []
+    for at in (lanes.start_ms, *edges, lanes.end_ms):
+        if not ticks or _points(ax, at) - _points(ax, ticks[-1]) > 30:
+            ticks.append(at)
+    ax.set_xticks(ticks, [style.digits(at) for at in ticks])
+    for left, right in zip(edges[::2], edges[1::2], strict=True):
+        ax.axvspan(left, right, color=style.HIGHLIGHT, linewidth=0, zorder=-1, gid="zoom")
+    return factor
 
 
 def draw_epochs(ax: Axes, lanes: Lanes, *, above: float) -> list[Entry]:
     """Framed numbers where a node's epoch changes; of several that would overlap, the last."""
     size = style.FONT_SIZE - 1 if len(lanes.nodes) <= 12 else style.FONT_SIZE - 3
-    scale = points_per_ms(ax, lanes)
     free: dict[int, float] = {}
     drawn = False
     marked: dict[int, list[float]] = {}
     for mark in history.marks(lanes.trace) if above == 0.0 else ():
-        marked.setdefault(mark.node, []).append(mark.at_ms)
+        marked.setdefault(mark.node, []).append(_points(ax, mark.at_ms))
     for node, at, epoch in reversed(history.epoch_changes(lanes.trace)):
         if node not in lanes or not lanes.shows(at):
             continue
         text = str(epoch) if abs(epoch) < 10**7 else f"{epoch:.2g}"
-        width = (0.62 * size * len(text) + 6.0) / scale
-        if at + width > free.get(node, math.inf):
+        x = _points(ax, at)
+        if x + 0.62 * size * len(text) + 6.0 > free.get(node, math.inf):
             continue
-        free[node] = at
+        free[node] = x
         drawn = True
-        near_mark = any(abs(mark - at) * scale < 8 for mark in marked.get(node, ()))
+        near_mark = any(abs(mark - x) < 8 for mark in marked.get(node, ()))
+        aside = ScaledTranslation((8.0 if near_mark else 2.5) / 72, 0, ax.figure.dpi_scale_trans)
         style.write(
             ax,
-            at + (8.0 if near_mark else 2.5) / scale,
+            at,
             lanes.y(node) - above,
             text,
             fontsize=size,
             ha="left",
             va="center",
-            zorder=7,
+            transform=ax.transData + aside,
+            zorder=5.5,  # below marks and answers, so that it never hides them
             clip_on=True,
             gid="epoch",
             bbox={
@@ -256,7 +286,7 @@ def draw_epochs(ax: Axes, lanes: Lanes, *, above: float) -> list[Entry]:
                 "linewidth": 0.5,
             },
         )
-    return [style.epoch_entry()] if drawn else []
+    return [style.epoch_entry(epoch_word(lanes.trace.protocol))] if drawn else []
 
 
 _CUT_SHADE, _CUT_HATCH = "#F4EFE6", "\\\\"
@@ -268,7 +298,6 @@ def draw_cuts(ax: Axes, lanes: Lanes) -> list[Entry]:
     boxes: dict[str, list[Box]] = {}
     edges: set[float] = set()
     top, bottom = -0.6, len(lanes.nodes) - 0.4
-    scale = points_per_ms(ax, lanes)
     free_from = -math.inf
     for span in history.cut_spans(lanes.trace):
         seen = lanes.clip(span.start_ms, span.end_ms)
@@ -282,7 +311,7 @@ def draw_cuts(ax: Axes, lanes: Lanes) -> list[Entry]:
         else:
             boxes.setdefault(_CUT_SHADE, []).append(_box(*seen, top, bottom))
         edges |= {x for x in (span.start_ms, span.end_ms) if lanes.shows(x)}
-        free_from = _label_cut(ax, lanes, span, seen, max(free_from, seen[0]), scale)
+        free_from = _label_cut(ax, lanes, span, seen, free_from)
     for shade, corners in boxes.items():
         _add_boxes(
             ax, corners, facecolors=shade, linewidths=0, zorder=0, gid="cut-shade",
@@ -294,7 +323,7 @@ def draw_cuts(ax: Axes, lanes: Lanes) -> list[Entry]:
     entries: list[Entry] = []
     if set(boxes) & set(_CUT_SHADES):
         two = Patch(facecolor=_CUT_SHADES[0], edgecolor=_CUT_SHADES[1], linewidth=4)
-        entries.append((two, "partition: a shade per side"))
+        entries.append((two, "partition: one shade per side"))
     if _CUT_SHADE in boxes:
         one = Patch(facecolor=_CUT_SHADE, edgecolor="#D8CDBB", hatch=_CUT_HATCH, linewidth=0)
         entries.append((one, "links cut"))
@@ -307,17 +336,16 @@ def _label_cut(
     span: history.CutSpan,
     seen: tuple[float, float],
     free_from: float,
-    scale: float,
 ) -> float:
     """Writes above the lanes what was cut, if there is room; returns where there is room next."""
-    left, right = seen
+    left, right, end = (_points(ax, at) for at in (*seen, lanes.end_ms))
     text = history.describe_cut(span.links, lanes.trace.nodes)
     for choice in (text, text.split(" ")[0]):
-        width = 0.52 * (style.FONT_SIZE - 0.5) * len(choice) / scale
-        fits = left + width <= (lanes.end_ms if choice == text else right)
+        width = 0.52 * (style.FONT_SIZE - 0.5) * len(choice)
+        fits = left + width <= (end if choice == text else right)
         if fits and left >= free_from:
             style.write(
-                ax, left, -0.6, choice, fontsize=style.FONT_SIZE - 0.5, ha="left", va="bottom",
+                ax, seen[0], -0.6, choice, fontsize=style.FONT_SIZE - 0.5, ha="left", va="bottom",
                 gid="cut-label",
             )  # fmt: skip
             return left + width
@@ -351,33 +379,10 @@ def draw_split_brain(ax: Axes, lanes: Lanes) -> list[Entry]:
     return [(Patch(facecolor="#FFFFFF", **look), "split brain: two leaders")]
 
 
-def write_title(ax: Axes, text: str) -> None:
-    """The title, above what stands above the lanes."""
-    occupied = any(t.get_gid() == "cut-label" for t in ax.texts)
-    style.write_title(ax, text, pad=18.0 if occupied else 8.0)
-
-
-def say_if_empty(ax: Axes, lanes: Lanes) -> None:
-    """Tells that a trace has no rows, so that its picture is not taken for a broken one."""
-    if len(lanes.trace) == 0:
-        say(ax, "nothing has happened yet")
-
-
-def say(ax: Axes, text: str) -> None:
-    """A sentence about the picture, in it: right above the lanes."""
-    ax.annotate(
-        text,
-        (1.0, 1.0),
-        xycoords="axes fraction",
-        xytext=(0, 9),
-        textcoords="offset points",
-        ha="right",
-        va="bottom",
-        fontsize=style.FONT_SIZE,
-        color=style.VERMILLION,
-        parse_math=False,
-        annotation_clip=False,
-    )
+def write_headline(ax: Axes, lanes: Lanes, *notes: str) -> None:
+    """Writes what happens in the visible part of the run as the title."""
+    caption = "; ".join([describe(lanes.trace), *notes])
+    style.write_title(ax, headline(lanes.trace, lanes.start_ms, lanes.end_ms), caption)
 
 
 def segments(points: Sequence[tuple[float, float, float, float]]) -> list[np.ndarray]:

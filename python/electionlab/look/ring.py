@@ -18,6 +18,7 @@ from electionlab.cluster.cluster import Cluster, Node
 from electionlab.cluster.history import describe_cut
 from electionlab.cluster.user_protocol import UserProtocol
 from electionlab.look import sizes, style
+from electionlab.look.headline import epoch_word, who_leads
 from electionlab.look.lanes import Entry
 from electionlab.look.sizes import Size
 
@@ -59,7 +60,7 @@ def plot_cluster(
     flying, more = _messages(cluster)
     message_entries = _draw_messages(ax, cluster, flying, places, room)
     entries = _draw_nodes(ax, cluster, nodes, places, room) + message_entries + entries
-    style.write_title(ax, _title(cluster, nodes))
+    style.write_title(ax, *_title(cluster, nodes))
     if more:
         text = f"only the first {len(flying):,} of {len(flying) + more:,} messages are drawn"
         style.write(ax, 0, -1.44, text, ha="center", color=style.VERMILLION)
@@ -91,20 +92,22 @@ def _node_points(nodes: int) -> float:
     return float(np.clip(330 / max(nodes, 1), 5, 30))
 
 
-def _title(cluster: Cluster, nodes: Sequence[Node]) -> str:
+def _title(cluster: Cluster, nodes: Sequence[Node]) -> tuple[str, str]:
     protocol = cluster.protocol
     name = style.plain(protocol.name)
     majority = (
         protocol.majority if isinstance(protocol, UserProtocol) else protocol.about["majority"]
     )
     leaders = [n.node for n in nodes if n.role == "leader"]
-    if len(leaders) > 1:
-        state = f"split brain: nodes {', '.join(map(str, leaders[:6]))} act as leader"
-    else:
-        state = f"node {leaders[0]} leads" if leaders else "nobody leads"
+    state = ("split brain: " if len(leaders) > 1 else "") + who_leads(leaders)
+    candidates = [n.node for n in nodes if n.role == "candidate"]
+    if candidates and len(leaders) < 2:
+        who = f"{len(candidates)} nodes are" if candidates[1:] else f"node {candidates[0]} is"
+        state += f"; {who} running for election"
     quorum = f", quorum {cluster.members // 2 + 1} of {cluster.members}" if majority else ""
     count = f"{cluster.members} node" + ("s" if cluster.members != 1 else "")
-    return f"{name}, {count}, seed {cluster.seed}, at {cluster.now:.3f} ms\n{state}{quorum}"
+    caption = f"{name}, {count}{quorum}, seed {cluster.seed}, at {cluster.now:.3f} ms"
+    return state.capitalize(), caption
 
 
 # --- links ----------------------------------------------------------------------------------------
@@ -182,16 +185,24 @@ def _vote_of(node: Node) -> tuple[int, int] | None:
     return None
 
 
-def _words(node: Node, quorum: int, majority: bool) -> str:
-    lines = [f"epoch {node.epoch}"] if node.epoch else []
+def _epoch(node: Node) -> int:
+    """Returns a node's epoch. A crashed Raft node still has its term on disk."""
+    term = _field(node, "current_term")
+    return term if node.role == "down" and isinstance(term, int) else node.epoch
+
+
+def _words(node: Node, cluster: Cluster, room: float) -> str:
+    word, epoch = epoch_word(cluster.protocol.name), _epoch(node)
+    if room <= 16:  # many nodes: only what fits
+        return f"{word[0]}{epoch}" if epoch else ""
+    lines = [f"{word} {epoch}"] if epoch else []
     votes = _votes(node)
     if votes is not None:
-        count = f"{votes} vote" + ("s" if votes != 1 else "")
-        lines.append(count + (f", quorum {quorum}" if majority else ""))
+        lines.append(f"{votes} of {cluster.members} votes")
     if node.leader and node.role != "leader":
-        lines.append(f"names {node.leader}")
+        lines.append(f"follows {node.leader}")
     elif node.role in ("follower", "paused"):
-        lines.append("names nobody")
+        lines.append("no leader")
     return "\n".join(lines)
 
 
@@ -202,10 +213,7 @@ def _draw_nodes(
     places: npt.NDArray[np.float64],
     room: float,
 ) -> list[Entry]:
-    protocol = cluster.protocol
-    majority = bool(
-        protocol.majority if isinstance(protocol, UserProtocol) else protocol.about["majority"]
-    )
+    word = epoch_word(cluster.protocol.name)
     entries: list[Entry] = []
     for role, look in style.ROLES.items():
         own = [n for n in nodes if n.role == role]
@@ -232,7 +240,7 @@ def _draw_nodes(
         )  # fmt: skip
         entries.append((sample, role))
     if 9 < room <= 16 and any(n.epoch for n in nodes):
-        entries.append((Line2D([], [], linestyle=""), "e1, e2, …: epoch (term)"))
+        entries.append((Line2D([], [], linestyle=""), f"{word[0]}1, {word[0]}2, …: {word}"))
     for n in nodes:
         x, y = places[n.node - 1]
         look = style.ROLES[n.role]
@@ -249,13 +257,11 @@ def _draw_nodes(
                 ax, x, y - 0.16, style.plain(n.kind, longest=16), ha="center", va="top", zorder=6
             )
         elif room > 9:
-            _write_beside(ax, n, x, y, room, _words(n, cluster.members // 2 + 1, majority))
+            _write_beside(ax, n, x, y, room, _words(n, cluster, room))
     return entries
 
 
 def _write_beside(ax: Axes, n: Node, x: float, y: float, room: float, words: str) -> None:
-    if room <= 16:  # many nodes: only what fits
-        words = f"e{n.epoch}" if n.epoch else ""
     away = 0.05 + room / (190 * sizes.current().height_share)
     side = "center" if abs(x) < 0.2 else "left" if x > 0 else "right"
     level = "bottom" if y > 0.9 else "top" if y < -0.9 else "center"

@@ -54,8 +54,7 @@ def plot_roles(
     entries += parts.draw_epochs(ax, lanes, above=0.0)
     entries += parts.draw_cuts(ax, lanes)
     entries += parts.draw_split_brain(ax, lanes)
-    parts.write_title(ax, f"Roles: {parts.describe(trace)}")
-    parts.say_if_empty(ax, lanes)
+    parts.write_headline(ax, lanes)
     if legend:
         style.show_legend(ax, entries)
     return ax

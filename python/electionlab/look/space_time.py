@@ -37,6 +37,7 @@ def plot_space_time(
     max_messages: int = 2000,
     labels: Labels = "auto",
     late_after_ms: float | None = None,
+    zoom: bool = False,
     legend: bool = True,
     size: Size | None = None,
 ) -> Axes:
@@ -60,6 +61,7 @@ def plot_space_time(
             ("auto"), wherever they fit ("all"), or not at all ("none").
         late_after_ms: A message that travels longer is late; None: what is unusual in this trace,
             beyond three times the quartiles' distance above the third quartile.
+        zoom: Whether to stretch the time axis during elections, so that they fill the picture.
         legend: Whether to add a legend at the right.
 
     Returns:
@@ -82,22 +84,28 @@ def plot_space_time(
 
     ax = parts.new_axes(ax, lanes, _lane_in(len(lanes.nodes)))
     parts.draw_axes(ax, lanes)
+    notes = _zoom(ax, lanes, seen) if zoom else []
     entries = parts.draw_bars(ax, lanes)
     entries += _draw_messages(ax, lanes, seen[:max_messages], late)
     entries += parts.draw_marks(ax, lanes)
     entries += parts.draw_epochs(ax, lanes, above=0.27)
     entries += parts.draw_cuts(ax, lanes)
     entries += parts.draw_split_brain(ax, lanes)
-    parts.write_title(ax, f"Space-time diagram: {parts.describe(trace)}")
     if len(seen) > max_messages:
-        parts.say(ax, f"only the first {max_messages:,} of {len(seen):,} messages are drawn")
+        notes.append(f"only the first {max_messages:,} of {len(seen):,} messages are drawn")
         ax.axvline(seen[max_messages].sent_ms, color=style.VERMILLION, linestyle=":", zorder=1)
     if labels == "all" or (labels == "auto" and len(seen) <= _MOST_NAMED):
         _write_names(ax, lanes, seen[:max_messages])
-    parts.say_if_empty(ax, lanes)
+    parts.write_headline(ax, lanes, *notes)
     if legend:
         style.show_legend(ax, entries)
     return ax
+
+
+def _zoom(ax: Axes, lanes: Lanes, seen: Sequence[Flight]) -> list[str]:
+    transits = [f.end_ms - f.sent_ms for f in seen if f.fate == "delivered"]
+    factor = parts.zoom_on_elections(ax, lanes, 1.5 * float(np.median(transits or [0.0])))
+    return [f"time is stretched {factor}-fold during elections (yellow)"] if factor > 1 else []
 
 
 def _visible(f: Flight, lanes: Lanes) -> bool:
@@ -139,17 +147,17 @@ def _draw_messages(ax: Axes, lanes: Lanes, seen: Sequence[Flight], late: float) 
             continue
         entries.append(style.kind_entry(name, look))
         _draw_kind(ax, lanes, own, look, late, kind)
-    _draw_answers(ax, lanes, seen)
+    entries += _draw_answers(ax, lanes, seen)
     entries += _draw_losses(ax, lanes, seen)
     if any(f.end_ms - f.sent_ms > late for f in seen if f.fate == "delivered"):
         line = Line2D([], [], color=style.GREY, linestyle=(0, (5, 2)), linewidth=1.1)
         entries.append((line, f"late: longer than {late:.3g} ms"))
     if any(f.fate == "delivered" and f.handled_ms > f.end_ms for f in seen):
         line = Line2D([], [], color=style.GREY, linestyle=":", linewidth=1.6)
-        entries.append((line, "waits for its receiver"))
+        entries.append((line, "queued at the receiver"))
     if any(f.fate == "flying" for f in seen):
         line = Line2D([], [], color=style.GREY, linewidth=1.1, alpha=0.5)
-        entries.append((line, "no head: still on its way"))
+        entries.append((line, "no arrowhead: in flight"))
     return entries
 
 
@@ -194,7 +202,7 @@ def _draw_kind(
         ax.add_collection(lines, autolim=False)
 
 
-def _draw_answers(ax: Axes, lanes: Lanes, seen: Sequence[Flight]) -> None:
+def _draw_answers(ax: Axes, lanes: Lanes, seen: Sequence[Flight]) -> list[Entry]:
     """A tick in a circle or a cross in a square, where an answer that says yes or no leaves."""
     said = history.answers(lanes.trace)
     places: dict[bool, list[tuple[float, float]]] = {}
@@ -202,20 +210,28 @@ def _draw_answers(ax: Axes, lanes: Lanes, seen: Sequence[Flight]) -> None:
         answer = said.get((f.sender, f.receiver, f.sent_ms))
         if answer is not None:
             x0, y0, x1, y1 = _ends(f, lanes)
-            x, y = x0 + 0.3 * (x1 - x0), y0 + 0.3 * (y1 - y0)
+            way = 0.5 / max(abs(y1 - y0), 1.0)  # next to the sender, and never on another lane
+            x, y = x0 + way * (x1 - x0), y0 + way * (y1 - y0)
             if x > lanes.end_ms:  # nobody knows when it will arrive
-                x = x0 + 0.015 * abs(y1 - y0) * (lanes.end_ms - lanes.start_ms)
-                y = y0 + math.copysign(0.3, y1 - y0)
+                x = x0 + 0.015 * (lanes.end_ms - lanes.start_ms)
+                y = y0 + math.copysign(0.5, y1 - y0)
+                while any((x, y) in points for points in places.values()):
+                    y += math.copysign(0.25, y1 - y0)
             places.setdefault(answer, []).append((x, y))
-    for answer, points in places.items():
+    entries: list[Entry] = []
+    for answer, points in sorted(places.items(), reverse=True):  # refusals go on top
         xs, ys = zip(*points, strict=True)
         colour, shape, sign = style.ANSWERS[answer]
-        around = ax.scatter(xs, ys, s=52, marker=shape, color=colour, linewidths=0, zorder=6)
-        around.set_gid(f"answer-{'yes' if answer else 'no'}")
+        word = "yes" if answer else "no"
+        around = ax.scatter(
+            xs, ys, s=85, marker=shape, color=colour, linewidths=0, zorder=6, gid=f"answer-{word}"
+        )
         ax.scatter(
-            xs, ys, s=15, marker=sign, facecolors="none", edgecolors="#FFFFFF", linewidths=1.3,
-            zorder=6.1,
+            xs, ys, s=24, marker=sign, facecolors="none", edgecolors="#FFFFFF", linewidths=1.4,
+            zorder=6,
         )  # fmt: skip
+        entries.append((around, "granted or accepted" if answer else "refused"))
+    return entries
 
 
 def _draw_losses(ax: Axes, lanes: Lanes, seen: Sequence[Flight]) -> list[Entry]:
@@ -246,7 +262,8 @@ def _write_names(ax: Axes, lanes: Lanes, seen: Sequence[Flight]) -> None:
     tips = ax.transData.transform(ends[:, 2:])
     middles = np.arange(len(lanes.nodes))
     lines_y = ax.transData.transform(np.column_stack([np.zeros(len(middles)), middles]))[:, 1]
-    taken = np.empty((0, 2))
+    answers = [c.get_offsets() for c in ax.collections if str(c.get_gid()).startswith("answer")]
+    taken = ax.transData.transform(np.vstack([np.empty((0, 2)), *answers]))
     for number, f in enumerate(seen):
         start, end = starts[number], tips[number]
         length = float(np.hypot(*(end - start)))

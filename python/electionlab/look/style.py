@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import dataclasses
 import functools
+import math
 import textwrap
 from collections.abc import Sequence
 from typing import Any
@@ -31,6 +32,7 @@ from electionlab.look.fitting import BELOW, EDGE_IN, Picture
 
 BLACK, GREY, LIGHT = "#000000", "#767676", "#DDDDDD"
 VERMILLION, YELLOW = "#D55E00", "#F0E442"
+HIGHLIGHT = "#FFF9E0"
 FONT_SIZE = 8.0
 LEGEND_WIDTH_IN = 2.2
 RIGHT_IN = 0.12  # beside the drawing, where the legend stands below it
@@ -76,7 +78,7 @@ class KindStyle:
 
 _KIND_COLOURS = ("#AA3377", "#228833", "#8A5A00", "#332288", "#CC3311", "#117A8B", "#5C5C00")
 _KIND_MARKERS = ("s", "^", "D", "v", "p", "<", ">", "h")
-_ROUTINE = KindStyle("#7A7A7A", 0.8, "o"), KindStyle("#A6A6A6", 0.8, "d")
+_ROUTINE = KindStyle("#909090", 0.6, "o"), KindStyle("#BDBDBD", 0.6, "d")
 
 
 def kind_styles(kinds: Sequence[str]) -> list[KindStyle]:
@@ -98,7 +100,7 @@ def kind_styles(kinds: Sequence[str]) -> list[KindStyle]:
 
 #: The cross of a lost message by reason: marker, and what the legend says.
 LOSSES: dict[str, tuple[Any, str]] = {
-    "loss": ("x", "lost by chance"),
+    "loss": ("x", "lost at random"),
     "cut": ("X", "lost: link cut"),
     "receiver_down": ("P", "lost: receiver down"),
     "sender_crashed": ("+", "lost: sender crashed"),
@@ -142,13 +144,13 @@ class MarkStyle:
 
 
 MARKS: dict[str, MarkStyle] = {
-    "leader": MarkStyle("*", 10.0, YELLOW, "begins to lead"),
+    "leader": MarkStyle("*", 10.0, YELLOW, "becomes leader"),
     "crash": MarkStyle("X", 9.0, BLACK, "crash"),
     "restart": MarkStyle(">", 7.5, BLACK, "restart"),
     "restart_lost_disk": MarkStyle(">", 7.5, "#FFFFFF", "restart, disk lost"),
     "pause": MarkStyle(_bars(), 8.0, BLACK, "pause"),
     "resume": MarkStyle(_bar_and_triangle(), 8.0, BLACK, "resume"),
-    "violation": MarkStyle("v", 9.0, VERMILLION, "invariant broken"),
+    "violation": MarkStyle("v", 9.0, VERMILLION, "invariant violated"),
 }
 
 
@@ -179,19 +181,41 @@ def write(ax: Axes, x: float, y: float, text: str, **options: Any) -> Artist:
     return ax.text(x, y, text, parse_math=False, **{"fontsize": FONT_SIZE, **options})
 
 
-def write_title(ax: Axes, text: str, *, pad: float = 8.0) -> None:
-    """A title at the left, so many points above, that is never read as a formula."""
-    size = FONT_SIZE + 2
-    ax.set_title(wrapped(ax, text, size), loc="left", fontsize=size, parse_math=False, pad=pad)
+def digits(value: float) -> str:
+    """Formats a number with three significant digits, or as a whole number if it is larger."""
+    if math.isnan(value):
+        return "?"
+    if math.isinf(value):
+        return "∞"
+    return f"{value:,.0f}" if abs(value) >= 100 else f"{value:.3g}"
 
 
-def wrapped(ax: Axes, text: str, size: float = FONT_SIZE) -> str:
-    """Text above axes, in lines that are no longer than they are wide, if that cannot change."""
-    figure = ax.get_figure(root=True)
-    if sizes.current().width_in is None or figure is None:
-        return text
-    letters = int(ax.get_position().width * figure.get_figwidth() * 140 / size)
-    lines = [textwrap.wrap(line, letters) for line in text.split("\n")]
+def write_title(ax: Axes, text: str | None, caption: str | None = None) -> None:
+    """Writes the message of a picture as its title, with a small caption above it.
+
+    The caption says where the data comes from. None keeps the existing title or caption.
+    """
+    text = ax.get_title(loc="left") if text is None else text
+    occupied = any(t.get_gid() == "cut-label" for t in ax.texts)
+    title = ax.set_title(
+        _wrapped(ax, text, 12.2), loc="left", fontsize=FONT_SIZE + 2, weight="bold",
+        parse_math=False, pad=18.0 if occupied else 8.0,
+    )  # fmt: skip
+    if caption is None:
+        return
+    for old in [t for t in ax.texts if t.get_gid() == "caption"]:
+        old.remove()
+    ax.annotate(
+        _wrapped(ax, caption, 17.0), (0, 1), xycoords=title, xytext=(0, 4), gid="caption",
+        textcoords="offset points", va="bottom", fontsize=FONT_SIZE, color="#555555",
+        parse_math=False, annotation_clip=False,
+    )  # fmt: skip
+
+
+def _wrapped(ax: Axes, text: str, letters_per_in: float) -> str:
+    """Breaks text into lines that are no wider than the axes."""
+    letters = max(int(ax.bbox.width / ax.figure.dpi * letters_per_in), 30)
+    lines = [textwrap.wrap(line, letters, break_on_hyphens=False) for line in text.split("\n")]
     return "\n".join(part for line in lines for part in line)
 
 
@@ -323,11 +347,11 @@ def mark_entry(mark: str) -> tuple[Artist, str]:
     return line, style.text
 
 
-def epoch_entry() -> tuple[Artist, str]:
+def epoch_entry(word: str) -> tuple[Artist, str]:
     """Legend entry of the framed numbers."""
     line = Line2D([], [], linestyle="", marker="s", markersize=8, color="#FFFFFF")
     line.set_markeredgecolor(GREY)
-    return line, "framed: epoch (term)"
+    return line, f"new {word}"
 
 
 # --- arrows ---------------------------------------------------------------------------------------

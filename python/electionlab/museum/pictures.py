@@ -9,6 +9,7 @@ import matplotlib.pyplot as plt
 import numpy as np
 from matplotlib.axes import Axes
 
+from electionlab.checker.runs import in_words
 from electionlab.look import sizes, style
 from electionlab.look.fitting import Picture
 from electionlab.look.sizes import Size
@@ -42,37 +43,51 @@ def plot_shown(
     axes = _new_axes(shown.exhibit.broken.nodes) if ax is None else list(np.ravel(np.asarray(ax)))
     if len(axes) != 2 or not all(isinstance(one, Axes) for one in axes):
         raise ValueError(f"ax={ax!r}: must be two axes, or None")
-    titles = (
-        f"{shown.exhibit.title}: {_broken(shown)}, {shown.exhibit.steps}",
-        "The same steps without the flag"
-        + ("" if beside.parts is None else f": another course from step {beside.parts} on")
-        + ("" if beside.refused is None else f"; step {beside.refused[0]} cannot be taken"),
-    )
     end_ms = runs[0].trace.end_ms
-    for run, title, one in zip(runs, titles, axes, strict=True):
+    for run, (title, caption), one in zip(runs, _titles(shown), axes, strict=True):
         cluster = run.cluster()
         cluster.run(until=end_ms)
         plot_space_time(cluster.trace, ax=one)
         if run is beside.run and beside.refused is not None:  # what came next was not tried
             one.axvspan(run.trace.end_ms, end_ms, color="white", alpha=0.85, zorder=100)
-        style.write_title(one, title, pad=20.0)
+        if beside.parts is not None:
+            at_ms = shown.run.cluster(beside.parts).now
+            one.axvline(at_ms, color=style.YELLOW, alpha=0.4, linewidth=16, zorder=0.5)
+        style.write_title(one, title, caption)
     _share_legend(*axes)
     return axes
 
 
+def _titles(shown: Shown) -> list[tuple[str, str]]:
+    """Returns the title and the caption of each panel."""
+    exhibit, beside = shown.exhibit, shown.beside()
+    verdict = "never holds" if exhibit.eventually else "is violated"
+    above = f"With the bug, {exhibit.invariant} {verdict} ({exhibit.steps})."
+    below, title = "The same steps with the fix.", "With the fix, the run is the same"
+    if beside.parts is not None:
+        title = f"With the fix, the run differs at step {beside.parts} (yellow)"
+        bug, fix = ("; ".join(notes) for notes in beside.notes)
+        if bug != fix:
+            above += f" Step {beside.parts} (yellow): {bug}" if bug else ""
+            title += f": {fix}" if fix else ""
+    if beside.refused is not None:
+        number, step = beside.refused
+        if number == beside.parts:
+            title = f"With the fix, step {number} (yellow) cannot happen: {in_words(step)}"
+        else:
+            below += f" Step {number} can no longer happen."
+    return [(exhibit.title, above), (title, below)]
+
+
 def _share_legend(upper: Axes, lower: Axes) -> None:
-    """What both have is explained once: two long legends would meet."""
+    """Removes from the lower legend what the upper one already explains."""
     above, below = upper.get_legend(), lower.get_legend()
     if above is None or below is None:
         return
     explained = {text.get_text() for text in above.get_texts()}
-    if explained >= {text.get_text() for text in below.get_texts()}:
-        below.remove()
-
-
-def _broken(shown: Shown) -> str:
-    name = shown.exhibit.invariant
-    return f"never {name}" if shown.exhibit.eventually else f"{name} is broken"
+    entries = zip(below.legend_handles, (t.get_text() for t in below.get_texts()), strict=True)
+    below.remove()
+    style.show_legend(lower, [(h, text) for h, text in entries if h and text not in explained])
 
 
 def _new_axes(nodes: int) -> list[Axes]:

@@ -40,8 +40,12 @@ def plot_calibration(
     most = max(float(result.real_ms.max()), *(float(np.quantile(v, 0.995)) for v in models))
     ax.set_xlim(0, 1.05 * most)
     fault = {"crash": "killed", "pause": "paused"}[result.measured.fault]
-    title = f"{result.name}: leader {fault}; chance allows {result.limit:.3f} (95 %)"
-    style.write_title(ax, title, pad=8.0)
+    real, simulated = (style.digits(np.median(v)) for v in (result.real_ms, result.simulated_ms))
+    style.write_title(
+        ax,
+        f"Median downtime: {real} ms measured, {simulated} ms simulated",
+        f"{result.name}, leader {fault}; {_chance(result)}",
+    )
     return ax
 
 
@@ -78,6 +82,11 @@ def plot_formula(result: Calibration, *, ax: Axes | None = None, size: Size | No
     span = rule.high_ms - rule.low_ms
     most = max(float(result.measured.since_renewal_ms.max()), rule.high_ms)
     ax.set_xlim(rule.low_ms - 0.2 * span, min(most, rule.high_ms + 2 * span) + 0.2 * span)
-    title = f"{result.name}: {rule.text}; chance allows {result.limit:.3f} (95 %)"
-    style.write_title(ax, title, pad=8.0)
+    verdict = "match" if result.formula_distance <= result.limit else "deviate from"
+    caption = f"{result.name}: {rule.text}; {_chance(result)}"
+    style.write_title(ax, f"The measured times {verdict} the formula", caption)
     return ax
+
+
+def _chance(result: Calibration) -> str:
+    return f"chance explains a KS distance up to {result.limit:.3f} (95 %)"

@@ -58,7 +58,6 @@ def plot_fig16(
         figure.subplots_adjust(
             left=0.09, right=0.98 if form.columns else 0.755, top=0.9, bottom=0.07, hspace=0.32
         )
-        _write_head(figure.axes[0], result)
     else:
         axes = list(np.ravel(np.asarray(ax, dtype=object)))
         if len(axes) != 2 or not all(isinstance(panel, Axes) for panel in axes):
@@ -67,36 +66,35 @@ def plot_fig16(
     upper = [*panels[0], *(c for c in result.curves if c not in (*panels[0], *panels[1]))]
     # A curve that stands in both panels looks the same in both.
     looks = {curve: n for curves in (panels[1], upper) for n, curve in enumerate(curves)}
-    _draw(
-        top, result, known, {c: looks[c] for c in upper}, "Election timeouts spread more and more"
-    )
-    _draw(
-        bottom, result, known, {c: looks[c] for c in panels[1]},
-        "Election timeouts and heartbeat interval scaled",
-    )  # fmt: skip
+    _draw(top, result, known, {c: looks[c] for c in upper})
+    _draw(bottom, result, known, {c: looks[c] for c in panels[1]})
     return top, bottom
 
 
-def _write_head(top: Axes, result: Fig16) -> None:
-    style.write(
-        top, 0.0, 1.2, "Time without a leader after the leader crashed", fontsize=12, weight="bold",
-        transform=top.transAxes, va="bottom",
-    )  # fmt: skip
-    about = style.wrapped(top, _about(result))
-    style.write(top, 0.0, 1.18, about, transform=top.transAxes, va="top")
+def _message(result: Fig16, curves: Sequence[str]) -> str:
+    medians = sorted(
+        (float(np.median(np.where(np.isnan(times), np.inf, times))), curve)
+        for curve, times in result.downtime_ms.items()
+        if curve in curves and times.size
+    )
+    if not medians:
+        return "No curve of this panel was simulated"
+    ends = dict.fromkeys((medians[-1], medians[0]))
+    parts = [f"{style.digits(median)} ms with timeouts of {curve} ms" for median, curve in ends]
+    return f"The median downtime is {', but '.join(parts)}"
 
 
 def _about(result: Fig16) -> str:
     counts = sorted({len(times) for times in result.downtime_ms.values()})
     trials = " or ".join(f"{count:,}" for count in counts)
     return (
-        f"Raft, 5 nodes, 2 of the 4 survivors cannot win; {trials} trials a curve, seed "
+        f"Raft, 5 nodes, 2 of the 4 survivors cannot win; {trials} trials per curve, seed "
         f"{result.seed}, model \u201c{result.model.name}\u201d"
     )
 
 
 def _draw(
-    ax: Axes, result: Fig16, known: Mapping[str, Published], looks: Mapping[str, int], title: str
+    ax: Axes, result: Fig16, known: Mapping[str, Published], looks: Mapping[str, int]
 ) -> None:
     entries: list[tuple[Line2D, str]] = []
     for curve, number in looks.items():
@@ -128,7 +126,7 @@ def _draw(
         handle = Line2D([], [], color=colour, linewidth=1.3, marker=mark if beside else "")
         handle.set_markersize(5.5)
         lost = 100.0 * (1 - found.size / times.size)
-        note = f": {lost:.3g} % without" if lost else ""
+        note = f": {lost:.3g} % unfinished" if lost else ""
         entries.append((handle, f"{curve} ms{note}"))
     entries.append((Line2D([], [], color=style.GREY, linewidth=1.3), "simulated"))
     marks = Line2D([], [], color=style.GREY, linestyle="", marker="o", markersize=5.5)
@@ -146,4 +144,4 @@ def _draw(
     ax.tick_params(labelsize=style.FONT_SIZE)
     ax.grid(color=style.LIGHT, linewidth=0.6)
     ax.set_axisbelow(True)
-    style.write_title(ax, title)
+    style.write_title(ax, _message(result, list(looks)), _about(result))

@@ -90,10 +90,7 @@ def draw_detector_curve(
     ax.tick_params(labelsize=style.FONT_SIZE)
     ax.grid(color=style.LIGHT, linewidth=0.6)
     ax.set_axisbelow(True)
-    about = style.wrapped(ax, _about(curve))
-    pad = 10.0 + 11.0 * (about.count("\n") + 1)
-    style.write_title(ax, "Fast detection costs false alarms", pad=pad)
-    style.write(ax, 0.0, 1.02, about, transform=ax.transAxes, va="bottom", fontsize=style.FONT_SIZE)
+    style.write_title(ax, "Faster detection causes more false alarms", _about(curve))
     return ax
 
 
@@ -124,5 +121,5 @@ def _about(curve: DetectorCurve) -> str:
     return (
         f"2 nodes, heartbeat every {curve.heartbeat_interval_ms:g} ms, one-way delay (ms) "
         f"{n.one_way_delay_ms!r}, loss {n.loss_probability or 0:g};\n{trials:,} trials of "
-        f"{seconds:g} s a point, node 1 crashes once in each; seed {curve.seed}"
+        f"{seconds:g} s per point, node 1 crashes once in each; seed {curve.seed}"
     )

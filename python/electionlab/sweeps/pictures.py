@@ -48,10 +48,15 @@ def _check_names(result: Sweep, **names: Any) -> None:
             raise ValueError(f"{argument}={name!r}: must be a name that was swept: {swept}")
 
 
+def _quantity(name: str) -> str:
+    known = {"elected": "time to elect a leader", "agreed": "time to agreement"}
+    return known.get(name, name.replace("_", " "))
+
+
 def _label(measure: str, statistic: Any = None) -> str:
     """A measure in words, with its unit."""
     name, unit = split_unit(measure)
-    words = name.replace("_", " ")
+    words = _quantity(name)
     if statistic is not None:
         words = f"{_statistic(statistic)} {words}"
         if statistic == "share":
@@ -79,17 +84,36 @@ def _about(result: Sweep) -> str:
     trials = f"{least:,}" if least == most else f"{least:,} to {most:,}"
     ended = ", interrupted" if result.interrupted else ""
     trials += " trial" if most == 1 else " trials"
-    return f"{names}, {nodes} nodes; {trials} a point; seed {result.seed}{ended}"
+    return f"{names}, {nodes} nodes; {trials} per point; seed {result.seed}{ended}"
 
 
-def _values_text(values: Mapping[str, Any]) -> str:
-    parts = [f"{name} = {shown(value)}" for name, value in values.items()]
-    return "\n".join(style.plain(part, longest=34) for part in parts)
+def _write_about(ax: Axes, result: Sweep, title: str | None, more: str) -> None:
+    style.write_title(ax, title, style.plain(_about(result), longest=110) + more)
 
 
-def _write_about(ax: Axes, result: Sweep, more: str = "") -> None:
-    text = style.wrapped(ax, style.plain(_about(result), longest=110) + more)
-    style.write(ax, 0.0, 1.02, text, transform=ax.transAxes, va="bottom", fontsize=style.FONT_SIZE)
+def _extremes(measure: str, statistic: Any, found: Iterable[tuple[Estimate, str]]) -> str:
+    """Returns a title that says where the statistic is lowest and where it is highest."""
+    unit = "" if statistic == "share" else split_unit(measure)[1][1:]
+    what = _label(measure, statistic).removesuffix(f" ({unit})")
+    known = sorted((one.value, where) for one, where in found if math.isfinite(one.value))
+    if not known:
+        return f"Too few trials finished to estimate the {what}"
+    low, high = (f"{style.digits(known[k][0])} {unit}".strip() for k in (0, -1))
+    if low == high:
+        return f"The {what} is {low}"
+    return f"The {what} ranges from {low} ({known[0][1]}) to {high} ({known[-1][1]})"
+
+
+def _setting(values: Mapping[str, Any], without: Sequence[str] = ()) -> str:
+    """Describes swept values in words, such as "5 nodes, one way delay 20 ms"."""
+    parts = []
+    for key, value in values.items():
+        if key in without:
+            continue
+        name, unit = split_unit(key.rpartition(".")[2])
+        words = f"{name.replace('_', ' ')} {shown(value)} {unit[1:]}".strip()
+        parts.append(f"{value} nodes" if name == "nodes" else style.plain(words, longest=40))
+    return ", ".join(parts)
 
 
 @sizes.sized
@@ -118,11 +142,9 @@ def plot_sweep_ecdf(
     labels = [
         ", ".join(str(shown(value)) for value in point.values.values()) for point in result.points
     ]
-    ax = plot_ecdf(
-        curves, labels=labels, quantity=name.replace("_", " "), unit=unit[1:], ax=ax, **options
-    )
-    over = f"\ncurves: {', '.join(result.parameters)}" if result.parameters else ""
-    _write_about(ax, result, over)
+    ax = plot_ecdf(curves, labels=labels, quantity=_quantity(name), unit=unit[1:], ax=ax, **options)
+    over = f"; curves: {', '.join(result.parameters)}" if result.parameters else ""
+    _write_about(ax, result, None, over)
     return ax
 
 
@@ -195,7 +217,7 @@ def plot_sweep_lines(
     for number, point in enumerate(result.points):
         others = {n: v for n, v in point.values.items() if n != x and n not in pool}
         key, at = _key(others), _key(point.values[x])
-        names[key] = _values_text(others)
+        names[key] = _setting(others)
         order.setdefault(at, point.values[x])
         curves.setdefault(key, {}).setdefault(at, []).append(number)
     if len(curves) > _MOST_CURVES:
@@ -207,17 +229,19 @@ def plot_sweep_lines(
     place = dict(zip(order, places, strict=True))
     ax = style.axes_or_new(ax, 5.6, 3.8)
     entries: list[tuple[Artist, str]] = []
+    drawn: list[tuple[Estimate, str]] = []
     for count, (key, by_x) in enumerate(curves.items()):
         colour, mark = _COLOURS[count], _MARKS[count]
         keys = sorted(by_x, key=lambda at: place[at])
         at = np.array([place[k] for k in keys])
         found = [_pooled(result, by_x[k], measure, statistic) for k in keys]
+        settings = (_setting(result.points[by_x[k][0]].values, pool) for k in keys)
+        drawn += zip(found, settings, strict=True)
         if labels is not None:  # side by side, so that no interval hides another
             at = at + 0.5 * (count - (len(curves) - 1) / 2) / max(len(curves), 4)
         _draw_curve(ax, at, found, colour, mark, lines=labels is None)
         handle = Line2D([], [], color=colour, marker=mark, markersize=5, linewidth=1.2)
-        lines = textwrap.wrap(names[key] or "measured, 95 % interval", 28)
-        entries.append((handle, "\n".join(lines)))
+        entries.append((handle, textwrap.fill(names[key] or "measured, 95 % interval", 28)))
         if expected is not None:
             y = np.array([expected(result.points[by_x[k][0]]) for k in keys])
             _draw_expected(ax, at, y, colour, lines=labels is None)
@@ -230,8 +254,8 @@ def plot_sweep_lines(
     _finish(ax, x, labels, places)
     ax.set_ylabel(_label(measure, statistic), fontsize=style.FONT_SIZE + 1, parse_math=False)
     style.show_legend(ax, entries)
-    pooled = f"\ntaken together: {', '.join(pool)}" if pool else ""
-    _write_about(ax, result, pooled)
+    pooled = f"; pooled over {', '.join(pool)}" if pool else ""
+    _write_about(ax, result, _extremes(measure, statistic, drawn), pooled)
     return ax
 
 
@@ -289,6 +313,8 @@ def _finish(ax: Axes, x: str, labels: list[str] | None, places: Sequence[float])
             for text in ax.get_xticklabels():
                 text.set_rotation(30)
                 text.set_horizontalalignment("right")
+    elif all(place.is_integer() for place in places):
+        ax.locator_params(axis="x", integer=True)
     ax.set_xlabel(_axis(x), fontsize=style.FONT_SIZE + 1, parse_math=False)
     ax.tick_params(labelsize=style.FONT_SIZE)
     ax.grid(color=style.LIGHT, linewidth=0.6)
@@ -350,8 +376,8 @@ def plot_sweep_heatmap(
     values = np.full(shape, np.nan)
     for where, figure in cells.items():
         values[where] = figure.value
-    ax = style.axes_or_new(ax, max(3.6, 1.1 * shape[1]), max(2.4, 0.62 * shape[0]))
-    image = ax.imshow(values, origin="lower", aspect="auto", cmap="cividis")
+    ax = style.axes_or_new(ax, max(6.0, 1.1 * shape[1]), max(2.4, 0.62 * shape[0]))
+    image = ax.imshow(values, origin="lower", aspect="auto", cmap="Blues")
     image.set_gid("heatmap")
     for axis, labels in ((ax.xaxis, columns), (ax.yaxis, rows)):
         texts = [style.plain(str(shown(value)), longest=34) for value in labels.values()]
@@ -363,7 +389,8 @@ def plot_sweep_heatmap(
     bar = figure_.colorbar(image, ax=ax, pad=0.03)
     bar.set_label(_label(measure, statistic), fontsize=style.FONT_SIZE + 1)
     bar.ax.tick_params(labelsize=style.FONT_SIZE)
-    _write_about(ax, result, _write_cells(ax, values, cells))
+    drawn = zip(cells.values(), (_setting(p.values) for p in result.points), strict=True)
+    _write_about(ax, result, _extremes(measure, statistic, drawn), _write_cells(ax, values, cells))
     return ax
 
 
@@ -374,35 +401,27 @@ def _sorted(values: dict[str, Any]) -> dict[str, Any]:
     return dict(sorted(values.items(), key=lambda item: float(item[1])))
 
 
-def _digits(value: float) -> str:
-    if math.isnan(value):
-        return "?"
-    if math.isinf(value):
-        return "∞"
-    return f"{value:,.0f}" if abs(value) >= 100 else f"{value:.3g}"
-
-
 def _write_cells(
     ax: Axes, values: npt.NDArray[Any], cells: Mapping[tuple[int, int], Estimate]
 ) -> str:
     """Writes as much in each cell as fits in all of them, and returns what is to be said of it."""
     known = values[np.isfinite(values)]
     middle = (known.min() + known.max()) / 2 if known.size else 0.0
-    figures = {where: _digits(one.value) for where, one in cells.items()}
+    figures = {where: style.digits(one.value) for where, one in cells.items()}
     whole = {
-        where: f"{figures[where]}\n[{_digits(one.low)}, {_digits(one.high)}]"
+        where: f"{figures[where]}\n[{style.digits(one.low)}, {style.digits(one.high)}]"
         for where, one in cells.items()
     }
     size = style.FONT_SIZE - 1
     for texts, about in (
-        (whole, "\nin each cell: the figure, and its 95 % interval"),
-        (figures, "\nin each cell: the figure"),
+        (whole, "; 95 % intervals in brackets"),
+        (figures, ""),
     ):
         if not _fit(ax, values.shape, texts.values(), size):
             continue
         for (row, column), text in texts.items():
             value = values[row, column]
-            dark = math.isfinite(value) and value <= middle and known.size > 1
+            dark = math.isfinite(value) and value > middle and known.size > 1
             style.write(
                 ax, column, row, text, ha="center", va="center", fontsize=size,
                 color="#FFFFFF" if dark else style.BLACK,

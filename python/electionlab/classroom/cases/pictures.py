@@ -49,9 +49,8 @@ def plot_panels(
         raise ValueError(f"ax={ax!r}: must be {len(panels)} axes, one for each panel, or None")
     for panel, one in zip(panels, axes, strict=True):
         _draw(result, panel, one)
-        seed = result.clusters[panel.cluster].seed if isinstance(panel, Timeline) else result.seed
-        runs = f", {result.runs} runs" if isinstance(panel, Shares) else ""
-        style.write_title(one, f"{panel.title} (seed {seed}{runs})", pad=20.0)
+        caption = f"seed {result.seed}" + (f", {result.runs} runs" * isinstance(panel, Shares))
+        style.write_title(one, panel.title, None if isinstance(panel, Timeline) else caption)
     return axes
 
 
@@ -63,7 +62,7 @@ def _draw(result: CaseResult, panel: Panel, ax: Axes) -> None:
     elif isinstance(panel, Shares):
         values = {name: np.asarray(times, float) for name, times in panel.values.items()}
         if all(np.isnan(times).all() for times in values.values()):
-            lanes.say(ax, "it happened in none of the runs")
+            style.write(ax, 0.5, 0.5, "it happened in none of the runs", ha="center")
         else:
             plot_ecdf(values, ax=ax, quantity=panel.quantity)
     else:
