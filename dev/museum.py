@@ -16,10 +16,10 @@ PICTURES = ROOT / "docs/pictures/museum"
 INTRODUCTION = """\
 # The museum of election bugs
 
-Failures of real systems, and mistakes that are taught. Each is a flag of a protocol, off unless its
-name is given: `el.Raft(3, mutations={"double_vote"})`. [The checker](checker.md) finds the shortest
-run in which it does harm, and shows that within the same bounds nothing breaks without it. Each
-step of such a run can be looked at, drawn and replayed.
+This page collects bugs from real systems and mistakes from lecture notes. Each one is a flag that
+you can turn on in a protocol: `el.Raft(3, mutations={"double_vote"})`. [The checker](checker.md)
+finds the shortest run in which the bug does harm. It also shows that the repaired protocol passes
+within the same bounds. You can inspect, draw and replay every step of the run.
 
 ```sh
 electionlab museum                                 # lists them
@@ -36,20 +36,21 @@ print(shown.beside())
 
 ```text
 6 True False
-The repaired protocol does something else at step 3:
+The repaired protocol behaves differently at step 3:
   broken: grants its vote of term 1 to node 2
   repaired: refuses: its vote of term 1 went to node 3
 ```
 
-`shown.run` is the run; `shown.run.cluster(step=3)` a simulated cluster in it, to go on with by
-hand; `shown.beside().cluster()` the cluster of the repaired protocol after the same steps. In the
-pictures it stands below.
+`shown.run` is the failing run. `shown.run.cluster(step=3)` returns a cluster at that step, which
+you can continue by hand. `shown.beside().cluster()` returns the repaired cluster after the same
+steps. Each picture shows the failing run above the repaired one, and a yellow band marks the step
+at which they diverge.
 """
 
 GROUPS = {
     "A": "Failures of real systems",
     "B": "More failures of real systems",
-    "textbook": "Mistakes that are taught",
+    "textbook": "Textbook mistakes",
 }
 
 
@@ -57,7 +58,7 @@ def page() -> str:
     """The text of the page; it is made of the exhibits alone."""
     parts = [INTRODUCTION]
     every = list(museum.EXHIBITS.values())
-    rows = ["| exhibit | breaks | steps | source |", "|---|---|---|---|"]
+    rows = ["| exhibit | violates | steps | source |", "|---|---|---|---|"]
     rows += [
         f"| [{e.name}](#{e.name}) | `{e.invariant}` | {_length(e)} | {_link(e.sources[0])} |"
         for e in every
@@ -73,9 +74,9 @@ def _textbook() -> str:
     lines = [
         "## What is taught, and what is right",
         "",
-        "Claims that many notes on leader election print, as `el.museum.TEXTBOOK` has them.",
+        "These claims appear in many notes on leader election. `el.museum.TEXTBOOK` lists them.",
         "",
-        "| | as told | what is right | source | see |",
+        "| | claim | correction | source | see |",
         "|---|---|---|---|---|",
     ]
     for number, mistake in museum.TEXTBOOK.items():
@@ -83,7 +84,7 @@ def _textbook() -> str:
         see += [f"[{page.removesuffix('.md').split('/')[-1]}]({page})" for page in mistake.pages]
         lines.append(
             f"| {number} | {mistake.claim} | {mistake.right} | {mistake.source} | "
-            f"{', '.join(see) or 'words only'} |"
+            f"{', '.join(see) or 'nothing to run'} |"
         )
     return "\n".join(lines) + "\n"
 
@@ -92,7 +93,7 @@ def _length(exhibit: Exhibit) -> str:
     if isinstance(exhibit.length, int):
         return str(exhibit.length)
     prefix, cycle = exhibit.length
-    return f"{prefix} + {cycle} for ever" if cycle else f"{prefix}, then nothing"
+    return f"{prefix} + {cycle} forever" if cycle else f"{prefix}, then stuck"
 
 
 def _link(source: str) -> str:
@@ -113,8 +114,8 @@ def _section(exhibit: Exhibit) -> str:
         ("repaired", f"`{exhibit.repaired!r}`"),
         (kind, f"`{exhibit.invariant}`"),
         ("shortest run", exhibit.steps),
-        ("asked", ", ".join(_asked(exhibit)) or "any order of events, no faults"),
-        ("hides", exhibit.hides),
+        ("search settings", ", ".join(_asked(exhibit)) or "any order of events, no faults"),
+        ("where it is harmless", exhibit.hides),
         ("sources", "; ".join(_link(source) for source in exhibit.sources)),
         ("command", f"`electionlab museum {exhibit.name}`"),
     ]

@@ -220,7 +220,7 @@ def test_paxos_with_one_proposer_has_its_closed_form() -> None:
         assert paxos.measurement("paxos", "one_proposer_messages", nodes=n).value == 5 * (n - 1)
     assert paxos.other_orders["paxos"].order == "n"
     assert paxos.orders["paxos"].order in ("n^2", "n^3")
-    assert "with one proposer 20 [20, 20], 5 n" in paxos.table().loc["paxos", "second figure"]
+    assert "with one proposer 20 [20, 20], 5 n" in paxos.table().loc["paxos", "special case"]
 
 
 # --- elections that happen once -------------------------------------------------------------------
@@ -468,7 +468,7 @@ def test_the_familiar_table_stands_beside_it(three: Comparison) -> None:
     assert FAMILIAR["raft"] == ("medium", "strong", "medium")
     assert familiar.loc["bully", "and in one epoch, of the runs"] == "no epochs"
     assert familiar.loc["raft", "and in one epoch, of the runs"] == "0 % [0, 16.1]"
-    assert familiar.loc["bully", "they grow as"].endswith(" n^2")
+    assert familiar.loc["bully", "growth"].endswith(" n^2")
     for name in familiar.index:
         for column, measure, fault, unit in (
             ("messages per failover", "failover_messages", "", 1),

@@ -297,7 +297,7 @@ def test_picture(curve: el.DetectorCurve) -> None:
     assert legend is not None
     texts = [text.get_text() for text in legend.get_texts()]
     assert [text.split("\n")[0] for text in texts] == [
-        "fixed time-out", "NFD-S", "phi accrual", "NFD-S, closed form", "no mistake seen:",
+        "fixed timeout", "NFD-S", "phi accrual", "NFD-S, closed form", "no mistake seen:",
     ]  # fmt: skip
     # The points stand where the frame says.
     line = curve.figures[curve.figures["detector"] == "nfd_s"].iloc[0]

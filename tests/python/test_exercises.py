@@ -55,7 +55,7 @@ def test_an_exercise_says_what_it_asks(name: str, capsys: pytest.CaptureFixture[
     assert len(exercise.hints) >= 2
     assert len(exercise.question) > 20
     exercises.check(name, ...)
-    said = f"{name}: not answered yet: put {exercise.answer} in the place of the dots.\n"
+    said = f"{name}: not answered yet: replace the dots with {exercise.answer}.\n"
     assert capsys.readouterr().out == said
 
 
@@ -72,7 +72,7 @@ def test_hints_go_on_to_the_last(capsys: pytest.CaptureFixture[str]) -> None:
 
 def test_what_cannot_be_tried_is_told_in_a_sentence() -> None:
     assert el.exercises.judge("5.1", "150").why == (
-        "this cannot be tried ('150'); the answer is a whole number of ms"
+        "this cannot be checked ('150'); expected a whole number of ms"
     )
     why = el.exercises.judge("1.3", lambda nodes: list(nodes)).why
     assert "must be True or False" in why

@@ -179,7 +179,7 @@ def test_files_and_folders(tmp_path: Path) -> None:
     ann, bob, carl = el.grade(tmp_path, "two_leaders")
     assert (ann.who, bob.who, carl.who) == ("ann/run", "bob/run", "carl")
     assert (ann.same_as, bob.same_as, carl.same_as) == (("bob/run",), ("ann/run",), ())
-    assert ann.hint == "all 479 rows are also those of bob/run; ask, it may be an example"
+    assert ann.hint == "all 479 rows match those of bob/run; they may follow one example"
     assert (ann.passed, carl.passed) == (True, False)
     frame = el.grades_frame([ann, bob, carl])
     assert frame["passed"].tolist() == [True, True, False]
@@ -441,7 +441,7 @@ def test_a_common_beginning_is_a_hint(tmp_path: Path) -> None:
     assert bob.passed
     assert (ann.same_as, bob.same_as) == (("bob",), ("ann",))
     assert (carl.hint, dora.hint) == ("", "")  # they chose another moment, or seed
-    assert "rows are also those of ann; ask, it may be an example" in bob.hint
+    assert "rows match those of ann; they may follow one example" in bob.hint
     assert f"  hint: {bob.hint}" in str(bob)
     quiet = el.Cluster(el.Raft(5), seed=4)
     for name, until in (("x", 300), ("y", 360)):
@@ -480,7 +480,7 @@ def test_each_student_has_a_seed(tmp_path: Path) -> None:
         ("ann,1\nbob\n", "line 2: must be a name and a seed"),
         ("ann,1\nbob,x\n", "line 2: must be a name and a seed"),
         ("ann,1\nbob,-1\n", "line 2: must be a name and a seed"),
-        ("ann,1\nann,2\n", "line 2: 'ann' has a seed already"),
+        ("ann,1\nann,2\n", "line 2: 'ann' already has a seed"),
         ("ann," + "9" * 5000, "must be a name and a seed"),
         ('ann,1\n"bob,1\n', "class.csv: "),
         ("\0" * 100, "class.csv: "),

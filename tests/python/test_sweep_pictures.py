@@ -174,7 +174,7 @@ def test_distributions_are_labelled_by_their_point(result: el.Sweep) -> None:
         (lambda r: r.plot_lines("nodes", "agreed_ms", "mode"), "statistic='mode'"),
         (lambda r: r.plot_lines("nodes", "agreed_ms", formula="x"), "formula='x': must be one of"),
         (lambda r: r.plot_lines("nodes", "agreed_ms", pool=["x"]), r"pool\[0\]='x'"),
-        (lambda r: r.plot_heatmap("nodes", "nodes", "agreed_ms"), "another name than x"),
+        (lambda r: r.plot_heatmap("nodes", "nodes", "agreed_ms"), "must differ from x"),
         (lambda r: r.plot_ecdf("agreed_ms", ax=3), "ax=3"),
     ],
 )

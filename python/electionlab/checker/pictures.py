@@ -37,16 +37,16 @@ def plot_state_graph(
     legend: bool = True,
     size: Size | None = None,
 ) -> Axes:
-    """States as marks, those at the same distance from the start below each other; steps as arrows.
+    """Draws states in columns by their distance from the start, and steps as arrows.
 
-    Colour and shape tell how many nodes act as leader. A thick red rim marks a state that breaks an
-    invariant, a thick red arrow a step that does; an open end (...) a state with further steps.
+    Colour and shape show how many nodes act as leader. A red rim marks a state that violates an
+    invariant, and a red arrow marks a step that does. Three dots mark a state with further steps.
 
     Args:
         graph: What `electionlab.state_graph` returned.
-        ax: Axes to draw on; None for those of a new figure.
-        size: What a new figure is for: "screen", "paper" (7 inches) or "slide"; None: a screen.
-        labels: Whether to write what happens beside each arrow; None: while that is readable.
+        ax: Axes to draw on, or None for a new figure.
+        size: The format of a new figure: "screen" (the default), "paper" or "slide".
+        labels: Whether to label the arrows. By default, only small graphs have labels.
         legend: Whether to add a legend.
 
     Returns:

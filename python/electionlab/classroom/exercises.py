@@ -1,8 +1,8 @@
-"""Exercises of the notebooks that check themselves, with hints.
+"""Self-checking exercises for the notebooks, with hints.
 
-An answer is tried, by running or computing what was asked; the lab stores no answers. The exercises
-of a notebook stand beside it (notebooks/exercises_01.py and so on), and are found if Python was
-started there. The solutions are in docs/solutions, a page for each notebook.
+The lab stores no answers. It checks yours by running or computing what the question asks. The
+exercises live next to their notebooks (notebooks/exercises_01.py and so on), so Python must be
+started in that folder. The solutions are in docs/solutions.
 """
 
 from __future__ import annotations
@@ -22,11 +22,11 @@ from electionlab.cluster.renamed import warn
 
 @dataclasses.dataclass(frozen=True)
 class Judgement:
-    """What became of an answer.
+    """The result of checking an answer.
 
     Attributes:
         right: Whether it is right.
-        why: What was seen when it was tried, in a sentence or two.
+        why: What the check found, in a sentence or two.
     """
 
     right: bool
@@ -35,14 +35,14 @@ class Judgement:
 
 @dataclasses.dataclass(frozen=True, kw_only=True)
 class Exercise:
-    """A question whose answer is tried.
+    """A question whose answer can be checked.
 
     Attributes:
         name: Number of the notebook, a dot, number of the exercise: ``"5.2"``.
         question: What is asked.
-        answer: What is to be handed over, in words: ``"a whole number"``.
-        judge: Tries an answer. What it raises counts as a wrong answer.
-        hints: From a nudge to nearly all; two or more.
+        answer: The kind of answer expected, such as ``"a whole number"``.
+        judge: Checks an answer. An exception counts as a wrong answer.
+        hints: At least two hints, from a nudge to most of the solution.
     """
 
     name: str
@@ -53,11 +53,10 @@ class Exercise:
 
 
 def exercise(text: str) -> Callable[[Callable[[Any], Judgement]], Exercise]:
-    """Makes an exercise of the function that judges it.
+    """Returns a decorator that turns a judging function into an exercise.
 
     Args:
-        text: Its name, a colon, and what is to be handed over; an empty line, and the question; an
-            empty line, and the hints, each behind a dash.
+        text: Three paragraphs: "name: kind of answer", the question, and a dashed list of hints.
     """
     head, question, more = (inspect.cleandoc(text) + "\n").split("\n\n", 2)
     name, answer = head.split(": ", 1)
@@ -69,12 +68,12 @@ def exercise(text: str) -> Callable[[Callable[[Any], Judgement]], Exercise]:
 
 
 def right(why: str) -> Judgement:
-    """A right answer, and why it is."""
+    """Accepts an answer and says why it is right."""
     return Judgement(True, why)
 
 
 def wrong(why: str) -> Judgement:
-    """A wrong answer, and what was seen; it must not give the answer away."""
+    """Rejects an answer. The reason must not give the solution away."""
     return Judgement(False, why)
 
 
@@ -84,12 +83,12 @@ def _short(said: object, most: int = 60) -> str:
     return text if len(text) <= most else f"{text[: most - 1]}…"
 
 
-def truth_value(said: Any, what: str = "it says ") -> bool:
-    """What was said, which must be True or False.
+def truth_value(said: Any, what: str = "it returned ") -> bool:
+    """Returns a value after checking that it is True or False.
 
     Args:
         said: What an answer gave, or the answer itself.
-        what: What stands before it in the error.
+        what: The text that precedes the value in the error message.
 
     Raises:
         ValueError: It is something else.
@@ -100,49 +99,49 @@ def truth_value(said: Any, what: str = "it says ") -> bool:
 
 
 def compared(answer: Any, truth: float, why: str, *, within: float = 0.0) -> Judgement:
-    """Judges a number by one that was just computed.
+    """Compares a numeric answer with the computed value.
 
     Args:
-        answer: What was handed over.
+        answer: The student's answer.
         truth: What it should be.
-        why: What is said of the right answer.
-        within: How far off an answer may be, of the same unit.
+        why: The explanation for a right answer.
+        within: The tolerance, in the same unit.
 
     Raises:
-        ValueError: The answer is no number.
+        ValueError: The answer is not a number.
     """
     if isinstance(answer, bool) or not isinstance(answer, (int, float)):
-        raise ValueError(f"{_short(answer)} is no number")
+        raise ValueError(f"{_short(answer)} is not a number")
     if abs(answer - truth) <= within:
         return right(why)
     return wrong(f"{answer} is too {'low' if answer < truth else 'high'}.")
 
 
 def chosen(answer: Any, known: Iterable[str], truth: Iterable[str], why: str) -> Judgement:
-    """Judges a choice of names by one that was just computed.
+    """Compares a choice of names with the computed one.
 
     Args:
         answer: A list or set of names.
-        known: The names there are.
+        known: All valid names.
         truth: Those that should be chosen.
-        why: What is said of the right answer.
+        why: The explanation for a right answer.
 
     Raises:
-        ValueError: The answer is no list of names, or one of them is not known.
+        ValueError: The answer is not a list of valid names.
     """
     if isinstance(answer, str) or not isinstance(answer, Iterable):
-        raise ValueError(f"{_short(answer)} is no list of names")
+        raise ValueError(f"{_short(answer)} is not a list of names")
     given, names, wanted = set(answer), sorted(known), set(truth)
     for name in given:
         if name not in names:
-            raise ValueError(f"answer={name!r}: must be of {', '.join(names)}")
+            raise ValueError(f"answer={name!r}: must be one of {', '.join(names)}")
     if given == wanted:
         return right(why)
     parts = []
     if given - wanted:
-        parts.append(f"{len(given - wanted)} of these do not belong there")
+        parts.append(f"you chose {len(given - wanted)} that should not be there")
     if wanted - given:
-        parts.append(f"{len(wanted - given)} are missing")
+        parts.append(f"you missed {len(wanted - given)}")
     return wrong("; ".join(parts) + ".")
 
 
@@ -171,17 +170,17 @@ def of_lesson(lesson: int) -> dict[str, Exercise]:
         known = ", ".join(map(str, lessons()))
         raise ValueError(
             f"lesson={lesson!r}: must be one of {known}" if known else
-            "exercises: stand beside their notebooks; start Python in the folder notebooks"
+            "no exercises found; start Python in the notebooks folder, where they are stored"
         ) from None  # fmt: skip
     found = [each for each in vars(module).values() if isinstance(each, Exercise)]
     return {each.name: each for each in found}
 
 
 def find(name: str) -> Exercise:
-    """An exercise by its name: the number of its notebook, a dot, its own: ``"5.2"``.
+    """Returns the exercise with a name such as ``"5.2"`` (notebook 5, exercise 2).
 
     Raises:
-        ValueError: There is none of this name.
+        ValueError: There is no such exercise.
     """
     parts = name.split(".") if isinstance(name, str) else []
     if len(parts) != 2 or not all(part.isascii() and part.isdigit() for part in parts):
@@ -193,21 +192,21 @@ def find(name: str) -> Exercise:
 
 
 def judge(name: str, answer: Any) -> Judgement:
-    """Tries an answer, prints nothing and counts no tries: for programs that grade.
+    """Checks an answer without printing or counting the attempt. Use it in grading scripts.
 
     Args:
-        name: Of the exercise: ``"5.2"``.
+        name: The exercise, such as ``"5.2"``.
         answer: What its question asks for.
 
     Returns:
-        Whether it is right, and why. An answer that cannot be tried at all is wrong.
+        Whether the answer is right, and why. An answer that cannot be checked is wrong.
 
     Raises:
         ValueError: There is no such exercise.
     """
     exercise = find(name)
     if answer is ... or answer is None:
-        return Judgement(False, f"not answered yet: put {exercise.answer} in the place of the dots")
+        return Judgement(False, f"not answered yet: replace the dots with {exercise.answer}")
     try:
         return exercise.judge(answer)
     except Exception as failure:  # of the answer's own code, or of what was made of it
@@ -216,15 +215,15 @@ def judge(name: str, answer: Any) -> Judgement:
             said = f"{type(failure).__name__}: {said}"
         elif not isinstance(failure, ValueError):  # it says nothing about the answer
             said = _short(answer)
-        return Judgement(False, f"this cannot be tried ({said}); the answer is {exercise.answer}")
+        return Judgement(False, f"this cannot be checked ({said}); expected {exercise.answer}")
 
 
 def check(name: str, answer: Any) -> None:
-    """Tries an answer and prints what comes of it; each wrong one brings a further hint.
+    """Checks an answer and prints the result. Each wrong answer reveals another hint.
 
     Args:
-        name: Of the exercise: ``"5.2"``.
-        answer: What its question asks for; ``...`` while there is none.
+        name: The exercise, such as ``"5.2"``.
+        answer: Your answer, or ``...`` if you have none yet.
 
     Raises:
         ValueError: There is no such exercise. A wrong answer raises nothing.
@@ -240,7 +239,7 @@ def check(name: str, answer: Any) -> None:
 
 
 def hint(name: str) -> None:
-    """Prints the next hint of an exercise; after the last one, where its solution is.
+    """Prints the next hint or, after the last one, where to find the solution.
 
     Raises:
         ValueError: There is no such exercise.

@@ -1,10 +1,12 @@
-"""What a run that is handed in can be asked to show."""
+"""The goals that a homework task can set."""
 
 from __future__ import annotations
 
 import itertools
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple
+
+from electionlab.cluster.protocols import epoch_word
 
 if TYPE_CHECKING:
     from electionlab.cluster.cluster import Cluster
@@ -55,6 +57,10 @@ def _during(
 # --- goals ----------------------------------------------------------------------------------------
 
 
+def _epoch(cluster: Cluster) -> str:
+    return epoch_word(cluster.protocol.name)
+
+
 def _two_leaders(cluster: Cluster, bounds: Mapping[str, Any]) -> tuple[bool, str]:
     asked = float(bounds.get("at_least_ms", 0.0))
     together = float(cluster.metrics["split_brain_ms"])
@@ -62,12 +68,12 @@ def _two_leaders(cluster: Cluster, bounds: Mapping[str, Any]) -> tuple[bool, str
     for before, view in itertools.pairwise(leading):  # until two overlap, each ends before the next
         if before.end_ms > view.start_ms:
             who = " and ".join(
-                f"node {one.node}" + (f" of epoch {one.epoch}" if one.epoch else "")
+                f"node {one.node}" + (f" ({_epoch(cluster)} {one.epoch})" if one.epoch else "")
                 for one in sorted((before, view))
             )
-            said = f"{who}, from {view.start_ms:.3f} ms; two led for {together:.3f} ms in all"
-            return together >= asked, said + (f", asked for are {asked:g}" if asked else "")
-    return False, "at no instant do two nodes act as leader"
+            said = f"{who} both lead from {view.start_ms:.3f} ms; total overlap {together:.3f} ms"
+            return together >= asked, said + (f", required: {asked:g} ms" if asked else "")
+    return False, "two nodes never lead at the same time"
 
 
 def _split_vote(cluster: Cluster, bounds: Mapping[str, Any]) -> tuple[bool, str]:
@@ -85,11 +91,11 @@ def _split_vote(cluster: Cluster, bounds: Mapping[str, Any]) -> tuple[bool, str]
         if len(nodes) > 1 and epoch not in won and epoch < last
     }
     if not split:
-        return False, "no epoch with two candidates ended without a winner"
+        return False, f"no {_epoch(cluster)} with two candidates ended without a winner"
     epoch, nodes = min(split.items())
     names = ", ".join(map(str, sorted(nodes)))
-    said = f"in epoch {epoch} nodes {names} stood and nobody won"
-    return len(split) >= asked, f"{said}; {len(split)} such, asked for is {asked}"
+    said = f"nodes {names} ran for election in {_epoch(cluster)} {epoch} and nobody won"
+    return len(split) >= asked, f"{said}; split votes: {len(split)}, required: {asked}"
 
 
 def _minority_refused(cluster: Cluster, bounds: Mapping[str, Any]) -> tuple[bool, str]:
@@ -102,7 +108,7 @@ def _minority_refused(cluster: Cluster, bounds: Mapping[str, Any]) -> tuple[bool
         groups = history.groups_of(span.links, members)
         if groups is None:
             continue
-        said = "nobody stands on a side without a majority"
+        said = "no node in the minority runs for election"
         began = [v for v in inside if v.role == "leader" and v.start_ms >= span.start_ms]
         for group in groups:
             if 2 * len(group) > members:
@@ -113,17 +119,17 @@ def _minority_refused(cluster: Cluster, bounds: Mapping[str, Any]) -> tuple[bool
             if any(v.node in group for v in began):
                 return False, f"{{{', '.join(map(str, group))}}}, a minority, elects a leader"
             winners = [v for v in inside if v.role == "leader" and v.node not in group]
-            said = f"node {stood[0].node} stands in the minority {group}, and wins nothing"
+            said = f"node {stood[0].node} runs for election in the minority {group} and loses"
             if winners:
                 return True, f"{said}; node {winners[0].node} leads the others"
-            said += "; but nobody leads the others either"
+            said += ", but the other side has no leader either"
     return False, said
 
 
 def _leader_replaced(cluster: Cluster, bounds: Mapping[str, Any]) -> tuple[bool, str]:
     asked = int(bounds.get("at_least", 1))
     changes = int(cluster.metrics["leader_changes"])
-    return changes >= asked, f"{changes} changes of leader; asked for is {asked} or more"
+    return changes >= asked, f"leader changes: {changes}, required: {asked}"
 
 
 def _leader_crashes(cluster: Cluster, bounds: Mapping[str, Any]) -> tuple[bool, str]:
@@ -137,19 +143,19 @@ def _leader_crashes(cluster: Cluster, bounds: Mapping[str, Any]) -> tuple[bool, 
     if not crashes:
         return False, "no node crashes while it leads"
     first = f"node {crashes[0].node} crashes at {crashes[0].start_ms:.3f} ms while it leads"
-    return len(crashes) >= asked, f"{first}; {len(crashes)} such, asked for is {asked}"
+    return len(crashes) >= asked, f"{first}; leader crashes: {len(crashes)}, required: {asked}"
 
 
 def _agreement(cluster: Cluster, bounds: Mapping[str, Any]) -> tuple[bool, str]:
     if cluster.agreed:
-        return True, f"all live nodes name node {cluster.leader}"
-    return False, "at the end not all live nodes name one leader"
+        return True, f"all live nodes follow node {cluster.leader}"
+    return False, "the live nodes do not agree on a leader at the end"
 
 
 def _nobody_leads(cluster: Cluster, bounds: Mapping[str, Any]) -> tuple[bool, str]:
     asked = float(bounds.get("at_least_ms", 1000.0))
     without = float(cluster.metrics["no_leader_ms"])
-    said = f"no leader for {without:.3f} ms after the first one; asked for are {asked:g}"
+    said = f"no leader for {without:.3f} ms after the first election, required: {asked:g} ms"
     return without >= asked, said
 
 
@@ -158,7 +164,7 @@ def _stale_accepted(cluster: Cluster, bounds: Mapping[str, Any]) -> tuple[bool, 
     if cluster.resource is None:
         return False, "there is no resource; give the cluster one"
     stale = int(cluster.resource["stale"])
-    return stale >= asked, f"{stale} writes of an old leader accepted; asked for is {asked}"
+    return stale >= asked, f"stale writes accepted: {stale}, required: {asked}"
 
 
 def _stale_refused(cluster: Cluster, bounds: Mapping[str, Any]) -> tuple[bool, str]:
@@ -166,24 +172,24 @@ def _stale_refused(cluster: Cluster, bounds: Mapping[str, Any]) -> tuple[bool, s
     if cluster.resource is None:
         return False, "there is no resource; give the cluster one"
     refused, stale = int(cluster.resource["refused"]), int(cluster.resource["stale"])
-    said = f"{refused} refused, {stale} of an old leader accepted"
-    return refused >= asked and stale == 0, f"{said}; asked for are {asked} and 0"
+    said = f"stale writes: {refused} refused and {stale} accepted"
+    return refused >= asked and stale == 0, f"{said}, required: {asked} and 0"
 
 
 def _invariant_broken(cluster: Cluster, bounds: Mapping[str, Any]) -> tuple[bool, str]:
     broken = sorted({str(violation["invariant"]) for violation in cluster.violations})
     asked = bounds.get("invariant")
     met = bool(broken) if asked is None else asked in broken
-    return met, f"broken: {', '.join(broken) or 'none'}" + (f"; asked for {asked}" if asked else "")
+    return met, f"broken: {', '.join(broken) or 'none'}" + (f"; required: {asked}" if asked else "")
 
 
 class Goal(NamedTuple):
-    """Something that a run can be asked to show.
+    """Something that a submitted run must show.
 
     Attributes:
         text: What it means.
         bounds: Its bounds, with the type of their values.
-        judge: Of a cluster and bounds: whether it is so, and what was found.
+        judge: Takes a cluster and the bounds. Returns whether the goal is met, and why.
     """
 
     text: str
@@ -194,33 +200,34 @@ class Goal(NamedTuple):
 #: What a task can ask for.
 GOALS: dict[str, Goal] = {
     "two_leaders_at_once": Goal(
-        "two nodes act as leader at one instant (split brain)", {"at_least_ms": float}, _two_leaders
+        "two nodes lead at the same time (split brain)", {"at_least_ms": float}, _two_leaders
     ),
     "split_vote": Goal(
-        "an epoch (term) in which two nodes or more stand and nobody wins",
+        "two or more nodes run for election in one epoch (term), and nobody wins",
         {"at_least": int},
         _split_vote,
     ),
     "minority_refused": Goal(
-        "in a partition somebody stands on a side without a majority and does not win, while the "
-        "others have a leader",
+        "a node in the minority runs for election and loses, while the other side has a leader",
         {},
         _minority_refused,
     ),
     "leader_crashes": Goal("a node crashes while it leads", {"at_least": int}, _leader_crashes),
     "leader_replaced": Goal("another node takes over", {"at_least": int}, _leader_replaced),
-    "agreement_at_the_end": Goal("all live nodes name one leader", {}, _agreement),
+    "agreement_at_the_end": Goal("all live nodes follow the same leader", {}, _agreement),
     "nobody_leads": Goal(
-        "so long, after the first leader, there is none", {"at_least_ms": float}, _nobody_leads
+        "the cluster has no leader for a while after the first election",
+        {"at_least_ms": float},
+        _nobody_leads,
     ),
     "stale_write_accepted": Goal(
-        "a resource takes a write of a leader that another has taken over from",
+        "a resource accepts a write from a leader that has been replaced",
         {"at_least": int},
         _stale_accepted,
     ),
     "stale_write_refused": Goal(
-        "a resource refuses a write of an old leader, and takes none", {"at_least": int},
+        "a resource refuses a stale write and never accepts one", {"at_least": int},
         _stale_refused,
     ),
-    "invariant_broken": Goal("an invariant breaks", {"invariant": str}, _invariant_broken),
+    "invariant_broken": Goal("an invariant is violated", {"invariant": str}, _invariant_broken),
 }  # fmt: skip

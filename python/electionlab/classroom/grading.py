@@ -48,17 +48,17 @@ class Criterion(NamedTuple):
 
 @dataclasses.dataclass(frozen=True)
 class Grade:
-    """What a run that was handed in is worth.
+    """The grade of a submitted run.
 
     Attributes:
-        who: Whose it is: the path below the folder that was given, without its ending.
+        who: The student, taken from the file's relative path without its extension.
         task: Name of the task.
         criteria: What the task asks for, one by one.
-        run: Hash of the run; equal for equal runs, "" where nothing could be replayed.
-        same_as: Others whose runs begin like this one: something was done from outside by then, and
-            half of the shorter run is equal; or all of it is.
-        hint: For the teacher: what is the same. Honest runs may begin alike, such as those that
-            follow one example.
+        run: The hash of the run, or "" if it could not be replayed.
+        same_as: The students whose runs start like this one. The common part must cover half of the
+            shorter run and include an action, or cover all of it.
+        hint: Tells the teacher what the runs share. Honest runs can start alike, for example if
+            they follow the same example.
     """
 
     who: str
@@ -93,25 +93,24 @@ class Grade:
 
 @dataclasses.dataclass(frozen=True, kw_only=True)
 class Task:
-    """Homework: what a run must show, and with what means.
+    """A homework task: what a run must show, and which means are allowed.
 
     Attributes:
         name: A word.
-        title: What is asked, for the student.
+        title: The assignment, as the student reads it.
         protocol: The protocol that must have run.
-        nodes: Fewest and most members.
-        goals: What must be seen, by name, each with its bounds; ``electionlab grade`` lists them.
-        options: Options of the protocol that must have a certain value. All others must have their
-            defaults, bugs by name (``mutations``) too.
+        nodes: The minimum and maximum number of members.
+        goals: Maps the name of each goal to its bounds. ``electionlab grade`` lists the goals.
+        options: Required values of protocol options. All other options, including ``mutations``,
+            must keep their defaults.
         free_options: Options that may have any value.
-        faults_at_most: How many faults the run may have; None: any number. Everything that was
-            done from outside counts, except what repairs (restart, resume, mend, heal), and so
-            does each message that chance lost or copied and each disk that was lost.
+        faults_at_most: The maximum number of faults, or None. Every action counts except restart,
+            resume, mend and heal. So does every lost disk, and every message that is lost or
+            duplicated at random.
         forbidden: Actions that must not be used at all, by name.
-        delay_at_most_ms: No message may travel longer; None: any time.
-        own_network: Whether the network may be another than by default. Without it, only faults
-            change links.
-        own_machines: Whether nodes may have slow disks or odd clocks.
+        delay_at_most_ms: The maximum message delay, or None.
+        own_network: Whether the student may change the default network.
+        own_machines: Whether nodes may have slow disks or inaccurate clocks.
         resource: Leaders must work on a resource with this fencing: "none", "token" or "takeover".
             None: there must be no resource.
 
@@ -226,10 +225,10 @@ class Task:
             raise ValueError(f"{source}: {shown(error)}") from None
 
     def judge(self, cluster: Cluster, *, who: str = "this run", seed: int | None = None) -> Grade:
-        """Judges the run that a cluster has had.
+        """Grades the run of a cluster.
 
         Args:
-            cluster: It must have kept its trace.
+            cluster: A cluster that has recorded its trace.
             who: Whose run it is.
             seed: The seed that the run must have; None: any.
 
@@ -245,7 +244,7 @@ class Task:
         return Grade(who, self.name, (*rules, *goals), cluster.trace.hash)
 
     def rules_of_header(self, recipe: Mapping[str, Any], seed: int | None) -> list[Criterion]:
-        """What can be said before a run is replayed."""
+        """Checks the rules that do not need a replay."""
         rules = self._rules_of_protocol(recipe)
         if seed is not None:
             found = recipe["config"].get("seed")
@@ -258,7 +257,7 @@ class Task:
         expected = self.protocol + ("_at_work" if self.resource is not None else "")
         if asked.get("in_python") or name != expected:
             own = " written in Python" if asked.get("in_python") else ""
-            said = f"the run is of {_words(name)}{own}; asked for is {_words(expected)}"
+            said = f"the run uses {_words(name)}{own}, but the task requires {_words(expected)}"
             return [Criterion("protocol", False, said)]
         low, high = self.nodes
         found = [
@@ -319,7 +318,7 @@ class Task:
             ("machines", self.own_machines, [n for n in changed if n in _MACHINES]),
         ):
             if not free:
-                text = f"must be as by default: {', '.join(names)}" if names else "as by default"
+                text = f"must not be changed: {', '.join(names)}" if names else "unchanged"
                 found.append(Criterion(what, not names, text))
         return found
 
@@ -421,7 +420,8 @@ tasks: Tasks = Tasks(
     for task in (
         Task(
             name="failover",
-            title="Raft: crash the leader, and have all others follow a new one. One fault.",
+            title="Raft: crash the leader, and get all other nodes to follow a new one. "
+            "Use one fault.",
             protocol="raft",
             goals={"leader_crashes": {}, "leader_replaced": {}, "agreement_at_the_end": {}},
             faults_at_most=1,
@@ -436,16 +436,16 @@ tasks: Tasks = Tasks(
         ),
         Task(
             name="quorum_refuses",
-            title="Raft: have a node of a minority stand and lose, while the majority has a "
-            "leader; then all agree again. One partition.",
+            title="Raft: make a node on the minority side run for election and lose while the "
+            "majority has a leader. Then let all nodes agree again. Use one partition.",
             protocol="raft",
             goals={"minority_refused": {}, "agreement_at_the_end": {}},
             faults_at_most=1,
         ),
         Task(
             name="split_vote",
-            title="Raft: a term in which two nodes stand and nobody wins, and a leader in the end. "
-            "You may narrow the time-outs and break nothing.",
+            title="Raft: make two candidates split the vote, and end with a leader. "
+            "You may narrow the timeout range, but you may not use faults.",
             protocol="raft",
             goals={"split_vote": {}, "agreement_at_the_end": {}},
             free_options=("election_timeout_ms",),
@@ -453,7 +453,7 @@ tasks: Tasks = Tasks(
         ),
         Task(
             name="bully_split",
-            title="Bully: two leaders at once, and nobody crashes. Two faults.",
+            title="Bully: get two leaders at once without a crash. Use at most two faults.",
             protocol="bully",
             goals={"two_leaders_at_once": {}},
             forbidden=("crash",),
@@ -461,8 +461,8 @@ tasks: Tasks = Tasks(
         ),
         Task(
             name="stale_write",
-            title="Lease, with a resource that checks no tokens: a write of a leader that another "
-            "has taken over from is accepted. Two faults.",
+            title="Lease, with a resource that checks no tokens: make it accept a write from a "
+            "leader that has been replaced. Use at most two faults.",
             protocol="lease",
             goals={"stale_write_accepted": {}},
             resource="none",
@@ -470,8 +470,8 @@ tasks: Tasks = Tasks(
         ),
         Task(
             name="fenced",
-            title="Lease, with a resource that checks fencing tokens: the old leader's write "
-            "comes, and is refused. Two faults.",
+            title="Lease, with a resource that checks fencing tokens: make it refuse a write "
+            "from the old leader. Use at most two faults.",
             protocol="lease",
             goals={"stale_write_refused": {}},
             resource="token",

@@ -1,4 +1,4 @@
-"""Runs handed in: found in folders, replayed one by one, judged, and compared with each other."""
+"""Finds, replays, grades and compares submitted runs."""
 
 from __future__ import annotations
 
@@ -34,8 +34,8 @@ class Grades(list[Grade]):
     """The grades of all files.
 
     Attributes:
-        left_out: What lies in the folders and was not read, as its names do not look like traces.
-        nothing_from: Who stands in the list of seeds and handed in nothing.
+        left_out: The files that were skipped because their names do not look like traces.
+        nothing_from: The students on the list of seeds who submitted nothing.
     """
 
     def __init__(
@@ -56,26 +56,25 @@ def grade(
     *,
     seeds: Mapping[str, int] | str | os.PathLike[str] | None = None,
 ) -> Grades:
-    """Judges traces that were handed in.
+    """Grades submitted traces.
 
-    Every file is replayed by the engine and compared row by row, so that a trace that was written
-    or changed by hand earns nothing, and says so. Each file is judged alone, whatever is in the
-    others. Runs of several people that begin alike are pointed out.
+    The engine replays each file and compares it row by row, so a forged or edited trace earns no
+    points. A bad file does not affect the others. Runs that start alike get a hint for the teacher.
 
     Args:
-        paths: Trace files, or folders, with those inside them. In folders these names are taken:
-            ``*.jsonl`` and ``*.json``, also with ``.txt`` or ``.gz`` behind.
+        paths: Trace files or folders. Folders are searched recursively for ``*.jsonl`` and
+            ``*.json``, optionally followed by ``.txt`` or ``.gz``.
         task: A task, or the name of one in `electionlab.tasks`.
-        seeds: The seed that each student's run must have, by name; or a CSV file with a name and a
-            seed in each line. A student's name is that of the file or of the folder that it lies
-            in. None: any seed will do.
+        seeds: The required seed of each student, as a mapping or as a CSV file of names and seeds.
+            A student is identified by the name of the file or its folder. By default, any seed is
+            accepted.
 
     Returns:
         A grade for each file, in the order given, folders sorted.
 
     Raises:
-        ValueError: There is no such file, a folder has no traces, there is no such task, or the
-            list of seeds is none.
+        ValueError: A file or the task does not exist, a folder has no traces, or the list of seeds
+            is invalid.
     """
     if isinstance(task, str):
         task = tasks[task]
@@ -93,12 +92,12 @@ def grade(
 
 
 def grades_frame(grades: Iterable[Grade]) -> pd.DataFrame:
-    """Grades as a table, one line each.
+    """Returns a table with one row per grade.
 
     Returns:
-        Columns who, task, passed, points (0 to 1), missing (criteria that are not met, with what
-        was found), same_as, hint, run. A text that a spreadsheet would take for a formula has a '
-        before it.
+        The columns are who, task, passed, points (0 to 1), missing (the unmet criteria), same_as,
+        hint and run. Text that a spreadsheet would read as a formula is prefixed with an
+        apostrophe.
     """
     import pandas as pd
 
@@ -161,7 +160,7 @@ def _files(paths: Sequence[str | os.PathLike[str]]) -> tuple[list[_File], list[s
         else:
             raise ValueError(f"{shown(path)}: there is no such file")
     if not found:
-        raise ValueError("paths: must be one trace file or folder, or more")
+        raise ValueError("paths: must name at least one trace file or folder")
     found = list({os.path.abspath(file.path): file for file in found}.values())
     times = collections.Counter(file.who for file in found)
     return [
@@ -229,10 +228,10 @@ def _is_recipe(header: Mapping[str, Any]) -> bool:
 
 
 def read_seeds(path: str | os.PathLike[str]) -> dict[str, int]:
-    """The seed of each student, from a CSV file: a name and a seed in each line.
+    """Reads a CSV file with a student's name and seed on each line.
 
-    Fields are separated by commas, semicolons or tabs. What follows the seed is not read, and
-    neither is a heading.
+    Fields are separated by commas, semicolons or tabs. A header and any further columns are
+    ignored.
 
     Raises:
         ValueError: It is not such a file; the message names the line.
@@ -250,7 +249,7 @@ def read_seeds(path: str | os.PathLike[str]) -> dict[str, int]:
             if len(cells) < 2 or not re.fullmatch("[0-9]{1,18}", cells[1]):
                 raise ValueError(f"line {number}: must be a name and a seed, such as ann,101")
             if cells[0] in seeds:
-                raise ValueError(f"line {number}: {cells[0]!r} has a seed already")
+                raise ValueError(f"line {number}: {cells[0]!r} already has a seed")
             seeds[cells[0]] = int(cells[1])
     except (ValueError, csv.Error) as error:
         raise ValueError(f"{source}: {shown(error)}") from None
@@ -346,5 +345,5 @@ def _with_hints(judged: Sequence[_Judged]) -> Iterator[Grade]:
         names += f" and {len(alike) - 5} more" if len(alike) > 5 else ""
         most = max(rows for _, rows in alike)
         share = "all" if most == len(own.sums) else f"the first {most} of"
-        hint = f"{share} {len(own.sums)} rows are also those of {names}; ask, it may be an example"
+        hint = f"{share} {len(own.sums)} rows match those of {names}; they may follow one example"
         yield dataclasses.replace(one, same_as=tuple(who for who, _ in alike), hint=hint)

@@ -27,7 +27,7 @@ class Story:
     Attributes:
         title: What it is about.
         trace: The run.
-        sentences: Each with the event at which it begins.
+        sentences: Maps each sentence to the event at which it appears.
     """
 
     title: str

@@ -252,6 +252,12 @@ __all__ = [
 ]
 
 
+def epoch_word(protocol: str) -> str:
+    """Returns the protocol's own word for an epoch, such as "term" for Raft."""
+    words = {"raft": "term", "paxos": "ballot", "multi_paxos": "ballot", "viewstamped": "view"}
+    return words.get(protocol.removesuffix("_at_work"), "epoch")
+
+
 def make_protocol(name: str, nodes: int, options: dict[str, Any] | None = None) -> Protocol:
     """Creates a protocol from its name in the catalogue or its ``engine_name``.
 

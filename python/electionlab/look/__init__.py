@@ -1,8 +1,8 @@
-"""Pictures of runs, clusters and distributions, made with matplotlib.
+"""Pictures of runs, clusters and distributions, drawn with Matplotlib.
 
-Every function takes the axes to draw on (or makes new ones) and returns them; nothing is shown and
-no global setting of matplotlib is changed. Roles have the same colours, shapes and hatches
-everywhere; see `electionlab.look.style`.
+Each plotting function draws on the given axes, or on new ones, and returns them. It never shows the
+figure or changes Matplotlib's global settings. The title states the picture's message and is
+computed from the data. To replace it, call ``ax.set_title(text, loc="left")``.
 """
 
 from electionlab.cluster.calls import explain_calls

@@ -1,7 +1,7 @@
-"""A run as a film: one SVG that moves by itself, for slides and pages.
+"""Animates a run as a self-contained SVG for slides and web pages.
 
-It is made of shapes and CSS keyframes alone: no script, no font, nothing that is loaded. Where less
-motion is preferred it stands still and shows the end of the run, with all of it on the time line.
+The file uses only shapes and CSS keyframes, and loads nothing. Readers who prefer reduced motion
+see the final state next to the whole timeline.
 """
 
 from __future__ import annotations
@@ -12,9 +12,10 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 
 from electionlab.cluster import history
 from electionlab.cluster.history import Flight
+from electionlab.cluster.protocols import epoch_word
 from electionlab.cluster.trace import Trace
 from electionlab.look import lanes, style
-from electionlab.look.headline import epoch_word, headline
+from electionlab.look.headline import headline
 
 MOST_NODES = 64
 _WIDTH, _HEIGHT = 960.0, 540.0
@@ -66,22 +67,21 @@ def animation_svg(
     kinds: Iterable[str] | None = None,
     max_messages: int = 1000,
 ) -> str:
-    """A run as an animated SVG: the nodes on a ring, messages on their way, roles over time.
+    """Returns an animated SVG with the nodes on a ring and their roles over time.
 
-    A node's colour and shape are its role; beside it stands its epoch (term). Small marks
-    are messages; one that is lost ends in a cross. At the right a line moves over the roles of all
-    nodes. The film begins anew when it is over, and stands still while the pointer is on it.
+    A node's colour and shape show its role, and its label shows its epoch (term). Small marks are
+    messages, and a lost message ends in a cross. The animation loops, and pauses under the pointer.
 
     Args:
-        trace: What happened in a run of at most 64 members and services.
-        seconds: How long the film lasts; above 0.
-        start_ms: From when, in ms since the start; None: from the start.
-        end_ms: Until when, in ms since the start; None: to the end of the trace.
-        kinds: Only messages of these kinds; None: all.
-        max_messages: Beyond so many only the first are shown, and the film says so; 0 and up.
+        trace: A run with at most 64 members and services.
+        seconds: The length of the animation. Must be positive.
+        start_ms: The first time to show. By default, the start of the run.
+        end_ms: The last time to show. By default, the end of the run.
+        kinds: The kinds of messages to show. By default, all of them.
+        max_messages: The maximum number of messages to draw. A note says if there are more.
 
     Returns:
-        The text of the file, from ``<svg`` on; the same run gives the same text.
+        The SVG text. The same run always gives the same text.
 
     Raises:
         ValueError: An argument is out of range; the message names it.

@@ -38,26 +38,25 @@ def plot_ecdf(
     legend: bool = True,
     size: Size | None = None,
 ) -> Axes:
-    """The share of runs in which a measure was at most x: the empirical distribution function.
+    """Draws the empirical distribution function: the share of runs with a value of at most x.
 
-    NaN means that a run ended before what was waited for: it counts as a run, so that the curve
-    stops below 1 at the share of the runs in which it happened; the legend says how many are
-    missing.
+    NaN means that a run ended before the event happened. Such runs still count, so the curve ends
+    below 1, and the legend says how many there are.
 
     Args:
         values: One array, several, or a mapping from labels to arrays.
-        ax: Axes to draw on; None for those of a new figure.
-        size: What a new figure is for: "screen", "paper" (7 inches) or "slide"; None: a screen.
+        ax: Axes to draw on, or None for a new figure.
+        size: The format of a new figure: "screen" (the default), "paper" or "slide".
         labels: One per array.
-        quantity: What the values are: "downtime".
-        unit: Their unit; empty for none.
-        confidence: Also the band in which the whole true curve lies with this probability, above 0
-            and below 1; None: no band.
-        log: Whether the axis of values is logarithmic; all of them must be above 0 then.
+        quantity: The name of the measured quantity, such as "downtime".
+        unit: Its unit, or "" if it has none.
+        confidence: Draw a band that contains the whole true curve with this probability, strictly
+            between 0 and 1. By default there is no band.
+        log: Whether the x axis is logarithmic. All values must then be positive.
         legend: Whether to add a legend, with the number of runs of each curve.
 
     Returns:
-        The axes; values to the right, the share of the runs upwards.
+        The axes, with the values on x and the share of runs on y.
 
     Raises:
         ValueError: An array is empty or not one-dimensional, a value is infinite, all of them are
@@ -156,10 +155,10 @@ def _read(
             raise ValueError(f"values: array {number} has infinite values; NaN means never")
         if log and (array <= 0).any():
             raise ValueError(
-                f"values: array {number} has values of 0 or below; log=True needs more"
+                f"values: array {number} has values of 0 or below; log=True needs positive ones"
             )
     if all(np.isnan(array).all() for array in arrays):
-        raise ValueError("values: all of them are NaN; there is no time to draw")
+        raise ValueError("values: all of them are NaN; there is nothing to draw")
     names = [labels] if isinstance(labels, str) else list(labels or [""] * len(arrays))
     if len(names) != len(arrays):
         raise ValueError(f"labels={labels!r}: must be {len(arrays)}, one per array")

@@ -15,14 +15,14 @@ def save(picture: Axes | Figure, path: str | os.PathLike[str], *, dpi: float = 1
 
     Args:
         picture: A figure, or any axes of one.
-        path: Where to; the end of the name says the format: .png, .svg, .pdf.
-        dpi: Pixels per inch of pictures made of pixels.
+        path: The file to write. Its extension selects the format: .png, .svg or .pdf.
+        dpi: The resolution of raster formats.
 
     Returns:
         The path.
 
     Raises:
-        ValueError: The name ends in no format that is known, or the axes belong to no figure.
+        ValueError: The extension is unknown, or the axes belong to no figure.
         OSError: The file cannot be written.
     """
     target = Path(path)

@@ -1,4 +1,4 @@
-"""Figures that show all that is drawn in them, and whose text stays text in a PDF."""
+"""Fits figures to their contents, and keeps text selectable in PDFs."""
 
 from __future__ import annotations
 
@@ -26,11 +26,11 @@ class Picture(Figure):
 
 
 def fit(figure: Figure | None, width_in: float | None) -> None:
-    """Gives a figure the size that its contents need; axes keep theirs.
+    """Resizes a figure to fit its contents, without resizing its axes.
 
     Args:
-        figure: Which. One that has a layout of its own is left alone.
-        width_in: A width that it must have, inches: its axes get what is left of it. None: any.
+        figure: The figure. It is left alone if it has a layout engine.
+        width_in: The required width in inches, or None. The axes are stretched to fit it.
     """
     if figure is None or figure.get_layout_engine() is not None:
         return

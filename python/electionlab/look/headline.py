@@ -11,7 +11,6 @@ from electionlab.cluster.trace import Trace
 from electionlab.look import style
 
 _VERBS = {"crash": "crashes", "pause": "is paused", "restart": "restarts", "resume": "resumes"}
-_EPOCHS = {"raft": "term", "paxos": "ballot", "multi_paxos": "ballot", "viewstamped": "view"}
 
 
 @dataclasses.dataclass
@@ -22,11 +21,6 @@ class _Period:
     start_ms: float
     end_ms: float
     agreed_ms: float | None = None
-
-
-def epoch_word(protocol: str) -> str:
-    """Returns the protocol's own word for an epoch, such as "term" for Raft."""
-    return _EPOCHS.get(protocol.removesuffix("_at_work"), "epoch")
 
 
 def who_leads(leaders: Sequence[int]) -> str:

@@ -18,9 +18,10 @@ from matplotlib.patches import Patch
 from matplotlib.transforms import ScaledTranslation
 
 from electionlab.cluster import history
+from electionlab.cluster.protocols import epoch_word
 from electionlab.cluster.trace import Trace
 from electionlab.look import style
-from electionlab.look.headline import epoch_word, headline
+from electionlab.look.headline import headline
 
 Entry = tuple[Artist, str]
 Box = list[tuple[float, float]]
@@ -151,7 +152,7 @@ def is_real(trace: Trace) -> bool:
 
 
 def draw_bars(ax: Axes, lanes: Lanes, height: float | None = None) -> list[Entry]:
-    """Bars for the roles: of equal height, or each of its role's height along a life line."""
+    """Bars for the roles: of equal height, or each of its role's height along a lifeline."""
     boxes: dict[str, list[Box]] = {}
     for span in history.role_spans(lanes.trace):
         seen = lanes.clip(span.start_ms, span.end_ms) if span.node in lanes else None
@@ -162,7 +163,7 @@ def draw_bars(ax: Axes, lanes: Lanes, height: float | None = None) -> list[Entry
         boxes.setdefault(span.role, []).append(_box(left, right, y - half, y + half))
     for role, corners in boxes.items():
         look = style.ROLES[role]
-        if height is None and look.height == 0.0:  # a node that is down: no life line to speak of
+        if height is None and look.height == 0.0:  # a node that is down: no lifeline to speak of
             lines = LineCollection(
                 [[box[0], box[1]] for box in corners],
                 colors=style.GREY,

@@ -1,4 +1,4 @@
-"""What a notebook shows of a trace or a cluster: an image, unless it would be slow or a blot."""
+"""The images that a notebook shows for a trace or a cluster."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ _MOST_ON_RING = 64
 
 
 def trace_html(trace: Trace) -> str:
-    """The space-time diagram of a short run, the roles of a longer one, nothing of a huge one.
+    """Draws a short run as a space-time diagram, and a longer one as roles over time.
 
     Returns:
         An HTML image; empty when no diagram of this run would be readable.

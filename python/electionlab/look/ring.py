@@ -1,4 +1,4 @@
-"""The cluster at one moment: nodes on a ring, votes, messages on their way, cut links."""
+"""The cluster at one moment: nodes on a ring, votes, messages in flight and cut links."""
 
 from __future__ import annotations
 
@@ -16,9 +16,10 @@ from matplotlib.patches import FancyArrowPatch
 from electionlab._core import PendingEvent
 from electionlab.cluster.cluster import Cluster, Node
 from electionlab.cluster.history import describe_cut
+from electionlab.cluster.protocols import epoch_word
 from electionlab.cluster.user_protocol import UserProtocol
 from electionlab.look import sizes, style
-from electionlab.look.headline import epoch_word, who_leads
+from electionlab.look.headline import who_leads
 from electionlab.look.lanes import Entry
 from electionlab.look.sizes import Size
 
@@ -33,18 +34,17 @@ _AREAS = {"h": 1.25, "X": 1.25, "s": 0.8, "D": 0.8}  # so that all shapes look e
 def plot_cluster(
     cluster: Cluster, *, ax: Axes | None = None, legend: bool = True, size: Size | None = None
 ) -> Axes:
-    """The nodes of a cluster on a ring, as they are now.
+    """Draws the current state of a cluster, with its nodes on a ring.
 
-    A node's colour and shape tell its role; beside it stand its epoch (in Raft: the term), whom it
-    names as leader, and the votes that a candidate or leader holds. Dashed arrows go from a voter
-    to the node that has its vote in that node's term. A message on its way is an arrow with a mark
-    where it is by now. Cut links are dashed and crossed; of a link cut one way, the cross is near
-    the receiver.
+    A node's colour and shape show its role. Its label shows its epoch (term), the leader it follows
+    and the votes it holds. Dashed arrows point from voters to their candidate. A message in flight
+    is an arrow with a mark at its current position. Cut links are dashed and crossed out. If a link
+    is cut in one direction only, the cross is near the receiver.
 
     Args:
         cluster: A simulated cluster; it is not changed.
-        ax: Axes to draw on; None for those of a new figure.
-        size: What a new figure is for: "screen", "paper" (7 inches) or "slide"; None: a screen.
+        ax: Axes to draw on, or None for a new figure.
+        size: The format of a new figure: "screen" (the default), "paper" or "slide".
         legend: Whether to add a legend at the right.
 
     Returns:

@@ -25,23 +25,23 @@ def plot_roles(
     legend: bool = True,
     size: Size | None = None,
 ) -> Axes:
-    """The roles of every node over time, as coloured and hatched bars.
+    """Draws the role of every node over time as coloured and hatched bars.
 
-    Framed numbers are epochs (terms) where they change; crashes, restarts, pauses and broken
-    invariants are marked; cut links are shaded; a striped band shows split brain, when two nodes
-    act as leader at one instant.
+    A framed number marks a new epoch (term). Symbols mark crashes, restarts, pauses and violated
+    invariants. Periods with cut links are shaded, and a striped band shows when two nodes lead at
+    once.
 
     Args:
-        trace: What happened in a run.
-        ax: Axes to draw on; None for those of a new figure.
-        size: What a new figure is for: "screen", "paper" (7 inches) or "slide"; None: a screen.
-        start_ms: From when, in ms since the start; None: from the start.
-        end_ms: Until when, in ms since the start; None: to the end of the trace.
-        nodes: Which actors, top to bottom; None: all.
+        trace: The run to draw.
+        ax: Axes to draw on, or None for a new figure.
+        size: The format of a new figure: "screen" (the default), "paper" or "slide".
+        start_ms: The first time to show. By default, the start of the run.
+        end_ms: The last time to show. By default, the end of the run.
+        nodes: The actors to draw, from top to bottom. By default, all of them.
         legend: Whether to add a legend at the right.
 
     Returns:
-        The axes; time in ms to the right, one lane per node.
+        The axes, with time in ms on x and one lane per node.
 
     Raises:
         ValueError: A time or a node is out of range; the message names it.

@@ -1,4 +1,4 @@
-"""What a figure is for: a screen, a paper or a slide. Text keeps its size; the figure changes."""
+"""Figure formats for screens, papers and slides. The font size is the same in all of them."""
 
 from __future__ import annotations
 
@@ -54,12 +54,12 @@ def current() -> Format:
 
 
 def sized(draw: Callable[P, R]) -> Callable[P, R]:
-    """Gives a function that draws, and has ``size=None`` among its arguments, what that means.
+    """Implements the ``size`` argument of a plotting function.
 
-    All that it draws is inside its figure in the end, if the figure is a new one.
+    If the function creates a figure, the figure is resized so that nothing is cut off.
 
     Raises:
-        ValueError: The size is unknown, or there are axes as well: their figure has its size.
+        ValueError: The size is unknown, or both a size and axes are given.
     """
 
     @functools.wraps(draw)
@@ -68,7 +68,9 @@ def sized(draw: Callable[P, R]) -> Callable[P, R]:
         if size is not None and (not isinstance(size, str) or size not in FORMATS):
             raise no_such("size", size, FORMATS)
         if kwargs.get("ax") is not None and size not in (None, "screen"):
-            raise ValueError(f"size={size!r}: is for a new figure; with ax, it must be left out")
+            raise ValueError(
+                f"size={size!r}: applies only to a new figure, so with ax it must be left out"
+            )
         if kwargs.get("ax") is not None or _now.get() is not None:  # a part of a picture
             return draw(*args, **kwargs)
         token = _now.set(size or "screen")

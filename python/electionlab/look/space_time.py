@@ -1,4 +1,4 @@
-"""The space-time diagram (Lamport, 1978): life lines, and messages as arrows between them."""
+"""The space-time diagram (Lamport, 1978): lifelines, and messages as arrows between them."""
 
 from __future__ import annotations
 
@@ -41,31 +41,32 @@ def plot_space_time(
     legend: bool = True,
     size: Size | None = None,
 ) -> Axes:
-    """The space-time diagram of a run: one life line per node, messages as arrows between them.
+    """Draws a run with one lifeline per node, and messages as arrows between them.
 
-    A life line's colour, height and hatch tell the role. An arrow goes from where and when a
-    message left to where and when it arrived; a dotted line leads on along the life line to the
-    moment at which a paused or busy receiver took it up. A lost message ends in a cross whose shape
-    tells why. Late messages are dashed. Framed numbers are epochs (terms) where they change.
+    The colour, height and hatching of a lifeline show the node's role. An arrow runs from the
+    sending of a message to its arrival. A dotted line shows how long it was then queued. Late
+    messages are dashed, and lost ones end in a cross whose shape gives the reason. A green tick
+    marks a granted request, and a red square a refused one. A framed number marks a new epoch
+    (term).
 
     Args:
-        trace: What happened in a run.
-        ax: Axes to draw on; None for those of a new figure.
-        size: What a new figure is for: "screen", "paper" (7 inches) or "slide"; None: a screen.
-        start_ms: From when, in ms since the start; None: from the start.
-        end_ms: Until when, in ms since the start; None: to the end of the trace.
-        nodes: Which actors, top to bottom; None: all. Messages with others are left out.
-        kinds: Only messages of these kinds; None: all.
-        max_messages: Beyond so many only the first are drawn, and the picture says so; 0 and up.
-        labels: Whether to write messages' names at their arrows: where they fit when there are few
-            ("auto"), wherever they fit ("all"), or not at all ("none").
-        late_after_ms: A message that travels longer is late; None: what is unusual in this trace,
-            beyond three times the quartiles' distance above the third quartile.
+        trace: The run to draw.
+        ax: Axes to draw on, or None for a new figure.
+        size: The format of a new figure: "screen" (the default), "paper" or "slide".
+        start_ms: The first time to show. By default, the start of the run.
+        end_ms: The last time to show. By default, the end of the run.
+        nodes: The actors to draw, from top to bottom. By default, all of them.
+        kinds: The kinds of messages to show. By default, all of them.
+        max_messages: The maximum number of messages to draw. A note says if there are more.
+        labels: When to write message names on the arrows: if there are few messages ("auto"),
+            wherever they fit ("all"), or never ("none").
+        late_after_ms: Messages that take longer count as late. The default is three interquartile
+            ranges above the third quartile of the delays in this trace.
         zoom: Whether to stretch the time axis during elections, so that they fill the picture.
         legend: Whether to add a legend at the right.
 
     Returns:
-        The axes; time in ms to the right, one lane per node.
+        The axes, with time in ms on x and one lane per node.
 
     Raises:
         ValueError: An argument is out of range; the message names it.

@@ -1,7 +1,7 @@
-"""One look for every picture: a colour, a shape and a hatch for each role, message, loss and mark.
+"""The colours, shapes and hatches that all pictures share.
 
-The colours are those of Okabe and Ito (2008) and of Tol's *bright* scheme, which people with
-colour-blindness tell apart; a shape or hatch says the same without any colour.
+The colours come from Okabe and Ito (2008) and from Tol's *bright* scheme, which colour-blind
+readers can tell apart. A shape or a hatch repeats the meaning of each colour.
 """
 
 from __future__ import annotations
@@ -46,7 +46,7 @@ class RoleStyle:
         colour: Of its bar or node.
         hatch: Of its bar.
         marker: Of its node on the ring.
-        height: Of its bar along a life line, as a share of the lane.
+        height: Of its bar along a lifeline, as a share of the lane.
         text: Colour of what is written on it.
     """
 
@@ -135,7 +135,7 @@ def _bar_and_triangle() -> Path:
 
 @dataclasses.dataclass(frozen=True)
 class MarkStyle:
-    """How something that happens to a node is marked on its life line."""
+    """How something that happens to a node is marked on its lifeline."""
 
     marker: Any
     size: float
@@ -167,7 +167,7 @@ def _font_characters(families: tuple[str, ...]) -> frozenset[int]:
 
 
 def plain(text: str, *, longest: int = 30) -> str:
-    """A name as the font can show it: what it cannot show is escaped, what is too long is cut."""
+    """Escapes the characters that the font lacks, and shortens a name that is too long."""
     known = _font_characters(tuple(font_manager.FontProperties().get_family()))
     shown = "".join(
         c if c.isprintable() and ord(c) in known else c.encode("unicode_escape").decode()
@@ -333,7 +333,7 @@ def is_filled(marker: Any) -> bool:
 
 
 def mark_entry(mark: str) -> tuple[Artist, str]:
-    """Legend entry of a mark on a life line."""
+    """Legend entry of a mark on a lifeline."""
     style = MARKS[mark]
     line = Line2D(
         [],

@@ -15,7 +15,7 @@ from matplotlib.figure import Figure
 
 
 def svg(picture: Axes | Figure) -> str:
-    """A picture as SVG text, from ``<svg`` on; the same picture gives the same text.
+    """Returns a picture as SVG text. The same picture always gives the same text.
 
     Args:
         picture: A figure, or any axes of one.

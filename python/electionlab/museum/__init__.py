@@ -42,16 +42,16 @@ def names() -> list[str]:
 
 
 def run(name: str) -> Shown:
-    """Checks an exhibit's protocol with its flag and without.
+    """Checks an exhibit's protocol with and without its bug.
 
     Args:
-        name: Of `names`.
+        name: One of `names`.
 
     Returns:
         Both verdicts, and the shortest run in which the flag does harm.
 
     Raises:
-        ValueError: There is no such exhibit; the message lists those that there are.
+        ValueError: There is no such exhibit. The message lists the valid names.
     """
     return EXHIBITS[name].run()
 

@@ -56,19 +56,19 @@ def _hasty(*proposers: int) -> Paxos:
 
 
 def one_election_at_a_time(state: CheckedState) -> bool:
-    """Nobody has two ELECTION on the way to one node: it holds one election, and not many."""
+    """No node has two ELECTION messages in flight to the same receiver."""
     asked = [(m["from"], m["to"]) for m in state.messages if m["kind"] == "Election"]
     return len(set(asked)) == len(asked)
 
 
 def an_election_ends_for_all(state: CheckedState) -> bool:
-    """Once no list and no announcement is on its way, nobody takes part in an election."""
+    """No node remains a candidate once no list or announcement is in flight."""
     under_way = any(m["kind"] in ("Election", "Coordinator") for m in state.messages)
     return under_way or not any(node["role"] == "candidate" for node in state.nodes)
 
 
 def a_list_goes_round_once(state: CheckedState) -> bool:
-    """Whoever sends a list has just put itself at its end."""
+    """The sender of a list is always its last entry."""
     lists = [m for m in state.messages if m["kind"] == "Election"]
     return all(m["fields"]["visited"][-1] == m["from"] for m in lists)
 
@@ -90,23 +90,24 @@ def a_value_is_chosen(state: CheckedState) -> bool:
 _BULLY = (
     exhibit(
         """
-        bully-in-a-partition (A): Bully in a partition
+        bully-in-a-partition (A): Bully elects a leader on each side of a partition
 
-        Before version 7 Elasticsearch elected as Bully does: of the nodes that see each other the
-        first in a fixed order leads. How many must see each other was a setting,
-        discovery.zen.minimum_master_nodes, and unless somebody set it to more than half of the
-        nodes, one was enough. In a partition each side then had its master, and each took writes.
-        Version 7 did away with the setting: the nodes themselves keep a voting configuration, and
-        elections are numbered. Here a node that no longer hears its leader asks the higher ones,
-        which are all beyond the cut, and leads; with minimum_nodes=2 it waits for a follower, in
-        vain, and a leader that is left alone steps down before anybody else can lead. That is
-        counted on clocks: one node that stands still for a while, and two lead with
-        minimum_nodes=2 as well.
+        Before version 7, Elasticsearch elected its master much as Bully does: among the nodes that
+        can see each other, the first in a fixed order leads. The setting
+        discovery.zen.minimum_master_nodes said how many nodes had to see each other, and by default
+        one was enough. In a partition, each side then had its own master and accepted writes.
+        Version 7 replaced the setting with numbered elections and a voting configuration that the
+        nodes maintain themselves. In this run, a node stops hearing its leader and asks the higher
+        nodes. They are all on the other side, so it becomes leader. With minimum_nodes=2 it waits
+        for a follower instead, and an isolated leader steps down before another node can take over.
+        This fix relies on clocks, so a node that pauses for a while can still cause two leaders.
 
         Sources: https://github.com/elastic/elasticsearch/issues/10935;
         https://github.com/elastic/elasticsearch/issues/18573;
         https://github.com/elastic/elasticsearch/pull/26803;
         https://github.com/elastic/elasticsearch/issues/32006
+
+        Fix: With minimum_nodes=2, an isolated node cannot lead
         """,
         flag="Bully",
         broken=_bully(),
@@ -119,16 +120,18 @@ _BULLY = (
     ),
     exhibit(
         """
-        bully-late-answers (textbook): Bully with answers that come too late
+        bully-late-answers (textbook): A late answer gives Bully two leaders
 
-        Bully is right as long as every answer comes within the time-out, and notes on it often
-        leave that out. Messages take up to 20 ms here, so that an answer may take 40: a node that
-        waits for 30 leads although a higher one lives and leads as well. A time-out is a
-        suspicion and no proof. With 50 ms, and nodes that only crash, there is one leader at
-        every moment: all states were seen.
+        Bully is correct only if every answer arrives before the timeout, and lecture notes often
+        omit that assumption. Here a message takes up to 20 ms, so an answer can take 40 ms. A node
+        that waits only 30 ms becomes leader although a higher node is alive and leads too. A
+        timeout suggests that a node is dead, but does not prove it. With a timeout of 50 ms and no
+        faults other than crashes, the checker explores every state and never finds two leaders.
 
         Sources: Garcia-Molina, IEEE Transactions on Computers C-31(1), 1982; Chandra and Toueg,
         Journal of the ACM 43(2), 1996
+
+        Fix: With a timeout of 50 ms, the node waits long enough for the answer
         """,
         flag="answer_timeout_ms=30",
         broken=Bully(
@@ -152,16 +155,18 @@ _BULLY = (
     ),
     exhibit(
         """
-        bully-asks-lower (textbook): Bully that asks the lower nodes
+        bully-asks-lower (textbook): A Bully node that asks the lower nodes becomes a second leader
 
-        As told: of the nodes A(1), B(2) and C(3), B sends ELECTION to A, A answers because B is
-        higher, and so B leads. It is the other way round: ELECTION goes to the higher nodes, and
-        an answer means that the sender has lost. Who asks the lower nodes never asks the one that
-        leads: here node 2 comes back, is answered by node 1, and leads beside node 3. No message
-        was late and none was lost.
+        Some notes explain Bully with nodes A(1), B(2) and C(3) like this: B sends ELECTION to A, A
+        answers because B is higher, and so B leads. That is backwards. ELECTION goes to the higher
+        nodes, and an answer means that the sender has lost. A node that asks only the lower nodes
+        never asks the current leader. Here node 2 restarts, gets an answer from node 1, and leads
+        alongside node 3, although no message is late or lost.
 
         Sources: Garcia-Molina, IEEE Transactions on Computers C-31(1), 1982; Tanenbaum and van
         Steen, Distributed Systems, section on election algorithms
+
+        Fix: A node that asks the higher nodes finds the current leader
         """,
         flag="asks_lower_nodes",
         repaired=_bully(),
@@ -173,17 +178,19 @@ _BULLY = (
     ),
     exhibit(
         """
-        bully-without-dedupe (B): A new election for each ELECTION
+        bully-without-dedupe (B): Every ELECTION message starts yet another election
 
-        As often told, a higher node answers ELECTION with OK and starts an election of its own.
-        The clause that is left out: unless it holds one already. Without it each ELECTION begets
-        one to every higher node, and these do so in turn: one for each ascending chain of nodes.
-        When the highest of n nodes dies and all others notice at once, these are 2^n - n - 1
-        messages, where n(n - 1)/2 are enough. What breaks first is the promise behind the cost:
-        that a node holds one election at a time, and asks each higher node once.
+        Notes often say that a higher node answers ELECTION with OK and starts its own election.
+        They omit the words "unless it is already holding one". Without that condition, each
+        ELECTION triggers another to every higher node, so there is one message for each ascending
+        chain of nodes. If the highest of n nodes crashes and all others notice at once, they send
+        2^n - n - 1 messages instead of n(n - 1)/2. The checker tests the rule that keeps the cost
+        down: a node holds one election at a time and asks each higher node once.
 
         Sources: Tanenbaum and van Steen, Distributed Systems, section on election algorithms;
         Garcia-Molina, IEEE Transactions on Computers C-31(1), 1982
+
+        Fix: A node that is already holding an election only answers OK
         """,
         flag="no_dedupe",
         repaired=_bully(),
@@ -194,16 +201,17 @@ _BULLY = (
     ),
     exhibit(
         """
-        bully-no-second-timeout (textbook): Bully that waits for ever
+        bully-no-second-timeout (textbook): A Bully node waits forever for a COORDINATOR message
 
-        A node that was answered by a higher one leaves the election to it, and waits for
-        COORDINATOR. Notes that give a time-out for the answer only leave it waiting for ever when
-        the higher node dies in between: here nodes 3 and 2 crash one after the other, and node 1,
-        the last, has no timer left that could wake it. With a second time-out it starts again, is
-        not answered, and leads.
+        A node that gets an OK from a higher node leaves the election to that node and waits for
+        COORDINATOR. Some notes give it no timeout for this wait, so it waits forever if the higher
+        node crashes. Here nodes 3 and 2 both crash, and node 1 has no timer left to wake it. With a
+        second timeout, node 1 starts a new election, gets no answer, and becomes leader.
 
         Sources: Garcia-Molina, IEEE Transactions on Computers C-31(1), 1982; Tanenbaum and van
         Steen, Distributed Systems, section on election algorithms
+
+        Fix: A second timeout lets the node start a new election
         """,
         flag="no_second_timeout",
         repaired=_bully(),
@@ -219,16 +227,18 @@ _ring_exhibit = functools.partial(exhibit, repaired=_ring(), timing=_IN_TIME)
 _RINGS = (
     _ring_exhibit(
         """
-        ring-first-on-list-leads (textbook): The first on the list leads
+        ring-first-on-list-leads (textbook): If the first node on the list wins, every initiator
+        leads
 
-        As told: A's list comes back as (A, B), and so A leads. It is the highest node on the list
-        that leads, here B. That is no matter of taste: several nodes may notice the need of an
-        election at once, their lists hold the same nodes in different orders, and only what does
-        not depend on the order is the same for all of them. If the first leads, each of them
-        does.
+        Some notes say that A's list comes back as (A, B), so A leads. In fact the highest node on
+        the list leads, which is B. This matters because several nodes may start an election at
+        once. Their lists contain the same nodes in different orders, so the choice must not depend
+        on the order. If the first node on the list wins, every initiator elects itself.
 
         Sources: Tanenbaum and van Steen, Distributed Systems, section on election algorithms;
         Chang and Roberts, CACM 22(5), 1979
+
+        Fix: If the highest node on the list wins, all lists give the same leader
         """,
         flag="first_on_list_leads",
         breaks="one_leader_at_a_time",
@@ -236,15 +246,17 @@ _RINGS = (
     ),
     _ring_exhibit(
         """
-        ring-no-second-round (textbook): Nobody else is told
+        ring-no-second-round (textbook): Only the initiator learns who won
 
-        When its list is back the node that began knows who leads, and notes that end here leave
-        it at that. All others have only added themselves to a list: they know neither that it
-        came back nor who else was on it, and take part in an election that is over. The second
-        round, COORDINATOR, is what tells them.
+        When the list returns, its initiator knows who leads, and some notes stop there. But the
+        other nodes have only added themselves to the list. They do not know that it has returned or
+        who else is on it, so they keep waiting for an election that is over. A second round, with a
+        COORDINATOR message, tells them the result.
 
         Sources: Tanenbaum and van Steen, Distributed Systems, section on election algorithms;
         Chang and Roberts, CACM 22(5), 1979
+
+        Fix: A COORDINATOR message travels around the ring and announces the winner
         """,
         flag="no_coordinator_round",
         breaks=an_election_ends_for_all,
@@ -254,14 +266,16 @@ _RINGS = (
     ),
     _ring_exhibit(
         """
-        ring-waits-for-the-dead (textbook): The list is sent to a dead node
+        ring-waits-for-the-dead (textbook): The list keeps getting lost at a crashed node
 
-        As told: B sends the list to C, which is dead, and then A has it. The rule that is missing
-        is the one that makes it so: each hop is acknowledged, and a successor that does not
-        acknowledge is skipped. Without it the list ends at the dead node. A node that waits too
-        long starts another, which ends there as well, and so on for ever.
+        Some notes say that B sends the list to C, which is dead, and that the list then reaches A.
+        They omit the rule that makes this work: every hop is acknowledged, and a node skips a
+        successor that does not acknowledge. Without that rule, the list is lost at the dead node. A
+        waiting node times out and sends a new list, which is lost too, and this repeats forever.
 
         Sources: Tanenbaum and van Steen, Distributed Systems, section on election algorithms
+
+        Fix: A node skips a successor that does not acknowledge the list
         """,
         flag="dead_not_skipped",
         breaks=the_living_agree_on_a_live_leader,
@@ -271,15 +285,16 @@ _RINGS = (
     ),
     _ring_exhibit(
         """
-        ring-orphan-message (B): A list whose initiator died
+        ring-orphan-message (B): A list circles forever because its initiator has crashed
 
-        A list ends where it began: its initiator takes it off the ring. If that node dies while
-        its list is on the way nobody does, and as the dead are skipped the list goes round for
-        ever; each election may leave another behind. The remedy: a node that finds itself on a
-        list which comes by again ends it, whoever began it. Here it is passed on as it came, by a
-        node that has passed it on before.
+        The initiator of a list removes it from the ring when it returns. If the initiator crashes
+        first, the other nodes skip it, so the list circles forever. Every election can leave
+        another such list behind. The fix is that any node removes a list that already contains its
+        own number. In this run, a node forwards a list for the second time.
 
         Sources: Le Lann, IFIP Congress 1977; Chang and Roberts, CACM 22(5), 1979
+
+        Fix: A node that finds itself on the list stops forwarding it
         """,
         flag="orphans_pass",
         breaks=a_list_goes_round_once,
@@ -294,16 +309,18 @@ _paxos_exhibit = functools.partial(
 _PAXOS = (
     _paxos_exhibit(
         """
-        paxos-duel (A): Two proposers duel
+        paxos-duel (A): Two proposers outbid each other forever
 
-        A proposer has its promises, and before its accept arrives another has promises of the
-        same acceptors for a higher ballot. It is refused, takes a ballot higher still, and so
-        refuses the other's accept in its turn. Nothing is wrong, no message is lost, and nothing
-        is ever chosen: the same steps again and again, with ballots two rounds higher each time.
-        Progress needs one distinguished proposer; or, which comes to the same after a while,
-        proposers that wait for a random time when they are overtaken.
+        A proposer collects its promises, but before its accept messages arrive, a rival gets the
+        same acceptors to promise a higher ballot. The first proposer is refused, so it tries an
+        even higher ballot, which in turn blocks the rival. No rule is broken and no message is
+        lost, yet no value is ever chosen. The same steps repeat, with ballots two rounds higher
+        each time. To make progress, Paxos needs one distinguished proposer. Waiting for a random
+        time after each refusal eventually has the same effect.
 
         Sources: Lamport, Paxos Made Simple, SIGACT News 32(4), 2001, section 2.4
+
+        Fix: A single proposer has no rival to outbid it
         """,
         flag="proposers=(1, 2)",
         broken=_hasty(1, 2),
@@ -316,14 +333,16 @@ _PAXOS = (
     ),
     _paxos_exhibit(
         """
-        acceptor-amnesia (B): An acceptor that forgets its promise
+        acceptor-amnesia (B): An acceptor forgets its promise in a crash
 
-        An acceptor promises a ballot and answers before the promise is on its disk. It crashes,
-        comes back without it, and takes part in a lower ballot as if it had never promised. Both
-        ballots then find a quorum, with a value each. What an acceptor needs to remember is to be
-        on stable storage before its answer leaves.
+        An acceptor promises a ballot and replies before the promise is on disk. It crashes,
+        restarts without the promise, and takes part in a lower ballot. Both ballots then reach a
+        quorum, with different values. An acceptor must write its state to stable storage before it
+        replies.
 
         Sources: Lamport, Paxos Made Simple, SIGACT News 32(4), 2001, sections 2.2 and 2.5
+
+        Fix: The acceptor writes its promise to disk before it replies
         """,
         flag="promise_not_persisted",
         faults=Budget(reboots=1),
@@ -331,28 +350,34 @@ _PAXOS = (
     ),
     _paxos_exhibit(
         """
-        paxos-own-value (textbook): A proposer that insists on its own value
+        paxos-own-value (textbook): A proposer insists on its own value, so two values are chosen
 
-        As told: with a majority of promises the proposer sends its value, or even a commit. It
-        may send its own value only if no promise reports another: else accept(n, v) carries the
-        value of the proposal with the highest number among those reported, because that one may
-        be chosen already. Here it was, and then a second value is.
+        Some notes say that a proposer with a majority of promises sends its own value, or even a
+        commit. But it may send its own value only if no promise reports an accepted proposal.
+        Otherwise accept(n, v) must carry the value of the highest-numbered proposal reported,
+        because that value may already be chosen. In this run it is, and the proposer gets a second
+        value chosen.
 
         Sources: Lamport, Paxos Made Simple, SIGACT News 32(4), 2001, section 2.2
+
+        Fix: The proposer adopts the value that the promises report
         """,
         flag="proposes_own_value",
         length=8,
     ),
     _paxos_exhibit(
         """
-        paxos-silent-promise (textbook): A promise that reports nothing
+        paxos-silent-promise (textbook): A promise omits the accepted value, so two values are
+        chosen
 
-        As told, an acceptor answers prepare with a promise, and no more. A promise has two
-        halves: to accept nothing lower any more, and the proposal with the highest number that
-        was accepted so far. Without the second a proposer cannot know what may be chosen already,
-        and proposes its own value over it.
+        Some notes say that an acceptor answers prepare with a bare promise. A real promise has two
+        parts. The acceptor agrees to refuse all lower ballots, and it reports the highest-numbered
+        proposal that it has accepted. Without that report, a proposer cannot know that a value may
+        already be chosen, so it proposes its own.
 
         Sources: Lamport, Paxos Made Simple, SIGACT News 32(4), 2001, section 2.2
+
+        Fix: The promise reports the value that the acceptor has accepted
         """,
         flag="promise_reports_nothing",
         length=8,

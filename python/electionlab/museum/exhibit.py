@@ -1,4 +1,4 @@
-"""What an exhibit is: a story, a protocol with a flag and without, what the checker is asked."""
+"""An exhibit combines a story, a protocol with and without a bug, and a property to check."""
 
 from __future__ import annotations
 
@@ -42,30 +42,31 @@ class Exhibit:
     """A documented failure of an election.
 
     Attributes:
-        name: In `electionlab.museum.EXHIBITS`.
-        title: A few words.
+        name: Its key in `electionlab.museum.EXHIBITS`.
+        title: One sentence that says what goes wrong.
         group: "A", "B", or "textbook" for mistakes that are taught.
         story: What happened, and why.
-        sources: Where it is told: addresses, or author, year and section.
+        sources: URLs, or citations with author, year and section.
         flag: The name of the mutation, or the option that is the mistake.
         broken: The protocol with the flag.
-        repaired: The same without.
-        breaks: What is asked, and broken: the name of an invariant, a function of a
-            `CheckedState` that should be true always, or, with `eventually`, in the end.
+        repaired: The protocol without the flag.
+        breaks: The violated property: the name of an invariant, or a predicate on a `CheckedState`.
+            It should always hold or, with `eventually`, hold in the end.
         eventually: Whether `breaks` is a goal, as for `check_eventually`.
         between: Whether `breaks` is a function of two states, before and after a step.
-        faults: As for `check`, and so are all others up to `symmetry`.
+        faults: The fault budget. This and the following search settings are passed to `check`.
         bounds: Where the search ends.
-        timing: How long messages take; None: time is left out.
+        timing: How long messages take, or None to ignore time.
         network: How messages in flight are kept.
-        commands: What clients ask.
-        initial_leader: A warm start.
-        symmetry: Take states that differ by the nodes' names for one.
-        drop_stale: Take messages out of flight that can do nothing any more.
-        length: Steps of the shortest run that breaks it; of a run that goes on for ever, the steps
-            to its circle and those of the circle.
-        hides: Where the same flag does no harm, such as with fewer nodes; empty: nowhere known.
-        hidden: The protocol with the flag there, checked as the others; None: nowhere known.
+        commands: The commands that clients send.
+        initial_leader: The node that leads at the start, if any.
+        symmetry: Whether to merge states that differ only in the numbering of the nodes.
+        drop_stale: Whether to discard messages that can no longer have an effect.
+        length: The number of steps in the shortest failing run. For an infinite run, the number of
+            steps before its cycle and the number in it.
+        fix: One sentence that says what the repaired protocol does instead.
+        hides: A setting in which the bug is harmless, or "" if none is known.
+        hidden: The broken protocol in that setting, or None.
     """
 
     name: str
@@ -88,24 +89,25 @@ class Exhibit:
     initial_leader: int | None = None
     symmetry: bool = False
     drop_stale: bool = False
+    fix: str = ""
     hides: str = ""
     hidden: Protocol | UserProtocol | None = None
 
     @property
     def invariant(self) -> str:
-        """The name of what is broken."""
+        """The name of the violated property."""
         return self.breaks if isinstance(self.breaks, str) else self.breaks.__name__
 
     @property
     def steps(self) -> str:
-        """Its length in words."""
+        """The length of the shortest failing run, in words."""
         if isinstance(self.length, int):
             return in_steps(self.length)
         prefix, cycle = self.length
-        return f"{in_steps(prefix)}, then {in_steps(cycle)} for ever" if cycle else in_steps(prefix)
+        return f"{in_steps(prefix)}, then {in_steps(cycle)} forever" if cycle else in_steps(prefix)
 
     def check(self, protocol: Protocol | UserProtocol) -> CheckResult | EventualResult:
-        """Asks of any protocol what is asked of those of the exhibit."""
+        """Runs the exhibit's check on any protocol."""
         asked: dict[str, Any] = {
             name: getattr(self, name)
             for name in ("faults", "bounds", "timing", "network", "commands", "initial_leader")
@@ -119,7 +121,7 @@ class Exhibit:
         return check(protocol, [goal], **asked, **less)
 
     def run(self) -> Shown:
-        """Checks the protocol with the flag and without."""
+        """Checks the protocol with and without the flag."""
         return Shown(self, self.check(self.broken), self.check(self.repaired))
 
 
@@ -131,18 +133,19 @@ def exhibit(
     flag: str = "",
     **asked: Any,
 ) -> Exhibit:
-    """An exhibit whose words stand in one text.
+    """Builds an exhibit from its description.
 
     Args:
-        text: Paragraphs: "name (group): title"; the story; "Sources: ..." with semicolons between
-            them; perhaps "Hides: ...".
+        text: These paragraphs: "name (group): title", the story, "Sources: ..." separated by
+            semicolons, and optionally "Fix: ..." and "Hides: ...".
         repaired: The protocol without the flag.
         broken: The protocol with it; None: `repaired` with the mutation of that name.
-        flag: The name of the mutation, or the option that is the mistake; "": as the exhibit.
+        flag: The mutation or option that causes the bug. By default, the exhibit's name.
         asked: All other fields of an `Exhibit`.
     """
     head, story, sources, *more = [" ".join(part.split()) for part in text.split("\n\n")]
     name, group, title = re.fullmatch(r"(\S+) \((\w+)\): (.*)", head).groups()  # type: ignore[union-attr]
+    extra = dict(part.split(": ", 1) for part in more)
     flag = flag or name.replace("-", "_")
     if broken is None:
         options = {**repaired.options, "mutations": [flag]}  # type: ignore[union-attr]
@@ -150,20 +153,19 @@ def exhibit(
     return Exhibit(
         name=name, group=group, title=title, story=story, flag=flag, broken=broken,
         repaired=repaired, sources=tuple(sources.removeprefix("Sources: ").split("; ")),
-        hides=more[0].removeprefix("Hides: ") if more else "", **asked,
+        fix=extra.get("Fix", ""), hides=extra.get("Hides", ""), **asked,
     )  # fmt: skip
 
 
 @dataclasses.dataclass(frozen=True, kw_only=True)
 class Beside:
-    """The steps of a run, taken in a cluster of another protocol as far as they can be.
+    """The steps of a failing run, replayed with the repaired protocol as far as possible.
 
     Attributes:
-        run: The steps that can be taken there.
-        parts: The first step after which the two clusters differ; None: they never do.
-        refused: Number of the step that cannot be taken there any more, and the step; None: all
-            can.
-        notes: What the nodes said about the step `parts`: here, and there.
+        run: The steps that the repaired protocol can take.
+        parts: The first step after which the two clusters differ, or None.
+        refused: The first step that it cannot take, as (number, step), or None.
+        notes: The reasons that the broken and the repaired protocol give at step `parts`.
     """
 
     run: Run
@@ -172,7 +174,7 @@ class Beside:
     notes: tuple[tuple[str, ...], tuple[str, ...]]
 
     def cluster(self, step: int | None = None) -> Cluster:
-        """The other protocol's cluster after so many steps; None: all that can be taken."""
+        """Returns the repaired cluster after the given step, by default the last one."""
         return self.run.cluster(step)
 
     def __str__(self) -> str:
@@ -180,31 +182,30 @@ class Beside:
             return "The repaired protocol does the same."
         lines = []
         if self.notes[0] != self.notes[1]:
-            lines.append(f"The repaired protocol does something else at step {self.parts}:")
+            lines.append(f"The repaired protocol behaves differently at step {self.parts}:")
             for title, notes in zip(("broken", "repaired"), self.notes, strict=True):
-                said = "; ".join(notes) or "says nothing"
+                said = "; ".join(notes) or "gives no reason"
                 lines += textwrap.wrap(
                     f"{title}: {said}", _WIDTH, initial_indent="  ", subsequent_indent="      "
                 )
         elif self.refused is None or self.parts < self.refused[0]:
-            lines.append(f"The repaired protocol is in another state from step {self.parts} on.")
+            lines.append(
+                f"The repaired protocol is in a different state from step {self.parts} on."
+            )
         if self.refused is not None:
             number, step = self.refused
-            lines.append(
-                f"{'and step' if lines else 'Step'} {number} cannot be taken by the "
-                f"repaired protocol: {in_words(step)}"
-            )
+            lines.append(f"The repaired protocol cannot take step {number}: {in_words(step)}")
         return "\n".join(lines)
 
 
 @dataclasses.dataclass(frozen=True)
 class Shown:
-    """An exhibit that was checked.
+    """The result of checking an exhibit.
 
     Attributes:
-        exhibit: Which.
+        exhibit: The exhibit.
         broken: The verdict with the flag.
-        repaired: The verdict without, within the same bounds.
+        repaired: The verdict without the flag, within the same bounds.
     """
 
     exhibit: Exhibit
@@ -213,7 +214,7 @@ class Shown:
 
     @functools.cached_property
     def run(self) -> Run:
-        """The shortest run that breaks it; of one that goes on for ever, once round its circle."""
+        """The shortest failing run. An infinite run includes one pass through its cycle."""
         if isinstance(self.broken, CheckResult):
             run = self.broken.counterexample
         elif self.broken.prefix is None or self.broken.cycle is None:
@@ -221,11 +222,13 @@ class Shown:
         else:
             run = self.broken.prefix.and_then(self.broken.cycle)
         if run is None:
-            raise ValueError(f"exhibit={self.exhibit.name!r}: nothing was broken: {self.broken!r}")
+            raise ValueError(
+                f"exhibit={self.exhibit.name!r}: the checker found no violation: {self.broken!r}"
+            )
         return run
 
     def beside(self) -> Beside:
-        """The same steps with the repaired protocol, and where the two part."""
+        """Replays the run with the repaired protocol, and finds where the two diverge."""
         return self._beside
 
     @functools.cached_property
@@ -249,8 +252,8 @@ class Shown:
         """Space-time diagrams of the run, and of the same steps in the repaired protocol below.
 
         Args:
-            ax: Two axes; None for those of a new figure.
-            size: What a new figure is for: "screen", "paper" or "slide"; None: a screen.
+            ax: Two axes, or None for a new figure.
+            size: The format of a new figure: "screen" (the default), "paper" or "slide".
 
         Returns:
             The axes.
@@ -275,8 +278,10 @@ class Shown:
                 f"Source: {source}", _WIDTH, break_long_words=False, break_on_hyphens=False
             )
         if exhibit.hides:
-            lines += textwrap.wrap(f"Hides: {exhibit.hides}", _WIDTH, break_on_hyphens=False)
-        lines += ["", f"Flag {exhibit.flag}: {_verdict(self.broken)}"]
+            lines += textwrap.wrap(
+                f"Where it is harmless: {exhibit.hides}", _WIDTH, break_on_hyphens=False
+            )
+        lines += ["", f"With the flag {exhibit.flag}: {_verdict(self.broken)}"]
         lines += [f"Without it: {_verdict(self.repaired)}", "", str(self.run), ""]
         return "\n".join([*lines, str(self.beside())])
 

@@ -9,7 +9,6 @@ import matplotlib.pyplot as plt
 import numpy as np
 from matplotlib.axes import Axes
 
-from electionlab.checker.runs import in_words
 from electionlab.look import sizes, style
 from electionlab.look.fitting import Picture
 from electionlab.look.sizes import Size
@@ -29,8 +28,8 @@ def plot_shown(
 
     Args:
         shown: What ``museum.run`` returned.
-        ax: Two axes; None for those of a new figure.
-        size: What a new figure is for: "screen", "paper" (7 inches) or "slide"; None: a screen.
+        ax: Two axes, or None for a new figure.
+        size: The format of a new figure: "screen" (the default), "paper" or "slide".
 
     Returns:
         The axes.
@@ -61,22 +60,14 @@ def plot_shown(
 def _titles(shown: Shown) -> list[tuple[str, str]]:
     """Returns the title and the caption of each panel."""
     exhibit, beside = shown.exhibit, shown.beside()
-    verdict = "never holds" if exhibit.eventually else "is violated"
+    verdict = "is never reached" if exhibit.eventually else "is violated"
     above = f"With the bug, {exhibit.invariant} {verdict} ({exhibit.steps})."
-    below, title = "The same steps with the fix.", "With the fix, the run is the same"
+    below = "The same steps with the fix."
     if beside.parts is not None:
-        title = f"With the fix, the run differs at step {beside.parts} (yellow)"
-        bug, fix = ("; ".join(notes) for notes in beside.notes)
-        if bug != fix:
-            above += f" Step {beside.parts} (yellow): {bug}" if bug else ""
-            title += f": {fix}" if fix else ""
+        below += f" The runs diverge at step {beside.parts} (yellow)."
     if beside.refused is not None:
-        number, step = beside.refused
-        if number == beside.parts:
-            title = f"With the fix, step {number} (yellow) cannot happen: {in_words(step)}"
-        else:
-            below += f" Step {number} can no longer happen."
-    return [(exhibit.title, above), (title, below)]
+        below += f" Step {beside.refused[0]} can no longer happen, so the replay stops there."
+    return [(exhibit.title, above), (exhibit.fix or "The repaired protocol", below)]
 
 
 def _share_legend(upper: Axes, lower: Axes) -> None:

@@ -26,12 +26,12 @@ def leader_has_every_committed_entry(state: CheckedState) -> bool:
 
 
 def node_1_leads(state: CheckedState) -> bool:
-    """Whether the leader that node 1 is at first still leads."""
+    """Whether node 1, the initial leader, still leads."""
     return bool(state.nodes[0]["role"] == "leader")
 
 
 def node_1_leads_while_the_link_is_cut(state: CheckedState) -> bool:
-    """The same, and what comes after the repair is not asked."""
+    """Whether node 1 leads for as long as the link is cut."""
     return state.partition == "" or node_1_leads(state)
 
 
@@ -46,9 +46,9 @@ def a_node_stands(state: CheckedState) -> bool:
 
 
 def replaced_leaders_answer_no_read(before: CheckedState, after: CheckedState) -> bool:
-    """Whether none answers a read at once while another leads a newer term.
+    """Whether no node answers a read immediately while another leads a newer term.
 
-    Reads that waited for a majority to answer are as fresh as the moment at which they were asked.
+    Reads that waited for a majority are exempt, because they were fresh when they arrived.
     """
     newest = max((n["epoch"] for n in after.nodes if n["role"] == "leader"), default=0)
     return not any(
@@ -84,76 +84,86 @@ _vote = functools.partial(
 _VOTES = (
     _vote(
         """
-        double-vote (A): A vote for everybody who asks
+        double-vote (A): Nodes vote twice in one term, so two leaders are elected
 
-        A voter looks at the term of a request, and not whether its vote of that term is gone. Two
-        candidates of one term both find a majority. In Kerala two nodes of a cluster of four won
-        one term with the votes of the same two others.
+        A voter checks the term of a request, but not whether it has already voted in that term. Two
+        candidates can then both win a majority. In Kerala, two nodes in a cluster of four won the
+        same term, each with the votes of the other two.
 
         Sources: https://github.com/djjonno/kerala/issues/18; Ongaro and Ousterhout, USENIX ATC
         2014, section 5.2
+
+        Fix: A node that has already voted refuses the request
         """,
         length=6,
     ),
     _vote(
         """
-        vote-not-persisted (A): A voter forgets in a crash
+        vote-not-persisted (A): A voter forgets its vote in a crash and votes again
 
-        The term is on the disk and the vote in it is not. A voter that restarts votes again in
-        the same term, and a second leader is elected. Several implementations kept votes in
-        memory; one that writes term and vote one after the other is asked what a crash between
-        the two writes leaves.
+        A node writes its term to disk, but not its vote. After a restart it votes again in the same
+        term, so a second leader is elected. Several implementations kept votes only in memory.
+        Another writes the term and the vote separately, and its authors were asked what happens if
+        it crashes between the two writes.
 
         Sources: https://github.com/hashicorp/raft/issues/661;
         https://github.com/stateIs0/lu-raft-kv/issues/33;
         https://github.com/mgodave/barge/issues/5; Ongaro and Ousterhout, USENIX ATC 2014, Figure
         2
+
+        Fix: The vote is on disk, so it survives the crash
         """,
         faults=Budget(reboots=1),
         length=7,
     ),
     _vote(
         """
-        candidacy-not-persisted (A): A candidate forgets that it stood
+        candidacy-not-persisted (A): A candidate forgets in a crash that it voted for itself
 
-        A node that stands for election raises its term and votes for itself, and writes neither.
-        After a restart it is back in the old term and votes for another candidate of the term
-        that it has led itself. In raft-java the routine that begins an election saved neither
-        field.
+        A candidate increments its term and votes for itself, but writes neither to disk. After a
+        restart it is back in the old term, so it votes for another candidate in a term that it has
+        already won. In raft-java, the routine that starts an election saved neither field.
 
         Sources: https://github.com/wenweihu86/raft-java/issues/57; Ongaro and Ousterhout, USENIX
         ATC 2014, Figure 2
+
+        Fix: The candidate writes its term and its vote to disk first
         """,
         faults=Budget(reboots=1),
         length=7,
     ),
     _vote(
         """
-        vote-cleared-by-leader (A): The vote is forgotten when the leader is heard
+        vote-cleared-by-leader (A): A node clears its vote when it hears from the leader
 
-        A node that hears the leader of its term takes the election for over and clears its vote.
-        A request of the loser that comes late gets the vote a second time. Zeebe cleared it with
-        every change of the known leader, Redpanda with every batch from the leader; a vote may be
-        cleared only when the term rises.
+        A node that hears from the leader of its term considers the election over and clears its
+        vote. When a late request from the losing candidate arrives, the node votes a second time.
+        Zeebe cleared the vote whenever the known leader changed, and Redpanda cleared it with every
+        batch from the leader. A node may clear its vote only when its term increases.
 
         Sources: https://github.com/camunda/camunda/issues/5356;
         https://github.com/redpanda-data/redpanda/pull/19
+
+        Fix: The node keeps its vote until the term changes
         """,
         length=7,
     ),
     _vote(
         """
-        vote-cleared-on-step-down (A): The routine for a new term, run for the same term
+        vote-cleared-on-step-down (A): A node clears its vote when it steps down within a term
 
-        A candidate that hears a leader of its own term steps down by the routine that enters a
-        new term, which clears the vote. Without PreVote that is harmless: the vote was its own,
-        and CCF's developers noted it as minor. With PreVote a node that only asks who would vote
-        for it steps down in the same way, and the vote that it forgets was for the leader.
+        A candidate that hears from a leader of its own term steps down. To do so, it calls the
+        routine for entering a new term, which clears its vote. Without PreVote this is harmless,
+        because it had voted for itself, and CCF's developers rated the bug as minor. With PreVote,
+        a node that is only polling the others steps down in the same way, and it forgets that it
+        voted for the leader.
 
         Sources: https://github.com/microsoft/CCF/issues/5891;
         https://github.com/microsoft/CCF/pull/8094; https://github.com/ktoso/akka-raft/issues/56
 
-        Hides: without PreVote three nodes never elect two leaders of a term.
+        Fix: The node steps down but keeps its vote
+
+        Hides: Without PreVote, three nodes never elect two leaders in one term.
         """,
         repaired=Raft(3, pre_vote=True),
         bounds=Bounds(epoch=1, copies=1, depth=12),
@@ -163,14 +173,17 @@ _VOTES = (
     ),
     _vote(
         """
-        quorum-of-one (A): Two nodes, and one is enough
+        quorum-of-one (A): With a quorum of one, both nodes elect themselves
 
-        Each node may decide alone. Elasticsearch before version 7 left to a setting how many
-        master-eligible nodes must see each other, and without it one was enough: when the link
-        between two nodes broke, both were master, and stayed it when the link came back.
+        If one vote is enough, each node can elect itself. Before version 7, Elasticsearch had a
+        setting for how many master-eligible nodes must see each other, and by default one was
+        enough. When the link between two nodes failed, both became master, and both remained master
+        after the link came back.
 
         Sources: https://github.com/elastic/elasticsearch/issues/10935;
         https://github.com/sighupio/module-logging/issues/18
+
+        Fix: With a majority quorum, a candidate needs the other node's vote
         """,
         flag="quorum",
         broken=Raft(2, quorum=Quorum.at_least(1, unsafe=True)),
@@ -179,17 +192,19 @@ _VOTES = (
     ),
     _vote(
         """
-        half-quorum (A): Half is no majority
+        half-quorum (A): If half of the votes are enough, each half elects a leader
 
-        With four voters two are taken for enough, and so are the other two. The number of nodes
-        that Elasticsearch asked for was written by hand; a sample value in its configuration file
-        was taken over in clusters of every size, until text took its place. Only nodes 1 and 2
-        stand here, to keep the search small.
+        If two of four votes are enough to win, the other two votes are enough as well.
+        Elasticsearch's operators had to set the quorum by hand. They copied the sample value from
+        the configuration file into clusters of every size, until it was replaced with an
+        explanation. Only nodes 1 and 2 run for election here, to keep the search small.
 
         Sources: https://github.com/elastic/elasticsearch/pull/26803;
         https://github.com/elastic/elasticsearch/issues/18573
 
-        Hides: with three nodes two are a majority.
+        Fix: A candidate needs three of the four votes
+
+        Hides: With three nodes, two votes are a majority.
         """,
         flag="quorum",
         broken=Raft(4, witnesses=[3, 4], quorum=Quorum.at_least(2, unsafe=True)),
@@ -199,15 +214,18 @@ _VOTES = (
     ),
     _vote(
         """
-        no-log-check (A): Logs are not compared
+        no-log-check (A): A node that lacks a committed entry becomes leader
 
-        A vote goes to whoever asks first, and a node whose log lacks an entry that a majority has
-        may lead; it then overwrites what was committed. akka-raft and jgroups-raft sent the ends
-        of the logs and did not read them at first.
+        Voters grant their vote to whoever asks first, without comparing logs. A node can then
+        become leader although it lacks an entry that a majority holds, and it overwrites committed
+        data. Early versions of akka-raft and jgroups-raft sent the position of the last log entry,
+        but voters ignored it.
 
         Sources: https://github.com/ktoso/akka-raft/issues/51;
         https://github.com/jgroups-extras/jgroups-raft/issues/14; Ongaro and Ousterhout, USENIX
         ATC 2014, section 5.4.1
+
+        Fix: The voter refuses a candidate whose log is behind its own
         """,
         repaired=Raft(3, **_BEHIND),
         breaks=leader_has_every_committed_entry,
@@ -216,15 +234,18 @@ _VOTES = (
     ),
     _vote(
         """
-        length-only-log-check (A): The longer log wins
+        length-only-log-check (A): A node with a longer but older log becomes leader
 
-        Many texts say that a voter refuses a shorter log. But a log that is longer may end in an
-        older term, and lack what was committed since: the later last term decides, and the length
-        only between equal ones. noraft compared the index alone; Neo4j refused every shorter log,
-        which keeps the committed entries and loses elections.
+        Many texts say that a voter refuses a candidate with a shorter log. But a longer log may end
+        in an older term and lack entries that were committed since. The log with the higher last
+        term is newer, and length matters only if the terms are equal. noraft compared only the
+        index. Neo4j refused every shorter log, which protects committed entries but makes elections
+        fail.
 
         Sources: https://github.com/sile/noraft/pull/22; https://github.com/neo4j/neo4j/pull/6289;
         Ongaro and Ousterhout, USENIX ATC 2014, section 5.4.1
+
+        Fix: The voter compares the last terms first, so it refuses
         """,
         repaired=Raft(3, **_LONG_AND_OLD),
         breaks=leader_has_every_committed_entry,
@@ -233,17 +254,19 @@ _VOTES = (
     ),
     _vote(
         """
-        answers-counted (B): Answers are counted, not voters
+        answers-counted (B): A candidate counts a duplicated vote twice
 
-        A candidate adds one for every granted vote, whoever sent it. An answer that arrives
-        twice, or a request that was repeated, counts as two voters. akka-raft and xraft counted
-        so; xraft's report needs five nodes, as every example must: of three nodes one answer is
-        enough. Only nodes 1 and 2 stand here, to keep the search small.
+        A candidate counts granted votes without checking who sent them. A duplicated reply, or a
+        reply to a repeated request, then counts as a second voter. Both akka-raft and xraft had
+        this bug. The example in xraft's report has five nodes, because with three nodes one reply
+        is enough anyway. Only nodes 1 and 2 run for election here, to keep the search small.
 
         Sources: https://github.com/ktoso/akka-raft/issues/45;
         https://github.com/xnnyygn/xraft/issues/27
 
-        Hides: three nodes hide it: a candidate needs one answer only.
+        Fix: The candidate counts each voter only once
+
+        Hides: With three nodes, a candidate needs only one reply.
         """,
         repaired=Raft(5, witnesses=[3, 4, 5]),
         network="duplicating",
@@ -253,29 +276,34 @@ _VOTES = (
     ),
     _vote(
         """
-        stale-grants-counted (B): Votes of an earlier term are counted
+        stale-grants-counted (B): A candidate counts a vote from an earlier term
 
-        A candidate that stands again counts an answer to its earlier request. The voter has
-        promised nothing for the new term, and gives that vote to another. akka-raft's candidates
-        did not compare the term of an answer; a random test with nine nodes found two leaders.
+        A candidate starts a second election and counts a late reply from its first. That voter has
+        promised nothing for the new term, so it votes for another candidate. Candidates in
+        akka-raft did not check the term of a reply, and a randomized test with nine nodes found two
+        leaders.
 
         Sources: https://github.com/ktoso/akka-raft/issues/46;
         https://github.com/ktoso/akka-raft/issues/47
+
+        Fix: The candidate ignores replies from earlier terms
         """,
         bounds=Bounds(epoch=2, copies=1, depth=9),
         length=7,
     ),
     _vote(
         """
-        two-term-variables (B): One term for votes, another for the log
+        two-term-variables (B): A node with two term variables goes back a term and votes twice
 
-        Votes are compared with the term that was proposed last, the leader's messages with the
-        term of the leader that was followed last. A voter that has promised a newer term takes a
-        late message of the old leader, goes back with it, and gives its vote of the newer term
-        once more. NebulaGraph kept two such variables.
+        A node checks vote requests against the last proposed term, but checks a leader's messages
+        against the term of the last leader that it followed. After voting in a newer term, it
+        accepts a late message from the old leader and returns to the old term. It can then vote in
+        the newer term again. NebulaGraph kept two such variables.
 
         Sources: https://github.com/vesoft-inc/nebula/issues/685;
         https://github.com/vesoft-inc/nebula/issues/2405
+
+        Fix: With one term variable, the node rejects the old leader's message
         """,
         bounds=Bounds(epoch=2, copies=1, depth=10),
         symmetry=True,
@@ -298,15 +326,17 @@ _office = functools.partial(exhibit, timing=_IN_TIME, initial_leader=1, bounds=B
 _OFFICE = (
     _office(
         """
-        no-prevote (A): A node comes back with a higher term
+        no-prevote (A): A node rejoins with a higher term and unseats a healthy leader
 
-        A follower that was cut off stands again and again, and raises its term each time. Back in
-        the network it cannot win, but its term deposes a leader that everybody else could hear.
-        Consul's clusters of three lost their leader when a follower was plugged in again, and so
-        did etcd's. With PreVote a node asks before it raises its term.
+        An isolated follower keeps running for election and increments its term each time. When it
+        rejoins, it cannot win, but its higher term unseats a leader that all other nodes could
+        hear. Three-node clusters of both Consul and etcd lost their leader when a follower was
+        reconnected. With PreVote, a node asks whether it could win before it increments its term.
 
         Sources: https://github.com/hashicorp/consul/issues/1782;
         https://github.com/etcd-io/etcd/pull/9352; Ongaro, PhD thesis, Stanford 2014, section 9.6
+
+        Fix: With PreVote, the isolated node does not increment its term
         """,
         flag="pre_vote=False",
         broken=Raft(3, **_COARSE),
@@ -317,17 +347,20 @@ _OFFICE = (
     ),
     _office(
         """
-        one-bad-link (A): One bad link is enough
+        one-bad-link (A): One broken link unseats the leader
 
-        Leader and follower do not hear each other, and a third node hears both. The follower
-        stands, the third node takes over its term, and with it the leader learns that its own is
-        over. On 2 November 2020 a switch of Cloudflare's failed in this way between members of an
-        etcd cluster: elections began again and again, and the API and dashboard were impaired for
-        six hours and 33 minutes. With PreVote the third node says that there is a leader. After
-        the repair of the link nothing is asked.
+        The leader and one follower cannot hear each other, but a third node hears both. The
+        follower runs for election, the third node adopts the new term, and the leader learns of
+        that term and steps down. On 2 November 2020, a switch at Cloudflare failed in this way
+        between members of an etcd cluster. The cluster held one election after another, and the API
+        and dashboard were impaired for six hours and 33 minutes. With PreVote, the third node
+        refuses because it still hears a leader. The check covers only the time while the link is
+        broken.
 
         Sources: https://blog.cloudflare.com/a-byzantine-failure-in-the-real-world/; Ongaro, PhD
         thesis, Stanford 2014, section 9.6
+
+        Fix: With PreVote, the follower does not increment its term
         """,
         flag="pre_vote=False",
         broken=Raft(3, **_COARSE),
@@ -338,15 +371,17 @@ _OFFICE = (
     ),
     _office(
         """
-        removed-server-campaigns (B): A removed server stands for election
+        removed-server-campaigns (B): A removed server runs for election and unseats the leader
 
-        A server that is no longer a member hears no leader, so its election timer runs out, and
-        its requests carry ever higher terms. LogCabin's removed servers could depose the leader
-        of those that stayed; a leader that had removed itself won elections and stepped down,
-        over and over. Here node 4 has no vote any more, and its timer still runs.
+        A server that has been removed from the cluster gets no heartbeats, so it keeps timing out
+        and requesting votes with ever higher terms. In LogCabin, removed servers could unseat the
+        leader of the remaining ones. A leader that had removed itself repeatedly won elections and
+        stepped down. Here node 4 is no longer a voter, but its election timer still runs.
 
         Sources: https://github.com/logcabin/logcabin/issues/205;
         https://github.com/logcabin/logcabin/issues/56
+
+        Fix: A server without a vote never runs for election
         """,
         repaired=Raft(4, **_COARSE, non_voters=[4]),
         breaks=node_1_leads,
@@ -355,16 +390,18 @@ _OFFICE = (
     ),
     _office(
         """
-        coarse-check-quorum (B): A leader that looks too rarely who hears it
+        coarse-check-quorum (B): A leader checks its quorum too rarely and steps down too late
 
-        A leader looks from time to time whether a majority has answered since it looked last. If
-        it does so once in an election timeout, it may lead for almost two after it was cut off,
-        and others elect after one. SOFAJRaft's leader looked twice in an election timeout and
-        counted answers for a whole one: for two seconds there were two leaders, and reads under
-        the lease could be old. It now looks at the lease at each read.
+        A leader periodically checks whether a majority has replied since its last check. If it
+        checks once per election timeout, it can keep leading for almost two timeouts after it is
+        cut off, but the others elect a successor after one. SOFAJRaft's leader checked twice per
+        timeout but counted the replies of a whole timeout. There were two leaders for two seconds,
+        and lease reads could be stale. SOFAJRaft now checks the lease on every read.
 
         Sources: https://github.com/sofastack/sofa-jraft/pull/34;
         https://github.com/hashicorp/consul/issues/54
+
+        Fix: The leader checks twice per election timeout, so it steps down in time
         """,
         flag="quorum_timeout_ms=60",
         broken=Raft(3, **(_WATCHED | {"quorum_timeout_ms": 60}), check_quorum=True),
@@ -375,15 +412,17 @@ _OFFICE = (
     ),
     _office(
         """
-        check-quorum-off (B): A leader that nobody hears any more
+        check-quorum-off (B): An isolated leader keeps leading after it has been replaced
 
-        A leader that is cut off learns of no newer term, and leads on: its clients wait for
-        nothing, or get old answers. The thesis lets it step down when a majority has not answered
-        for an election timeout, and etcd calls that CheckQuorum. If it looks at least twice in
-        the time in which others elect, no two lead at one moment.
+        An isolated leader never learns of a newer term, so it keeps leading. Its clients wait in
+        vain or get stale answers. In Ongaro's thesis, a leader steps down if a majority has not
+        replied within an election timeout, and etcd calls this CheckQuorum. If the leader checks at
+        least twice in the time that the others need to elect a successor, the two never overlap.
 
         Sources: Ongaro, PhD thesis, Stanford 2014, section 6.2;
         https://aphyr.com/posts/316-jepsen-etcd-and-consul
+
+        Fix: With CheckQuorum, the isolated leader steps down in time
         """,
         flag="check_quorum=False",
         broken=Raft(3, **_WATCHED),
@@ -422,17 +461,20 @@ _nobody = functools.partial(exhibit, breaks=a_node_leads, eventually=True, timin
 _NOBODY = (
     _nobody(
         """
-        prevote-ignores-lower-term (B): PreVote between different terms: silence
+        prevote-ignores-lower-term (B): Nodes in different terms ignore each other's PreVotes
+        forever
 
-        Messages of older terms are dropped, as usual in Raft. But PreVote's requests do not raise
-        the receiver's term, so a node that is behind stays behind: its questions and its answers
-        are dropped by those that are ahead. When the leader crashes, the two that are left are a
-        majority and elect nobody. etcd's PreVote did so; since then an answer bears the term of
-        the question, and who is behind is told. No two logs are equal here: of two nodes one can
-        win only, so that no split votes are in the way.
+        Raft normally drops messages from older terms. But a PreVote request does not raise the
+        receiver's term, so a node that is behind stays behind, and the others drop both its
+        requests and its replies. After the leader crashes, the two remaining nodes form a majority
+        but never elect a leader. etcd had this bug. Its replies now carry the term of the request,
+        and a node that is behind is told so. All logs differ in this run, so only one of any two
+        nodes can win, which rules out split votes.
 
         Sources: https://github.com/etcd-io/etcd/issues/8243;
         https://github.com/etcd-io/etcd/pull/8288
+
+        Fix: The node that is behind learns the newer term
         """,
         repaired=Raft(3, **_BEHIND_IN_TERM),
         faults=_CRASH,
@@ -440,18 +482,20 @@ _NOBODY = (
     ),
     _nobody(
         """
-        longer-and-later-log-check (B): A log that must be both longer and later
+        longer-and-later-log-check (B): Two nodes each reject the other's log, so neither is elected
 
-        The voter refuses if its own last term is later, or if its own log is longer. The paper
-        compares lengths only when the last terms are equal. Of two nodes, one with the longer and
-        one with the later log, neither then votes for the other, and a cluster of three that has
-        lost its third node has no leader any more. HashiCorp's Raft compared so until one of
-        Raft's authors read it. PreVote is on here: without it two nodes may stand at the same
-        moments for ever, by any rule.
+        A voter refuses if its own last term is higher or if its own log is longer. The Raft paper
+        compares lengths only when the last terms are equal. If one node has the longer log and
+        another has the higher last term, neither votes for the other. A cluster of three that loses
+        its third node then never elects a leader. HashiCorp's Raft had this bug until one of Raft's
+        authors read the code. PreVote is on here, because without it two nodes can split the vote
+        forever under any rule.
 
         Sources: https://github.com/hashicorp/raft/issues/94;
         https://github.com/neo4j/neo4j/pull/6289; Ongaro and Ousterhout, USENIX ATC 2014, section
         5.4.1
+
+        Fix: The log with the higher last term wins, even if it is shorter
         """,
         repaired=Raft(3, **_AHEAD_OF_LONGER),
         faults=_CRASH,
@@ -459,16 +503,18 @@ _NOBODY = (
     ),
     _nobody(
         """
-        precandidate-keeps-leader (B): Who asks for votes still believes in the leader
+        precandidate-keeps-leader (B): Nodes refuse each other's PreVotes for a leader that is gone
 
-        A node whose election timer has run out asks for PreVotes, and goes on to take the old
-        leader for alive: it refuses the questions of the others for another election timeout. The
-        others do the same, and there is no candidate any more, and no leader. In etcd's raft a
-        pre-candidate kept the leader's name, by which it judged. Here the first leader steps down
-        at once: its quorum timeout is below a round trip.
+        A node times out and asks for PreVotes, but it still treats the old leader as alive. It
+        therefore refuses the requests of other nodes for another election timeout. The others do
+        the same, so no node ever becomes a candidate. In etcd's raft, a pre-candidate kept the ID
+        of the old leader and based its replies on it. Here the first leader steps down immediately,
+        because its quorum timeout is shorter than a round trip.
 
         Sources: https://github.com/etcd-io/etcd/issues/9586;
         https://github.com/etcd-io/etcd/pull/8334
+
+        Fix: A node forgets the old leader when it times out
         """,
         repaired=Raft(3, **_SOON_REPLACED),
         breaks=a_node_stands,
@@ -477,17 +523,19 @@ _NOBODY = (
     ),
     _nobody(
         """
-        fixed-timeout (A): The same election timeout for all
+        fixed-timeout (A): With equal timeouts, every election ends in a split vote
 
-        All nodes time out together, each votes for itself, nobody wins, and all begin the next
-        term together. Raft draws a new timeout for every attempt; goraft did not after a split
-        vote, and openraft drew one at the start and kept it, with which two nodes can tie for
-        ever. The checker knows no chance: it would find the run in which new draws are equal each
-        time as well. What rules that out is an order among the nodes; the repair shown here is
-        priorities.
+        All nodes time out together and vote for themselves, so nobody wins, and they all start the
+        next term together. Raft avoids this by drawing a new timeout for every attempt. goraft did
+        not do so after a split vote. openraft drew one timeout at startup and kept it, so two nodes
+        could tie forever. The checker ignores probabilities, so it would also find the run in which
+        the new draws are always equal. Only an order among the nodes rules that out, which is why
+        the fix shown here uses priorities.
 
         Sources: Ongaro and Ousterhout, USENIX ATC 2014, section 5.2;
         https://github.com/goraft/raft/issues/13; https://github.com/fluree/db/pull/1845
+
+        Fix: Priorities let one node run before the others
         """,
         flag="election_timeout_ms",
         broken=Raft(3, **_ALL_AT_ONCE),
@@ -514,14 +562,16 @@ _read = functools.partial(
 _READS = (
     _read(
         """
-        unchecked-reads (B): A leader answers without asking whether it leads
+        unchecked-reads (B): A replaced leader answers a read with stale data
 
-        Reads are answered from what the leader has. A leader that was replaced, and does not know
-        it, answers with old data. Jepsen found such reads in etcd and Consul in 2014. A leader is
-        to hear from a majority after a read was asked and before it is answered.
+        A leader answers reads from its local state. If it has been replaced without knowing it, it
+        returns stale data. Jepsen found such reads in etcd and Consul in 2014. A leader must hear
+        from a majority after it receives a read and before it answers.
 
         Sources: https://aphyr.com/posts/316-jepsen-etcd-and-consul; Ongaro, PhD thesis, Stanford
         2014, section 6.4
+
+        Fix: The leader waits for a majority before it answers
         """,
         flag="unchecked",
         broken=Raft(3, reads="unchecked"),
@@ -532,16 +582,18 @@ _READS = (
     ),
     _read(
         """
-        transfer-keeps-lease (B): A lease that outlives the handing over
+        transfer-keeps-lease (B): A leader keeps using its lease after handing over
 
-        A leader that hands over tells the target to stand at once, and all may vote for it
-        although they hear a leader. So the leader's lease, which rests on their silence, is worth
-        nothing from then on. If it keeps the lease and does not hear of the new leader, it takes
-        its office up again after a timeout, and answers reads. TiKV cleared the lease then; etcd
-        and raft-rs were asked the same.
+        To hand over, a leader tells its successor to run for election immediately, and the others
+        may vote even though they still hear a leader. The leader's lease depends on their not
+        voting, so it is no longer valid. If the old leader keeps the lease and never hears from the
+        new one, it abandons the transfer after a timeout and answers reads again. TiKV fixed this
+        by clearing the lease, and the same question was raised for etcd and raft-rs.
 
         Sources: https://github.com/tikv/tikv/issues/1593;
         https://github.com/etcd-io/etcd/issues/12704; https://github.com/tikv/raft-rs/issues/234
+
+        Fix: The leader gives up its lease when it starts the transfer
         """,
         repaired=Raft(3, **_LEASED),
         commands=(_READ, command(1, "TransferLeadership", to=2)),
@@ -552,18 +604,20 @@ _READS = (
     ),
     _read(
         """
-        lease-clock-drift (B): A lease that is counted on a slow clock
+        lease-clock-drift (B): A leader with a slow clock answers a read after its lease has ended
 
-        A leader counts its lease on its own clock, and the voters on theirs how long they keep
-        still. If its clock is slow and theirs are fast, they elect another while it takes the
-        lease for valid. The lease must be shortened by the most that clocks may differ in rate.
-        TiKV and etcd learned that ticks and wall clocks are no measure of it: a thread that
-        waits, or a clock that is set, counts as a slow one. Node 1's clock goes at 0.8 here, the
-        others' at 1.2, and node 3 has a vote and never stands.
+        A leader measures its lease on its own clock, and the voters use their clocks to decide how
+        long to withhold their votes. If its clock is slow and theirs are fast, they elect a
+        successor while it still trusts its lease. The leader must shorten the lease by the largest
+        possible drift. TiKV and etcd learned that neither ticks nor wall clocks are reliable here,
+        because a blocked thread or an adjusted clock acts like a slow clock. In this run, node 1's
+        clock runs at a rate of 0.8 and the others at 1.2. Node 3 votes but never runs for election.
 
         Sources: https://github.com/tikv/tikv/issues/964;
         https://github.com/etcd-io/etcd/issues/6005; Ongaro, PhD thesis, Stanford 2014, section
         6.4.1
+
+        Fix: The leader shortens its lease to allow for clock drift
         """,
         flag="clock_drift_bound_ppm=0",
         broken=Raft(3, **_ON_CLOCKS),

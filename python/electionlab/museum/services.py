@@ -11,7 +11,7 @@ from electionlab.cluster.network import Resource
 from electionlab.cluster.protocols import Bully, Kubernetes, Lease, Protocol, Zab, ZkLock, ZkRecipe
 from electionlab.museum.exhibit import Exhibit, exhibit
 
-#: Sessions whose pings never meet their time-outs, as long as messages take 100 ms.
+#: Sessions whose pings never meet their timeouts, as long as messages take 100 ms.
 _SESSIONS: dict[str, Any] = {
     "session_timeout_ms": 900,
     "tick_ms": 300,
@@ -19,7 +19,7 @@ _SESSIONS: dict[str, Any] = {
 }
 _IN_TIME = Timing(tick_ms=100, one_way_delay_ms=100)
 _SLEEP = Budget(pauses=1)
-#: Node 1 reaches nobody, for a while or for ever; there are two nodes and a service.
+#: Node 1 reaches nobody, for a while or forever; there are two nodes and a service.
 _CUT_OFF = Budget(partitions=1, partition_family=[[{1}, {2, 3}]])
 _IN_SECONDS = Timing(tick_ms=250, one_way_delay_ms=250, until_ms=8000)
 
@@ -39,7 +39,7 @@ def nobody_writes_after_a_takeover(state: CheckedState) -> bool:
 
 
 def one_is_woken(state: CheckedState) -> bool:
-    """A znode that goes wakes one member at most."""
+    """Deleting a znode wakes at most one member."""
     gone = [
         message["fields"]["path"]
         for message in state.messages
@@ -54,7 +54,7 @@ def somebody_leads(state: CheckedState) -> bool:
 
 
 def no_leader_goes_back_in_rounds(state: CheckedState) -> bool:
-    """Who leads is not in an earlier round than a vote of its own that is under way."""
+    """No leader is in an earlier round than one of its own votes in flight."""
     at = {node["node"]: node["memory"] for node in state.nodes}
     return not any(
         message["kind"] == "Notification"
@@ -65,7 +65,7 @@ def no_leader_goes_back_in_rounds(state: CheckedState) -> bool:
 
 
 def who_finds_an_ensemble_joins_it(state: CheckedState) -> bool:
-    """Nobody looks on that has heard from a leader and a majority of its followers."""
+    """No server keeps looking after it has heard from a leader and a majority that follows it."""
     for node in state.nodes:
         if not node["memory"] or node["memory"]["peer"] != "looking":
             continue
@@ -132,18 +132,20 @@ def _electors(*mutations: str, renew_deadline_ms: float = 1500) -> Protocol:
 EXHIBITS: tuple[Exhibit, ...] = (
     exhibit(
         """
-        no-fencing (A): A lock holder that slept writes all the same
+        no-fencing (A): A paused lock holder wakes up, and its stale write is accepted
 
-        A holder of a lock looks whether it holds it, and then writes. Between the two it may
-        stand still, for garbage collection or while its machine is suspended, until its session
-        has expired and another has the lock; then both write. No lock service can prevent that:
-        Kleppmann described it in 2016, and Jepsen lost updates under etcd's locks. The storage
-        can, if every write carries a number that rises with each holder, here that of the
-        holder's znode, and it refuses those below the highest it has seen.
+        A client checks that it holds a lock and then writes. Between the two steps it may pause,
+        for garbage collection or because its machine is suspended. Its session expires, another
+        client takes the lock, and both write. No lock service can prevent this. Kleppmann described
+        the problem in 2016, and Jepsen observed lost updates with etcd's locks. The storage can
+        prevent it if every write carries a number that grows with each holder, here the number of
+        the holder's znode. It refuses any number below the highest that it has seen.
 
         Sources: https://github.com/etcd-io/etcd/issues/11457;
         https://jepsen.io/blog/2020-01-30-etcd-3.4.3;
         https://pkg.go.dev/go.etcd.io/etcd/v3@v3.5.5/contrib/lock
+
+        Fix: With fencing tokens, the resource refuses the stale write
         """,
         flag="fencing='none'",
         broken=_worked(_recipe(2), "none"),
@@ -156,16 +158,20 @@ EXHIBITS: tuple[Exhibit, ...] = (
     ),
     exhibit(
         """
-        recipe-trusts-old-node (A): The znode of a dead session is claimed
+        recipe-trusts-old-node (A): A client claims the znode of its old session, so two clients
+        lead
 
-        A client of Curator's LeaderLatch came back with a new session, listed the queue, and
-        found there the znode that it had made in its old session, which the service had not yet
-        ended. It took that for its own, and led. When the old session ended the znode went, and
-        nobody told it: nobody watches their own. The next in the queue led as well. The repair
-        compares a znode's owner with the session. Here the client comes back by a restart.
+        A client of Curator's LeaderLatch reconnected with a new session and listed the queue. It
+        found the znode from its old session, which had not expired yet, and became leader. The
+        znode disappeared when that session expired, but the client did not notice, because clients
+        do not watch their own znodes. The next client in the queue became leader too. The fix
+        compares the znode's owner with the current session. Here the client gets its new session by
+        restarting.
 
         Sources: https://github.com/apache/curator/issues/1211;
         https://github.com/apache/curator/issues/1137; https://github.com/apache/curator/pull/500
+
+        Fix: The client checks which session owns the znode
         """,
         flag="trusts_old_node",
         repaired=_recipe(2),
@@ -177,18 +183,20 @@ EXHIBITS: tuple[Exhibit, ...] = (
     ),
     exhibit(
         """
-        failover-without-fencing (A): The old primary is not stopped
+        failover-without-fencing (A): The old primary keeps writing after a failover
 
-        On 21 October 2018 GitHub's two coasts did not reach each other for 43 seconds. The
-        failover made databases in the west primaries, and nothing stopped those in the east: when
-        the network healed each side had writes that the other had not, and there was no way back.
-        Service was degraded for 24 hours and 11 minutes. Here the higher node is cut off from the
-        other and the storage; the other finds no leader and takes over, the network heals, and
-        both write. Bully has no epochs that could serve as tokens: the storage numbers those who
-        take it over, and refuses all but the last.
+        On 21 October 2018, GitHub's sites on the two US coasts lost contact for 43 seconds. The
+        failover promoted databases in the west, but nothing stopped the primaries in the east. When
+        the network healed, each side had writes that the other lacked, so the failover could not be
+        undone. Service was degraded for 24 hours and 11 minutes. Here the higher node is cut off
+        from the other node and the storage. The other node takes over, the network heals, and both
+        write. Bully has no epochs to use as tokens, so in the fix the storage numbers each takeover
+        itself.
 
         Sources: https://byu-se.github.io/idb/incidents/13.html;
         https://www.postmortems.app/postmortem/4da4ac8a-fb93-426e-9ae7-eb088f115959
+
+        Fix: The storage accepts writes only from the latest primary
         """,
         flag="fencing='none'",
         broken=_two_sites("none"),
@@ -201,16 +209,18 @@ EXHIBITS: tuple[Exhibit, ...] = (
     ),
     exhibit(
         """
-        kafka-unfenced-controller (B): A controller that was replaced goes on
+        kafka-unfenced-controller (B): A replaced Kafka controller keeps writing
 
-        Kafka's controller was whoever had made an ephemeral znode. One whose session had ended
-        did not know yet that another had been elected, and still wrote its view of the partitions
-        to ZooKeeper. Each controller has an epoch, raised with the znode in one transaction; the
-        repair makes every write conditional on it. Here the controller stands still between
-        looking and writing.
+        Kafka's controller was the broker that had created an ephemeral znode. A controller whose
+        session had expired did not yet know that it had been replaced, so it kept writing its view
+        of the partitions to ZooKeeper. Each controller has an epoch, which is incremented in the
+        transaction that creates the znode. The fix makes every write conditional on that epoch.
+        Here the controller pauses between checking and writing.
 
         Sources: https://github.com/apache/kafka/pull/5101;
         https://github.com/apache/kafka/pull/12506
+
+        Fix: A write with an old controller epoch is refused
         """,
         flag="fencing='none'",
         broken=_worked(ZkLock(2, **_SESSIONS), "none"),
@@ -223,15 +233,17 @@ EXHIBITS: tuple[Exhibit, ...] = (
     ),
     exhibit(
         """
-        recipe-orphan-node (B): A second znode, while the first lives on
+        recipe-orphan-node (B): A client reconnects and queues behind its own znode
 
-        A client of Curator's LeaderSelector lost its connection, gave its leadership up, and
-        could not delete its znode. It connected again in time, so its session lived, and the
-        znode with it; it made another, and waited for the first one to go. Nobody led any more,
-        for a session does not end while its client is well.
+        A client of Curator's LeaderSelector lost its connection and stepped down, but could not
+        delete its znode. It reconnected in time, so its session and the znode survived. It then
+        created a second znode and waited for the first to disappear. No client ever led again,
+        because a session does not expire while its client is healthy.
 
         Sources: https://github.com/apache/curator/issues/723;
         https://github.com/apache/curator/issues/566
+
+        Fix: The client remembers its znode when it reconnects
         """,
         flag="forgets_its_node",
         repaired=_recipe(1),
@@ -243,15 +255,17 @@ EXHIBITS: tuple[Exhibit, ...] = (
     ),
     exhibit(
         """
-        recipe-lost-reply (B): Made, but the reply was lost
+        recipe-lost-reply (B): A reply is lost, so the client creates a second znode
 
-        The reply to the creation of a sequential znode is lost, and with it the name: the client
-        does not know that it has a znode, makes another, and waits behind itself. Curator's
-        LeaderSelector did so. The recipe's way out is a unique prefix in the znode's name, by
-        which its maker finds it; it came into ZooKeeper's documentation after ZOOKEEPER-1262.
+        A client creates a sequential znode, but the reply with its name is lost. The client does
+        not know that the znode exists, so it creates another and waits behind itself. Curator's
+        LeaderSelector had this bug. The fix is a unique prefix in the name, which lets the client
+        find its znode again. ZooKeeper's documentation added this advice after ZOOKEEPER-1262.
 
         Sources: https://github.com/apache/curator/issues/566;
         https://mail-archive.com/dev@zookeeper.apache.org/msg05728.html
+
+        Fix: The client looks for its znode before it creates another
         """,
         flag="protected_create=False",
         broken=_recipe(1, protected_create=False),
@@ -263,16 +277,18 @@ EXHIBITS: tuple[Exhibit, ...] = (
     ),
     exhibit(
         """
-        recipe-watches-leader (B): The herd
+        recipe-watches-leader (B): Every client watches the leader, so the whole herd wakes up
 
-        If all who wait watch the leader's znode, its end wakes all of them at once, and all list
-        the queue, to find that one of them leads. Each needs to watch the znode before its own
-        only: then a znode that goes wakes one.
+        If all waiting clients watch the leader's znode, they all wake up when it is deleted. They
+        all list the queue, although only one of them can lead. If each client watches only the
+        znode before its own, a deletion wakes just one.
 
         Sources: ZooKeeper Recipes and Solutions, Leader Election; Hunt et al., USENIX ATC 2010,
         section 2.4
 
-        Hides: with two nodes one waits, and one is woken
+        Fix: Each client watches its predecessor, so only one wakes up
+
+        Hides: With two nodes, only one is waiting, so only one wakes up.
         """,
         flag="watch='leader'",
         broken=_recipe(3, watch="leader"),
@@ -285,14 +301,16 @@ EXHIBITS: tuple[Exhibit, ...] = (
     ),
     exhibit(
         """
-        no-recheck-after-exists (B): Waiting for a znode that is gone
+        no-recheck-after-exists (B): A client waits forever for a znode that is already gone
 
-        A member lists the queue, and asks exists() to watch the znode before its own. That one
-        goes between the two: exists() finds nothing, and its watch waits for a znode that nobody
-        will make again. The recipe says to list again then. Who does not waits for ever, and all
-        behind it.
+        A client lists the queue and calls exists() to watch the znode before its own. That znode is
+        deleted between the two calls, so the watch waits for a znode that will never be created
+        again. The recipe says to list the queue again in this case. A client that does not will
+        wait forever, and so will every client behind it.
 
         Sources: ZooKeeper Recipes and Solutions, Locks, steps 4 and 5
+
+        Fix: The client lists the queue again if its predecessor is gone
         """,
         repaired=_recipe(2),
         breaks=somebody_leads,
@@ -303,18 +321,20 @@ EXHIBITS: tuple[Exhibit, ...] = (
     ),
     exhibit(
         """
-        fle-backward-round (B): Back to an earlier round
+        fle-backward-round (B): A ZooKeeper server becomes leader by going back a round
 
-        A server of ZooKeeper looks for a leader in a new round of the election, and a quorum
-        tells it that they follow it: since an earlier round, as they have not noticed yet that it
-        left. It led, and set its round back to theirs. Meanwhile they came to look as well, and
-        to elect it in the new round; with a leader and followers of different rounds others found
-        no quorum that agreed, and could not join. The repair: who is said to lead believes it
-        only of the round that it is in. Nothing but the depth ends this search: servers look in
-        ever new rounds.
+        A ZooKeeper server started a new election round. A quorum had not noticed that it had left,
+        and replied that they were following it from an earlier round. The server became leader and
+        went back to that round. Meanwhile the others started looking too, and elected it in the new
+        round. The leader and its followers were now in different rounds, so other servers found no
+        consistent quorum and could not join. With the fix, a server accepts that it leads only if
+        the claim is from its current round. Rounds grow without limit, so the search is bounded by
+        depth.
 
         Sources: https://issues.apache.org/jira/browse/ZOOKEEPER-1514;
         FLEBackwardElectionRoundTest in ZooKeeper's own tests
+
+        Fix: The server trusts support only from its current round
         """,
         repaired=Zab(3, init_limit=1, sync_limit=1),
         breaks=no_leader_goes_back_in_rounds,
@@ -324,17 +344,19 @@ EXHIBITS: tuple[Exhibit, ...] = (
     ),
     exhibit(
         """
-        fle-mixed-epochs (B): An ensemble that tells of two epochs
+        fle-mixed-epochs (B): A server cannot join because the ensemble reports two epochs
 
-        A server that starts asks the others whom they follow, and joins when a quorum says the
-        same. A leader told of its new epoch, and followers of the epoch in which they had voted:
-        the answers never agreed, and the server looked for ever, beside an ensemble that worked.
-        The repair: whoever is up to date tells of the new epoch. Nothing but the depth ends this
-        search: leaders count their ticks.
+        A starting server asks the others whom they follow, and joins when a quorum gives the same
+        answer. The leader reported its new epoch, but the followers reported the epoch in which
+        they had voted. The answers never matched, so the server could never join a healthy
+        ensemble. With the fix, every server that is up to date reports the new epoch. Leaders count
+        their ticks without limit, so the search is bounded by depth.
 
         Sources: https://issues.apache.org/jira/browse/ZOOKEEPER-1732;
         https://github.com/apache/zookeeper/pull/703; Learner.syncWithLeader and Vote.equals in
         ZooKeeper 3.9
+
+        Fix: The leader and its followers all report the new epoch
         """,
         repaired=_ensemble(),
         breaks=who_finds_an_ensemble_joins_it,
@@ -346,17 +368,19 @@ EXHIBITS: tuple[Exhibit, ...] = (
     ),
     exhibit(
         """
-        no-stop-callback (B): Nobody tells the leader to stop
+        no-stop-callback (B): A leader that cannot renew its lease is never told to stop
 
-        A leader of client-go's early election could not renew its record. Its tries failed, one
-        after the other, another elector took the lease over, and the program was never told: the
-        call that ends it came at the end of a loop that a failing try did not leave. It went on
-        as leader of a database beside the new one. The repair gives each round of tries a
-        deadline, below the time for which others wait. Nothing but the time ends this search:
-        requests and records are numbered.
+        In an early version of client-go, a leader repeatedly failed to renew its record, and
+        another elector took over the lease. The application was never told, because the callback
+        that stops it came after a loop that kept retrying. It continued to lead a database
+        alongside the new leader. The fix gives the retries a deadline that is shorter than the time
+        the others wait. Request and record numbers grow without limit, so the search is bounded by
+        time.
 
         Sources: https://github.com/kubernetes/kubernetes/issues/23731;
         https://github.com/kubernetes-retired/contrib/issues/690
+
+        Fix: The leader stops when its renewal deadline passes
         """,
         repaired=_electors(),
         breaks="one_leader_at_a_time",
@@ -367,17 +391,19 @@ EXHIBITS: tuple[Exhibit, ...] = (
     ),
     exhibit(
         """
-        retry-longer-than-ttl (B): Trying again for longer than the lease lasts
+        retry-longer-than-ttl (B): A leader keeps retrying after its lease has expired
 
-        A change to Governor, from which Patroni came, made the time-out of a request to etcd and
-        the number of attempts options. Its author was told why they had been small: with 60 s and
-        5 attempts a primary that does not reach etcd stays primary for 5 minutes, and by then
-        another has taken the lock whose time is over. Whoever holds a lease must give up before
-        it ends, and all attempts together count. Here the deadline of an elector is longer than
-        its lease, which it refuses without the flag.
+        A change to Governor, the predecessor of Patroni, made the timeout and the number of
+        attempts for etcd requests configurable. Its author was told why they had been small. With
+        60 s and 5 attempts, a primary that cannot reach etcd stays primary for 5 minutes, and by
+        then another node has taken the expired lock. All attempts together must end before the
+        lease does. Here an elector's deadline is longer than its lease, a setting that is rejected
+        without the flag.
 
         Sources: https://github.com/compose/governor/pull/47;
         https://github.com/kubernetes/kubernetes/issues/44887
+
+        Fix: The leader gives up before its lease expires
         """,
         broken=_electors("retry_longer_than_ttl", renew_deadline_ms=4000),
         repaired=_electors(),
@@ -389,18 +415,19 @@ EXHIBITS: tuple[Exhibit, ...] = (
     ),
     exhibit(
         """
-        wall-clock-lease (B): The time that the other's clock showed
+        wall-clock-lease (B): An elector trusts another clock's timestamp and takes a valid lease
 
-        A record says when its holder renewed it, by the holder's clock. Who compares that with a
-        clock of its own takes a lease for over while its holder renews it well, as soon as the
-        clocks are apart by more than the lease. client-go was asked to do so, to take over at
-        once after a restart, and refused: an elector counts from when it saw the record change,
-        and needs no agreement of clocks, only of their rates. Here the holder's clock goes at
-        half the rate.
+        A lease record stores the time of its last renewal, by the holder's clock. An elector that
+        compares this with its own clock mistakes a valid lease for an expired one once the clocks
+        differ by more than the lease duration. client-go rejected a request to do this for faster
+        takeovers after a restart. Its electors count from when they saw the record change, so
+        clocks need to agree only in rate. Here the holder's clock runs at half speed.
 
         Sources: https://github.com/kubernetes/client-go/issues/448;
         https://github.com/vesoft-inc/nebula/issues/2723;
         https://github.com/etcd-io/etcd/issues/12291
+
+        Fix: The elector counts from when it last saw the record change
         """,
         repaired=_electors(),
         breaks="one_leader_at_a_time",
@@ -410,16 +437,17 @@ EXHIBITS: tuple[Exhibit, ...] = (
     ),
     exhibit(
         """
-        clock-drift (B): A lease by a slow clock
+        clock-drift (B): A holder with a slow clock outlasts its lease
 
-        A holder believes in its lease for as long as it was granted, on its own clock. If that is
-        slow, or stands for a while, the lease is over elsewhere first, and another acts beside
-        it. A clock that never goes back is not enough, as TiKV was told of its reads under a
-        lease: the rates must be bounded, and the holder must count on the bound. Here the
-        holder's clock is a fifth slow and the manager's a fifth fast; the repaired holder
-        believes in two thirds of its lease.
+        A holder measures its lease on its own clock. If that clock runs slow or stops for a while,
+        the lease expires elsewhere first, and a second node starts to lead. A monotonic clock is
+        not enough, as a report on TiKV's lease reads pointed out. The drift must be bounded, and
+        the holder must allow for it. Here the holder's clock is 20 % slow and the manager's is 20 %
+        fast.
 
         Sources: https://github.com/tikv/tikv/issues/964; Gray and Cheriton, Leases, SOSP 1989
+
+        Fix: The holder uses only two thirds of its lease, so it stops in time
         """,
         flag="drift_bound_ppm=0",
         broken=_lease(drift_bound_ppm=0),
@@ -432,14 +460,16 @@ EXHIBITS: tuple[Exhibit, ...] = (
     ),
     exhibit(
         """
-        lease-counted-from-answer (B): A lease counted from the answer
+        lease-counted-from-answer (B): A holder that counts from the reply outlasts its lease
 
-        The lease begins when it is granted, and its holder learns that later, by the time the
-        answer travels. Who counts from the answer, as etcd's client does, believes in the lease
-        for so much longer than it lasts. With perfect clocks two lead for a moment. Who counts
-        from the sending of the request is on the safe side.
+        A lease begins when it is granted, but the holder finds out only when the reply arrives. A
+        holder that counts from the reply, as etcd's client does, overestimates its lease by the
+        delay of that reply. Two nodes then lead for a moment, even with perfect clocks. It is safe
+        to count from the moment the request was sent.
 
         Sources: etcd 3.5, client/v3/lease.go, recvKeepAlive; Gray and Cheriton, Leases, SOSP 1989
+
+        Fix: The holder counts from when it sent the request, so it stops in time
         """,
         flag="count_from='receiving'",
         broken=_lease(drift_bound_ppm=0, count_from="receiving"),

@@ -11,9 +11,9 @@ class Mistake:
     """A claim as it is commonly taught.
 
     Attributes:
-        claim: As told, in short.
-        right: What is right.
-        source: Who says so.
+        claim: The claim, in short.
+        right: The correction.
+        source: The source of the correction.
         exhibits: Names in `electionlab.museum.EXHIBITS`; each shows what the claim leads to.
         pages: Pages of the documentation that show or measure it.
     """
@@ -26,105 +26,106 @@ class Mistake:
 
     @property
     def words_only(self) -> bool:
-        """Whether it is a matter of words, with nothing to run."""
+        """Whether no exhibit or page demonstrates the mistake."""
         return not self.exhibits and not self.pages
 
 
 # The claim; what is right; who says so, and in brackets where it is shown.
 _MISTAKES = """
-Bully: B(2) sends ELECTION to A(1), A answers as B is higher, so B leads.
+Bully: B(2) sends ELECTION to A(1), A answers because B is higher, so B leads.
 => ELECTION goes to higher nodes only, and an answer means that the sender has lost.
 -- Garcia-Molina 1982 [bully-asks-lower]
 
 Ring: A's list comes back as (A, B), so A leads.
-=> The highest on the list leads, and COORDINATOR goes round to tell the others.
+=> The highest node on the list leads, and a COORDINATOR message tells the others.
 -- Tanenbaum and van Steen; Chang and Roberts 1979 [ring-first-on-list-leads, ring-no-second-round]
 
 Ring: B sends the list to C, which is dead, and then A has it.
-=> Each hop is acknowledged; a successor that does not acknowledge is skipped.
+=> This works only because a node skips a successor that does not acknowledge the list.
 -- Tanenbaum and van Steen [ring-waits-for-the-dead]
 
 Bully: a higher node answers, and starts an election of its own.
-=> Unless it holds one already: else the messages grow as 2^n.
+=> It does so only if it is not already holding one. Otherwise the messages grow as 2^n.
 -- Tanenbaum and van Steen [bully-without-dedupe]
 
-Bully: one time-out, for the answer.
-=> There is a second, for COORDINATOR after an answer: then it begins again.
+Bully: a node needs only one timeout, for the answer.
+=> It needs two. A node that got an OK but no COORDINATOR starts a new election.
 -- Garcia-Molina 1982 [bully-no-second-timeout]
 
 Bully elects one leader.
-=> Only with bounded delays, no pauses and no partitions.
+=> That holds only with bounded delays, no pauses and no partitions.
 -- Garcia-Molina 1982 [bully-late-answers, bully-in-a-partition, protocols/bully.md,
 protocols/invitation.md]
 
-It costs O(n^2); it costs O(n).
-=> Of what, and when: messages or ids, at best or at worst, for one election or for each attempt.
+An election costs O(n^2), or O(n).
+=> A cost must say what it counts: messages or IDs, best or worst case, per election or per attempt.
 -- counted here [bully-without-dedupe, measures.md, compare.md]
 
 Raft: never vote for a candidate with a shorter log.
-=> The last term decides first, then the length: a shorter log may have to win.
+=> The last term matters more than the length, so a shorter log may have to win.
 -- Ongaro and Ousterhout 2014, 5.4.1 [length-only-log-check, no-log-check]
 
-Raft: one vote per term, and nothing about disks.
-=> Term and vote are on the disk before the answer leaves; a restart may vote twice.
+Raft: each node votes once per term (with no mention of disks).
+=> A node must write its term and vote to disk before it replies, or it may vote again after a
+restart.
 -- Ongaro and Ousterhout 2014, Figure 2 [vote-not-persisted]
 
-Time-outs are random for each node.
-=> They are drawn anew each time; drawn once, the same nodes may tie for ever.
+Each node has its own random timeout.
+=> A node draws a new timeout for every attempt. Otherwise the same nodes may tie forever.
 -- Ongaro and Ousterhout 2014, 5.2 [fixed-timeout, fig16.md]
 
 Paxos: with a majority of promises the proposer sends its value, or a commit.
-=> It sends accept(n, v) with the value of the highest proposal that the promises report; they must
-report it, and one proposer must be left alone.
+=> It sends accept(n, v) with the value of the highest proposal that the promises report. Acceptors
+must report that proposal, and progress needs one proposer that is not interrupted.
 -- Lamport 2001, 2.2 and 2.4 [paxos-own-value, paxos-silent-promise, acceptor-amnesia, paxos-duel]
 
 ZooKeeper runs Paxos, or Raft; Zab is about ephemeral nodes.
-=> Its servers run Zab and an election of their own; nodes are what clients use.
+=> Its servers run Zab and an election of their own. Ephemeral nodes are a feature for clients.
 -- Junqueira, Reed and Serafini 2011 [protocols/zab.md, protocols/zk_recipe.md]
 
 ZooKeeper: the smallest ephemeral node leads, and all watch it.
-=> Ephemeral and sequential; each watches the one before it, and looks again when that is gone
-already.
+=> The nodes are ephemeral and sequential. Each client watches its predecessor, and lists the queue
+again if the predecessor is already gone.
 -- ZooKeeper recipes [recipe-watches-leader, no-recheck-after-exists, protocols/zk_recipe.md]
 
 kazoo: exists(path, watch=True).
-=> It takes a function; and what it returns is not to be passed over.
+=> The watch must be a function, and the caller must check what exists() returns.
 -- kazoo
 
-etcd: put(key, me, lease), and who does not fail leads.
-=> A put never fails so: create the key in a transaction that compares.
+etcd: a node leads if its put(key, me, lease) succeeds.
+=> A put succeeds even if the key exists. Create the key in a transaction that checks for it.
 -- etcd, package concurrency [protocols/etcd.md]
 
 The lease expires, so there is one leader.
-=> If clocks run at nearly one rate, and the holder counts from before it asked.
+=> That holds only if clocks run at nearly the same rate and the holder counts from its request.
 -- Gray and Cheriton 1989 [protocols/lease.md]
 
 Fencing tokens prevent two leaders.
-=> Two may believe it; the resource refuses the older token, so no harm is done.
+=> Two nodes may still act as leader, but the resource refuses the older token.
 -- Burrows 2006; Kleppmann 2016 [no-fencing, resource.md]
 
 It timed out, so it is dead.
-=> A time-out is a suspicion.
+=> A timeout only suggests that a node is dead. It may just be slow.
 -- Chandra and Toueg 1996 [bully-late-answers, detectors.md]
 
 There is at most one leader.
-=> In each term. Leaders of two terms may live at one moment.
+=> There is at most one per term. Leaders of different terms can exist at the same time.
 -- Ongaro and Ousterhout 2014, 5.2 [checker.md]
 
 In a partition each side elects its leader.
-=> In Bully and rings, yes; not where a majority is asked.
+=> That happens in Bully and in rings, but not in protocols that require a majority.
 -- Ongaro and Ousterhout 2014, 5.2 [bully-in-a-partition, compare.md]
 
 ZooKeeper elects the leaders of Kafka's partitions.
-=> It elected the controller, which appoints them; newer versions do without it.
+=> It elected the controller, which appoints them. Newer versions do not use ZooKeeper.
 -- Kafka documentation
 
 Bully is fast, ZooKeeper is fast, Raft is medium.
-=> Nobody measured that.
+=> That ranking is not based on measurements.
 -- measured here [compare.md]
 
 With a leader exactly one node does the work.
-=> One at most believes in each term; done once takes fencing, or idempotent work.
+=> At most one node leads each term. Doing work exactly once also needs fencing or idempotence.
 -- Kleppmann 2016 [no-fencing, resource.md]
 """
 

@@ -20,12 +20,12 @@ if TYPE_CHECKING:
 def plot_calibration(
     result: Calibration, *, ax: Axes | None = None, size: Size | None = None
 ) -> Axes:
-    """The three distribution functions, with their Kolmogorov-Smirnov distances.
+    """Draws the real, simulated and naive downtimes with their Kolmogorov-Smirnov distances.
 
     Args:
         result: What was measured and simulated.
-        ax: Axes to draw on; None for those of a new figure.
-        size: What a new figure is for: "screen", "paper" (7 inches) or "slide"; None: a screen.
+        ax: Axes to draw on, or None for a new figure.
+        size: The format of a new figure: "screen" (the default), "paper" or "slide".
 
     Returns:
         The axes; downtime in ms to the right, share of the runs upwards.
@@ -51,18 +51,18 @@ def plot_calibration(
 
 @sizes.sized
 def plot_formula(result: Calibration, *, ax: Axes | None = None, size: Size | None = None) -> Axes:
-    """Times since the last renewal beside what the rule says of them.
+    """Compares the measured times since the last renewal with their formula.
 
     Args:
-        result: What was measured, with a rule.
-        ax: Axes to draw on; None for those of a new figure.
-        size: What a new figure is for: "screen", "paper" (7 inches) or "slide"; None: a screen.
+        result: A calibration that has a formula.
+        ax: Axes to draw on, or None for a new figure.
+        size: The format of a new figure: "screen" (the default), "paper" or "slide".
 
     Returns:
         The axes; time since the last renewal in ms to the right, share of the runs upwards.
 
     Raises:
-        ValueError: There is no rule for what was measured.
+        ValueError: The calibration has no formula.
     """
     rule = result.formula
     if rule is None:

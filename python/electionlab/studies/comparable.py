@@ -1,4 +1,4 @@
-"""What makes protocols comparable: the same network, and time-outs of the same length."""
+"""What makes protocols comparable: the same network, and timeouts of the same length."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ TIMEOUT_MS = 5000.0
 NODES = 5
 
 # By protocol: options that make a silent leader suspected after about `t` ms, with a sign of life
-# about every t/3 ms. What is not listed has no time-out, or one that is so by default.
+# about every t/3 ms. What is not listed has no timeout, or one that is so by default.
 _COMPARABLE: dict[str, Callable[[float], dict[str, Any]]] = {
     "raft": lambda t: {"election_timeout_ms": (t, 2 * t), "heartbeat_interval_ms": t / 3},
     "bully": lambda t: {"leader_timeout_ms": t, "heartbeat_interval_ms": t / 3},
@@ -75,13 +75,13 @@ _FIFO = ("le_lann", "franklin", "peterson")
 def comparable(
     name: str, nodes: int = NODES, timeout_ms: float = TIMEOUT_MS, **options: Any
 ) -> Protocol:
-    """A protocol with time-outs that can be compared with the others'.
+    """Returns a protocol whose timeouts are comparable with those of the others.
 
     Args:
         name: Its name in the catalogue.
         nodes: How many members.
-        timeout_ms: Silence after which a leader is suspected; a sign of life is due about every
-            third of it. Where the protocol draws time-outs, it is the least.
+        timeout_ms: How long a leader may be silent before it is suspected. Heartbeats are sent
+            about three times in this period. For random timeouts, this is the minimum.
         options: Further options of the protocol.
 
     Raises:
@@ -98,8 +98,8 @@ class Subject:
 
     Attributes:
         label: What tells it from the others.
-        given: The protocol as it is; None: of the catalogue, by label, with comparable time-outs.
-        timeout_ms: Those time-outs.
+        given: The protocol as it is; None: of the catalogue, by label, with comparable timeouts.
+        timeout_ms: Those timeouts.
     """
 
     label: str

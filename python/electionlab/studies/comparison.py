@@ -1,7 +1,7 @@
-"""One measured table for all protocols: what each guarantees, how fast it is, and what it costs.
+"""Measures what each protocol guarantees, how fast it is, and what it costs.
 
-Every number comes from runs of the engine under the same network, with time-outs that are made
-comparable, and stands beside its seed, its number of runs and a 95 % confidence interval.
+All protocols run on the same network with comparable timeouts. Every result comes with its seed,
+its number of runs and a 95 % confidence interval.
 """
 
 from __future__ import annotations
@@ -40,18 +40,17 @@ class Comparison:
     """Protocols side by side; see `compare`.
 
     Attributes:
-        measurements: Every figure.
-        orders: By protocol: the order that its messages per failover (or, of one that elects once,
-            per election) grow with.
-        other_orders: The same of a second cost: in the worst order that was tried, of a ring;
-            with one proposer, of Paxos.
-        abouts: By protocol: what the catalogue says.
-        nodes: Members, of every figure that is not over the sizes.
+        measurements: All measurements.
+        orders: For each protocol, how the messages per election grow with the cluster size.
+        other_orders: The same for special cases: the worst ring order tried, or Paxos with one
+            proposer.
+        abouts: The catalogue entry of each protocol.
+        nodes: The cluster size, except in measurements that vary it.
         timeout_ms: Silence after which a leader was suspected.
-        seed: Seed of the first run of each figure.
-        runs: Runs under each kind of trouble.
+        seed: The seed of the first run of each measurement.
+        runs: The number of runs per fault.
         trials: Failovers, or elections, measured at `nodes` members.
-        hours: Hours of rare trouble.
+        hours: The simulated hours of rare, mixed faults.
     """
 
     def __init__(self, found: Sequence[Bench], plan: Plan) -> None:
@@ -74,7 +73,7 @@ class Comparison:
     frame = Renamed("to_frame()")
 
     def to_frame(self) -> pd.DataFrame:
-        """A row for each figure, with the columns of `Measurement`."""
+        """Returns one row per measurement, with the columns of `Measurement`."""
         return frame_of(self.measurements)
 
     @property
@@ -85,16 +84,16 @@ class Comparison:
     def measurement(
         self, protocol: str, measure: str, fault: str = "", nodes: int | None = None
     ) -> Measurement:
-        """One figure.
+        """Returns one measurement.
 
         Args:
-            protocol: Its name.
-            measure: Which figure; the frame lists them.
-            fault: Under which trouble; "" for none.
-            nodes: Members; None: `nodes` of the comparison.
+            protocol: The name of the protocol.
+            measure: The name of the measure. `to_frame` lists them all.
+            fault: The name of the fault, or "" for none.
+            nodes: The cluster size. By default, that of the comparison.
 
         Raises:
-            ValueError: There is no such figure.
+            ValueError: There is no such measurement.
         """
         nodes = self.nodes if nodes is None else nodes
         found = self._by_key.get((protocol, measure, fault, nodes))
@@ -105,14 +104,11 @@ class Comparison:
         return found
 
     def fails_over(self, protocol: str) -> bool:
-        """Whether it replaces a crashed leader, and was tried under trouble that goes on."""
+        """Returns whether the protocol replaces a crashed leader."""
         return bool(self.abouts[protocol]["fails_over"])
 
     def verdict(self, protocol: str, fault: str) -> str:
-        """What was seen of uniqueness and liveness under a fault, in a few words.
-
-        In brackets: 95 % confidence.
-        """
+        """Summarizes uniqueness and liveness under a fault, with 95 % intervals in brackets."""
         if not self.fails_over(protocol):
             return self._ending(protocol, fault)
         both = self.measurement(protocol, "runs_with_two_leaders_at_once", fault)
@@ -121,19 +117,19 @@ class Comparison:
         share = self.measurement(protocol, "time_with_two_leaders", fault)
         splits = self.measurement(protocol, "two_leaders_at_once_per_h", fault)
         if both.value > 0 and share.value > 0:
-            words = f"two at once {_percent(share)} of the time"
+            words = f"two leaders {_percent(share)} of the time"
         elif both.value > 0:
-            words = "acts on for an instant after waking" if fault == "pause" else "two an instant"
-            words += f", {_compact(splits)} an hour"
+            words = "two leaders for an instant" + (" after waking" if fault == "pause" else "")
+            words += f", {_compact(splits)} per hour"
         elif self.measurement(protocol, "leader_changes_per_h", fault).value == 0:
-            words = "not tried: the leader never changed"
+            words = "not tested: the leader never changed"
         else:
             words = f"one leader (two in {_percent(both)} of the runs)"
         if both.value > 0 and not math.isnan(epoch.value):
             words += (
                 ", one per epoch"
                 if epoch.value == 0
-                else f", of one epoch in {_percent(epoch)} of the runs"
+                else f", in the same epoch in {_percent(epoch)} of the runs"
             )
         stale = self._by_key.get(
             (protocol, "stale_writes_per_1000_fencing_none", fault, self.nodes)
@@ -159,9 +155,9 @@ class Comparison:
         )
 
     def table(self) -> pd.DataFrame:
-        """A row for each protocol, in words and rounded figures; the exact ones are in `frame`.
+        """Returns one row per protocol, with rounded values and 95 % intervals in brackets.
 
-        In brackets: 95 % confidence.
+        Use `to_frame` for the exact values.
         """
         import pandas as pd
 
@@ -173,8 +169,8 @@ class Comparison:
             fails_over = self.fails_over(name)
             cost = self.measurement(name, "failover_messages" if fails_over else "first_messages")
             row["messages per election"] = _compact(cost)
-            row["they grow as"] = str(self.orders[name])
-            row["second figure"] = self._second(name)
+            row["growth"] = str(self.orders[name])
+            row["special case"] = self._second(name)
             row["closed form"] = self.abouts[name]["cost"]
             for title, key in (
                 ("detection ms", "detection_ms"),
@@ -191,16 +187,16 @@ class Comparison:
                     for fault in PAUSES
                     if (figure := self._stale(name, fencing, fault)) is not None
                 ]
-                row[f"stale writes of 1000, fencing {fencing}"] = ", ".join(stale)
+                row[f"stale writes per 1000, fencing {fencing}"] = ", ".join(stale)
             load = self.measurement(name, "leader_share")
             row["leader's load"] = "" if math.isnan(load.value) else _percent(load)
-            row["messages/s in peace"] = _compact(self.measurement(name, "quiet_messages_per_s"))
+            row["idle messages/s"] = _compact(self.measurement(name, "quiet_messages_per_s"))
             row["unexplained changes/h"] = ""
             if fails_over:
                 row["unexplained changes/h"] = _compact(
                     self.measurement(name, "unexplained_changes_per_h", "hour")
                 )
-            row["gave no figure"] = self._failed(name)
+            row["unfinished runs"] = self._failed(name)
             rows.append(row)
         return pd.DataFrame(rows).set_index("protocol")
 
@@ -229,11 +225,11 @@ class Comparison:
         return ", ".join(failed)
 
     def familiar(self) -> pd.DataFrame:
-        """The table of lecture notes beside what was measured.
+        """Compares the usual table from lecture notes with the measurements.
 
-        Complexity is taken as messages per failover; consistency as the share of the time with two
-        leaders at once while the network splits at random, and of the runs in which two led in one
-        epoch; speed as the median downtime after a crash. In brackets: 95 % confidence.
+        Cost is the number of messages per failover. Consistency is the share of the time with two
+        leaders under random partitions, and the share of runs with two leaders in one epoch. Speed
+        is the median downtime after a crash. Brackets give 95 % intervals.
         """
         import pandas as pd
 
@@ -246,15 +242,15 @@ class Comparison:
             rows.append(
                 {
                     "protocol": name,
-                    "cost, they say": cost,
+                    "claimed cost": cost,
                     "messages per failover": _compact(self.measurement(name, "failover_messages")),
-                    "they grow as": str(self.orders[name]),
-                    "consistency, they say": consistency,
-                    "two leaders in partitions, of the time": _percent(both),
-                    "and in one epoch, of the runs": (
+                    "growth": str(self.orders[name]),
+                    "claimed consistency": consistency,
+                    "time with two leaders in partitions": _percent(both),
+                    "runs with two leaders in one epoch": (
                         "no epochs" if math.isnan(epoch.value) else _percent(epoch)
                     ),
-                    "speed, they say": speed,
+                    "claimed speed": speed,
                     "median downtime, ms": _compact(self.measurement(name, "downtime_ms_p50")),
                 }
             )
@@ -262,10 +258,10 @@ class Comparison:
 
     @property
     def heading(self) -> str:
-        """What all figures have in common, on one line."""
+        """The settings of the comparison, on one line."""
         return (
             f"n = {self.nodes}, a silent leader is suspected after {self.timeout_ms:g} ms; "
-            f"{self.trials} elections, {self.runs} runs of each trouble, {self.hours} h of all; "
+            f"{self.trials} elections, {self.runs} runs per fault, {self.hours} h of mixed faults; "
             f"from seed {self.seed}; [95 % confidence]"
         )
 
@@ -331,7 +327,7 @@ def _subjects(protocols: Any, nodes: int | None, timeout_ms: float) -> tuple[lis
     for each in chosen:
         if isinstance(each, (Protocol, UserProtocol)):
             if each.nodes != nodes:
-                raise ValueError(f"protocols={each!r}: must have {nodes} nodes as the others")
+                raise ValueError(f"protocols={each!r}: must have {nodes} nodes, like the others")
             label = each.name if isinstance(each, UserProtocol) else repr(each)
             subjects.append(Subject(label, each, timeout_ms))
         else:
@@ -360,24 +356,23 @@ def compare(
     threads: int = 0,
     progress: bool | None = None,
 ) -> Comparison:
-    """Measures the trade-offs of protocols under the same network and comparable time-outs.
+    """Measures the trade-offs of protocols under the same network and comparable timeouts.
 
     Args:
-        protocols: Names in the catalogue, which get comparable time-outs; protocols with options
-            of your own, and protocols written in Python, which are taken as they are, at their own
-            size. None: all of the catalogue.
-        nodes: Members, 3 to 64; None: as the protocols that are given, or 5.
-        timeout_ms: Silence after which a leader is suspected; see `comparable`. What the trouble
-            is scaled by.
-        runs: Runs for each kind of trouble.
-        trials: Elections measured at ``nodes`` members; a fifth of it at the other sizes.
-        hours: Runs of an hour for stability.
-        seed: Seed of the first run of each figure; 0 and up.
-        threads: How many runs at once; 0: as many as there are cores.
-        progress: Whether to show a progress bar; None: if it takes longer than 2 s.
+        protocols: Names or protocol objects. Names get comparable timeouts, and objects are used
+            unchanged. By default, the whole catalogue.
+        nodes: The cluster size, 3 to 64. By default, that of the given objects, or 5.
+        timeout_ms: How long a leader may be silent before it is suspected (see `comparable`). The
+            faults are scaled to it.
+        runs: The number of runs per fault.
+        trials: The number of elections at size ``nodes``. Other sizes get a fifth as many.
+        hours: The number of one-hour runs that measure stability.
+        seed: The seed of the first run of each measurement, at least 0.
+        threads: The number of threads, or 0 for one per core.
+        progress: Whether to show a progress bar. By default, one appears after 2 s.
 
     Returns:
-        The figures, each with its seed, its number of runs and its 95 % confidence interval.
+        The measurements, each with its seed, number of runs and 95 % confidence interval.
 
     Raises:
         ValueError: An argument is out of range, or a protocol unknown.
@@ -390,7 +385,7 @@ def compare(
     seed = whole_number("seed", seed, 0, 2**62)
     threads = whole_number("threads", threads, 0, 1024)
     steps = itertools.count(1)
-    with counted(progress, "figure") as told:
+    with counted(progress, "step") as told:
         plan = Plan(
             nodes, timeout_ms, runs, trials, hours, seed, threads,
             lambda: told(next(steps), len(subjects) * STEPS),

@@ -1,4 +1,4 @@
-"""What an election costs without other trouble: messages, time, load, and how the cost grows."""
+"""The cost of an undisturbed election in messages, time and load, and how it grows."""
 
 from __future__ import annotations
 
@@ -16,13 +16,13 @@ from electionlab.studies.comparable import DELAY_MS, UNPOLLED, Subject
 
 @dataclasses.dataclass(frozen=True)
 class Election:
-    """A cold start, a quiet leadership and a failover of one run; NaN: it did not come to that.
+    """The cold start, idle period and failover of one run. Stages not reached are NaN.
 
     Attributes:
         first_ms: From the cold start until all agree.
         first_messages: Sent until then, of all kinds.
         messages: Sent because of a crash of the leader, until all agree again.
-        detection_ms: From the crash until somebody stands.
+        detection_ms: From the crash until a node runs for election.
         election_ms: From there until somebody leads.
         downtime_ms: From the crash until all agree.
         leader_share: Share of a quiet leadership's messages that the leader sends or gets.
@@ -40,7 +40,7 @@ class Election:
 
 
 def measure_election(subject: Subject, nodes: int, patience_ms: float, seed: int) -> Election:
-    """One run: a cold start, nine time-outs of peace, a crash of the leader, the next election."""
+    """Measures a cold start, nine timeouts without faults, and a failover."""
     fails_over = subject.about["fails_over"]
     cluster = Cluster(
         subject.make(nodes, seed), network=subject.network, seed=seed, record=fails_over
@@ -130,13 +130,12 @@ def _crash_leader(cluster: Cluster, patience_ms: float, *, agreed: bool) -> Fail
 def caused(
     cluster: Cluster, peace: Cluster, leader: int, crashed_ms: float, elected_ms: float
 ) -> dict[str, int]:
-    """Messages that a leader's crash has caused, by kind.
+    """Counts the messages that a leader's crash caused, by kind.
 
-    Those that the others have sent since then, less those that they sent in the same time of the
-    same run without the crash: pings and polls that go on are no cost of an election. From when
-    somebody leads he sends what a leader sends, and no longer what a follower does, so that then
-    each kind counts as far as it is more than in peace. So do, at any time, messages of members to
-    the dead; what a service tells the dead (that their connection is closed) does not count.
+    It subtracts what the other nodes send in the same run without the crash, so routine pings and
+    polls cancel out. A new leader stops sending follower messages, so after the election only
+    increases count. The same holds throughout for messages from members to the crashed node.
+    Messages from a service to the crashed node do not count.
     """
     found: Counter[str] = Counter()
     for begin_ms, end_ms, led in (

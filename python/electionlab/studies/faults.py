@@ -1,4 +1,4 @@
-"""The kinds of trouble that elections are tried under, drawn for each run from its seed."""
+"""The faults under which protocols are compared. Each run draws them from its seed."""
 
 from __future__ import annotations
 
@@ -15,15 +15,15 @@ from electionlab.studies.comparable import DELAY_MS
 
 @dataclasses.dataclass(frozen=True)
 class FaultContext:
-    """What a fault is drawn for.
+    """The settings of the run for which faults are drawn.
 
     Attributes:
-        timeout_ms: What it is scaled by: the time-out; of a protocol that elects once, the time
-            that an election takes.
-        end_ms: When the trouble ends.
-        members: Nodes that take part in the election: 1 to this.
-        actors: Members and services together; a resource is none of them.
-        seed: Of the run.
+        timeout_ms: The time scale: the timeout or, if the protocol elects only once, the length of
+            an election.
+        end_ms: When the faults end.
+        members: The number of nodes that take part in the election.
+        actors: The number of members and services, not counting a resource.
+        seed: The seed of the run.
     """
 
     timeout_ms: float
@@ -39,7 +39,7 @@ class FaultContext:
 
 @dataclasses.dataclass(frozen=True)
 class FaultClass:
-    """A kind of trouble that a protocol's guarantee is tried under.
+    """A kind of fault under which a protocol is tested.
 
     Attributes:
         name: "crash", "late", "partition", "pause", "drift".
@@ -69,8 +69,8 @@ def cuts(given: FaultContext, every: float = 8, lasts: float = 4) -> list[Action
 
     Args:
         given: For whom.
-        every: Mean time from the begin of one to the begin of the next, in time-outs.
-        lasts: How long one lasts on average, in time-outs; half a time-out at least.
+        every: Mean time from the begin of one to the begin of the next, in timeouts.
+        lasts: How long one lasts on average, in timeouts; half a timeout at least.
     """
     draw, t, now = given.stream("cuts"), given.timeout_ms, 0.0
     found: list[Action] = []
@@ -85,7 +85,7 @@ def cuts(given: FaultContext, every: float = 8, lasts: float = 4) -> list[Action
 
 
 def again(action: Action, given: FaultContext, *, every: float, lasts: float) -> Action:
-    """An action at random times, in time-outs; three members are always up."""
+    """An action at random times, in timeouts; three members are always up."""
     t = given.timeout_ms
     return actions.at_random(
         action,
@@ -152,38 +152,38 @@ FAULTS: dict[str, FaultClass] = {
     for fault in (
         FaultClass(
             "crash",
-            "a random node crashes about every 4 time-outs and is down for about 2",
+            "a random node crashes about every 4 timeouts and is down for about 2",
             lambda given: {"actions": [again(actions.crash("random"), given, every=4, lasts=2)]},
-            "a random node crashes during the election and is down for as long as one takes",
+            "a random node crashes during the election and is down for the length of one election",
             _crash_once,
         ),
         FaultClass(
             "late",
-            "3 % of the messages take about two time-outs, beyond the bound that some assume; "
-            "the leader crashes about every 8, and the network splits as in partition",
+            "3 % of the messages take about two timeouts, longer than some protocols assume; "
+            "the leader crashes about every 8 timeouts, and the network splits as in partition",
             _late,
             "3 % of the messages take about as long as two elections",
             lambda given: {"actions": _late_links(given)},
         ),
         FaultClass(
             "partition",
-            "about every 8 time-outs, for about 4, the network splits: every member and every "
+            "about every 8 timeouts, for about 4, the network splits: every member and every "
             "service is on a random side",
             lambda given: {"actions": cuts(given)},
-            "during the election the network splits at random, for as long as two take",
+            "during the election the network splits at random, for the length of two elections",
             _cut_once,
         ),
         FaultClass(
             "pause",
-            "the leader stands still about every 8 time-outs, for about 3",
+            "the leader pauses about every 8 timeouts, for about 3",
             lambda given: {"actions": [again(actions.pause("leader"), given, every=8, lasts=3)]},
-            "a random node stands still during the election, for as long as two take",
+            "a random node pauses during the election, for the length of two elections",
             _pause_once,
         ),
         FaultClass(
             "drift",
             "every clock runs up to 20 % fast or slow; the leader crashes about every 8 "
-            "time-outs, and the network splits as in partition",
+            "timeouts, and the network splits as in partition",
             _drift,
             "every clock runs up to 20 % fast or slow",
             lambda given: {"machine": _DRIFTING},

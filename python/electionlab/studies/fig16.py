@@ -52,15 +52,15 @@ LOGS: tuple[tuple[int, int], ...] = ((1, 2), (1, 2), (1, 2), (1, 1), (1, 1))
 
 @dataclasses.dataclass(frozen=True, kw_only=True)
 class Model:
-    """What the servers and links are like; the rest of the experiment is fixed.
+    """The timing of servers and links. The rest of the experiment is fixed.
 
     Attributes:
         name: For titles and tables.
-        one_way_delay_ms: Of every message, drawn anew.
-        write_delay_ms: Of every durable write (a new term or a vote), drawn anew.
+        one_way_delay_ms: The delay, drawn for each message.
+        write_delay_ms: The time to write a term or a vote to disk, drawn for each write.
         processing_ms: Time to handle a message; a server handles one after the other.
         timer_lateness_ms: How late an expired timer is handled.
-        clock_drift_ppm: Range of the servers' clock rates, drawn once a trial for each.
+        clock_drift_ppm: The range of clock drift, drawn for each server in each trial.
         timeout_policy: How a timeout is drawn; see ``Raft``.
     """
 
@@ -122,7 +122,7 @@ class Published:
 
     @property
     def ks_limit(self) -> float:
-        """Distance that a sample of that many trials passes by chance in 5 % of cases at most."""
+        """The distance that a sample of this size exceeds by chance at most 5 % of the time."""
         return 1.36 / math.sqrt(self.trials)
 
 
@@ -208,24 +208,25 @@ def run(
     model: Model = FITTED,
     horizon_ms: float = HORIZON_MS,
 ) -> Fig16:
-    """Crashes the leader again and again, and measures how long nobody replaces it.
+    """Crashes the leader in many trials, and measures how long it takes to replace it.
 
-    Five servers; at time 0 all have just handled the leader's heartbeat. The leader crashes at a
-    uniformly random moment of its heartbeat interval, which is half the minimum timeout. Two of the
-    four survivors have logs too short to win. A trial ends when all four name the new leader.
+    There are five servers, and at time 0 all have just handled a heartbeat. The leader crashes at a
+    uniformly random moment in its heartbeat interval, which is half the minimum timeout. Two of the
+    four survivors have logs that are too short to win. A trial ends when all four follow the new
+    leader.
 
     Args:
-        trials: How many for each curve, 1 and up.
-        seed: Fixes every trial, whatever the number of threads; 0 and up.
-        curves: Ranges of the election timeout, "150-300"; None: all ten of the figure. Others than
-            those of the figure are run too, and have nothing published beside them.
-        threads: How many; 0: all cores.
-        progress: Whether to show a progress bar; None: if it takes longer than 2 s.
+        trials: The number of trials per curve, at least 1.
+        seed: Determines every trial, regardless of the number of threads. At least 0.
+        curves: Election timeout ranges such as "150-300". By default, the ten in the paper. Other
+            ranges work too, but have no published curve.
+        threads: The number of threads, or 0 for one per core.
+        progress: Whether to show a progress bar. By default, one appears after 2 s.
         model: What servers and links are like.
-        horizon_ms: A trial without a leader so long after the crash is given up.
+        horizon_ms: A trial is abandoned if it has no leader this long after the crash.
 
     Returns:
-        The times of every trial; after Ctrl-C, of those that were finished.
+        The downtime of every trial. After Ctrl-C, only finished trials are included.
 
     Raises:
         ValueError: An argument is out of range; the message names it.
@@ -266,8 +267,8 @@ class Fig16:
     Attributes:
         seed: The seed they came from.
         model: What servers and links were like.
-        downtime_ms: By curve: shape (trials,), float64, milliseconds from the crash until every
-            survivor named the new leader; NaN for a trial that was given up.
+        downtime_ms: For each curve, a float64 array with the time from the crash until all
+            survivors follow the new leader. Abandoned trials are NaN.
         sweep: The sweep that ran them.
     """
 
@@ -283,12 +284,12 @@ class Fig16:
 
     @property
     def interrupted(self) -> bool:
-        """Whether Ctrl-C ended it early; what was finished is here."""
+        """Whether Ctrl-C stopped the experiment early. Finished trials are kept."""
         return self.sweep.interrupted
 
     @property
     def censored(self) -> dict[str, int]:
-        """By curve: trials that were given up."""
+        """The number of abandoned trials in each curve."""
         return {c: int(np.count_nonzero(np.isnan(t))) for c, t in self.downtime_ms.items()}
 
     def __repr__(self) -> str:
@@ -321,14 +322,14 @@ class Fig16:
         )
 
     def summary(self) -> pd.DataFrame:
-        """The curves beside the published ones.
+        """Compares the simulated curves with the published ones.
 
         Returns:
-            A line for each curve: trials, mean_ms, min_ms, p50_ms, p99_ms, max_ms, censored (share
-            of trials given up), the same as published_..., ks (see `ks_distance`) and ks_limit
-            (what 95 % of samples as large as the published one keep, if the model were true).
-            Quantiles are over all trials, NaN where the trial of that rank was given up; mean and
-            maximum are of the others. NaN in the published columns: not in the figure.
+            One row per curve, with trials, mean_ms, min_ms, p50_ms, p99_ms, max_ms, censored (the
+            share of abandoned trials), the matching published_... columns, ks (see `ks_distance`)
+            and ks_limit (see `Published.ks_limit`). Quantiles cover all trials, and are NaN if they
+            fall on an abandoned one. The mean and maximum cover only finished trials. Published
+            columns are NaN for curves that are not in the paper.
         """
         import pandas as pd
 
@@ -394,8 +395,8 @@ class Fig16:
         """Both panels, simulated as lines, published as marks.
 
         Args:
-            ax: Two axes, for the top and the bottom panel; None for those of a new figure.
-            size: What a new figure is for: "screen", "paper" or "slide"; None: a screen.
+            ax: Two axes, for the top and the bottom panel, or None for a new figure.
+            size: The format of a new figure: "screen" (the default), "paper" or "slide".
         """
         from electionlab.studies.fig16_pictures import plot_fig16
 

@@ -32,15 +32,14 @@ def plot_fig16(
     ax: tuple[Axes, Axes] | None = None,
     size: Size | None = None,
 ) -> tuple[Axes, Axes]:
-    """Both panels of the figure: the share of trials that had found a leader after so long.
+    """Draws both panels of the figure, which show the distribution of the downtime.
 
     Args:
-        result: What `electionlab.studies.fig16.run` returned. Curves that are not in the figure
-            stand in the top panel.
+        result: The result of `electionlab.studies.fig16.run`. Extra curves go in the top panel.
         panels: Curves of the top and of the bottom panel.
         known: The published curves by name.
-        ax: Two axes, for the top and the bottom panel; None for those of a new figure.
-        size: What a new figure is for: "screen", "paper" (7 inches) or "slide"; None: a screen.
+        ax: Two axes, for the top and the bottom panel, or None for a new figure.
+        size: The format of a new figure: "screen" (the default), "paper" or "slide".
 
     Returns:
         The two axes: time without a leader in ms to the right (logarithmic), cumulative percent of

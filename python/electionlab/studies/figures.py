@@ -1,4 +1,4 @@
-"""Figures of a measurement: values with their confidence intervals and where they come from."""
+"""Measured values with their confidence intervals."""
 
 from __future__ import annotations
 
@@ -22,20 +22,20 @@ Figure = tuple[float, float, float, int, int]
 
 @dataclasses.dataclass(frozen=True)
 class Measurement:
-    """One figure of a comparison, with where it comes from.
+    """One measured value, and how it was obtained.
 
     Attributes:
-        protocol: Its name.
+        protocol: The name of the protocol.
         requirement: What it is about: "uniqueness", "liveness", "speed", "cost", ...
-        measure: Which figure; units are in its name.
-        fault: Under which trouble; "" for none.
-        nodes: Members.
-        value: The figure; NaN: there is none.
+        measure: The name of the measure, including its unit.
+        fault: The name of the fault, or "" for none.
+        nodes: The cluster size.
+        value: The value, or NaN if there is none.
         low: Lower end of the 95 % confidence interval.
         high: Its upper end.
-        runs: From how many runs.
-        failed: How many more there were that gave no such figure, as it did not come to that.
-        seed: Seed of the first; the others follow.
+        runs: The number of runs that produced a value.
+        failed: The number of further runs that produced none.
+        seed: The seed of the first run. The other runs use the following seeds.
     """
 
     protocol: str
@@ -58,7 +58,7 @@ class Measurement:
 
 
 def frame_of(measurements: Sequence[Measurement]) -> pd.DataFrame:
-    """A row for each figure, with the columns of `Measurement`."""
+    """Returns one row per measurement, with the columns of `Measurement`."""
     import pandas as pd
 
     return pd.DataFrame([vars(one) for one in measurements])

@@ -63,7 +63,7 @@ class Bench:
 
     Attributes:
         subject: What was measured.
-        found: Every figure.
+        found: All measurements.
         growth: The order that its messages grow with.
         other_growth: The same of a second cost; None: it has none.
     """

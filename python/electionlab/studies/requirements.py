@@ -1,8 +1,4 @@
-"""What elections are asked for, measured while things go wrong.
-
-Uniqueness, liveness, fault tolerance, performance and stability, with agreement and fairness
-beside them, under each of the faults that are tried.
-"""
+"""Measures how well a protocol meets the requirements of an election under faults."""
 
 from __future__ import annotations
 
@@ -152,10 +148,10 @@ def ending(
     Args:
         subject: What elects.
         fault: A name of `FAULTS`.
-        nodes: Members.
+        nodes: The cluster size.
         election_ms: What an election takes without trouble.
         patience_ms: Time to finish.
-        seed: Of the run.
+        seed: The seed of the run.
 
     Returns:
         ``leaders``: how many nodes act as leader; ``agreed``: whether all name the one that does.
@@ -187,7 +183,7 @@ class Requirements:
 
     Attributes:
         protocol: What was tried.
-        measurements: Every figure.
+        measurements: All measurements.
         effects: By fault: how many actions took effect in all runs together.
     """
 
@@ -205,7 +201,7 @@ class Requirements:
     frame = Renamed("to_frame()")
 
     def to_frame(self) -> pd.DataFrame:
-        """A row for each figure, with the columns of `Measurement`."""
+        """Returns one row per measurement, with the columns of `Measurement`."""
         return frame_of(self.measurements)
 
     def __str__(self) -> str:
@@ -237,30 +233,30 @@ def requirements(
     threads: int = 0,
     progress: bool | None = None,
 ) -> Requirements:
-    """Measures what an election is asked for, under trouble.
+    """Measures how well a protocol meets the requirements of an election under faults.
 
-    Each run has ``seconds`` of trouble; then every fault ends, and the cluster has ``patience_s``
-    to agree. Uniqueness, liveness, fault tolerance, performance and stability are the five
-    requirements; agreement and fairness stand beside them. docs/compare.md defines each figure.
+    Each run has ``seconds`` of faults. Then all faults end, and the cluster has ``patience_s`` to
+    agree. The report covers uniqueness, liveness, fault tolerance, performance, stability,
+    agreement and fairness. docs/compare.md defines each measure.
 
     Args:
-        protocol: With its options; one of the catalogue or a `UserProtocol`.
+        protocol: A built-in protocol or a `UserProtocol`.
         faults: Names of `FAULTS`; or a dictionary from a name of yours to arguments of `Cluster`
             (``{"lossy": {"network": el.Network(loss_probability=0.2)}}``), or to a function that
             gives them for a seed.
-        plan: A fault plan of yours, as arguments of `Cluster`, beside `faults`.
-        network: The links, where the trouble does not say otherwise; None: delays of 5 to 10 ms.
-        machine: What nodes run on, where the trouble does not say otherwise.
-        runs: How many for each fault, 1 and up.
-        seconds: Simulated time under trouble, above 0.
+        plan: An additional fault plan, as arguments of `Cluster`.
+        network: The network, unless a fault overrides it. By default, delays are 5 to 10 ms.
+        machine: The machine of every node, unless a fault overrides it.
+        runs: The number of runs per fault, at least 1.
+        seconds: The simulated time with faults. Must be positive.
         patience_s: Simulated time to agree afterwards, above 0.
-        timeout_ms: What the faults of `FAULTS` are scaled by.
+        timeout_ms: The time scale of the faults in `FAULTS`.
         seed: Seed of the first run; run i has seed + i.
-        threads: How many at once; 0: as many as there are cores.
-        progress: Whether to show a progress bar; None: if it takes longer than 2 s.
+        threads: The number of threads, or 0 for one per core.
+        progress: Whether to show a progress bar. By default, one appears after 2 s.
 
     Returns:
-        The figures, each with its 95 % confidence interval.
+        The measurements, each with its 95 % confidence interval.
 
     Raises:
         ValueError: An argument is out of range, or a fault is unknown.

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
 # Okabe and Ito (2008); a mark of its own for each says the same without colour.
 _LOOKS = {
-    "fixed": ("#000000", "o", "fixed time-out"),
+    "fixed": ("#000000", "o", "fixed timeout"),
     "nfd_s": ("#0072B2", "s", "NFD-S"),
     "nfd_e": ("#009E73", "^", "NFD-E"),
     "phi": ("#D55E00", "D", "phi accrual"),
@@ -95,7 +95,7 @@ def draw_detector_curve(
 
 
 def _lowest(curve: DetectorCurve) -> float:
-    """The lowest rate that is drawn; the closed form goes on for ever."""
+    """The lowest rate that is drawn; the closed form goes on forever."""
     rates = curve.figures[["mistakes_per_s", "mistakes_high_per_s"]].to_numpy()
     return float(rates[rates > 0].min())
 

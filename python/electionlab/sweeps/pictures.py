@@ -1,4 +1,4 @@
-"""What a sweep has measured: distributions, curves over a swept value, maps over two."""
+"""Pictures of a sweep: distributions, curves over one parameter, and heat maps over two."""
 
 from __future__ import annotations
 
@@ -120,13 +120,13 @@ def _setting(values: Mapping[str, Any], without: Sequence[str] = ()) -> str:
 def plot_sweep_ecdf(
     result: Sweep, measure: str, *, ax: Axes | None = None, size: Size | None = None, **options: Any
 ) -> Axes:
-    """The share of the trials in which a measure was at most x, a curve for each point.
+    """Draws the distribution of a measure, with one curve per point of the sweep.
 
     Args:
-        result: The sweep; at most seven points, `Sweep.at` picks some.
-        measure: Which column.
-        ax: Axes to draw on; None for those of a new figure.
-        size: What a new figure is for: "screen", "paper" (7 inches) or "slide"; None: a screen.
+        result: A sweep with at most seven points. Use `Sweep.at` to select some.
+        measure: The name of the measure.
+        ax: Axes to draw on, or None for a new figure.
+        size: The format of a new figure: "screen" (the default), "paper" or "slide".
         options: For `electionlab.look.plot_ecdf`: confidence, log, legend.
 
     Raises:
@@ -188,22 +188,21 @@ def plot_sweep_lines(
     ax: Axes | None = None,
     size: Size | None = None,
 ) -> Axes:
-    """A figure with its 95 % interval over a swept value, the closed form beside it.
+    """Draws a statistic and its 95 % interval against a swept parameter.
 
     Args:
         result: The sweep.
-        x: Which swept name to the right; ranges and names stand side by side. The others make a
-            curve each, at most seven.
-        measure: Which column.
-        statistic: What of it; see `Sweep.estimate`.
-        formula: What the figure should be, drawn dashed where it is known: a name in
-            `electionlab.sweeps.formulas.FORMULAS`, or a function of the swept values of a point.
-        pool: Swept names whose trials are taken together.
-        ax: Axes to draw on; None for those of a new figure.
-        size: What a new figure is for: "screen", "paper" (7 inches) or "slide"; None: a screen.
+        x: The parameter on the x axis. Each combination of the others gets a curve, up to seven.
+        measure: The name of the measure.
+        statistic: The statistic to draw; see `Sweep.estimate`.
+        formula: The expected value, drawn as a dashed line. Either a name in
+            `electionlab.sweeps.formulas.FORMULAS`, or a function of a point's swept values.
+        pool: The parameters whose trials are pooled.
+        ax: Axes to draw on, or None for a new figure.
+        size: The format of a new figure: "screen" (the default), "paper" or "slide".
 
     Returns:
-        The axes. A figure that cannot be told, as too many trials never got there, is left out.
+        The axes. A point is left out if too few of its trials finished to estimate it.
 
     Raises:
         ValueError: A name, measure, statistic or formula is unknown, or there are too many curves.
@@ -223,7 +222,7 @@ def plot_sweep_lines(
     if len(curves) > _MOST_CURVES:
         raise ValueError(
             f"x={x!r}: the other swept values make {len(curves)} curves; must be at most "
-            f"{_MOST_CURVES}: at() picks some, pool= takes some together"
+            f"{_MOST_CURVES}: at() picks some, pool= combines some"
         )
     places, labels = _places(list(order.values()))
     place = dict(zip(order, places, strict=True))
@@ -341,16 +340,16 @@ def plot_sweep_heatmap(
     ax: Axes | None = None,
     size: Size | None = None,
 ) -> Axes:
-    """A figure over two swept values, in colours and in digits with the ends of its interval.
+    """Draws a statistic over two swept parameters as a heat map.
 
     Args:
-        result: The sweep; each pair of values at most once.
-        x: Which swept name to the right.
-        y: Which swept name upwards.
-        measure: Which column.
-        statistic: What of it; see `Sweep.estimate`.
-        ax: Axes to draw on; None for those of a new figure.
-        size: What a new figure is for: "screen", "paper" (7 inches) or "slide"; None: a screen.
+        result: A sweep that has each pair of values at most once.
+        x: The parameter on the x axis.
+        y: The parameter on the y axis.
+        measure: The name of the measure.
+        statistic: The statistic to draw; see `Sweep.estimate`.
+        ax: Axes to draw on, or None for a new figure.
+        size: The format of a new figure: "screen" (the default), "paper" or "slide".
 
     Raises:
         ValueError: A name, measure or statistic is unknown, or a pair of values is there twice.
@@ -358,7 +357,7 @@ def plot_sweep_heatmap(
     _check_measure(result, measure)
     _check_names(result, x=x, y=y)
     if x == y:
-        raise ValueError(f"y={y!r}: must be another name than x")
+        raise ValueError(f"y={y!r}: must differ from x")
     columns, rows = (
         _sorted({_key(p.values[name]): p.values[name] for p in result.points}) for name in (x, y)
     )

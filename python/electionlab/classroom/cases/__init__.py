@@ -1,4 +1,4 @@
-"""Use cases and known hard cases of leader election, each one to run, to read and to look at."""
+"""Runnable use cases and known hard cases of leader election."""
 
 from electionlab.classroom.cases import hard, work
 from electionlab.classroom.cases.case import Case, CaseResult, Cases
@@ -8,7 +8,7 @@ from electionlab.classroom.cases.panels import Bars, Holders, Panel, Shares, Tim
 #:
 #: >>> import electionlab as el
 #: >>> el.cases["herd"].title
-#: 'The herd at a leader\'s death'
+#: 'The herd effect after a leader crashes'
 cases: Cases = Cases(
     {one.name: one for part in (work, hard) for one in vars(part).values() if isinstance(one, Case)}
 )

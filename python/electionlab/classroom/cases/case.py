@@ -1,4 +1,4 @@
-"""What a case is: a question, runs with and without the cure, measured facts."""
+"""A case asks a question, and answers it by measuring runs with and without a fix."""
 
 from __future__ import annotations
 
@@ -29,11 +29,11 @@ Fact = int | float | str
 
 @dataclasses.dataclass(frozen=True, kw_only=True)
 class Findings:
-    """What playing a case gives.
+    """The results of a case's runs.
 
     Attributes:
-        facts: Measured, with the unit in the name, in the order in which they are told.
-        clusters: The runs of the told seed, by label.
+        facts: The measured values in display order. Each name includes its unit.
+        clusters: The example runs, by label.
         panels: What a picture shows, top to bottom.
     """
 
@@ -43,20 +43,20 @@ class Findings:
 
 
 def findings(facts: dict[str, Fact], clusters: dict[str, Cluster], *panels: Panel) -> Findings:
-    """What playing a case gives."""
+    """Collects the results of a case's runs."""
     return Findings(facts=facts, clusters=clusters, panels=panels)
 
 
 @dataclasses.dataclass(frozen=True, kw_only=True)
 class CaseResult:
-    """A case that was run.
+    """The result of running a case.
 
     Attributes:
-        case: Which.
-        seed: Of the clusters; rates are over this seed and those that follow.
-        runs: How many runs a rate is over.
-        facts: What was measured, by name with unit, in the order in which it is told.
-        clusters: The runs of the told seed, by label.
+        case: The case.
+        seed: The seed of the example runs. Rates use this seed and the following ones.
+        runs: The number of runs behind each rate.
+        facts: The measured values in display order. Each name includes its unit.
+        clusters: The example runs, by label.
         panels: What `plot` draws, top to bottom.
     """
 
@@ -68,11 +68,11 @@ class CaseResult:
     panels: tuple[Panel, ...]
 
     def plot(self, *, ax: Sequence[Axes] | None = None, size: Size | None = None) -> list[Axes]:
-        """Draws the case: its runs with and without the cure, one panel each.
+        """Draws the case: its runs with and without the fix, one panel each.
 
         Args:
-            ax: As many axes as there are `panels`; None for those of a new figure.
-            size: What a new figure is for: "screen", "paper" or "slide"; None: a screen.
+            ax: As many axes as there are `panels`, or None for a new figure.
+            size: The format of a new figure: "screen" (the default), "paper" or "slide".
 
         Returns:
             The axes.
@@ -97,13 +97,13 @@ class Case:
     """A use case or a known hard case of leader election that can be run.
 
     Attributes:
-        name: In `electionlab.cases`.
+        name: Its key in `electionlab.cases`.
         title: A few words.
         kind: "use" or "hard".
-        question: What one wants to know.
-        story: What is done, what is seen, and why.
+        question: The question that the case answers.
+        story: What happens, and why.
         source: Where it was described first, or best.
-        play: Runs it: of the seed and the number of runs of rates, what was found.
+        play: A function that takes the seed and the number of runs, and returns the findings.
     """
 
     name: str
@@ -115,11 +115,11 @@ class Case:
     play: Callable[[int, int], Findings] = dataclasses.field(repr=False)
 
     def run(self, *, seed: int = 1, runs: int = 50) -> CaseResult:
-        """Runs the case, with and without its cure.
+        """Runs the case, with and without its fix.
 
         Args:
-            seed: Of the run that is told, 0 and up; rates are over this seed and the next ones.
-            runs: How many runs a rate is over, 1 and up.
+            seed: The seed of the example runs, at least 0. Rates also use the following seeds.
+            runs: The number of runs behind each rate, at least 1.
 
         Returns:
             The measured facts, the clusters and the pictures.
@@ -137,7 +137,7 @@ class Case:
 
 
 def case(text: str) -> Callable[[Callable[[int, int], Findings]], Case]:
-    """Makes a case of the function that plays it.
+    """Returns a decorator that turns a function into a case.
 
     Args:
         text: Paragraphs: "name (kind): title"; the question; the story; "Source: ...".
@@ -178,13 +178,13 @@ def median(values: npt.ArrayLike) -> float:
 def measure(
     seed: int, runs: int, play: Callable[..., T], read: Callable[[T], Mapping[str, Any]], **how: Any
 ) -> Columns:
-    """What is read off so many runs, from this seed on; ``how`` they are played."""
+    """Calls ``play(seed=..., **how)`` for consecutive seeds, and collects what `read` returns."""
     return for_each_seed(lambda number: read(play(seed=number, **how)), runs, seed=seed)
 
 
 def count(
     seed: int, runs: int, play: Callable[..., T], holds: Callable[[T], bool], **how: Any
 ) -> int:
-    """In how many of these runs something holds."""
+    """Counts the runs for which `holds` is true."""
     found = measure(seed, runs, play, lambda played: {"holds": holds(played)}, **how)
     return int(found["holds"].sum())

@@ -67,13 +67,14 @@ _SPLITS: dict[str, tuple[str, tuple[int, ...], dict[str, Any]]] = {
 @case("""
     split_brain (hard): Split brain in a partition
 
-    A cluster of five is cut into two and three. Who elects whom?
+    A cluster of five splits into groups of two and three. Which side elects a leader?
 
-    In Bully and Ring nobody counts, so each side elects its highest node: two leaders until the
-    network heals. In Raft the two of the minority stand again and again and win nothing. If the
-    old leader is in the minority it acts on in its old term beside the new one, until it hears of
-    it: at most one leader a term, and not at most one at a time. CheckQuorum has it step down by
-    itself, at about the time when the next is elected.
+    Bully and Ring do not count votes, so each side elects its highest node, and there are two
+    leaders until the network heals. In Raft, the two nodes in the minority keep running for
+    election but never win. If the old leader is in the minority, it keeps leading in its old term
+    until it hears of the new one. Raft guarantees at most one leader per term, not at most one at a
+    time. With CheckQuorum, the old leader steps down by itself at about the time its successor is
+    elected.
 
     Source: Garcia-Molina 1982, who assumes that no partition happens; Ongaro and Ousterhout 2014,
     section 5.2
@@ -93,11 +94,11 @@ def _play_split_brain(seed: int, runs: int) -> Findings:
     return findings(
         facts, clusters,
         Timeline(title="Bully: two nodes of five elect a leader of their own", cluster="bully"),
-        Timeline(title="Raft: two of five elect nobody, however often they stand",
+        Timeline(title="Raft: the minority keeps running for election but never wins",
                  cluster="raft"),
-        Timeline(title="Raft, old leader in the minority: acts on in its old term",
+        Timeline(title="Raft: an old leader in the minority keeps leading in its old term",
                  cluster="raft_old_leader_in_minority"),
-        Timeline(title="Raft with CheckQuorum: it steps down by itself",
+        Timeline(title="Raft with CheckQuorum: the old leader steps down by itself",
                  cluster="raft_check_quorum"),
     )  # fmt: skip
 
@@ -115,13 +116,14 @@ def _rejoining(seed: int, options: Mapping[str, Any], *, record: bool = True) ->
 
 
 @case("""
-    rejoining_node (hard): The rejoining node that inflates terms
+    rejoining_node (hard): A rejoining node with an inflated term
 
-    A node was alone for two seconds and comes back. Why is the leader gone?
+    A node is isolated for two seconds and then rejoins. Why does the leader step down?
 
-    Alone, it stood again and again, each time in a higher term. Back, its term is above the
-    leader's, which steps down for it although it served everybody else all the time. With PreVote
-    it asks first whether anybody would vote for it, is answered by nobody, and keeps its term.
+    While it is isolated, the node keeps running for election, each time in a higher term. When it
+    rejoins, its term is higher than the leader's, so the leader steps down although it was serving
+    all other nodes. With PreVote, the node first asks whether anyone would vote for it. It gets no
+    reply, so it keeps its term.
 
     Source: Ongaro's thesis, 2014, section 9.6
 """)
@@ -139,9 +141,10 @@ def _play_rejoining(seed: int, runs: int) -> Findings:
         )  # fmt: skip
     return findings(
         facts, clusters,
-        Timeline(title="Node 5 comes back with a high term and unseats a leader that served "
-                 "all", cluster="plain"),
-        Timeline(title="With PreVote its term stays, and nothing happens", cluster="pre_vote"),
+        Timeline(title="Node 5 rejoins with a high term and unseats the leader",
+                 cluster="plain"),
+        Timeline(title="With PreVote, node 5 keeps its term and the leader stays",
+                 cluster="pre_vote"),
     )  # fmt: skip
 
 
@@ -207,23 +210,23 @@ _VARIANTS: dict[str, dict[str, Any]] = {
 
 
 @case("""
-    prevote_deadlock (hard): PreVote alone that deadlocks
+    prevote_deadlock (hard): A deadlock with PreVote alone
 
-    A majority is connected, and yet nobody of use leads. Why?
+    A majority can communicate, but no leader can get work done. Why?
 
-    Node 5 is down, and the leader 4 reaches node 2 only; 1, 2 and 3 reach each other. With
-    PreVote alone node 2 hears the leader and refuses the others, which have two votes of five,
-    and the leader has two answers of five: a leader in office and of no use, for ever. With
-    CheckQuorum as well it steps down, node 2 hears it no more, and one of the three is elected. A
-    look at the end would find a leader in both.
+    Node 5 is down, and the leader, node 4, reaches only node 2. Nodes 1, 2 and 3 reach each other.
+    With PreVote alone, node 2 refuses to vote because it still hears the leader. Any candidate gets
+    only two of five votes, and the leader has only two of five acknowledgements, so the cluster is
+    stuck forever. With CheckQuorum as well, the leader steps down and one of the three is elected.
+    Both runs end with a leader, so checking only the final state would miss the problem.
 
     Source: Howard and Abraham 2020, after Cloudflare's outage of that year
 """)
 def _play_deadlock(seed: int, runs: int) -> Findings:
     return _partial(
         seed, runs, _VARIANTS,
-        {"pre_vote": "PreVote alone: node 2 hears the leader and refuses, nobody else can win",
-         "pre_vote_check_quorum": "With CheckQuorum: the leader steps down, another is elected"},
+        {"pre_vote": "With PreVote alone, node 2 hears the leader and blocks every election",
+         "pre_vote_check_quorum": "With CheckQuorum, the leader steps down and is replaced"},
         2_000.0, cuts=[([4], [1, 3])], leader=4, down=5,
     )  # fmt: skip
 
@@ -231,12 +234,12 @@ def _play_deadlock(seed: int, runs: int) -> Findings:
 @case("""
     partial_network (hard): A partial network in which leaders come and go
 
-    Some pairs cannot talk, but a majority is connected. Does one leader stay?
+    Some pairs of nodes cannot communicate, but a majority can. Is the leadership stable?
 
-    Node 4 reaches 2 only and node 5 reaches 3 only, while 1, 2 and 3 reach each other. Without
-    options 4 and 5, which do not hear some leader, stand in higher terms, and reach a node that
-    passes these on: leaders come and go, and no leader is acknowledged for half of the time. With
-    PreVote those who hear a leader say no, and it stays.
+    Node 4 reaches only node 2, and node 5 reaches only node 3. Nodes 1, 2 and 3 reach each other.
+    In plain Raft, node 4 or 5 cannot hear the leader, so it runs for election, and its neighbour
+    spreads the higher term. Leaders come and go, and for half of the time a majority acknowledges
+    none of them. With PreVote, nodes that hear a leader refuse, so the leader stays.
 
     Source: Howard and Abraham 2020, Raft does not guarantee liveness in the face of network
     faults
@@ -244,29 +247,29 @@ def _play_deadlock(seed: int, runs: int) -> Findings:
 def _play_partial(seed: int, runs: int) -> Findings:
     return _partial(
         seed, runs, _VARIANTS,
-        {"plain": "No option: leaders come and go, none for long",
+        {"plain": "In plain Raft, leaders come and go",
          "pre_vote_check_quorum": "PreVote and CheckQuorum: the leader stays"},
         4_000.0, cuts=[([4], [1, 3, 5]), ([5], [1, 2, 4])], leader=3,
     )  # fmt: skip
 
 
 @case("""
-    chained (hard): The chained case
+    chained (hard): Three nodes in a chain
 
-    Three nodes in a line, 2 - 1 - 3, and an end leads. What does the other end do?
+    Three nodes form a chain, 2 - 1 - 3, and one end leads. What does the other end do?
 
-    Node 3 does not hear leader 2, stands in the next term, and node 1 votes for it. Now node 2
-    does not hear the leader, and so on: dozens of leaders in ten seconds, each acknowledged while
-    it lasts. With PreVote node 1, which hears a leader, says no: one leader stays, and the other
-    end hears nobody.
+    Node 3 cannot hear the leader, node 2, so it runs for election and wins node 1's vote. Now node
+    2 cannot hear the leader and does the same. There are dozens of leaders in ten seconds, and a
+    majority acknowledges each while it lasts. With PreVote, node 1 refuses because it hears a
+    leader. That leader stays, although the other end never hears it.
 
     Source: Ng, Haridi and Carbone, Omni-Paxos, EuroSys 2023
 """)
 def _play_chained(seed: int, runs: int) -> Findings:
     return _partial(
         seed, runs, _VARIANTS,
-        {"plain": "2 - 1 - 3 in a line: the two ends unseat each other for ever",
-         "pre_vote_check_quorum": "With PreVote node 1, which hears a leader, says no"},
+        {"plain": "In the chain 2 - 1 - 3, the two ends unseat each other forever",
+         "pre_vote_check_quorum": "With PreVote, node 1 refuses and the leader stays"},
         2_000.0, cuts=[([2], [3])], nodes=3, leader=2,
     )  # fmt: skip
 
@@ -274,19 +277,20 @@ def _play_chained(seed: int, runs: int) -> Findings:
 @case("""
     quorum_loss (hard): Quorum loss: only a hub reaches a majority
 
-    Everybody reaches node 1 and nobody else. Does the leader give way to it?
+    Every node reaches only node 1. Does the leader make way for it?
 
-    The leader 3 reaches node 1 only, so it has no majority; node 1 reaches all. With PreVote
-    alone node 1 hears the leader and never stands. With CheckQuorum the leader steps down, and
-    node 1 is elected. Without options it comes to that as well, by terms that rise.
+    The leader, node 3, reaches only node 1, so it has no majority. Node 1 reaches everyone. With
+    PreVote alone, node 1 never runs for election, because it still hears the leader. With
+    CheckQuorum, the leader steps down and node 1 is elected. Plain Raft gets there too, because the
+    rising terms unseat the leader.
 
     Source: Ng, Haridi and Carbone, Omni-Paxos, EuroSys 2023
 """)
 def _play_quorum_loss(seed: int, runs: int) -> Findings:
     return _partial(
         seed, runs, _VARIANTS,
-        {"pre_vote": "PreVote alone: leader 3 reaches only node 1, and stays",
-         "pre_vote_check_quorum": "With CheckQuorum it steps down for node 1, which reaches all"},
+        {"pre_vote": "With PreVote alone, node 3 stays leader although it reaches only node 1",
+         "pre_vote_check_quorum": "With CheckQuorum, node 3 steps down and node 1 takes over"},
         2_000.0, cuts=[([2], [3, 4, 5]), ([3], [4, 5]), ([4], [5])], leader=3,
     )  # fmt: skip
 
@@ -296,9 +300,9 @@ def _play_quorum_loss(seed: int, runs: int) -> Findings:
 
     The only node that reaches a majority has an old log. Who leads?
 
-    The leader is cut off from all, and of the others only node 1 reaches the rest. Its log is
-    behind theirs, so they refuse it, and reach no majority themselves. No option of Raft helps,
-    as in Raft only who has the log can lead. With equal logs node 1 leads.
+    The leader is isolated, and only node 1 reaches all remaining nodes. They refuse to vote for it
+    because its log is behind theirs, but they cannot reach a majority themselves. No option helps,
+    because a Raft leader must have an up-to-date log. If the logs are equal, node 1 is elected.
 
     Source: Ng, Haridi and Carbone, Omni-Paxos, EuroSys 2023
 """)
@@ -308,8 +312,7 @@ def _play_constrained(seed: int, runs: int) -> Findings:
         seed, runs,
         {"old_log": old_log, "old_log_pre_vote_check_quorum": {**old_log, **_BOTH},
          "equal_logs_pre_vote_check_quorum": _BOTH},
-        {"old_log_pre_vote_check_quorum": "Only node 1 reaches a majority, and its log is old: "
-         "nobody leads",
+        {"old_log_pre_vote_check_quorum": "Node 1's log is old, so no new leader is elected",
          "equal_logs_pre_vote_check_quorum": "With equal logs node 1 is elected"},
         2_000.0, leader=3, cuts=[([3], [1, 2, 4, 5]), ([2], [4, 5]), ([4], [5])],
     )  # fmt: skip
@@ -339,14 +342,14 @@ _SLEEPERS = (("raft", "none"), ("raft", "token"), ("lease", "none"), ("lease", "
 
 
 @case("""
-    paused_leader (hard): A paused leader that wakes and writes
+    paused_leader (hard): A paused leader that wakes up and writes
 
-    A leader sleeps for 600 ms in the middle of a job. What does it do then?
+    A leader pauses for 600 ms in the middle of a job. What does it do when it wakes up?
 
-    It finishes what it was at: it looked whether it leads before, and has not heard that another
-    was elected meanwhile. A lease does not help, as the pause ends after it. Only the resource
-    can tell: it refuses the older token. Where the protocol has no numbers (Bully), the resource
-    must give them out itself.
+    It finishes the job, because it checked its leadership before the pause and has not yet heard of
+    its successor. A lease does not help, because the pause outlasts it. Only the resource can stop
+    the write, by refusing the older token. If the protocol has no epochs, like Bully, the resource
+    must issue the tokens itself.
 
     Source: Gray and Cheriton, Leases, SOSP 1989; Burrows, Chubby, OSDI 2006, section 2.4
 """)
@@ -366,12 +369,12 @@ def _play_paused(seed: int, runs: int) -> Findings:
     kinds = ["TakeOver", "TakeOverReply", "Write", "WriteReply"]
     return findings(
         facts, clusters,
-        Timeline(title="Lease, no fencing: node 1 wakes and writes over its successor's work",
-                 cluster="lease_none", start_ms=150.0, messages=True, kinds=kinds),
-        Timeline(title="Lease, fencing tokens: the same write comes and is turned away",
-                 cluster="lease_token", start_ms=150.0, messages=True, kinds=kinds),
-        Bars(title=f"How often a write of the sleeper was accepted, of {runs} runs",
-             quantity="runs", values={"measured": {
+        Timeline(title="Without fencing, node 1 wakes up and its stale write is accepted",
+                 cluster="lease_none", start_ms=750.0, messages=True, kinds=kinds),
+        Timeline(title="With fencing tokens, the resource refuses the same write",
+                 cluster="lease_token", start_ms=750.0, messages=True, kinds=kinds),
+        Bars(title="Fencing stops stale writes, but Bully needs tokens from the resource",
+             quantity=f"runs with a stale write, of {runs}", values={"measured": {
                  f"{name}\n{fencing}": float(
                      facts[f"{name}_{fencing}_runs_with_a_stale_write"])
                  for name, fencing in _SLEEPERS}}),
@@ -409,11 +412,12 @@ def _drifting(seed: int, believed_ppm: int, ppm: int) -> Cluster:
 @case("""
     lease_drift (hard): A lease under clock drift
 
-    The holder's clock is slow and the manager's fast. For how long are there two holders?
+    The holder's clock is slow and the manager's is fast. For how long are there two holders?
 
-    A lease of D = 10 s. With rates 1 - rho and 1 + rho a holder that believes in all of D acts 2
-    rho D / (1 - rho^2) too long, less the delays and the time until another asks. If it believes
-    in D (1 - rho) / (1 + rho) only, never.
+    The lease lasts D = 10 s, and the clocks run at rates 1 - rho and 1 + rho. A holder that uses
+    all of D overstays by 2 rho D / (1 - rho^2). The overlap is that time minus the message delays
+    and the wait until another node asks for the lease. A holder that uses only D (1 - rho) / (1 +
+    rho) never overstays.
 
     Source: Gray and Cheriton, Leases, SOSP 1989
 """)
@@ -429,9 +433,9 @@ def _play_drift(seed: int, runs: int) -> Findings:
         facts[f"aware_{ppm}_ppm_two_holders_ms"] = knowing.metrics["split_brain_ms"]
     return findings(
         facts, clusters,
-        Timeline(title="Clocks 5 % slow and fast, and nobody allows for it: two holders",
+        Timeline(title="If the holder ignores a drift of 5 %, two nodes hold the lease",
                  cluster="unaware_50000_ppm", start_ms=11_000.0),
-        Timeline(title="The holder allows for 5 %: it stops in time",
+        Timeline(title="If the holder allows for the drift, it stops in time",
                  cluster="aware_50000_ppm", start_ms=11_000.0),
     )  # fmt: skip
 
@@ -452,12 +456,13 @@ def _herd(nodes: int, watch: str, seed: int) -> tuple[Cluster, dict[str, int]]:
 
 
 @case("""
-    herd (hard): The herd at a leader's death
+    herd (hard): The herd effect after a leader crashes
 
-    How many are woken when a leader's znode disappears?
+    How many clients wake up when the leader's znode disappears?
 
-    If all watch the leader's znode, all n - 1 are woken, list the candidates, and all but one set
-    a watch again. If each watches the one before it, one is woken, and leads.
+    If every client watches the leader's znode, all n - 1 wake up and list the candidates, and all
+    but one set a new watch. If each client watches its predecessor, only one wakes up, and it
+    becomes leader.
 
     Source: Hunt et al., ZooKeeper, USENIX ATC 2010, section 2.4
 """)
@@ -475,13 +480,13 @@ def _play_herd(seed: int, runs: int) -> Findings:
     kinds = ["WatchEvent", "GetChildren", "Exists", "Reply"]
     return findings(
         facts, clusters,
-        Timeline(title="All watch the leader: its end wakes all at once",
+        Timeline(title="If all clients watch the leader, they all wake up",
                  cluster="leader_5_nodes", start_ms=420.0, end_ms=520.0, messages=True,
                  kinds=kinds),
-        Timeline(title="Each watches its predecessor: one is woken, and leads",
+        Timeline(title="If each client watches its predecessor, only one wakes up",
                  cluster="predecessor_5_nodes", start_ms=420.0, end_ms=520.0, messages=True,
                  kinds=kinds),
-        Bars(title="Who is woken by the death of the leader", quantity="nodes woken",
+        Bars(title="The herd grows with the cluster", quantity="nodes woken",
              values={f"watch the {name}": series for name, series in woken.items()}),
     )  # fmt: skip
 
@@ -503,11 +508,11 @@ def _duel(backoff: float | tuple[float, float], seed: int, *, record: bool = Tru
 @case("""
     duelling_proposers (hard): Duelling proposers
 
-    Two proposers of Paxos outbid each other. Does it end?
+    Two Paxos proposers keep outbidding each other. Does the duel ever end?
 
-    With equal delays and no back-off each promise is overtaken by the other's higher ballot
-    before its second phase: no value is chosen in five seconds, nor would one be ever. Safe, and
-    not live. A random back-off of up to 50 ms leaves one of them alone for long enough.
+    With equal delays and no backoff, each proposer is outbid before it completes its second phase.
+    No value is chosen in five seconds, and none ever would be. Paxos stays safe but makes no
+    progress. A random backoff of up to 50 ms gives one proposer enough time to finish.
 
     Source: Lamport, Paxos Made Simple, 2001, section 2.4; Fischer, Lynch and Paterson 1985
 """)
@@ -528,11 +533,11 @@ def _play_duel(seed: int, runs: int) -> Findings:
         facts[f"{label}_decided_median_ms"] = median(decided) if decided else "never"
     return findings(
         facts, clusters,
-        Timeline(title="No back-off: each overtakes the other's ballot, for ever",
+        Timeline(title="Without backoff, the proposers outbid each other forever",
                  cluster="no_back_off", end_ms=150.0, messages=True),
-        Timeline(title="Random back-off: one is left alone long enough",
+        Timeline(title="With a random backoff, one proposer has time to finish",
                  cluster="random_back_off", messages=True),
-        Shares(title="Time until a value is chosen", quantity="time until chosen",
+        Shares(title="Only a random backoff ends the duel", quantity="time until chosen",
                values=times),
     )  # fmt: skip
 
@@ -561,14 +566,14 @@ def _lost_votes(seed: int) -> int:
 
 
 @case("""
-    lost_vote (hard): The lost vote after a restart
+    lost_vote (hard): A vote that is lost in a restart
 
-    A node votes, crashes, and is back without its disk. What can happen?
+    A node votes, crashes, and restarts with an empty disk. What can go wrong?
 
-    It has forgotten that it voted, and votes again in the same term, for another: two nodes lead
-    one term, the one thing that Raft promises never happens. With its disk it knows. It takes two
-    candidates of one term, so it is a matter of chance; the told run is the first seed in which
-    it happens.
+    The node has forgotten its vote, so it votes for another candidate in the same term. Two nodes
+    then lead one term, which Raft promises will never happen. A node that keeps its disk remembers
+    the vote. The failure needs two candidates in one term, so it depends on chance. The run shown
+    uses the first seed for which it happens.
 
     Source: Ongaro and Ousterhout 2014, Figure 2 (persistent state)
 """)
@@ -587,8 +592,8 @@ def _play_lost_vote(seed: int, runs: int) -> Findings:
     facts["told_seed"] = told
     return findings(
         facts, clusters,
-        Timeline(title="The disk is lost: a node votes twice in one term, and two lead it",
+        Timeline(title="A node that loses its disk votes twice, so two nodes lead one term",
                  cluster="disk_lost", start_ms=140.0, end_ms=230.0, messages=True),
-        Timeline(title="The disk is kept: the second candidate gets no vote",
+        Timeline(title="A node that keeps its disk refuses the second candidate",
                  cluster="disk_kept", start_ms=140.0, end_ms=230.0, messages=True),
     )  # fmt: skip

@@ -11,12 +11,12 @@ class Timeline:
     """A panel of a picture: roles over time, or the messages as well.
 
     Attributes:
-        title: What one sees.
+        title: The message of the panel.
         cluster: Label of the cluster.
         start_ms: From when.
         end_ms: Until when; None: to the end.
         messages: Draw the messages too (a space-time diagram).
-        kinds: Only messages of these kinds; None: all.
+        kinds: The kinds of messages to show. By default, all of them.
     """
 
     title: str
@@ -32,7 +32,7 @@ class Bars:
     """A panel of a picture: numbers side by side.
 
     Attributes:
-        title: What one sees.
+        title: The message of the panel.
         quantity: What the numbers are, with the unit.
         values: For each series its numbers, by what stands below them.
         log: Whether the axis is logarithmic.
@@ -49,7 +49,7 @@ class Shares:
     """A panel of a picture: the share of the runs in which a time was at most x.
 
     Attributes:
-        title: What one sees.
+        title: The message of the panel.
         quantity: What the times are.
         values: Milliseconds of every run, by series.
     """
@@ -64,7 +64,7 @@ class Holders:
     """A panel of a picture: who holds what over time.
 
     Attributes:
-        title: What one sees.
+        title: The message of the panel.
         quantity: What is held.
         lanes: For each thing its holders, (from ms, to ms, who); an empty text: nobody.
     """

@@ -34,8 +34,8 @@ def plot_panels(
 
     Args:
         result: What ``Case.run`` returned.
-        ax: As many axes as it has panels; None for those of a new figure.
-        size: What a new figure is for: "screen", "paper" (7 inches) or "slide"; None: a screen.
+        ax: As many axes as it has panels, or None for a new figure.
+        size: The format of a new figure: "screen" (the default), "paper" or "slide".
 
     Returns:
         The axes.

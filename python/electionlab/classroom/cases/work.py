@@ -57,15 +57,14 @@ def _work(cluster: Cluster) -> Mapping[str, Any]:
 @case("""
     database (use): A primary and its replicas on shared storage
 
-    The network splits, and the old primary still reaches the storage. Are writes lost or
-    overwritten, and what does fencing change?
+    The network splits, but the old primary still reaches the storage. Are writes lost or
+    overwritten, and does fencing help?
 
-    After about 200 ms the primary and one replica are cut off from the other three, for a second.
-    The three elect a new primary, but the old one does not know and writes on: both write the
-    same place, and one of the two writes is lost. Raft's term as a fencing token has the storage
-    refuse the older one. Bully has no numbers, so tokens cannot tell its primaries apart; a
-    number that the storage itself gives to whoever takes over can. With a lease the old primary
-    stops by itself.
+    After about 200 ms, the primary and one replica are cut off from the other three nodes for a
+    second. Those three elect a new primary, but the old one does not know and keeps writing. Both
+    write to the same place, so one of the writes is lost. If Raft's term serves as a fencing token,
+    the storage refuses the old primary. Bully has no epochs, so the storage itself must give a
+    number to each node that takes over. With a lease, the old primary stops by itself.
 
     Source: Gray and Cheriton, Leases, SOSP 1989; Burrows, Chubby, OSDI 2006, section 2.4
 """)
@@ -86,13 +85,13 @@ def _play_database(seed: int, runs: int) -> Findings:
         )  # fmt: skip
     return findings(
         facts, clusters,
-        Timeline(title="Raft, no fencing: the old primary goes on writing to the storage",
+        Timeline(title="Raft without fencing: the old primary keeps writing to the storage",
                  cluster="raft_none"),
-        Timeline(title="Raft, fencing tokens: two act as leader all the same, one can write",
+        Timeline(title="Raft with fencing tokens: two nodes still lead, but only one can write",
                  cluster="raft_token"),
         Timeline(title="Lease: the old primary stops by itself before the next one begins",
                  cluster="lease_none"),
-        Bars(title="Places that two primaries wrote: one of the two writes is lost",
+        Bars(title="Writes are lost unless the old primary is fenced or stops by itself",
              quantity="writes overwritten", values={
                  "measured": {f"{n}\n{f}": float(_work(clusters[f"{n}_{f}"])["repeated"])
                               for n, f in _FENCINGS}}),
@@ -117,13 +116,13 @@ def _scheduler(name: str, fencing: str, seed: int, *, record: bool = True) -> Cl
 @case("""
     scheduler (use): A scheduler that must run each job once
 
-    The leader is paused in the middle of jobs, again and again. How many jobs are done twice?
+    The leader is repeatedly paused in the middle of a job. How many jobs are done twice?
 
-    A job takes 40 ms. The leader is paused for 300 to 600 ms, about every 700 ms; meanwhile
-    another is elected and does the job that was begun. The old one wakes, has not heard of it,
-    and delivers its own result: the job is done twice. With fencing tokens the second result is
-    turned away. Turned away is not the same as never run: what a job does elsewhere happens twice
-    all the same, unless that place checks the token too.
+    A job takes 40 ms. About every 700 ms, the leader is paused for 300 to 600 ms. Meanwhile a new
+    leader is elected and does the unfinished job. The old leader wakes up unaware of this and
+    delivers its own result, so the job is done twice. With fencing tokens, the second result is
+    refused. The job has still run twice, so its side effects happen twice in any system that does
+    not check the token.
 
     Source: Burrows, Chubby, OSDI 2006, section 2.4 (sequencers)
 """)
@@ -150,9 +149,8 @@ def _play_scheduler(seed: int, runs: int) -> Findings:
     }  # fmt: skip
     return findings(
         facts, clusters,
-        Timeline(title="Raft at work: the leader is paused in the middle of jobs, again and "
-                 "again", cluster="raft_none"),
-        Bars(title=f"Jobs done twice in all {runs} runs, without and with tokens",
+        Timeline(title="Each paused leader is replaced before it wakes up", cluster="raft_none"),
+        Bars(title=f"Fencing tokens keep duplicate results out ({runs} runs)",
              quantity="jobs done twice", values=twice),
     )  # fmt: skip
 
@@ -256,11 +254,12 @@ def _last_in_sync_dies(unclean: bool, seed: int) -> _Brokers:
 
     Is the leader of a partition elected?
 
-    No. The brokers elect one controller, by the znode /controller. It picks each partition's
-    leader: the first replica of its list that lives and is in sync. A broker that leads a
-    partition dies, and no election takes place; the controller dies, and there is one, before
-    anybody picks. If the last replica in sync dies, a clean choice waits until it is back; an
-    unclean one takes a replica that lags, and acknowledged records are gone.
+    No. The brokers elect one controller through the znode /controller. The controller appoints the
+    leader of each partition, choosing the first replica on its list that is alive and in sync. If a
+    partition leader crashes, there is no election. If the controller crashes, the brokers must
+    elect a new one before any leader can be appointed. If the last in-sync replica crashes, a clean
+    choice waits for it to return. An unclean choice takes a lagging replica and loses acknowledged
+    records.
 
     Source: Apache Kafka before KRaft, KafkaController and PartitionStateMachine
 """)
@@ -292,15 +291,15 @@ def _play_kafka(seed: int, runs: int) -> Findings:
                  for label in ("clean", "unclean")}  # fmt: skip
     return findings(
         facts, clusters,
-        Timeline(title="Broker 2 dies, which leads a partition: no election, node 1 stays "
-                 "controller", cluster="partition_leader_dies"),
+        Timeline(title="A partition leader crashes; there is no election",
+                 cluster="partition_leader_dies"),
         Holders(title="The same run: the controller picks broker 3 for partition 2",
                 quantity="leads the partition", lanes=held["partition_leader_dies"]),
-        Timeline(title="Broker 1, the controller, dies: an election",
+        Timeline(title="The controller crashes, so the brokers elect a new one",
                  cluster="controller_dies"),
-        Holders(title="The same run: who is elected then picks broker 2 for partition 1",
+        Holders(title="The same run: the new controller picks broker 2 for partition 1",
                 quantity="leads the partition", lanes=held["controller_dies"]),
-        Bars(title="The last replica in sync dies: wait for it, or lose what it had",
+        Bars(title="If the last in-sync replica crashes, Kafka must wait or lose records",
              quantity="ms, records", values={"partition offline (ms)": offline_bars,
                                              "acknowledged records lost": lost_bars}),
     )  # fmt: skip
@@ -334,12 +333,14 @@ _YARN: dict[str, dict[str, Any]] = {
 @case("""
     yarn (use): YARN's ResourceManager and its breadcrumb
 
-    The active ResourceManager loses the coordination service but still runs. Are there two?
+    The active ResourceManager loses contact with the coordination service but keeps running. Can
+    two be active at once?
 
-    The lock's session ends and another gets it. With the lock alone, the old one acts on until it
-    learns that its session is over. YARN's next active reads in the breadcrumb who was the last,
-    has it stop, and only then acts. If it cannot be reached, there is a choice between two active
-    ones and none that takes over.
+    Its session expires, and another node takes the lock. With only a lock, the old manager stays
+    active until it learns that its session has expired. In YARN, the new manager reads the name of
+    its predecessor from a breadcrumb znode and tells it to stop before taking over. If the
+    predecessor is unreachable, the new manager must either risk two active managers or not take
+    over.
 
     Source: Apache Hadoop, org.apache.hadoop.ha.ActiveStandbyElector
 """)
@@ -356,11 +357,11 @@ def _play_yarn(seed: int, runs: int) -> Findings:
         facts[f"{label}_took_over"] = "yes" if cluster.metrics["leader_changes"] else "no"
     return findings(
         facts, clusters,
-        Timeline(title="Only the lock: cut off from the service, node 1 goes on beside node 2",
+        Timeline(title="With only a lock, node 1 stays active alongside its successor",
                  cluster="lock_only"),
-        Timeline(title="With the breadcrumb: node 2 has node 1 stop, and only then acts",
+        Timeline(title="With the breadcrumb, the successor stops node 1 before it takes over",
                  cluster="breadcrumb"),
-        Timeline(title="Node 1 cannot be reached at all, node 2 goes on without its answer",
+        Timeline(title="If node 1 is unreachable and the successor goes ahead, both are active",
                  cluster="unreachable_goes_on"),
     )  # fmt: skip
 
@@ -410,13 +411,14 @@ def _stale_reads(reads: str, seed: int) -> dict[str, int]:
 @case("""
     configuration (use): A configuration manager
 
-    The leader writes the configuration. Can readers see an old leader's after a newer one's?
+    The leader writes the configuration. Can readers see an old leader's version after a newer
+    leader's?
 
-    Two leaders of two terms write while the network is split. If the store takes every write, the
-    configuration goes back and forth. If it compares the writer's epoch with the highest it has
-    seen, it only goes forward. Who reads from the leader instead must have the leader make sure
-    that it still leads: unchecked reads from the old one are stale, reads under a lease or
-    confirmed by a majority are not.
+    While the network is split, the leaders of two terms both write. If the store accepts every
+    write, the configuration flips back and forth. If the store compares the writer's term with the
+    highest that it has seen, the configuration only moves forward. If clients read from the leader
+    instead, it must make sure that it still leads. Unchecked reads from the old leader are stale,
+    but reads under a lease or confirmed by a majority are not.
 
     Source: Burrows, Chubby, OSDI 2006; Ongaro's thesis, 2014, section 6.4 (reads)
 """)
@@ -444,7 +446,7 @@ def _play_configuration(seed: int, runs: int) -> Findings:
         facts, clusters,
         Timeline(title="Two leaders write one configuration, each in its own term",
                  cluster="any_write"),
-        Bars(title="How long readers saw what an older leader wrote over a newer one's",
+        Bars(title="Readers see an outdated configuration unless the store compares terms",
              quantity="ms in 1,700 ms", values={"measured": older}),
     )  # fmt: skip
 
@@ -466,13 +468,13 @@ def _handover(to: int | None, seed: int, *, record: bool = True) -> Cluster:
 
 
 @case("""
-    handover (use): Graceful handover against a crash
+    handover (use): A graceful handover compared with a crash
 
-    How long is there no leader when one is told to go, and when one dies?
+    How long is the cluster without a leader after a handover, and how long after a crash?
 
-    Raft's leader is told to hand over: it has node 4 stand at once, and leads until the newer
-    term reaches it. A crash must be noticed first: a timeout of 150 to 300 ms, then two rounds of
-    messages.
+    In a handover, Raft's leader tells node 4 to run for election immediately, and keeps leading
+    until it sees the newer term. A crash must be detected first, which takes a timeout of 150 to
+    300 ms. The election then takes two rounds of messages.
 
     Source: Ongaro's thesis, 2014, section 3.10
 """)
@@ -488,11 +490,12 @@ def _play_handover(seed: int, runs: int) -> Findings:
         facts[f"{label}_no_leader_longest_ms"] = max(times[label])
     return findings(
         facts, clusters,
-        Timeline(title="Handed over: node 4 is told to stand at once", cluster="handover",
+        Timeline(title="In a handover, node 4 takes over immediately", cluster="handover",
                  start_ms=150.0, end_ms=500.0, messages=True),
-        Timeline(title="Crashed: first a timeout, then an election", cluster="crash",
+        Timeline(title="After a crash, the nodes must first wait for a timeout", cluster="crash",
                  start_ms=150.0, end_ms=500.0, messages=True),
-        Shares(title="Time without a leader", quantity="time without a leader", values=times),
+        Shares(title="A handover is much faster than a failover",
+               quantity="time without a leader", values=times),
     )  # fmt: skip
 
 
@@ -519,15 +522,15 @@ _PLACES = {"one_group": [1], "all_on_one": [1] * _GROUPS, "spread": list(range(1
 
 
 @case("""
-    bottleneck (use): The leader as a bottleneck, and leaderships spread over partitions
+    bottleneck (use): The leader as a bottleneck, and how to spread the load
 
-    How much of all messages does the leader handle, and does it help to have several groups with
-    a leader each?
+    What share of all messages does the leader handle? Does it help to have several groups, each
+    with its own leader?
 
-    One Raft group of five does all jobs; then five groups share them, all led by node 1, or one
-    by each node (by priorities). The leader is at one end of every message of its group. Five
-    groups spread over five nodes load all alike, at the price of five times the heartbeats. And
-    when node 1 dies, one group of five waits for a leader, and not all.
+    First, one Raft group of five nodes does all jobs. Then five groups share the jobs. Either node
+    1 leads all of them, or priorities give each node one group. A leader sends or receives every
+    message of its group, so spreading the leaders balances the load. It costs five times as many
+    heartbeats. When node 1 crashes, only one of the five groups has to wait for a new leader.
 
     Source: NuRaft (priorities); CockroachDB and TiKV, one Raft group for each range or region
 """)
@@ -558,10 +561,10 @@ def _play_bottleneck(seed: int, runs: int) -> Findings:
         clusters |= {f"{label}_{g + 1}": group for g, group in enumerate(groups)}
     return findings(
         facts, clusters,
-        Bars(title="Who sends and receives, in 2 s before the crash of node 1",
+        Bars(title="Spreading the leaders over all nodes balances the load",
              quantity="percent of all messages", values=shares),
-        Timeline(title="Spread, group 1 of 5: the only one that loses its leader to node 1's "
-                 "crash", cluster="spread_1", start_ms=1_500.0, end_ms=3_000.0),
-        Timeline(title="Spread, group 2 of 5: led by node 2, does not notice",
+        Timeline(title="When node 1 crashes, only group 1 loses its leader",
+                 cluster="spread_1", start_ms=1_500.0, end_ms=3_000.0),
+        Timeline(title="Group 2 is led by node 2, so it is not affected",
                  cluster="spread_2", start_ms=1_500.0, end_ms=3_000.0),
     )  # fmt: skip
