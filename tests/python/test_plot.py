@@ -232,6 +232,12 @@ def test_the_title_agrees_with_the_measured_failover(name: str) -> None:
     assert headline(trace, 4000, 4999) == f"Node {old} remains the leader"
 
 
+def test_a_given_title_replaces_the_default() -> None:
+    trace = two_leaders().trace
+    for draw in (trace.plot, trace.plot_roles):
+        assert draw(end_ms=10, title="All is calm").get_title(loc="left") == "All is calm"
+
+
 def test_the_title_reports_two_leaders() -> None:
     trace = two_leaders().trace
     ((start, end),) = history.split_brain_spans(trace)

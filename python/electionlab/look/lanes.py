@@ -380,10 +380,12 @@ def draw_split_brain(ax: Axes, lanes: Lanes) -> list[Entry]:
     return [(Patch(facecolor="#FFFFFF", **look), "split brain: two leaders")]
 
 
-def write_headline(ax: Axes, lanes: Lanes, *notes: str) -> None:
-    """Writes what happens in the visible part of the run as the title."""
+def write_headline(ax: Axes, lanes: Lanes, *notes: str, title: str | None = None) -> None:
+    """Writes the title, which by default says what happens in the visible part of the run."""
     caption = "; ".join([describe(lanes.trace), *notes])
-    style.write_title(ax, headline(lanes.trace, lanes.start_ms, lanes.end_ms), caption)
+    if title is None:
+        title = headline(lanes.trace, lanes.start_ms, lanes.end_ms)
+    style.write_title(ax, title, caption)
 
 
 def segments(points: Sequence[tuple[float, float, float, float]]) -> list[np.ndarray]:

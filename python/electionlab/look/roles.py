@@ -22,6 +22,7 @@ def plot_roles(
     start_ms: float | None = None,
     end_ms: float | None = None,
     nodes: Iterable[int] | None = None,
+    title: str | None = None,
     legend: bool = True,
     size: Size | None = None,
 ) -> Axes:
@@ -38,6 +39,7 @@ def plot_roles(
         start_ms: The first time to show. By default, the start of the run.
         end_ms: The last time to show. By default, the end of the run.
         nodes: The actors to draw, from top to bottom. By default, all of them.
+        title: The title. By default, a sentence that sums up the run.
         legend: Whether to add a legend at the right.
 
     Returns:
@@ -54,7 +56,7 @@ def plot_roles(
     entries += parts.draw_epochs(ax, lanes, above=0.0)
     entries += parts.draw_cuts(ax, lanes)
     entries += parts.draw_split_brain(ax, lanes)
-    parts.write_headline(ax, lanes)
+    parts.write_headline(ax, lanes, title=title)
     if legend:
         style.show_legend(ax, entries)
     return ax

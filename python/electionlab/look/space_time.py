@@ -38,6 +38,7 @@ def plot_space_time(
     labels: Labels = "auto",
     late_after_ms: float | None = None,
     zoom: bool = False,
+    title: str | None = None,
     legend: bool = True,
     size: Size | None = None,
 ) -> Axes:
@@ -63,6 +64,7 @@ def plot_space_time(
         late_after_ms: Messages that take longer count as late. The default is three interquartile
             ranges above the third quartile of the delays in this trace.
         zoom: Whether to stretch the time axis during elections, so that they fill the picture.
+        title: The title. By default, a sentence that sums up the run.
         legend: Whether to add a legend at the right.
 
     Returns:
@@ -97,7 +99,7 @@ def plot_space_time(
         ax.axvline(seen[max_messages].sent_ms, color=style.VERMILLION, linestyle=":", zorder=1)
     if labels == "all" or (labels == "auto" and len(seen) <= _MOST_NAMED):
         _write_names(ax, lanes, seen[:max_messages])
-    parts.write_headline(ax, lanes, *notes)
+    parts.write_headline(ax, lanes, *notes, title=title)
     if legend:
         style.show_legend(ax, entries)
     return ax
