@@ -227,7 +227,7 @@ int main(int argc, char** argv) {
     const std::atomic<bool> cancelled{false};
     std::atomic<std::int64_t> finished{0};
     Experiment experiment = Experiment::leader_crash({Duration{0}, electionlab::ms(25)});
-    experiment.prepare({5, nullptr, nullptr, nullptr});
+    experiment.prepare({.actors = 5});
     TrialRunner crash(make_raft(5, 1), std::make_shared<const Experiment>(experiment));
     for (int i = 0; i < rounds; ++i) {
         five.round(ms);
