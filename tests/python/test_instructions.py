@@ -17,11 +17,11 @@ from electionlab import _core
 
 #: Done (events or states: exact), and instructions as gcc 12 -O3 compiles the engine.
 PINNED = {
-    "heartbeats of Raft, 5 nodes": (100_000, 35_423_104),
-    "heartbeats of Raft, 100 nodes": (100_000, 53_987_922),
-    "leader crashes, Raft, 5 nodes": (47_112, 22_190_653),
-    "leader crashes, Bully, 5 nodes": (39_797, 24_796_824),
-    "checker, Raft, 3 nodes, 9 steps": (3139, 12_418_087),
+    "heartbeats of Raft, 5 nodes": (100_000, 34_781_632),
+    "heartbeats of Raft, 100 nodes": (100_000, 53_438_664),
+    "leader crashes, Raft, 5 nodes": (47_112, 21_856_693),
+    "leader crashes, Bully, 5 nodes": (39_797, 24_747_112),
+    "checker, Raft, 3 nodes, 9 steps": (3139, 12_328_832),
 }
 #: Two runs differ by 0.03 %, which is Python's share; other versions of it, of the C library and of
 #: gcc 12 itself may add some more.

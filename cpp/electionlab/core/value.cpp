@@ -80,6 +80,13 @@ void write(std::string& out, const Value& value) {
 
 }  // namespace
 
+Value::Value(const Value&) = default;
+Value::Value(Value&&) noexcept = default;
+Value& Value::operator=(const Value&) = default;
+Value& Value::operator=(Value&&) noexcept = default;
+Value::~Value() = default;
+bool operator==(const Value& a, const Value& b) { return a.data_ == b.data_; }
+
 const Value* Value::find(std::string_view key) const {
     if (const auto* dict = get_if<Dict>()) {
         for (const auto& [name, value] : *dict) {

@@ -28,6 +28,12 @@ public:
     Value(std::string v) : data_(std::move(v)) {}
     Value(List v) : data_(std::move(v)) {}
     Value(Dict v) : data_(std::move(v)) {}
+    // Not inline: these recurse through a variant, which every source file would compile again.
+    Value(const Value&);
+    Value(Value&&) noexcept;
+    Value& operator=(const Value&);
+    Value& operator=(Value&&) noexcept;
+    ~Value();
 
     [[nodiscard]] const auto& data() const { return data_; }
     [[nodiscard]] bool is_null() const { return std::holds_alternative<std::monostate>(data_); }
@@ -44,7 +50,7 @@ public:
     /// One-line JSON with the keys in their order; NaN and infinities print as null.
     [[nodiscard]] std::string to_json() const;
 
-    friend bool operator==(const Value&, const Value&) = default;
+    friend bool operator==(const Value& a, const Value& b);
 
 private:
     std::variant<std::monostate, bool, std::int64_t, double, std::string, List, Dict> data_;

@@ -8,7 +8,7 @@ EffectBuffer::EffectBuffer(const EffectBuffer& other)
     : message_(other.message_),
       stride_(other.stride_),
       told_(other.told_),
-      is_plain_(other.is_plain_),
+      holds_more_(other.holds_more_),
       persist_(other.persist_),
       tells_news_(other.tells_news_),
       wants_notes_(other.wants_notes_),
@@ -27,10 +27,19 @@ EffectBuffer::~EffectBuffer() {
     ::operator delete(begin_);
 }
 
-void EffectBuffer::add_note(const Note& note) { notes_.push_back(note); }
+void EffectBuffer::add_note(const Note& note) {
+    notes_.push_back(note);
+    holds_more_ = true;
+}
+
+void EffectBuffer::drop_more() {
+    drop_sends();
+    notes_.clear();
+    holds_more_ = !message_->is_plain();
+}
 
 void EffectBuffer::drop_sends() {
-    for (std::byte* at = begin_; !is_plain_ && at != end_; at += stride_) {
+    for (std::byte* at = begin_; at != end_ && !message_->is_plain(); at += stride_) {
         message_->destroy(at + sizeof(Head));
     }
     end_ = begin_;

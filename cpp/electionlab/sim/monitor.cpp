@@ -89,12 +89,13 @@ void Monitor::judge_agreement(std::span<const View> views, Instant now) {
     const bool agreed_before = agreed_;
     agreed_ = named != no_node && acting_.size() == 1 && known_[named].believers == live_ &&
               begun_ == members_;
+    if (!majority_ && !agreed_) {
+        return;
+    }
     if (agreed_ && !agreed_before) {
         agreed_since_ = now;
         measures_.failures_survived += std::exchange(failures_open_, 0);
-    }
-    if (agreed_ && measures_.first_agreement == Instant::never()) {
-        measures_.first_agreement = now;
+        measures_.first_agreement = std::min(measures_.first_agreement, now);
     }
     if (!failovers_.empty() && failovers_.back().elected != Instant::never()) {
         Failover& last = failovers_.back();

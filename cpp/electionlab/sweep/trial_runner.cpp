@@ -143,7 +143,7 @@ bool TrialRunner::run_trial(std::uint64_t trial, TrialTable& table, std::size_t 
     return true;
 }
 
-void TrialRunner::write_row(bool found, TrialTable& table, std::size_t row) const {
+EL_FLAT void TrialRunner::write_row(bool found, TrialTable& table, std::size_t row) const {
     const Monitor& monitor = simulation_.monitor();
     const Measures& before = baseline_.measures;
     const Measures& after = monitor.measures();
