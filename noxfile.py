@@ -102,14 +102,13 @@ def cpp(session: nox.Session) -> None:
     say(f"the package and its C++ tests: {Path(GCC).name} -O3")
     if not (ROOT / "build/gcc-O3/build.ninja").exists():
         (VENV / ".done-package").unlink(missing_ok=True)
-    # More optimisation of the tests costs more to compile than they would gain, and full debugging
-    # information as much again; -g1 has the lines. At -O1 gcc 12 cannot see that a variant's
-    # destructor only reads what is there.
+    # Optimising the tests more would cost more time than it saves. At this level, gcc 12 cannot see
+    # that a variant's destructor only reads initialised memory.
     options = {
         "ELECTIONLAB_TESTS": "ON",
         "ELECTIONLAB_WERROR": "ON",
         "ELECTIONLAB_PRECOMPILE": "ON",
-        "ELECTIONLAB_TESTS_FLAGS": "-O1 -g1 -Wno-maybe-uninitialized",
+        "ELECTIONLAB_TESTS_FLAGS": "-Og -Wno-maybe-uninitialized",
     }
     run(
         session, "bash", "dev/setup.sh",
@@ -121,6 +120,10 @@ def cpp(session: nox.Session) -> None:
     run(session, "cmake", "--build", "build/gcc-O3", "-j", JOBS)  # tests may have changed since
     run(session, PYTHON, "dev/compile_time.py", "build/gcc-O3")
     all_cases(session, "gcc-O3")
+    say("the benchmarks compile")
+    headers = ("-Icpp", "-Ibuild/gcc-O3/include", "-Itests/cpp")
+    benchmarks = map(str, sorted(ROOT.glob("bench/*.cpp")))
+    run(session, GCC, "-std=c++20", "-fsyntax-only", *headers, *benchmarks)
     say("wrong rules, which the tests must notice")
     short = ("--short", "--tree", "build/gcc-O3", "--jobs", JOBS)
     run(session, PYTHON, "dev/mutants.py", *short)
@@ -204,12 +207,11 @@ def installed(session: nox.Session, extra: str) -> None:
         session.run("python", "-m", "pytest", *(session.posargs or ["-n", JOBS]))
         return
     readme = (ROOT / "README.md").read_text(encoding="utf-8")
-    if extra == "plot":
-        command = re.findall(r"^electionlab run .* --plot ", readme, re.MULTILINE)[0].split()
-        session.run(*command, str(Path(session.create_tmp()) / "picture.png"))
-        return
     code, output = re.findall(r"```(?:python|text)\n(.*?)```", readme, re.DOTALL)[:2]
-    if session.run("python", "-c", code, silent=True) != output:
+    if extra == "plot":
+        picture = Path(session.create_tmp()) / "picture.png"
+        session.run("python", "-c", f"{code}cluster.plot().figure.savefig({str(picture)!r})")
+    elif session.run("python", "-c", code, silent=True) != output:
         session.error("the README's first example prints something else")
 
 
