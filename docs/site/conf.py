@@ -43,8 +43,10 @@ nb_merge_streams = True
 myst_enable_extensions = ["colon_fence", "attrs_inline"]
 myst_heading_anchors = 4
 myst_links_external_new_tab = False
-suppress_warnings = ["mystnb.unknown_mime_type"]  # a notebook's widget has a picture beside it
+suppress_warnings = ["mystnb.unknown_mime_type"]  # widgets need a kernel
 
+default_role = "py:obj"  # a name in backticks in a docstring becomes a link
+smartquotes = False  # docstrings quote Python strings
 autodoc_typehints = "none"  # the signatures have them
 autodoc_member_order = "groupwise"
 napoleon_use_ivar = True  # attributes may be described at their definition as well
@@ -133,6 +135,18 @@ def show_stories(app: Any, page: str, source: list[str]) -> None:
     source[0] = source[0].replace(block, grid)
 
 
+def explain_notebook(app: Any, tree: nodes.document, page: str) -> None:
+    """Tells the reader of a notebook that its cells do not run on the site."""
+    if page.startswith("notebooks/"):
+        text = (
+            f"This page shows saved outputs. To run the cells, open {page}.ipynb in JupyterLab. "
+            "To crash nodes right here in your browser, open "
+        )
+        link = nodes.reference("", "the stories", refuri="../docs/stories.html")
+        note = nodes.note("", nodes.paragraph("", text, link, nodes.Text(".")))
+        next(tree.findall(nodes.section)).insert(1, note)
+
+
 # --- source files that the texts link to ----------------------------------------------------------
 
 LANGUAGES = {".cpp": "cpp", ".h": "cpp", ".py": "python"}
@@ -169,5 +183,6 @@ def setup(app: Any) -> None:
     app.connect("source-read", show_stories)
     app.connect("autodoc-process-docstring", one_signature)
     app.connect("source-read", prepare)
+    app.connect("doctree-resolved", explain_notebook)
     app.connect("doctree-resolved", link_sources)
     app.connect("html-collect-pages", source_pages)
