@@ -222,7 +222,11 @@ void Expansion::handle(const Step& step, Input input) {
         space_.reactions_.find(world_[step.node - 1], input, worker_.memo);
     if (is_direct_ && entry.plain &&
         (!space_.settings_.bounds.copies || are_new(entry.known->reaction.sends))) {
-        out_.push_back({step, entry.number, Space::from_sum(worker_.sums[0] + entry.delta), 0});
+        // Written in place: the processor stalls when it copies a struct that was just filled.
+        Transition& transition = out_.emplace_back();
+        transition.step = {step.kind, step.node, step.what, step.draw};
+        transition.reaction = entry.number;
+        transition.fingerprint = Space::from_sum(worker_.sums[0] + entry.delta);
     } else {
         handle_fully(step, input, entry);
     }

@@ -33,12 +33,12 @@ public:
     /// The number that a state was given; `no_state` if it was not seen.
     [[nodiscard]] StateId find(std::uint64_t fingerprint) const {
         const std::size_t i = look_for(fingerprint);
-        return fingerprints_[i] != 0 ? ids_[i] : no_state;
+        return fingerprints_[i] != 0 ? id_at(i) : no_state;
     }
-    void prefetch(std::uint64_t fingerprint) const {
-#if defined(__GNUC__)
-        __builtin_prefetch(&fingerprints_[place(fingerprint)]);
-#endif
+    EL_HOT void prefetch(std::uint64_t fingerprint) const {
+        const std::size_t first = place(fingerprint);
+        fetch(&fingerprints_[first]);
+        fetch(&fingerprints_[std::min(first + in_line, size_ - 1)]);  // its line may be full
     }
     /// Adds a state; false: it was there.
     bool add(std::uint64_t fingerprint, StateId id, StateId parent) {
@@ -46,12 +46,15 @@ public:
         if (fingerprints_[place] != 0) {
             return false;
         }
+        ids_[newest_place_] = newest_id_;
         if ((count_ + 1) * 5 > size_ * 4) {
             resize((size_ + size_ / 2) / in_line * in_line);
             place = look_for(fingerprint);
         }
         fingerprints_[place] = fingerprint;
-        ids_[place] = id;
+        fetch(&ids_[place]);
+        newest_place_ = place;
+        newest_id_ = id;
         if (count_ % block == 0) {
             parents_.push_back(std::make_unique_for_overwrite<StateId[]>(block));
         }
@@ -67,7 +70,7 @@ public:
     /// The fingerprint of a state of this part; looks at all of it.
     [[nodiscard]] std::uint64_t fingerprint_of(StateId id) const {
         for (std::size_t i = 0; i < size_; ++i) {
-            if (fingerprints_[i] != 0 && ids_[i] == id) {
+            if (fingerprints_[i] != 0 && id_at(i) == id) {
                 return fingerprints_[i];
             }
         }
@@ -79,6 +82,14 @@ private:
     static constexpr std::size_t block = 4096;
     static constexpr std::size_t in_line = 8;  // fingerprints in a line of cache
 
+    EL_HOT static void fetch([[maybe_unused]] const void* address) {
+#if defined(__GNUC__)
+        __builtin_prefetch(address);
+#endif
+    }
+    [[nodiscard]] StateId id_at(std::size_t place) const {
+        return place == newest_place_ ? newest_id_ : ids_[place];
+    }
     [[nodiscard]] std::size_t place(std::uint64_t fingerprint) const {
         // The high word of a product: any size will do, and the low bits choose the part.
         return static_cast<std::size_t>(scale_word(fingerprint, size_));
@@ -120,6 +131,9 @@ private:
     std::size_t count_ = 0;
     LargeArray<std::uint64_t> fingerprints_;  // 0: free
     LargeArray<StateId> ids_;
+    // The next `add` writes this number into `ids_`, because by then its place is in the cache.
+    std::size_t newest_place_ = 0;
+    StateId newest_id_ = no_state;
     std::vector<std::unique_ptr<StateId[]>> parents_;
 };
 
@@ -136,7 +150,9 @@ public:
     [[nodiscard]] bool contains(std::uint64_t fingerprint) const {
         return parts_[fingerprint % parts].contains(fingerprint);
     }
-    void prefetch(std::uint64_t fingerprint) const { parts_[fingerprint % parts].prefetch(fingerprint); }
+    EL_HOT void prefetch(std::uint64_t fingerprint) const {
+        parts_[fingerprint % parts].prefetch(fingerprint);
+    }
     /// The number of the next state of a part.
     [[nodiscard]] StateId next_id(std::uint32_t part) const {
         return static_cast<StateId>(parts_[part].size() * parts + part);
