@@ -1,4 +1,4 @@
-"""Exercises of notebook 2: Bully."""
+"""Exercises for notebook 2: Bully."""
 
 from __future__ import annotations
 
@@ -29,18 +29,18 @@ def _leader_dies(nodes: int, detector: int) -> Cluster:
 @exercise("""
     2.1: a whole number
 
-    Eight nodes; node 8, the leader, is dead, and node 3 notices first. How many messages are sent
-    until all agree, of all kinds together?
+    A cluster has eight nodes. Node 8, the leader, has crashed, and node 3 notices first. How many
+    messages are sent in total before everyone follows the new leader?
 
-    - m = 5 nodes are above the one that notices, the dead one among them.
-    - m(m+1)/2 ELECTION, m(m-1)/2 OK, and a COORDINATOR to everybody that node 7 leads.
-    - COORDINATOR goes to all below node 7: there are six.
+    - there are m = 5 nodes above node 3, including the crashed one.
+    - add up m(m+1)/2 ELECTION messages, m(m-1)/2 OK messages and the COORDINATOR messages.
+    - node 7 sends COORDINATOR to each of the six nodes below it.
 """)
 def _judge_messages(answer: Any) -> Judgement:
     metrics = _leader_dies(8, 3).metrics["messages"]
     kinds = {kind: count["sent"] for kind, count in metrics["by_kind"].items() if count["sent"]}
     said = ", ".join(f"{count} {kind}" for kind, count in kinds.items())
-    return compared(answer, metrics["sent"], f"{metrics['sent']}: {said}.")
+    return compared(answer, metrics["sent"], f"the nodes send {metrics['sent']} messages ({said}).")
 
 
 def _two_lead(answer_timeout_ms: float) -> bool:
@@ -68,40 +68,42 @@ def _two_lead(answer_timeout_ms: float) -> bool:
 @exercise("""
     2.2: a number of milliseconds
 
-    A message takes exactly 60 ms. Which is the smallest whole answer_timeout_ms with which a
-    crash of the leader never leads to two leaders at once?
+    Every message on your network takes exactly 60 ms. With the default answer timeout of 50 ms, a
+    node declares itself leader before an OK can arrive. What is the smallest whole
+    `answer_timeout_ms` that avoids two leaders after the leader crashes?
 
-    - how long is it at least until an OK can be there?
-    - ELECTION goes there and OK comes back: two delays; and a tie is not in time.
+    - how long after sending ELECTION can a node receive an OK?
+    - the round trip takes two message delays, and the OK must arrive strictly before the timeout.
 """)
 def _judge_timeout(answer: Any) -> Judgement:
     if _two_lead(answer):
-        return wrong(f"with {answer} ms two nodes lead at once after a crash.")
+        return wrong(f"with {answer} ms, a crash still produces two leaders at once.")
     if _two_lead(answer - 1):
-        return right(f"with {answer} ms an OK is there in time, with {answer - 1} ms it is not.")
-    return wrong(f"with {answer - 1} ms nobody leads too soon either.")
+        return right(f"the OK arrives in time with {answer} ms, but not with {answer - 1} ms.")
+    return wrong(f"that is safe, but so is {answer - 1} ms.")
 
 
 @exercise("""
     2.3: a list such as [el.at(100, el.pause(1, resume_after_ms=50))]
 
-    Three nodes, node 3 leads. Make two act as leader at once without a crash, a cut or a
-    partition: actions done with el.at in the first second.
+    A cluster has three nodes, and node 3 is the leader. Make two nodes act as leader at once
+    without crashing a node, cutting a link or partitioning the network. Schedule each action within
+    the first second, using `el.at(time, action)`.
 
-    - the others take silence for death; how can a leader that lives be silent?
-    - it is paused for longer than the leader time-out of 200 ms, or its messages are late.
+    - the others assume that a silent leader has crashed. What else could make it silent?
+    - pause the leader, or delay its messages, for longer than the leader timeout of 200 ms.
     - pause node 3 for half a second.
 """)
 def _judge_schedule(answer: Iterable[Action]) -> Judgement:
     actions = list(answer)
     for action in actions:
         if action.get("action") != "at" or not 0 <= action["at_ms"] <= 1000:
-            return wrong("each action must be el.at(a time from 0 to 1000, an action).")
+            return wrong("each action must be el.at(time, action), with a time from 0 to 1000.")
         if action["do"]["action"] in ("crash", "cut", "partition"):
-            return wrong(f"no {action['do']['action']} is allowed.")
+            return wrong(f"you may not use a {action['do']['action']} in this exercise.")
     cluster = Cluster(PROTOCOLS["bully"](nodes=3), seed=1, initial_leader=3, actions=actions)
     cluster.run(until=5000)
     split_ms = cluster.metrics["split_brain_ms"]
     if split_ms > 0:
-        return right(f"two nodes act as leader for {split_ms:.1f} ms in all.")
-    return wrong("in 5 s no two nodes act as leader at once.")
+        return right(f"two nodes act as leader for a total of {split_ms:.1f} ms.")
+    return wrong("the cluster ran for 5 s and never had two leaders at once.")

@@ -1,4 +1,4 @@
-"""Exercises of notebook 3: rings, and the cost of n."""
+"""Exercises for notebook 3: rings, and the cost of n."""
 
 from __future__ import annotations
 
@@ -23,16 +23,17 @@ def _sent(protocol: Protocol) -> dict[str, int]:
 @exercise("""
     3.1: a list of the numbers 1 to 7 in some order
 
-    Hand over an order of seven ids in which Chang and Roberts send exactly 20 ELECTION messages.
+    Arrange seven nodes in a ring so that Chang–Roberts sends exactly 20 ELECTION messages.
 
-    - each number goes on until it meets a greater one, the 7 goes all seven steps.
-    - ascending takes 13 and descending 28; start from one and swap.
-    - put the 7 first, some descending numbers behind it, and the rest ascending.
+    - each number travels until it reaches a higher node, so the 7 makes all seven hops.
+    - ascending order takes 13 messages and descending order takes 28. Start with one of them and
+      swap nodes.
+    - put the 7 first, then a few numbers in descending order, and then the rest in ascending order.
 """)
 def _judge_order(answer: Any) -> Judgement:
     sent = _sent(PROTOCOLS["chang_roberts"](nodes=7, order=list(answer)))["Election"]
     if sent == _WANTED:
-        return right(f"the numbers of this order go {sent} steps in all.")
+        return right(f"in this order, the numbers make {sent} hops in total.")
     return wrong(f"this order takes {sent} messages.")
 
 
@@ -47,27 +48,28 @@ def _peterson_is_cheaper(nodes: int) -> bool:
 @exercise("""
     3.2: a whole number
 
-    On a ring in Chang and Roberts' worst order: from which number of nodes on does Peterson's
-    election send fewer messages, all kinds together?
+    The nodes are in descending order, the worst case for Chang–Roberts. What is the smallest ring
+    on which Peterson's protocol sends fewer messages in total? Run both to find the number of
+    nodes.
 
-    - for each n run both with order=list(range(n, 0, -1)) and compare
+    - for each n, run both protocols with order=list(range(n, 0, -1)) and compare
       metrics["messages"]["sent"].
-    - it is less than 10.
+    - the answer is less than 10.
 """)
 def _judge_crossing(answer: Any) -> Judgement:
     first = next(n for n in itertools.count(2) if all(map(_peterson_is_cheaper, range(n, n + 5))))
-    why = f"with {first - 1} nodes it is not yet cheaper, with {first} it is."
+    why = f"Peterson's protocol is cheaper with {first} nodes, but not with {first - 1}."
     return compared(answer, first, why)
 
 
 @exercise("""
     3.3: a whole number
 
-    The textbook's ring with a list, five nodes: node 5 led and is dead, nodes 1 and 2 notice at
-    once. How many ELECTION messages are delivered?
+    Five nodes run the textbook ring protocol. Node 5, the leader, has crashed, and nodes 1 and 2
+    notice at the same time. How many ELECTION messages are delivered?
 
-    - two lists go round, and neither stops the other.
-    - each list goes from live node to live node until it is back where it began.
+    - two lists travel around the ring, and neither stops the other.
+    - each list is delivered once to every live node, including the node that started it.
 """)
 def _judge_ring(answer: Any) -> Judgement:
     ring = PROTOCOLS["ring"](nodes=5, leader_timeout_ms=100_000, round_timeout_ms=100_000)
@@ -79,5 +81,5 @@ def _judge_ring(answer: Any) -> Judgement:
         cluster.fire(initiator, "leader")
     cluster.run(until=1000)
     delivered = cluster.metrics["messages"]["by_kind"]["Election"]["delivered"]
-    why = f"{delivered}: each of two lists goes once round the four that live."
+    why = f"each of the two lists reaches all four live nodes, which makes {delivered}."
     return compared(answer, delivered, why)

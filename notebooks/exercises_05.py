@@ -1,4 +1,4 @@
-"""Exercises of notebook 5: time-outs."""
+"""Exercises for notebook 5: timeouts."""
 
 from __future__ import annotations
 
@@ -23,12 +23,12 @@ def _split(high_ms: int) -> float:
 @exercise("""
     5.1: a whole number of ms
 
-    Five servers, one failed, messages take 15 ms one way, time-outs begin at 150 ms. What is the
-    smallest whole number of ms at which the range may end, if at most one first term in twenty
-    shall be split?
+    One of five nodes has crashed, the latency is 15 ms, and the timeout range starts at 150 ms. You
+    want a split vote to have a probability of at most 5%. What is the lowest possible upper end of
+    the range, in whole milliseconds? Use `formulas.split_vote_probability`.
 
-    - look for the row of 5 servers, 1 failed: which ratio of latency and range has 5 %?
-    - it is a bit more than ten times the latency, added to 150.
+    - look at the table rows for five nodes with one crash. Which ratio gives about 5%?
+    - the range must be a little more than ten times as wide as the latency. Add that to 150.
     - try formulas.split_vote_probability(5, 4, 15 / width) for width = 150, 151, ...
 """)
 def _judge_range(answer: Any) -> Judgement:
@@ -36,8 +36,8 @@ def _judge_range(answer: Any) -> Judgement:
         raise ValueError(f"answer={answer!r}: must be above {_LOW_MS}")
     least = next(high for high in range(_LOW_MS + 1, 10_000) if _split(high) <= _SHARE)
     why = (
-        f"a range of {least - _LOW_MS} ms is {(least - _LOW_MS) / _LATENCY_MS:.1f} times the "
-        f"latency, and {100 * _split(least):.2f} % of the first terms are split."
+        f"a range of {least - _LOW_MS} ms is {(least - _LOW_MS) / _LATENCY_MS:.1f} times "
+        f"the latency, and a split vote has a probability of {_split(least):.2%}."
     )
     return compared(answer, least, why)
 
@@ -45,12 +45,13 @@ def _judge_range(answer: Any) -> Judgement:
 @exercise("""
     5.2: a protocol such as el.Raft(nodes=5, election_timeout_ms=(150, 300))
 
-    Messages take 1 ms. Which Raft of five nodes has all follow the next leader within 40 ms of a
-    crash in half of the runs, and within 100 ms in 95 of 100?
+    The latency is now 1 ms. Configure `el.Raft(nodes=5, ...)` to recover quickly from a crash of
+    the leader. Everyone must follow a new leader within 40 ms in half of the runs, and within 100
+    ms in 95% of them. The timeout is not the only setting that you need to change.
 
-    - the first of four time-outs comes a fifth of the way into the range.
-    - heartbeats must come more often than that: set heartbeat_interval_ms.
-    - a range of 20 to 40 ms with a heartbeat every 5 ms, say.
+    - on average, the first of four nodes times out a fifth of the way into the range.
+    - heartbeat_interval_ms must be shorter than the shortest timeout.
+    - try a range of 20 to 40 ms with a heartbeat every 5 ms.
 """)
 def _judge_quick(answer: Any) -> Judgement:
     if not isinstance(answer, PROTOCOLS["raft"]) or answer.nodes != 5:
@@ -62,25 +63,25 @@ def _judge_quick(answer: Any) -> Judgement:
         )
         cluster.run(until=200 + seed % 10)
         if cluster.metrics["leader_changes"]:
-            return wrong(f"in the run of seed {seed} the leader changes before it crashes.")
+            return wrong(f"with seed {seed}, the leader is replaced before it has even crashed.")
         start = cluster.now
         cluster.crash("leader")
         found = cluster.run_until_leader(1000, agreed=True)
         times.append(found.at_ms - start)
     median, late = np.quantile(times, [0.5, 0.95])
-    said = f"half of {_RUNS} runs are over after {median:.0f} ms, 95 of 100 after {late:.0f} ms."
+    said = f"half of the {_RUNS} runs recover within {median:.0f} ms, and 95% within {late:.0f} ms."
     return (right if median < _MEDIAN_MS and late < _LATE_MS else wrong)(said)
 
 
 @exercise("""
     5.3: a number from 0 to 1
 
-    Of seven servers one is dead. On average, at which share of the range (0 to 1) does the first
-    of the others lose patience?
+    The leader of a seven-node cluster has crashed. On average, how far into the timeout range does
+    the first follower time out? Give a fraction between 0 and 1.
 
-    - how many wait? The table above has the closed form for some numbers.
-    - the first of s comes 1/(s + 1) of the way.
+    - count the nodes that are waiting, and look up that number in the notebook.
+    - the first of s nodes times out 1/(s + 1) of the way into the range.
 """)
 def _judge_first(answer: Any) -> Judgement:
     share = formulas.first_timeout_ms(6, (0, 1))
-    return compared(answer, share, "six wait, so it is 1/7 on average.", within=0.001)
+    return compared(answer, share, "six nodes are waiting, so the average is 1/7.", within=0.001)

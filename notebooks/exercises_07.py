@@ -1,4 +1,4 @@
-"""Exercises of notebook 7: hard networks."""
+"""Exercises for notebook 7: hard networks."""
 
 from __future__ import annotations
 
@@ -18,17 +18,18 @@ _WANTED = 8
 @exercise("""
     7.1: a list such as [el.cut(1, 2)]
 
-    Five nodes run plain Raft, node 1 leads. Cut links at 100 ms such that there are eight
-    leaderships or more in five seconds, though some three nodes keep all links.
+    Five nodes run plain Raft, and node 1 is the leader. Choose links to cut at 100 ms so that there
+    are at least eight leaderships in five seconds. At least three nodes must stay fully connected
+    to each other.
 
-    - who does not hear the leader, and is heard by others, unseats it.
-    - a cut has a direction: el.cut(1, 2) stops what node 1 sends to node 2.
-    - one bad pair, the leader and another one, is enough; or let node 5 hear nobody.
+    - a node disrupts the leader if it cannot hear the leader but can still reach other nodes.
+    - a cut has a direction. el.cut(1, 2) blocks only the messages from node 1 to node 2.
+    - cut both directions between the leader and one follower, or block all messages to node 5.
 """)
 def _judge_cuts(answer: Iterable[Action]) -> Judgement:
     actions = list(answer)
     if any(action.get("action") != "cut" for action in actions):
-        return wrong("use nothing but el.cut(...).")
+        return wrong("the only action allowed is el.cut(...).")
     cluster = Cluster(PROTOCOLS["raft"](nodes=5), seed=1, initial_leader=1, record=False)
     cluster.run(until=100)
     for action in actions:
@@ -37,9 +38,9 @@ def _judge_cuts(answer: Iterable[Action]) -> Judgement:
         all(not cluster.is_cut(a, b) for a, b in itertools.permutations(three, 2))
         for three in itertools.combinations(range(1, 6), 3)
     ):
-        return wrong("no three nodes keep all links among them.")
+        return wrong("your cuts do not leave three nodes fully connected to each other.")
     cluster.run(until=5100)
-    said = f"{cluster.metrics['leaderships']} leaderships in five seconds."
+    said = f"the number of leaderships in five seconds is {cluster.metrics['leaderships']}."
     return (right if cluster.metrics["leaderships"] >= _WANTED else wrong)(said)
 
 
@@ -70,21 +71,21 @@ def _hears_nobody(raft: Protocol) -> Cluster:
 @exercise("""
     7.2: a protocol such as el.Raft(nodes=5, pre_vote=True)
 
-    Which Raft of five nodes has at most two leaderships, and for 90 % of the time a leader that a
-    majority answers: with the starved leader, with a node that comes back, with a node that hears
-    nobody?
+    Configure `el.Raft(nodes=5, ...)` to handle three situations: a starved leader, a node that
+    rejoins after two seconds, and a node that cannot receive. Each ten-second run may have at most
+    two leaderships, and a majority must answer a leader at least 90% of the time.
 
-    - one option keeps lonely nodes from unseating a leader, another one ends a leader whom nobody
-      answers.
-    - take both: pre_vote and check_quorum.
+    - one option stops isolated nodes from disrupting the leader. Another makes a starved leader
+      step down.
+    - turn on both pre_vote and check_quorum.
 """)
 def _judge_options(answer: Any) -> Judgement:
     if not isinstance(answer, PROTOCOLS["raft"]) or answer.nodes != 5:
         raise ValueError(f"answer={answer!r}: must be an el.Raft(nodes=5, ...)")
     hard = {
         "the starved leader": _starved,
-        "the node that comes back": _comes_back,
-        "the node that hears nobody": _hears_nobody,
+        "the node that rejoins": _comes_back,
+        "the node that cannot receive": _hears_nobody,
     }
     for what, begin in hard.items():
         cluster = begin(answer)
@@ -92,10 +93,10 @@ def _judge_options(answer: Any) -> Judgement:
         leaderships, share = cluster.metrics["leaderships"], acknowledged_share(cluster.trace)
         if leaderships > 2 or share < 0.9:
             return wrong(
-                f"with {what}: {leaderships} leaderships, and a majority answers for {share:.0%} "
-                "of the time."
+                f"with {what}, the number of leaderships is {leaderships}, and a majority answers "
+                f"a leader {share:.0%} of the time."
             )
-    return right("in all three networks one leader stays, or one more is elected that does.")
+    return right("in all three situations, the cluster keeps its leader or replaces it just once.")
 
 
 def _is_replaced(nodes: int, hearing: int) -> bool:
@@ -111,11 +112,12 @@ def _is_replaced(nodes: int, hearing: int) -> bool:
 @exercise("""
     7.3: a function, such as lambda n, k: ...
 
-    With PreVote, k of n nodes (the leader is one of them) still hear the leader, and the others
-    hear all but the leader. Can they replace it?
+    A cluster of n nodes uses PreVote. Only k nodes, including the leader itself, can still hear the
+    leader. All links between followers work. Write a function of n and k that returns `True` if the
+    leader can be replaced, and `False` otherwise.
 
-    - who hears the leader says no, so the yes must come from the others alone.
-    - n - k nodes say yes; is that more than half of n?
+    - a node that hears the leader says no, so all the votes must come from the other nodes.
+    - n - k nodes say yes. Is that more than half of n?
 """)
 def _judge_function(answer: Callable[[int, int], bool]) -> Judgement:
     tried = 0
@@ -123,6 +125,6 @@ def _judge_function(answer: Callable[[int, int], bool]) -> Judgement:
         for hearing in range(1, nodes + 1):
             said = truth_value(answer(nodes, hearing))
             if said is not _is_replaced(nodes, hearing):
-                return wrong(f"of {nodes} nodes, {hearing} of which hear it, it says {said}.")
+                return wrong(f"your function returns {said} for n = {nodes} and k = {hearing}.")
             tried += 1
-    return right(f"it was right of {tried} clusters: the others need a majority by themselves.")
+    return right(f"in all {tried} clusters, the cut-off nodes needed a majority of their own.")

@@ -1,4 +1,4 @@
-"""Exercises of notebook 9: ZooKeeper's recipe, herds, and Zab."""
+"""Exercises for notebook 9: ZooKeeper's recipe, herds, and Zab."""
 
 from __future__ import annotations
 
@@ -16,12 +16,12 @@ _MEMBERS = 7
 @exercise("""
     9.1: a whole number
 
-    Twelve members all watch the leader's znode, and it dies. How many requests (listings and
-    watches) does the service get?
+    A group has twelve members, and all of them watch the leader's znode. The leader crashes. How
+    many requests to list the znodes or to set a watch does the service receive?
 
-    - who is woken, and what is the first thing that each of them does?
-    - all that were woken list; who then watches?
-    - everybody who was woken lists, and all of them but one watch again.
+    - which members are notified, and what does each of them do first?
+    - every surviving member lists the znodes. Which of them then set a watch?
+    - all survivors list the znodes, and all but the new leader set a new watch.
 """)
 def _judge_requests(answer: int) -> Judgement:
     recipe = PROTOCOLS["zk_recipe"](nodes=12, watch="leader", look_interval_ms=0)
@@ -34,18 +34,19 @@ def _judge_requests(answer: int) -> Judgement:
     return compared(
         answer,
         listed + watched,
-        f"{listed} list the znodes, and {watched} of them watch again: all but the new leader.",
+        f"{listed} members list the znodes, and the {watched} that lose set a new watch.",
     )
 
 
 @exercise("""
     9.2: a list of nodes, such as [1, 2]
 
-    Crash as many of seven members as you can, at one moment, so that one still leads a second
-    later.
+    A group has seven members. Crash as many of them as you can at the same moment, so that there is
+    still a leader one second later. Which members do you crash? Compare this with what Raft could
+    survive.
 
-    - who counts the members, and does anybody ask for more than half of them?
-    - the service makes whoever has the smallest number that is left the leader.
+    - does the recipe ever need a majority of the members?
+    - the member with the lowest remaining sequence number is the leader, even if it is alone.
 """)
 def _judge_crashes(answer: Iterable[int]) -> Judgement:
     dead = {whole_number("node", node, 1, _MEMBERS) for node in answer}
@@ -55,29 +56,29 @@ def _judge_crashes(answer: Iterable[int]) -> Judgement:
         cluster.crash(node)
     cluster.run_for(1000)
     if cluster.leader is None:
-        return wrong("nobody is left to lead.")
+        return wrong("no member is left to become the leader.")
     if len(dead) < _MEMBERS - 1:
-        return wrong(f"node {cluster.leader} leads; but more of them can go.")
+        return wrong(f"node {cluster.leader} is the leader, but you can crash more members.")
     most = (_MEMBERS - 1) // 2
     return right(
-        f"node {cluster.leader}, the last one, leads: the service decides, and needs no majority "
-        f"of its clients. Raft would stand at most {most} of {_MEMBERS}."
+        f"node {cluster.leader} leads alone, because the recipe does not need a majority "
+        f"of the members. Raft would survive at most {most} crashes out of {_MEMBERS}."
     )
 
 
 @exercise("""
     9.3: the number of a server, 1 to 5
 
-    Five Zab servers have seen: epoch 3 up to its transaction 1; epoch 2 up to 7; epoch 3 up to 4;
-    epoch 3 up to 4; epoch 1 up to 20. Which one leads?
+    Zab servers 1 to 5 start at the same time. Their last transactions, given as (epoch, number),
+    are (3, 1), (2, 7), (3, 4), (3, 4) and (1, 20). Which server becomes the leader?
 
-    - the newer epoch counts more than any number of transactions.
-    - of equal histories the server with the higher number wins.
+    - a newer epoch beats any number of transactions in an older one.
+    - if two histories are equal, the server with the higher number wins.
 """)
 def _judge_history(answer: int) -> Judgement:
     zab = PROTOCOLS["zab"](nodes=len(_HISTORIES), histories=list(_HISTORIES))
     leader = Cluster(zab, seed=1).run_until_leader(agreed=True)
     assert isinstance(leader, Leader)
     if whole_number("answer", answer, 1, len(_HISTORIES)) == leader.node:
-        return right("the newest epoch first, then the transaction, then the server's number.")
-    return wrong(f"the last that server {answer} has seen is not the newest, or it loses the tie.")
+        return right("Zab compares the epoch, then the transaction, and then the server's number.")
+    return wrong(f"another server has a newer history than server {answer}, or wins the tie.")

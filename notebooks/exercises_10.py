@@ -1,4 +1,4 @@
-"""Exercises of notebook 10: leases, clocks and fencing tokens."""
+"""Exercises for notebook 10: leases, clocks and fencing tokens."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ def _number(answer: Any, low: float, high: float) -> float:
 
 
 def _two_holders_ms(believed_ms: float) -> float:
-    """How long two hold the lease when its holder believes in so much of it and is cut off."""
+    """Measures the overlap when a holder that uses this much of its lease is cut off."""
     share = believed_ms / _TTL_MS
     lease = PROTOCOLS["lease"](
         nodes=2, lease_ttl_ms=_TTL_MS, renew_interval_ms=3_000, retry_interval_ms=0.1,
@@ -42,34 +42,31 @@ def _two_holders_ms(believed_ms: float) -> float:
 @exercise("""
     10.1: a number of milliseconds
 
-    A lease of 10 s. The holder's clock may be 2 % slow, and the manager's 3 % fast. In how many
-    milliseconds of it may the holder believe?
+    A lease lasts 10 s. The holder's clock may run 2% slow, and the manager's may run 3% fast. For
+    how many milliseconds, measured on its own clock, can the holder safely use the lease?
 
-    - in true time, when has a clock that is 3 % fast counted 10 s?
-    - that was 10 s / 1.03. How much has a clock that is 2 % slow counted by then?
+    - how much real time has passed when a clock that runs 3% fast has counted 10 s?
+    - the manager frees the lease after 10 s / 1.03. How much has the slow clock counted by then?
 """)
 def _judge_belief(answer: float) -> Judgement:
     believed = _number(answer, 5_000.0, _TTL_MS + 1)
     together = _two_holders_ms(min(believed, _TTL_MS))
     if together > 0:
-        return wrong(f"with these clocks two hold it for {together:.1f} ms.")
+        return wrong(f"with these clocks, two nodes hold the lease for {together:.1f} ms.")
     most = _TTL_MS * (1 + _SLOW_PPM / 1e6) / (1 + _FAST_PPM / 1e6)
     if believed < 0.995 * most:
-        return wrong("two never hold it; but it gives away more than it must.")
-    return right(
-        "it stops before the manager's fast clock is through: what it believes, over its own rate, "
-        "is the whole lease over the manager's."
-    )
+        return wrong("that is safe, but the holder steps down earlier than it has to.")
+    return right("the holder steps down just as the lease expires on the manager's fast clock.")
 
 
 @exercise("""
     10.2: a time in ms, from 100 to 200
 
-    From when must the leader sleep, for 600 ms, so that a stale write is accepted? Three members,
-    seed 3.
+    Repeat the `sleeper` experiment with seed 3 and no fencing. Find a time between 100 and 200 ms
+    at which pausing the leader for 600 ms leads to a stale write.
 
-    - a job begins about every 25 ms and takes 5 ms; it must sleep in the middle of one.
-    - try several: [t for t in range(100, 201) if ...], with sleeper's lines in a loop.
+    - a job starts about every 25 ms and takes 5 ms. The pause must begin during a job.
+    - copy the body of sleeper into a loop, and try every time in range(100, 201).
 """)
 def _judge_pause(answer: float) -> Judgement:
     moment = _number(answer, 99.999, 200.001)
@@ -83,18 +80,19 @@ def _judge_pause(answer: float) -> Judgement:
     cluster.run_for(100)
     assert cluster.resource is not None
     if cluster.resource["stale"]:
-        return right("it slept between looking whether it leads and writing.")
-    return wrong("it was not in the middle of a job: it wakes, looks, and writes nothing.")
+        return right("the leader was paused after checking its lease and before writing.")
+    return wrong("the leader was between jobs, so it rechecked its lease and wrote nothing.")
 
 
 @exercise("""
-    10.3: a function of a token and a dictionary that tells True or False
+    10.3: a function of a token and a dictionary that returns True or False
 
-    You write the store. Write a function of the token of a write and of a dictionary that is
-    yours, empty at first, that tells whether the write is taken.
+    Implement the resource's fencing check. Your function receives the token of a write and a
+    dictionary, which starts empty and is kept between calls. It returns `True` to accept the write
+    and `False` to refuse it.
 
-    - remember the highest token that you have taken.
-    - one leader writes more than once: the same token must be taken again.
+    - remember the highest token that you have accepted.
+    - a leader writes more than once, so you must accept the same token again.
 """)
 def _judge_store(answer: Callable[[int, dict[Any, Any]], bool]) -> Judgement:
     tried = 0
@@ -105,7 +103,9 @@ def _judge_store(answer: Callable[[int, dict[Any, Any]], bool]) -> Judgement:
             said = truth_value(answer(token, memory))
             if said is not (token >= highest):
                 came = ", ".join(map(str, tokens[: place + 1]))
-                return wrong(f"writes come with the tokens {came}: of the last one it says {said}.")
+                return wrong(
+                    f"given the tokens {came}, your function returns {said} for the last one."
+                )
             highest = max(highest, token)
         tried += 1
-    return right(f"it was right in each of {tried} orders of writes.")
+    return right(f"your function handled all {tried} sequences of writes correctly.")

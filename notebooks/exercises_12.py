@@ -1,4 +1,4 @@
-"""Exercises of notebook 12: the checker and the museum."""
+"""Exercises for notebook 12: the checker and the museum."""
 
 from __future__ import annotations
 
@@ -29,12 +29,13 @@ def _checked(invariant: Any, *mutations: str, bounds: Bounds = _ONE_TERM) -> Che
 @exercise("""
     12.1: a whole number
 
-    How many steps has the shortest run from the start of five nodes that run Raft to a first
-    leader?
+    With three Raft nodes, the shortest run that elects a leader has three steps: a timer expires, a
+    request arrives, and a reply arrives. How many steps does it take with five nodes? Count on
+    paper first. To confirm your answer, give the checker an invariant that any leader violates.
 
-    - three votes of five elect, and one of them is the candidate's own.
-    - count each timer that fires and each message that arrives, nothing else.
-    - one timer; then two others must hear the request, and be heard.
+    - a candidate needs three votes out of five, and one of them is its own.
+    - count only the timers that expire and the messages that arrive.
+    - one timer expires. Then two nodes must receive the request, and both replies must arrive.
 """)
 def _judge_steps(answer: int) -> Judgement:
     def nobody_leads(state: CheckedState) -> bool:
@@ -42,23 +43,28 @@ def _judge_steps(answer: int) -> Judgement:
 
     found = check(PROTOCOLS["raft"](nodes=5), [nobody_leads], bounds=_ONE_TERM).counterexample
     steps = len(found or ())
-    return compared(answer, steps, f"{steps} steps: a timer, two requests and two answers.")
+    return compared(answer, steps, f"one timeout, two requests and two replies make {steps} steps.")
 
 
 @exercise("""
     12.2: True or False
 
-    Does the voter that forgets (vote_not_persisted) break the promise without a crash?
+    Can the mutation `vote_not_persisted` cause two leaders in the same term if no node ever
+    crashes?
 
-    - what is the disk for?
-    - while a node is up, it remembers.
+    - when does a node need to read its vote back from disk?
+    - a node keeps its vote in memory for as long as it is running.
 """)
 def _judge_without_crash(answer: bool) -> Judgement:
     truth_value(answer, "answer=")
     result = _checked("one_leader_per_epoch", "vote_not_persisted")
     if answer is result.violated:
-        return right("what is in memory is only lost in a crash: " + result.verdict + ".")
-    return wrong(f"the checker says: {result.verdict}.")
+        return right(
+            "only a crash erases the vote, so the checker finds no violation without one."
+            + result.verdict
+            + "."
+        )
+    return wrong("the checker tried every run of one term without a crash, and it disagrees.")
 
 
 def _one_candidate(state: CheckedState) -> bool:
@@ -67,13 +73,14 @@ def _one_candidate(state: CheckedState) -> bool:
 
 
 @exercise("""
-    12.3: a function of a state that tells True or False
+    12.3: a function of a state that returns True or False
 
-    Write an invariant: no two nodes are candidates of one term. state.nodes has for each a
-    dictionary with "role" and "epoch".
+    Write your own invariant, which says that no two nodes are candidates in the same term. Your
+    function receives a state, and `state.nodes` holds one dictionary per node with the keys
+    `"role"` and `"epoch"`. Do you expect Raft to satisfy it?
 
-    - only the candidates' terms count; is one of them there twice?
-    - a list has something twice if len(it) != len(set(it)).
+    - collect the terms of all candidates, and check whether any term appears twice.
+    - a list contains a duplicate if len(terms) != len(set(terms)).
 """)
 def _judge_invariant(answer: Callable[[CheckedState], bool]) -> Judgement:
     def agrees(state: CheckedState) -> bool:
@@ -82,7 +89,9 @@ def _judge_invariant(answer: Callable[[CheckedState], bool]) -> Judgement:
     different = _checked(agrees, bounds=_FOUR_STEPS).counterexample
     if different is None:
         steps = len(_checked(answer).counterexample or ())
-        return right(f"it is false of Raft: broken in {steps} steps, and that is a split vote.")
+        return right(
+            f"Raft violates this invariant in {steps} steps, which is how split votes begin."
+        )
     nodes = [(n["role"], n["epoch"]) for n in different.states[-1].nodes]
     said = answer(different.states[-1])
-    return wrong(f"of nodes with these roles and terms it says {said}: {nodes}.")
+    return wrong(f"your function returns {said} for these roles and terms: {nodes}.")

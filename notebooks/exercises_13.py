@@ -1,4 +1,4 @@
-"""Exercises of notebook 13: measuring trade-offs."""
+"""Exercises for notebook 13: measuring trade-offs."""
 
 from __future__ import annotations
 
@@ -17,11 +17,12 @@ _BACK_MS, _MESSAGES_PER_S, _QUIET_S = 250.0, 60.0, 20
 @exercise("""
     13.1: a whole number
 
-    Raft with nine nodes; the leader crashes, and one node stands and wins. How many messages,
-    from its request to the answers to its first heartbeats?
+    The leader of a nine-node Raft cluster crashes. One node runs for election and wins. How many
+    messages are sent, from its vote requests up to and including the replies to its first
+    heartbeats? Messages to the crashed node count too.
 
-    - whom does it ask, and who of them can answer?
-    - eight requests, one answer less, and the same again with heartbeats.
+    - how many nodes does the candidate ask, and how many of them can reply?
+    - there are eight requests and seven replies, and the same again for the heartbeats.
 """)
 def _judge_messages(answer: int) -> Judgement:
     cluster = Cluster(PROTOCOLS["raft"](nodes=9), seed=1, initial_leader=1)
@@ -33,21 +34,22 @@ def _judge_messages(answer: int) -> Judgement:
     kinds = cluster.metrics["messages"]["by_kind"]
     parts = [f"{kind['sent']} {name}" for name, kind in kinds.items() if kind["sent"]]
     sent = cluster.metrics["messages"]["sent"] - before
-    return compared(answer, sent, f"{', '.join(parts)}.")
+    return compared(answer, sent, f"the messages are {', '.join(parts)}.")
 
 
 @exercise("""
     13.2: a number between 0 and 1
 
-    In none of 20 runs did two lead in one term. In what share of all runs could it happen, at
-    most, at 95 % confidence?
+    None of 20 runs had two leaders in the same term. At 95% confidence, what is the largest
+    fraction of all runs in which this could still happen? Use Wilson's formula for n runs without a
+    failure, z² / (n + z²), with z = 1.96.
 
     - put z = 1.96 and n = 20 into Wilson's formula.
     - z squared is 3.84.
 """)
 def _judge_share(answer: float) -> Judgement:
     high = _intervals.of_share(0, _RUNS)[1]
-    why = f"{high:.1%}: of 20 runs in which nothing happened one learns just that."
+    why = f"20 runs without a failure only show that the failure rate is below {high:.1%}."
     return compared(answer, high, why, within=0.002)
 
 
@@ -64,23 +66,24 @@ def _back_ms(protocol: Any, seed: int) -> float:
 @exercise("""
     13.3: el.Raft(5, heartbeat_interval_ms=..., election_timeout_ms=(..., ...))
 
-    Build a Raft of five nodes that is back within 250 ms (median of 40 crashes), sends at most 60
-    messages a second while all is well, and has no needless change of leader in 20 s.
+    Tune a five-node Raft cluster to meet three goals. Its median downtime over 40 crashes must be
+    at most 250 ms. Without faults, it must send at most 60 messages per second, and it must keep
+    the same leader for 20 s.
 
-    - four heartbeats and four answers in each interval: how long must it be?
-    - the shortest time-out must be longer than the heartbeat interval and two delays.
+    - each heartbeat interval costs four heartbeats and four replies. How long must the interval be?
+    - make the shortest timeout longer than the heartbeat interval plus two message delays.
 """)
 def _judge_raft(answer: Any) -> Judgement:
     if type(answer) is not PROTOCOLS["raft"] or answer.nodes != 5:
         raise ValueError(f"answer={answer!r}: must be el.Raft(5, ...)")
     back = statistics.median(_back_ms(answer, seed) for seed in range(40))
     if back > _BACK_MS:
-        return wrong(f"it is back after {back:.0f} ms: too slow.")
+        return wrong(f"the median downtime is {back:.0f} ms, which is too long.")
     quiet = Cluster(answer, seed=1, initial_leader=1, record=False)
     quiet.run(until=1000.0 * _QUIET_S)
     a_second = quiet.metrics["messages"]["sent"] / _QUIET_S
     if quiet.metrics["leader_changes"]:
-        return wrong("its leader changes, and nothing has happened.")
+        return wrong("the leader changes even when there are no faults.")
     if a_second > _MESSAGES_PER_S:
-        return wrong(f"it sends {a_second:.0f} messages a second: too many.")
-    return right(f"back after {back:.0f} ms, with {a_second:.0f} messages a second.")
+        return wrong(f"the cluster sends {a_second:.0f} messages per second, which is too many.")
+    return right(f"the median downtime is {back:.0f} ms, at {a_second:.0f} messages per second.")

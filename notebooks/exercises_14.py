@@ -1,4 +1,4 @@
-"""Exercises of notebook 14: elections in the real world."""
+"""Exercises for notebook 14: elections in the real world."""
 
 from __future__ import annotations
 
@@ -29,15 +29,15 @@ def _stops_without_its_service(name: str) -> bool:
 @exercise("""
     14.1: a list of names, such as ["raft_paper"]
 
-    In which of these systems does losing ZooKeeper, or the API server, for an hour leave the
-    group without a leader that may act?
+    ZooKeeper and the Kubernetes API server are both down for an hour. Which of these presets are
+    left without a leader: `"raft_paper"`, `"etcd"`, `"curator_latch"`, `"kubernetes"`?
 
-    - which of them asks a third party who leads?
-    - two of them need nobody but themselves.
+    - which of them rely on a separate service to decide who the leader is?
+    - two of them hold the election entirely among their own nodes.
 """)
 def _judge_systems(answer: Iterable[str]) -> Judgement:
     truth = [name for name in _SYSTEMS if _stops_without_its_service(name)]
-    why = "who leads by the grace of a service stops when it cannot be heard; Raft needs none."
+    why = "a leader that relies on a service steps down without it. Raft needs no such service."
     return chosen(answer, _SYSTEMS, truth, why)
 
 
@@ -62,20 +62,20 @@ def _stays(protocol: Protocol, seed: int) -> bool:
 @exercise("""
     14.2: a dictionary with lease_duration_ms, renew_deadline_ms and retry_period_ms
 
-    Give Kubernetes' elector numbers with which five electors are back within 8 s of a crash
-    (median of 20), and a leader that sleeps for 2 s is still the leader afterwards.
+    Tune the Kubernetes election for five nodes. The median recovery time over 20 crashes must be at
+    most 8 s, and a leader that is paused for 2 s must still be the leader afterwards.
 
-    - the others wait for lease_duration_ms after the last renewal that they saw.
-    - between the two demands lie lease durations of about 4 to 7 s; whole seconds count.
+    - the other nodes wait for lease_duration_ms after the last renewal that they saw.
+    - a lease of about 4 to 7 s meets both goals. Kubernetes counts it in whole seconds.
 """)
 def _judge_elector(answer: Mapping[str, float]) -> Judgement:
     elector = PROTOCOLS["kubernetes"](nodes=_NODES, **dict(answer))
     back = statistics.median(_back_s(elector, seed) for seed in range(20))
     if back > _BACK_S:
-        return wrong(f"it is back after {back:.1f} s: too slow.")
+        return wrong(f"recovery takes {back:.1f} s, which is too long.")
     if not all(_stays(elector, seed) for seed in range(10)):
-        return wrong(f"back after {back:.1f} s; but a sleep of 2 s may cost the leader the lead.")
-    return right(f"back after {back:.1f} s, and ten sleeps of 2 s cost nothing.")
+        return wrong(f"recovery takes {back:.1f} s, but a 2 s pause can unseat the leader.")
+    return right(f"recovery takes {back:.1f} s, and the leader survived the pause in all ten runs.")
 
 
 def _has_tokens(name: str) -> bool:
@@ -92,12 +92,13 @@ def _has_tokens(name: str) -> bool:
 @exercise("""
     14.3: a list of names, such as ["raft"]
 
-    The primary's storage checks tokens. Which of these have tokens to check?
+    A database's storage checks fencing tokens. Which of these protocols can supply a token:
+    `"raft"`, `"bully"`, `"ring"`, `"zab"`, `"lease"`, `"etcd"`?
 
-    - a token is a number that rises from one leader to the next.
-    - which of them count terms, epochs, leases or revisions, and which only know names?
+    - a token is a number that increases from one leader to the next.
+    - which protocols number their terms, epochs, leases or changes to the data?
 """)
 def _judge_tokens(answer: Iterable[str]) -> Judgement:
     truth = [name for name in _STORES if _has_tokens(name)]
-    why = "terms, epochs, numbers of leases and revisions rise; Bully and Ring number nothing."
+    why = "all of them except Bully and Ring have a number that increases with each new leader."
     return chosen(answer, _STORES, truth, why)

@@ -1,4 +1,4 @@
-"""Exercises of notebook 15: textbook mistakes."""
+"""Exercises for notebook 15: textbook mistakes."""
 
 from __future__ import annotations
 
@@ -53,7 +53,7 @@ def _twice_round_the_ring() -> bool:
 
 
 def _elects(candidate: tuple[int, int], voter: tuple[int, int]) -> bool:
-    """Whether Raft elects a candidate with this log among two voters with that one."""
+    """Whether Raft elects a candidate if both other nodes have the voter's log."""
     cluster = Cluster(PROTOCOLS["raft"](nodes=3, logs=[candidate, voter, voter]), seed=1)
     cluster.run(until=1)
     cluster.fire(1, "election")
@@ -89,24 +89,27 @@ _SENTENCES: dict[str, Callable[[], bool]] = {
 @exercise("""
     15.1: a list of letters, such as ["a", "b"]
 
-    Which of the six sentences are true?
+    Which of these six claims are true?
 
-    - moment or term? sides or majorities? two believers, or two whose writes are taken?
-    - three of them are true.
+    - keep three things in mind: Raft's guarantee is per term, only a majority can elect, and tokens
+      only protect the resource.
+    - three of the claims are true.
 """)
 def _judge_sentences(answer: Iterable[str]) -> Judgement:
     truth = [letter for letter, holds in _SENTENCES.items() if holds()]
-    why = f"each was tried, and {', '.join(truth)} hold."
+    why = f"the lab tested all six claims, and the true ones are {', '.join(truth)}."
     return chosen(answer, _SENTENCES, truth, why)
 
 
 @exercise("""
     15.2: a list such as [("Ok", 2, 1)]
 
-    Bully with A(1), B(2) and C(3), which is dead; only B notices. Which messages are sent?
+    Correct the Bully example. Node 3 has crashed, node 2 notices, and node 1 does not. List all
+    messages in order as (kind, sender, receiver). The possible kinds are `"Election"`, `"Ok"` and
+    `"Coordinator"`.
 
-    - whom does B ask? A message to a dead node is sent, too.
-    - nobody answers. Whom does B tell then that it leads?
+    - which nodes does node 2 ask? A message to a crashed node still counts.
+    - node 2 gets no answer. Which node does it then tell that it has won?
 """)
 def _judge_bully(answer: Iterable[tuple[str, int, int]]) -> Judgement:
     cluster = Cluster(PROTOCOLS["bully"](nodes=3), seed=1, initial_leader=3)
@@ -122,27 +125,33 @@ def _judge_bully(answer: Iterable[tuple[str, int, int]]) -> Judgement:
         if len(message) != 3 or message[0] not in ("Election", "Ok", "Coordinator"):
             raise ValueError(f"answer={message!r}: must be (kind, from, to), such as ('Ok', 2, 1)")
     if given == truth:
-        return right("that is what B sends when it is run; nobody above it is left to answer.")
+        return right("node 2 asks node 3, gets no answer, and tells node 1 that it has won.")
     for kind, sender, receiver in given:
         if kind == "Election" and receiver < sender:
-            return wrong(f"node {sender} asks node {receiver}, which is lower.")
+            return wrong(f"node {sender} would not ask node {receiver}, which is lower.")
         if sender == 3:
-            return wrong("node 3 is dead, and sends nothing.")
-    return wrong(f"{sum(message in truth for message in given)} of these {len(given)} are sent.")
+            return wrong("node 3 has crashed, so it cannot send anything.")
+    return wrong(
+        f"the real run differs. It contains {sum(message in truth for message in given)} "
+        "of the messages that you listed."
+    )
 
 
 @exercise("""
-    15.3: a function of a voter and a candidate that tells True or False
+    15.3: a function of a voter and a candidate that returns True or False
 
-    May a voter vote for a candidate in Raft? Each is given as (last term, length of the log).
+    Write Raft's real voting rule. Your function receives the logs of a voter and a candidate, each
+    as `(last_term, length)`, and returns whether the voter may vote for the candidate.
 
-    - which of the two numbers decides, and when does the other one count?
-    - a tuple compares its first entries first.
+    - which of the two numbers is compared first, and when does the other one matter?
+    - Python compares tuples by their first elements, and uses the second ones to break a tie.
 """)
 def _judge_rule(answer: Callable[[tuple[int, int], tuple[int, int]], bool]) -> Judgement:
     logs = list(itertools.product((1, 2, 3), (1, 2, 3)))
     for voter, candidate in itertools.product(logs, logs):
         said, truth = truth_value(answer(voter, candidate)), _elects(candidate, voter)
         if said is not truth:
-            return wrong(f"of a voter {voter} and a candidate {candidate} it says {said}.")
-    return right(f"for {len(logs) ** 2} pairs of logs Raft does the same.")
+            return wrong(
+                f"your function returns {said} for voter {voter} and candidate {candidate}."
+            )
+    return right(f"your function agrees with Raft on all {len(logs) ** 2} pairs of logs.")

@@ -1,4 +1,4 @@
-"""The notebooks: each gives again what is committed, and has the parts that all have."""
+"""The notebooks: each reproduces its committed outputs, and all share one structure."""
 
 from __future__ import annotations
 
@@ -16,7 +16,10 @@ import notebooks  # noqa: E402
 
 PATHS = notebooks.found()
 TOUR = "00_tour_in_ten_minutes.ipynb"
-PARTS = ("## And now break it", "## Exercises", "## Sources")
+TOUR_SECTIONS = [
+    "One cluster", "Your prediction", "One crash", "One split", "One bug", "What came true",
+]  # fmt: skip
+LAST_SECTIONS = ["What came true", "Exercises", "Sources"]
 
 each_notebook = pytest.mark.parametrize("path", PATHS, ids=lambda p: p.stem)
 
@@ -32,9 +35,33 @@ def test_has_the_parts(path: Path) -> None:
     cells = [c.source for c in notebooks.read(path).cells if c.cell_type == "markdown"]
     text = "\n\n".join(cells)
     assert text.startswith(f"# {int(path.name[:2])} · ")
-    assert cells[0].index("**The question.**") < cells[0].index("**Write down first:**")
-    places = [text.index(part) for part in (PARTS if path.name != TOUR else PARTS[:1])]
-    assert places == sorted(places)
+    sections = re.findall(r"^## (.*)", text, re.M)
+    if path.name == TOUR:
+        assert sections == TOUR_SECTIONS
+    else:
+        assert sections[0] == "Your prediction"
+        assert "And now break it" in sections
+        assert sections[-3:] == LAST_SECTIONS
+
+
+@each_notebook
+def test_every_prediction_has_a_blank_and_an_answer(path: Path) -> None:
+    cells = notebooks.read(path).cells
+    first_lines = [cell.source.splitlines()[0] for cell in cells]
+    questions, blanks, *_ = cells[first_lines.index("## Your prediction") :]
+    _, reminder, answers, *_ = cells[first_lines.index("## What came true") :]
+    assert blanks.cell_type == reminder.cell_type == "code"
+    assert blanks.source.startswith("prediction = ")
+    assert "print(prediction" in reminder.source
+    asked = len(re.findall(r"^\d\. ", questions.source, re.M)) or 1  # a single one has no number
+    assert blanks.source.count(": ...") == asked
+    assert len(re.findall(r"^(?:\d\. )?\*\*", answers.source, re.M)) == asked
+
+
+@pytest.mark.parametrize("number", [0, 2, 4, 6])
+def test_opens_with_the_debugger(number: int) -> None:
+    code = [c.source for c in notebooks.read(PATHS[number]).cells if c.cell_type == "code"]
+    assert next(s for s in code if not s.startswith("prediction = ")).endswith(".debug()")
 
 
 @each_notebook
@@ -55,10 +82,11 @@ def test_asks_every_exercise_of_its_own_and_leaves_it_open(path: Path) -> None:
     cells = notebooks.read(path).cells
     code = "\n".join(cell.source for cell in cells if cell.cell_type == "code")
     asked = re.findall(r'el\.exercises\.check\("([\d.]+)", (\S+)\)', code)
-    assert [name for name, _ in asked] == list(known)
+    assert asked == [(name, "...") for name in known]
     printed = [o.text for c in cells for o in c.get("outputs", []) if o.output_type == "stream"]
-    for name in known:
-        assert any(text.startswith(f"{name}: not answered yet: ") for text in printed), name
+    for name, exercise in known.items():
+        assert any(f"**{name}** {exercise.question}" in cell.source for cell in cells), name
+        assert any(text.startswith(name) and exercise.answer in text for text in printed), name
     if path.name != TOUR:
         assert 2 <= len(known) <= 3
 
