@@ -112,7 +112,8 @@ void bind_catalog(py::module_& m) {
         "peer_timers, disk, memory, options, promises, properties.");
     m.def(
         "catalog_at_work", [] { return entries(catalog_at_work()); },
-        "The same for protocols with a resource that their leaders work on, named NAME_at_work.");
+        "Like `catalog`, but for the protocols named NAME_at_work, whose leaders write to a "
+        "resource.");
     m.def(
         "load_protocol",
         [](const std::string& path) {
@@ -120,8 +121,8 @@ void bind_catalog(py::module_& m) {
             return py::make_tuple(build, to_python(describe_value(find_protocol(build))));
         },
         py::arg("path"),
-        "The protocol in a library: the name of this build for the engine, and a dictionary as in "
-        "`catalog`. See electionlab.load_protocol.");
+        "Loads the protocol in a library. Returns the engine's name for this build and a "
+        "dictionary as in `catalog`. See electionlab.load_protocol.");
     m.def(
         "check_options",
         [](const std::string& protocol, NodeId nodes, const py::dict& options) {
@@ -136,7 +137,7 @@ void bind_catalog(py::module_& m) {
             return find_protocol(protocol).option_warnings(from_python(options, "options"), nodes);
         },
         py::arg("protocol"), py::arg("nodes"), py::arg("options"),
-        "What a user should know of options that are allowed, one sentence each.");
+        "Warnings about options that are allowed but risky, one sentence each.");
     m.attr("max_nodes") = max_nodes;  // of protocols written in Python
 }
 

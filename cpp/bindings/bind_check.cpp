@@ -223,18 +223,20 @@ void bind_check(py::module_& m) {
              py::arg("protocol"), py::arg("nodes"), py::arg("options"), py::arg("request"),
              py::arg("always"), py::arg("sometimes"), py::arg("progress"),
              py::arg("eventually") = py::none(), py::arg("between") = std::vector<Named>{},
-             "Explores.\n\nRaises:\n    ValueError: An argument is unknown or out of range; the "
-             "message names it.")
+             "Runs the check.\n\n"
+             "Raises:\n    ValueError: An argument is unknown or out of range; the message names "
+             "it.")
         .def("result", &BoundReport::result, py::arg("liveness") = false,
-             "All figures, as a dictionary.")
+             "All statistics of the check, as a dictionary.")
         .def("graph", &BoundReport::graph, py::arg("limit"),
              "The states nearest to the start and the steps between them, breadth first, as a "
              "dictionary.\n\nRaises:\n    ValueError: `limit` is out of range.")
         .def("states", &BoundReport::states, py::arg("number"), py::arg("of") = "violation",
-             "The states along a run, as (nodes, messages, partition); of a 'violation', a 'witness', "
-             "or a lasso's 'prefix' or 'cycle'.")
+             "The states along a run, as (nodes, messages, partition). The run is a 'violation', a "
+             "'witness', or a lasso's 'prefix' or 'cycle'.")
         .def("unrolled", &BoundReport::unrolled, py::arg("rounds"),
-             "The steps and the states of a lasso's prefix and so many rounds of its circle.");
+             "The steps and states of a lasso's prefix, followed by the given number of rounds of "
+             "its cycle.");
     using Drawn = std::tuple<NodeId, std::uint32_t, std::uint64_t, std::uint32_t, std::uint32_t>;
     m.def(
         "seed_that_draws",
@@ -247,9 +249,9 @@ void bind_check(py::module_& m) {
             return check::seed_that_draws(wanted, most);
         },
         py::arg("draws"), py::arg("most"),
-        "The first seed below `most` with which a cluster draws so; None: there is none. Each draw: "
-        "node, crashes of it before, number of the draw since, which part of all words it falls in, "
-        "number of parts.");
+        "The first seed below `most` that produces these random draws, or None. Each draw is given "
+        "as: the node, its earlier crashes, the number of the draw since the last crash, the part "
+        "of the random range that it falls in, and the number of parts.");
 }
 
 }  // namespace electionlab::bindings

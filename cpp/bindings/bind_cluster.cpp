@@ -23,7 +23,7 @@ namespace py = pybind11;
 namespace electionlab {
 namespace {
 
-// While a call is under way a cluster is in between: another thread, or a handler of its own
+// While a call is in progress a cluster is in between: another thread, or a handler of its own
 // protocol, must not touch it. An observer may: it is called between two events.
 class Busy {
 public:
@@ -40,7 +40,7 @@ private:
         static std::mutex claims;
         const std::scoped_lock lock(claims);
         if (use == Cluster::Use::inside_event && cluster.use == use) {
-            invalid("cluster", "a running cluster", "another thread runs it");
+            invalid("cluster", "a running cluster", "another thread is running it");
         }
 #endif
         return std::exchange(cluster.use, use);
@@ -69,7 +69,7 @@ struct type_caster<electionlab::Cluster> : type_caster_base<electionlab::Cluster
         } else if (is_cluster) {
             for (const auto& part : values_and_holders(object)) {
                 if (!part.holder_constructed()) {
-                    electionlab::invalid("cluster", "an unfinished one",
+                    electionlab::invalid("cluster", "an uninitialised cluster",
                                          "its __init__ has not run, or has failed; call "
                                          "super().__init__(...) before anything else");
                 }
@@ -80,8 +80,9 @@ struct type_caster<electionlab::Cluster> : type_caster_base<electionlab::Cluster
         }
         using electionlab::Cluster;
         if (value != nullptr && static_cast<Cluster*>(value)->use == Cluster::Use::inside_event) {
-            electionlab::invalid("cluster", "a running cluster",
-                                 "another thread runs it, or a handler of its own protocol calls it");
+            electionlab::invalid(
+                "cluster", "a running cluster",
+                "another thread is running it, or one of its own protocol's handlers called it");
         }
         return true;
     }
@@ -223,7 +224,7 @@ Trace trace_copy(const Cluster& cluster) {
     while (!cluster.write_trace(stretch.begin())) {
         next_stretch(stretch, py::none());
         if (cluster.use == Cluster::Use::inside_event) {
-            invalid("cluster", "a running cluster", "another thread has begun to run it");
+            invalid("cluster", "a running cluster", "another thread has started running it");
         }
     }
     return cluster.trace();
@@ -287,13 +288,15 @@ void bind_cluster(py::module_& m) {
                         "A simulated cluster of any protocol. The class electionlab.Cluster adds "
                         "checks and conveniences; use that one.");
     cluster
-        .def(py::init(&make), py::arg("protocol"), py::arg("nodes"), py::arg("options"),
-             py::arg("config"), py::arg("record") = true,
-             "A cluster at time 0.\n\nArgs:\n    protocol: Name of a protocol of the catalogue, or "
-             "a protocol object written in Python.\n    nodes: How many members, 1 to the protocol's max_nodes.\n    "
-             "options: The protocol's options.\n    config: Network, nodes, seed and schedule.\n    "
-             "record: Keep the history, which the trace and undo need.\n\nRaises:\n    ValueError: "
-             "An argument is unknown or out of range; the message names it.")
+        .def(
+            py::init(&make), py::arg("protocol"), py::arg("nodes"), py::arg("options"),
+            py::arg("config"), py::arg("record") = true,
+            "A cluster at time 0.\n\nArgs:\n    protocol: Name of a protocol of the catalogue, or "
+            "a protocol object written in Python.\n    nodes: How many members, 1 to the "
+            "protocol's max_nodes.\n    "
+            "options: The protocol's options.\n    config: Network, nodes, seed and schedule.\n    "
+            "record: Keep the history, which the trace and undo need.\n\nRaises:\n    ValueError: "
+            "An argument is unknown or out of range; the message names it.")
         .def("forked", &forked, "An independent copy, of the same class, without attributes.")
         .def(
             "step",
@@ -302,8 +305,8 @@ void bind_cluster(py::module_& m) {
                 const Event& event = c.step();
                 return event ? event_object(event, c.description()) : py::none();
             },
-            "The next event happens.\n\nReturns:\n    The event, or None when nothing is left to "
-            "happen.")
+            "Runs the next event.\n\n"
+            "Returns:\n    The event, or None if no events are left.")
         .def("run_engine", &run, py::arg("until_ms"), py::arg("max_steps"), py::arg("stop"),
              py::arg("watch"), py::arg("in_python"), py::arg("condition") = py::none(),
              "See electionlab.Cluster.run.")
@@ -314,7 +317,7 @@ void bind_cluster(py::module_& m) {
                 const Event* event = c.settle_step();
                 return event != nullptr ? event_object(*event, c.description()) : py::none();
             },
-            "One event of electionlab.Cluster.settle; None when there is nothing more.")
+            "Runs one event of electionlab.Cluster.settle. Returns None if there are no more.")
         .def(
             "act",
             [](Cluster& c, const py::dict& action) {
@@ -323,10 +326,12 @@ void bind_cluster(py::module_& m) {
                 return BoundEvent{c.apply(read), &c.description()};
             },
             py::arg("action"),
-            "Does something to the cluster now: a fault, a message, a timer, a schedule.\n\nArgs:\n"
-            "    action: A dictionary such as {'action': 'crash', 'node': 3}.\n\nReturns:\n    The "
-            "event: one step of the run.\n\nRaises:\n    ValueError: The action is unknown, out of "
-            "range, or names a message or timer that is not there; nothing has changed.")
+            "Applies an action to the cluster now, such as a fault, a message, a timer or a "
+            "schedule.\n\n"
+            "Args:\n    action: A dictionary such as {'action': 'crash', 'node': 3}.\n\n"
+            "Returns:\n    The event, which is one step of the run.\n\n"
+            "Raises:\n    ValueError: The action is unknown, out of range, or refers to a message "
+            "or timer that does not exist. The cluster is unchanged.")
         .def(
             "peek_trace",
             [](const Cluster& c, const std::optional<py::dict>& action) {
@@ -337,97 +342,125 @@ void bind_cluster(py::module_& m) {
                 return c.peek(&read);
             },
             py::arg("action") = py::none(),
-            "The trace of what the next event, or the action, would do; nothing changes.")
-        .def("seek", [](Cluster& c, std::int64_t event) {
+            "The trace that the next event or the action would produce. The cluster is unchanged.")
+        .def(
+            "seek",
+            [](Cluster& c, std::int64_t event) {
                 if (c.use != Cluster::Use::idle) {
                     invalid("event", std::to_string(event),
-                            "a run that is under way cannot go back; end it first");
+                            "cannot go back while a run is in progress; end the run first");
                 }
                 const Busy busy(c);
                 c.seek(event);
-            }, py::arg("event"),
-             "Goes to the state right after an event of this run, backwards or forwards.\n\nArgs:\n"
-             "    event: Its number; 0 is the start.\n\nRaises:\n    ValueError: The run has no such "
-             "event, or is not recorded.")
-        .def("pending_events",
-             [](const Cluster& c) { return pending_list(c.pending(), c.description()); },
-             "Everything that may happen next, soonest first.")
+            },
+            py::arg("event"),
+            "Goes to the state right after an event of this run, backwards or forwards.\n\nArgs:\n"
+            "    event: Its number; 0 is the start.\n\nRaises:\n    ValueError: The run has no "
+            "such "
+            "event, or is not recorded.")
+        .def(
+            "pending_events",
+            [](const Cluster& c) { return pending_list(c.pending(), c.description()); },
+            "Everything that may happen next, soonest first.")
         .def(
             "node_fields",
-            [](const Cluster& c, const py::object& node) { return to_python(c.node(check_node(c, node))); },
+            [](const Cluster& c, const py::object& node) {
+                return to_python(c.node(check_node(c, node)));
+            },
             py::arg("node"), "A node's state by field, as a dictionary.")
         .def(
             "python_state",
             [](const Cluster& c, const py::object& node) {
                 return python_state(c.state(check_node(c, node)));
             },
-            py::arg("node"), "Disk, durable disk and memory of a node whose protocol is in Python: copies.")
+            py::arg("node"),
+            "Copies of the disk, durable disk and memory of a node whose protocol is written in "
+            "Python.")
         .def(
             "view",
             [](const Cluster& c, const py::object& node) {
                 const View v = c.view(check_node(c, node));
                 return py::make_tuple(enum_name(v.role), v.leader, v.epoch);
             },
-            py::arg("node"), "(role, believed leader, epoch) of a node.")
+            py::arg("node"), "A node's role, the leader it follows, and its epoch.")
         .def(
             "is_cut",
             [](const Cluster& c, const py::object& from, const py::object& to) {
                 return c.is_cut(check_node(c, from, "sender"), check_node(c, to, "receiver"));
             },
             py::arg("sender"), py::arg("receiver"), "Whether messages in this direction are lost.")
-        .def_property_readonly("now", [](const Cluster& c) { return c.now().to_ms(); },
-                               "Simulated time, ms since the start.")
-        .def_property_readonly("now_ns", [](const Cluster& c) { return c.now().ns; },
-                               "Simulated time, whole nanoseconds since the start.")
+        .def_property_readonly(
+            "now", [](const Cluster& c) { return c.now().to_ms(); },
+            "Simulated time, ms since the start.")
+        .def_property_readonly(
+            "now_ns", [](const Cluster& c) { return c.now().ns; },
+            "Simulated time, whole nanoseconds since the start.")
         .def_property_readonly("events", &Cluster::steps, "How many events have happened.")
-        .def_property_readonly("last_event", &Cluster::last_step,
-                               "The last event of the recorded run; beyond `events` after going back.")
+        .def_property_readonly(
+            "last_event", &Cluster::last_step,
+            "The last event of the recorded run. It is greater than `events` after going back.")
         .def_property_readonly("members", &Cluster::members, "How many nodes take part.")
-        .def_property_readonly("actors", &Cluster::actors, "Members and services together.")
-        .def("actor_kind",
-             [](const Cluster& c, const py::object& node) { return c.actor_kind(check_node(c, node)); },
-             py::arg("node"), "'member', or the kind of service.")
+        .def_property_readonly("actors", &Cluster::actors,
+                               "The number of members plus the number of services.")
+        .def(
+            "actor_kind",
+            [](const Cluster& c, const py::object& node) {
+                return c.actor_kind(check_node(c, node));
+            },
+            py::arg("node"), "'member', or the kind of service.")
         .def_property_readonly("leader_id", &Cluster::leader,
-                               "The acting leader of the highest epoch; 0: nobody.")
-        .def_property_readonly("agreed", [](Cluster& c) { return c.monitor().agreed(); },
-                               "One node acts as leader, every live node names it, and no member is "
-                               "still to be switched on.")
-        .def_property_readonly("acting_leaders", [](Cluster& c) { return c.monitor().acting_leaders(); },
-                               "How many nodes act as leader.")
-        .def_property_readonly("live_members", [](Cluster& c) { return c.monitor().live_members(); },
-                               "How many members are up and not paused.")
+                               "The acting leader with the highest epoch, or 0 if there is none.")
+        .def_property_readonly(
+            "agreed", [](Cluster& c) { return c.monitor().agreed(); },
+            "Whether one node acts as leader, every live node follows it, and every member has "
+            "started.")
+        .def_property_readonly(
+            "acting_leaders", [](Cluster& c) { return c.monitor().acting_leaders(); },
+            "How many nodes act as leader.")
+        .def_property_readonly(
+            "live_members", [](Cluster& c) { return c.monitor().live_members(); },
+            "How many members are up and not paused.")
         .def_property_readonly("why_no_leader", &Cluster::why_no_leader,
-                               "Why no leader is possible as things stand; empty when one is.")
+                               "Why no leader can be elected right now; empty if one can.")
         .def_property_readonly("what_hinders", &Cluster::what_hinders,
-                               "What probably keeps the nodes from electing a leader although they "
-                               "can: slow links, lost messages, split votes; empty: nothing known.")
-        .def_property_readonly("why_not_agreed", [](Cluster& c) { return why_not_agreed(c); },
-                               "What keeps the live nodes from agreeing on the leader; else empty.")
-        .def("measures",
-             [](Cluster& c) { return to_python(measures_to_value(c.monitor(), c.now())); },
-             "The measures of the run so far, as a dictionary.")
-        .def("failovers", [](Cluster& c) { return to_python(failovers_to_value(c.monitor().failovers())); },
-             "Every loss of an acting leader and its recovery, as dictionaries.")
-        .def("violations",
-             [](Cluster& c) { return to_python(violations_to_value(c.monitor().violations())); },
-             "Every broken invariant, as dictionaries.")
-        .def("faults", [](const Cluster& c) { return to_python(faults_to_value(c.fault_counts())); },
-             "How often each fault was asked for and took effect.")
-        .def("traffic", [](const Cluster& c) { return to_python(c.traffic()); },
-             "Messages sent, delivered and dropped, by kind and by node.")
+                               "The likely reason why a possible election has not succeeded, such "
+                               "as slow links, lost messages or split votes; empty if unknown.")
+        .def_property_readonly(
+            "why_not_agreed", [](Cluster& c) { return why_not_agreed(c); },
+            "Why the live nodes do not agree on the leader; empty if they do.")
+        .def(
+            "measures",
+            [](Cluster& c) { return to_python(measures_to_value(c.monitor(), c.now())); },
+            "The measures of the run so far, as a dictionary.")
+        .def(
+            "failovers",
+            [](Cluster& c) { return to_python(failovers_to_value(c.monitor().failovers())); },
+            "Every loss of an acting leader and its recovery, as dictionaries.")
+        .def(
+            "violations",
+            [](Cluster& c) { return to_python(violations_to_value(c.monitor().violations())); },
+            "Every broken invariant, as dictionaries.")
+        .def(
+            "faults", [](const Cluster& c) { return to_python(faults_to_value(c.fault_counts())); },
+            "How often each fault was requested and took effect.")
+        .def(
+            "traffic", [](const Cluster& c) { return to_python(c.traffic()); },
+            "Messages sent, delivered and dropped, by kind and by node.")
         .def("trace_copy", &trace_copy, "The trace so far.")
         .def_property_readonly("records", &Cluster::records, "Whether trace and history are kept.")
         .def("fingerprint", &Cluster::fingerprint,
              "A 64-bit hash of everything that decides the future.")
-        .def("options", [](const Cluster& c) { return to_python(c.options()); },
-             "The protocol's options, defaults filled in.")
-        .def("config", [](const Cluster& c) { return to_python(c.config().to_value()); },
-             "Network, nodes, seed and schedule, defaults filled in.")
-        .def("journal", &journal_list, "What was done from outside, in order.")
+        .def(
+            "options", [](const Cluster& c) { return to_python(c.options()); },
+            "The protocol's options, defaults filled in.")
+        .def(
+            "config", [](const Cluster& c) { return to_python(c.config().to_value()); },
+            "Network, nodes, seed and schedule, defaults filled in.")
+        .def("journal", &journal_list, "The actions applied to the cluster, in order.")
         .def("replay", &replay, py::arg("journal"), py::arg("last"), py::arg("end_ns"),
              py::arg("between") = py::none(),
-             "Repeats a journal on a fresh cluster, and calls `between` now and then: it may look "
-             "at the cluster, and ends the replay by raising.");
+             "Replays a journal on a fresh cluster. Periodically calls `between`, which may "
+             "inspect the cluster or raise an exception to stop the replay.");
     refuse_others(cluster, "step", "none");
     refuse_others(cluster, "view", "a node");
     refuse_others(cluster, "actor_kind", "a node");

@@ -98,91 +98,115 @@ void bind_events(py::module_& m) {
     using B = BoundEvent;
     py::class_<B>(m, "Event", py::custom_type_setup(made_by_the_engine_only),
                   "One step of a cluster: what happened, where, and the node's view after it.")
-        .def_property_readonly("step", [](const B& e) { return e.event.step; }, "Its number, 1 and up.")
-        .def_property_readonly("at_ms", [](const B& e) { return e.event.at.to_ms(); },
-                               "Simulated time in milliseconds since the start.")
-        .def_property_readonly("kind", [](const B& e) { return enum_name(e.event.kind); },
-                               "'start', 'deliver', 'drop', 'timer', 'wait', 'lapse' or 'action'.")
-        .def_property_readonly("node", [](const B& e) { return e.event.node; },
-                               "Where it happened; the receiver of a message; 0: the whole cluster.")
-        .def_property_readonly("peer", [](const B& e) { return e.event.peer; },
-                               "The sender of a message; whom a timer is about; 0 otherwise.")
-        .def_property_readonly("message", [](const B& e) { return e.event.message; },
-                               "The number of the message; -1 when there is none.")
-        .def_property_readonly("message_kind",
-                               [](const B& e) { return message_name(*e.description, e.event.message_kind); },
-                               "'VoteRequest' and the like; empty when there is no message.")
-        .def_property_readonly("timer",
-                               [](const B& e) { return timer_name(*e.description, e.event.timer); },
-                               "The name of the timer that expired; empty otherwise.")
-        .def_property_readonly("reason",
-                               [](const B& e) {
-                                   return e.event.kind == RowKind::drop
-                                              ? enum_name(static_cast<DropReason>(e.event.detail))
-                                              : std::string_view{};
-                               },
-                               "Why a message was lost: 'loss', 'cut', 'receiver_down', "
-                               "'sender_crashed' or 'by_hand'; empty otherwise.")
-        .def_property_readonly("action",
-                               [](const B& e) {
-                                   return e.event.kind == RowKind::action
-                                              ? enum_name(static_cast<ActionKind>(e.event.detail))
-                                              : std::string_view{};
-                               },
-                               "What was done from outside: 'crash' and the like; empty otherwise.")
-        .def_property_readonly("role", [](const B& e) { return enum_name(e.event.view.role); },
-                               "The node's role after the step.")
-        .def_property_readonly("leader", [](const B& e) { return e.event.view.leader; },
-                               "Whom the node believes to lead after the step; 0: nobody.")
-        .def_property_readonly("epoch", [](const B& e) { return e.event.view.epoch; },
-                               "The node's term (or other epoch) after the step.")
-        .def("__eq__", [](const B& a, const B& b) { return same(a, b); }, py::is_operator())
+        .def_property_readonly(
+            "step", [](const B& e) { return e.event.step; }, "The event's number, counted from 1.")
+        .def_property_readonly(
+            "at_ms", [](const B& e) { return e.event.at.to_ms(); },
+            "Simulated time in milliseconds since the start.")
+        .def_property_readonly(
+            "kind", [](const B& e) { return enum_name(e.event.kind); },
+            "'start', 'deliver', 'drop', 'timer', 'wait', 'lapse' or 'action'.")
+        .def_property_readonly(
+            "node", [](const B& e) { return e.event.node; },
+            "The node where it happened (for a message, the receiver), or 0 for the whole cluster.")
+        .def_property_readonly(
+            "peer", [](const B& e) { return e.event.peer; },
+            "The sender of a message, or the peer that a timer is for; 0 otherwise.")
+        .def_property_readonly(
+            "message", [](const B& e) { return e.event.message; },
+            "The number of the message; -1 when there is none.")
+        .def_property_readonly(
+            "message_kind",
+            [](const B& e) { return message_name(*e.description, e.event.message_kind); },
+            "The kind of message, such as 'VoteRequest'; empty if there is no message.")
+        .def_property_readonly(
+            "timer", [](const B& e) { return timer_name(*e.description, e.event.timer); },
+            "The name of the timer that expired; empty otherwise.")
+        .def_property_readonly(
+            "reason",
+            [](const B& e) {
+                return e.event.kind == RowKind::drop
+                           ? enum_name(static_cast<DropReason>(e.event.detail))
+                           : std::string_view{};
+            },
+            "Why a message was lost: 'loss', 'cut', 'receiver_down', "
+            "'sender_crashed' or 'by_hand'; empty otherwise.")
+        .def_property_readonly(
+            "action",
+            [](const B& e) {
+                return e.event.kind == RowKind::action
+                           ? enum_name(static_cast<ActionKind>(e.event.detail))
+                           : std::string_view{};
+            },
+            "The action that was applied, such as 'crash'; empty otherwise.")
+        .def_property_readonly(
+            "role", [](const B& e) { return enum_name(e.event.view.role); },
+            "The node's role after the step.")
+        .def_property_readonly(
+            "leader", [](const B& e) { return e.event.view.leader; },
+            "The leader that the node follows after the step, or 0 if it has none.")
+        .def_property_readonly(
+            "epoch", [](const B& e) { return e.event.view.epoch; },
+            "The node's term (or other epoch) after the step.")
+        .def(
+            "__eq__", [](const B& a, const B& b) { return same(a, b); }, py::is_operator())
         .def("__hash__", [](const B& e) { return static_cast<py::ssize_t>(hash_of_event(e) >> 1); })
         .def("__repr__", &event_repr);
 
     using Q = BoundPending;
     py::class_<Q>(m, "PendingEvent", py::custom_type_setup(made_by_the_engine_only),
-                  "Something that may happen next: a message in flight, an armed timer, a scheduled "
-                  "action, a node about to start; or something that waits for its turn.")
-        .def_property_readonly("kind", [](const Q& e) { return enum_name(e.event.kind); },
-                               "'message', 'timer', 'action', 'start' or 'waiting'.")
-        .def_property_readonly("waits", [](const Q& e) { return enum_name(e.event.waits); },
-                               "Why something of kind 'waiting' waits. At its node: 'paused', 'writing' "
-                               "(the node writes to its disk, and this is next), 'busy' (the node is "
-                               "at something else, or others came first) or 'handled' (a slow node is "
-                               "at it); 'sender_paused': it has not left. Empty for others.")
-        .def_property_readonly("at_ms",
-                               [](const Q& e) -> py::object {
-                                   return e.event.at == Instant::never()
-                                              ? py::object(py::none())
-                                              : py::float_(e.event.at.to_ms());
-                               },
-                               "When it is due if nobody interferes, in ms since the start; of what "
-                               "waits, the earliest moment; None while a pause holds it.")
-        .def_property_readonly("node", [](const Q& e) { return e.event.node; },
-                               "The receiver of the message, or the timer's node.")
-        .def_property_readonly("peer", [](const Q& e) { return e.event.peer; },
-                               "The sender, or whom the timer is about; 0: nobody.")
-        .def_property_readonly("message", [](const Q& e) { return e.event.message; },
-                               "The message's number, for deliver, drop, duplicate and delay; else -1.")
-        .def_property_readonly("copy", [](const Q& e) { return std::int64_t{e.event.copy}; },
-                               "Tells the copies of a message apart, which share its number.")
-        .def_property_readonly("message_kind",
-                               [](const Q& e) { return message_name(*e.description, e.event.message_kind); },
-                               "'VoteRequest' and the like; empty when it is no message.")
-        .def_property_readonly("timer",
-                               [](const Q& e) { return timer_name(*e.description, e.event.timer); },
-                               "The timer's name; empty when it is none.")
-        .def_property_readonly("sent_ms",
-                               [](const Q& e) -> py::object {
-                                   return e.event.message < 0 ? py::object(py::none())
-                                                              : py::float_(e.event.sent.to_ms());
-                               },
-                               "When the message left (or will leave), in ms; None for others.")
-        .def_property_readonly("fields", [](const Q& e) { return to_python(e.event.fields); },
-                               "The message's fields, or the scheduled action, as a dictionary.")
-        .def("__eq__", [](const Q& a, const Q& b) { return same_pending(a, b); }, py::is_operator())
-        .def("__hash__", [](const Q& e) { return static_cast<py::ssize_t>(hash_of_pending(e) >> 1); })
+                  "Something that may happen next: a message in flight, an armed timer, a "
+                  "scheduled action, a node about to start, or a queued input.")
+        .def_property_readonly(
+            "kind", [](const Q& e) { return enum_name(e.event.kind); },
+            "'message', 'timer', 'action', 'start' or 'waiting'.")
+        .def_property_readonly(
+            "waits", [](const Q& e) { return enum_name(e.event.waits); },
+            "Why an event of kind 'waiting' is queued: 'paused' (its node is paused), 'writing' "
+            "(it is next after a disk write), 'busy' (the node has other inputs to handle first), "
+            "'handled' (a slow node is processing it) or 'sender_paused' (it has not left the "
+            "sender). Empty for other kinds.")
+        .def_property_readonly(
+            "at_ms",
+            [](const Q& e) -> py::object {
+                return e.event.at == Instant::never() ? py::object(py::none())
+                                                      : py::float_(e.event.at.to_ms());
+            },
+            "When it is due if nothing interferes, in ms since the start. For a queued input this "
+            "is the earliest possible time, or None during a pause.")
+        .def_property_readonly(
+            "node", [](const Q& e) { return e.event.node; },
+            "The receiver of the message, or the timer's node.")
+        .def_property_readonly(
+            "peer", [](const Q& e) { return e.event.peer; },
+            "The sender, or the peer that the timer is for; 0 otherwise.")
+        .def_property_readonly(
+            "message", [](const Q& e) { return e.event.message; },
+            "The message's number, for deliver, drop, duplicate and delay; -1 otherwise.")
+        .def_property_readonly(
+            "copy", [](const Q& e) { return std::int64_t{e.event.copy}; },
+            "Distinguishes the copies of a message, which all have the same number.")
+        .def_property_readonly(
+            "message_kind",
+            [](const Q& e) { return message_name(*e.description, e.event.message_kind); },
+            "The kind of message, such as 'VoteRequest'; empty for other events.")
+        .def_property_readonly(
+            "timer", [](const Q& e) { return timer_name(*e.description, e.event.timer); },
+            "The timer's name; empty for other events.")
+        .def_property_readonly(
+            "sent_ms",
+            [](const Q& e) -> py::object {
+                return e.event.message < 0 ? py::object(py::none())
+                                           : py::float_(e.event.sent.to_ms());
+            },
+            "When the message left (or will leave), in ms; None for others.")
+        .def_property_readonly(
+            "fields", [](const Q& e) { return to_python(e.event.fields); },
+            "The message's fields, or the scheduled action, as a dictionary.")
+        .def(
+            "__eq__", [](const Q& a, const Q& b) { return same_pending(a, b); }, py::is_operator())
+        .def("__hash__",
+             [](const Q& e) { return static_cast<py::ssize_t>(hash_of_pending(e) >> 1); })
         .def("__repr__", [](const Q& e) {
             std::string text =
                 "PendingEvent(kind='" + std::string(enum_name(e.event.kind)) + "', at_ms=" +

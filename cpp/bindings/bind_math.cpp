@@ -33,9 +33,10 @@ void bind_math(py::module_& m) {
             return out;
         },
         py::arg("value"), py::arg("size"), py::arg("seed"),
-        "Draws from a delay distribution, in milliseconds: what the engine would draw.");
-    m.def("phi_of_deviations", py::vectorize(&phi_of_deviations), py::arg("z"),
-          "-log10 of the chance that a standard normal exceeds z, with equal bits everywhere.");
+        "Samples a delay distribution exactly as the engine does, in milliseconds.");
+    m.def(
+        "phi_of_deviations", py::vectorize(&phi_of_deviations), py::arg("z"),
+        "-log10 of the probability that a standard normal exceeds z, identical on every machine.");
     m.def("deviations_of_phi", py::vectorize(&deviations_of_phi), py::arg("phi"),
           "The inverse of phi_of_deviations.");
 }

@@ -18,9 +18,9 @@ void bind_scenario(py::module_& m) {
         },
         py::arg("text"), py::arg("between") = py::none(),
         "Runs a scenario and returns its text with every output replaced by what the engine "
-        "prints: equal to the input when the scenario holds. Calls `between` now and then, which "
-        "ends it by raising.\n\nRaises:\n    ValueError: A "
-        "directive is bad; the message names its line.");
+        "prints. The result equals the input if the scenario passes. Periodically calls `between`, "
+        "which may raise an exception to stop the run.\n\n"
+        "Raises:\n    ValueError: A directive is invalid; the message names its line.");
 }
 
 }  // namespace electionlab::bindings

@@ -57,17 +57,20 @@ void bind_trace(py::module_& m) {
             },
             "All columns by name, as read-only NumPy arrays over the trace's own memory.")
         .def(
-            "message", [](const Trace& t, py::ssize_t i) { return to_python(t.message_of(row_at(t, i))); },
+            "message",
+            [](const Trace& t, py::ssize_t i) { return to_python(t.message_of(row_at(t, i))); },
             py::arg("row"), "The fields of a row's message as a dictionary; None when it has none.")
         .def(
-            "action", [](const Trace& t, py::ssize_t i) { return to_python(t.action_of(row_at(t, i))); },
-            py::arg("row"), "What was done in a row of kind action, as a dictionary; None: nothing was.")
+            "action",
+            [](const Trace& t, py::ssize_t i) { return to_python(t.action_of(row_at(t, i))); },
+            py::arg("row"),
+            "The action in a row of kind 'action', as a dictionary; None if nothing was done.")
         .def(
             "text", [](const Trace& t, py::ssize_t i) { return t.text_of(row_at(t, i)); },
             py::arg("row"), "A row's reason or violation in words; empty when it has none.")
         .def(
-            "line", [](const Trace& t, py::ssize_t i) { return t.line(row_at(t, i)); }, py::arg("row"),
-            "A row as one line for people.")
+            "line", [](const Trace& t, py::ssize_t i) { return t.line(row_at(t, i)); },
+            py::arg("row"), "A row as one readable line.")
         .def(
             "hash",
             [](const Trace& t) {
@@ -75,7 +78,8 @@ void bind_trace(py::module_& m) {
                 std::snprintf(text, sizeof text, "%016llx", static_cast<unsigned long long>(t.hash()));
                 return std::string(text);
             },
-            "Sixteen hexadecimal digits over every row: equal runs, equal digits, on any machine.");
+            "A hash of all rows, as 16 hexadecimal digits. Equal runs have equal hashes on every "
+            "machine.");
     m.attr("row_kinds") = names_of<RowKind>();
     m.attr("drop_reasons") = names_of<DropReason>();
     m.attr("action_kinds") = names_of<ActionKind>();

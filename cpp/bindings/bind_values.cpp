@@ -22,24 +22,24 @@ void bind_values(py::module_& m) {
     m.def(
         "check_link",
         [](const py::object& value) { (void)Link::from_value(from_python(value, "link"), Link{}, ""); },
-        py::arg("link"), "ValueError names a bad entry of a link's settings.");
+        py::arg("link"), "Raises ValueError if a link's settings are invalid.");
     m.def(
         "check_machine",
         [](const py::object& value) {
             (void)NodeConfig::from_value(from_python(value, "machine"), NodeConfig{}, "");
         },
-        py::arg("machine"), "ValueError names a bad entry of a machine's settings.");
+        py::arg("machine"), "Raises ValueError if a machine's settings are invalid.");
     m.def(
         "check_resource",
         [](const py::object& value) {
             options_from_value<WorkOptions>(from_python(value, "resource")).validate();
         },
-        py::arg("resource"), "ValueError names a bad entry of a resource's settings.");
+        py::arg("resource"), "Raises ValueError if a resource's settings are invalid.");
     m.def(
         "closest",
         [](const std::string& given, const std::vector<std::string>& names) { return closest(given, names); },
         py::arg("given"), py::arg("names"),
-        "The name that somebody who wrote `given` probably meant; empty if none is near it.");
+        "The name that `given` is probably a misspelling of; empty if none is close.");
     m.def(
         "copy_plain",
         [](const py::object& value) {
@@ -47,7 +47,7 @@ void bind_values(py::module_& m) {
             return copy ? copy : py::none();
         },
         py::arg("value"),
-        "A deep copy of data that states and messages are made of; None if there is something else.");
+        "A deep copy of the plain data in a state or message; None if it contains other types.");
     m.def(
         "is_quorum",
         [](const py::object& quorum, NodeId voters, const std::vector<NodeId>& votes) {
@@ -61,7 +61,8 @@ void bind_values(py::module_& m) {
             return Quorum::from_value(from_python(quorum, "quorum"), "quorum").is_met(nodes, voters);
         },
         py::arg("quorum"), py::arg("voters"), py::arg("votes"),
-        "Whether these votes are a quorum: of so many that vote, where only their number counts.");
+        "Whether these votes form a quorum. The number of voters matters for quorums that only "
+        "count votes.");
 }
 
 }  // namespace electionlab::bindings

@@ -47,7 +47,7 @@ std::string text_of(py::handle object, const std::string& name) {
     if (text == nullptr) {
         PyErr_Clear();
         invalid(name, py::str(py::module_::import("builtins").attr("ascii")(object)),
-                "must be text that UTF-8 can express");
+                "must be text that can be encoded as UTF-8");
     }
     return {text, static_cast<std::size_t>(size)};
 }
@@ -98,7 +98,7 @@ Value convert(py::handle object, const std::string& name, int depth) {
     if (py::hasattr(object, "tolist")) {  // NumPy scalars and arrays
         return convert(object.attr("tolist")(), name, depth + 1);
     }
-    invalid(name, py::repr(object), "must be None, a truth value, a number, text, a list or a dict");
+    invalid(name, py::repr(object), "must be None, a bool, a number, text, a list or a dict");
 }
 
 }  // namespace

@@ -27,7 +27,7 @@ struct BoundEvent {
 /// an object with nothing in it.
 inline void made_by_the_engine_only(PyHeapTypeObject* heap_type) {
     heap_type->ht_type.tp_new = [](PyTypeObject* type, PyObject*, PyObject*) -> PyObject* {
-        PyErr_Format(PyExc_TypeError, "%s: only a cluster makes them", type->tp_name);
+        PyErr_Format(PyExc_TypeError, "%s: only a cluster can create these objects", type->tp_name);
         return nullptr;
     };
 }

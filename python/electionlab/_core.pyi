@@ -14,7 +14,7 @@ class CheckReport:
     """
     def __init__(self, protocol: typing.Any, nodes: typing.SupportsInt | typing.SupportsIndex, options: dict[str, typing.Any], request: dict[str, typing.Any], always: collections.abc.Sequence[tuple[str, collections.abc.Callable[..., typing.Any]]], sometimes: collections.abc.Sequence[tuple[str, collections.abc.Callable[..., typing.Any]]], progress: collections.abc.Callable[..., typing.Any] | None, eventually: tuple[str, collections.abc.Callable[..., typing.Any]] | None = None, between: collections.abc.Sequence[tuple[str, collections.abc.Callable[..., typing.Any]]] = []) -> None:
         """
-        Explores.
+        Runs the check.
 
         Raises:
             ValueError: An argument is unknown or out of range; the message names it.
@@ -28,15 +28,15 @@ class CheckReport:
         """
     def result(self, liveness: bool = False) -> typing.Any:
         """
-        All figures, as a dictionary.
+        All statistics of the check, as a dictionary.
         """
     def states(self, number: typing.SupportsInt | typing.SupportsIndex, of: str = 'violation') -> list[typing.Any]:
         """
-        The states along a run, as (nodes, messages, partition); of a 'violation', a 'witness', or a lasso's 'prefix' or 'cycle'.
+        The states along a run, as (nodes, messages, partition). The run is a 'violation', a 'witness', or a lasso's 'prefix' or 'cycle'.
         """
     def unrolled(self, rounds: typing.SupportsInt | typing.SupportsIndex) -> tuple[typing.Any, ...]:
         """
-        The steps and the states of a lasso's prefix and so many rounds of its circle.
+        The steps and states of a lasso's prefix, followed by the given number of rounds of its cycle.
         """
 class Trace:
     """
@@ -46,7 +46,7 @@ class Trace:
         ...
     def action(self, row: typing.SupportsInt | typing.SupportsIndex) -> typing.Any:
         """
-        What was done in a row of kind action, as a dictionary; None: nothing was.
+        The action in a row of kind 'action', as a dictionary; None if nothing was done.
         """
     def columns(self) -> dict[str, typing.Any]:
         """
@@ -54,11 +54,11 @@ class Trace:
         """
     def hash(self) -> str:
         """
-        Sixteen hexadecimal digits over every row: equal runs, equal digits, on any machine.
+        A hash of all rows, as 16 hexadecimal digits. Equal runs have equal hashes on every machine.
         """
     def line(self, row: typing.SupportsInt | typing.SupportsIndex) -> str:
         """
-        A row as one line for people.
+        A row as one readable line.
         """
     def message(self, row: typing.SupportsInt | typing.SupportsIndex) -> typing.Any:
         """
@@ -81,7 +81,7 @@ class Event:
     @property
     def action(self) -> str:
         """
-        What was done from outside: 'crash' and the like; empty otherwise.
+        The action that was applied, such as 'crash'; empty otherwise.
         """
     @property
     def at_ms(self) -> float:
@@ -101,7 +101,7 @@ class Event:
     @property
     def leader(self) -> int:
         """
-        Whom the node believes to lead after the step; 0: nobody.
+        The leader that the node follows after the step, or 0 if it has none.
         """
     @property
     def message(self) -> int:
@@ -111,17 +111,17 @@ class Event:
     @property
     def message_kind(self) -> str:
         """
-        'VoteRequest' and the like; empty when there is no message.
+        The kind of message, such as 'VoteRequest'; empty if there is no message.
         """
     @property
     def node(self) -> int:
         """
-        Where it happened; the receiver of a message; 0: the whole cluster.
+        The node where it happened (for a message, the receiver), or 0 for the whole cluster.
         """
     @property
     def peer(self) -> int:
         """
-        The sender of a message; whom a timer is about; 0 otherwise.
+        The sender of a message, or the peer that a timer is for; 0 otherwise.
         """
     @property
     def reason(self) -> str:
@@ -136,7 +136,7 @@ class Event:
     @property
     def step(self) -> int:
         """
-        Its number, 1 and up.
+        The event's number, counted from 1.
         """
     @property
     def timer(self) -> str:
@@ -145,7 +145,7 @@ class Event:
         """
 class PendingEvent:
     """
-    Something that may happen next: a message in flight, an armed timer, a scheduled action, a node about to start; or something that waits for its turn.
+    Something that may happen next: a message in flight, an armed timer, a scheduled action, a node about to start, or a queued input.
     """
     def __eq__(self, arg0: object) -> bool:
         ...
@@ -156,12 +156,12 @@ class PendingEvent:
     @property
     def at_ms(self) -> typing.Any:
         """
-        When it is due if nobody interferes, in ms since the start; of what waits, the earliest moment; None while a pause holds it.
+        When it is due if nothing interferes, in ms since the start. For a queued input this is the earliest possible time, or None during a pause.
         """
     @property
     def copy(self) -> int:
         """
-        Tells the copies of a message apart, which share its number.
+        Distinguishes the copies of a message, which all have the same number.
         """
     @property
     def fields(self) -> typing.Any:
@@ -176,12 +176,12 @@ class PendingEvent:
     @property
     def message(self) -> int:
         """
-        The message's number, for deliver, drop, duplicate and delay; else -1.
+        The message's number, for deliver, drop, duplicate and delay; -1 otherwise.
         """
     @property
     def message_kind(self) -> str:
         """
-        'VoteRequest' and the like; empty when it is no message.
+        The kind of message, such as 'VoteRequest'; empty for other events.
         """
     @property
     def node(self) -> int:
@@ -191,7 +191,7 @@ class PendingEvent:
     @property
     def peer(self) -> int:
         """
-        The sender, or whom the timer is about; 0: nobody.
+        The sender, or the peer that the timer is for; 0 otherwise.
         """
     @property
     def sent_ms(self) -> typing.Any:
@@ -201,12 +201,12 @@ class PendingEvent:
     @property
     def timer(self) -> str:
         """
-        The timer's name; empty when it is none.
+        The timer's name; empty for other events.
         """
     @property
     def waits(self) -> str:
         """
-        Why something of kind 'waiting' waits. At its node: 'paused', 'writing' (the node writes to its disk, and this is next), 'busy' (the node is at something else, or others came first) or 'handled' (a slow node is at it); 'sender_paused': it has not left. Empty for others.
+        Why an event of kind 'waiting' is queued: 'paused' (its node is paused), 'writing' (it is next after a disk write), 'busy' (the node has other inputs to handle first), 'handled' (a slow node is processing it) or 'sender_paused' (it has not left the sender). Empty for other kinds.
         """
 class Cluster:
     """
@@ -228,16 +228,16 @@ class Cluster:
         """
     def act(self, action: dict[str, typing.Any]) -> Event:
         """
-        Does something to the cluster now: a fault, a message, a timer, a schedule.
+        Applies an action to the cluster now, such as a fault, a message, a timer or a schedule.
 
         Args:
             action: A dictionary such as {'action': 'crash', 'node': 3}.
 
         Returns:
-            The event: one step of the run.
+            The event, which is one step of the run.
 
         Raises:
-            ValueError: The action is unknown, out of range, or names a message or timer that is not there; nothing has changed.
+            ValueError: The action is unknown, out of range, or refers to a message or timer that does not exist. The cluster is unchanged.
         """
     def actor_kind(self, node: typing.Any) -> str:
         """
@@ -253,7 +253,7 @@ class Cluster:
         """
     def faults(self) -> typing.Any:
         """
-        How often each fault was asked for and took effect.
+        How often each fault was requested and took effect.
         """
     def fingerprint(self) -> int:
         """
@@ -269,7 +269,7 @@ class Cluster:
         """
     def journal(self) -> list[typing.Any]:
         """
-        What was done from outside, in order.
+        The actions applied to the cluster, in order.
         """
     def measures(self) -> typing.Any:
         """
@@ -285,7 +285,7 @@ class Cluster:
         """
     def peek_trace(self, action: dict[str, typing.Any] | None = None) -> Trace:
         """
-        The trace of what the next event, or the action, would do; nothing changes.
+        The trace that the next event or the action would produce. The cluster is unchanged.
         """
     def pending_events(self) -> typing.Any:
         """
@@ -293,11 +293,11 @@ class Cluster:
         """
     def python_state(self, node: typing.Any) -> dict[str, typing.Any]:
         """
-        Disk, durable disk and memory of a node whose protocol is in Python: copies.
+        Copies of the disk, durable disk and memory of a node whose protocol is written in Python.
         """
     def replay(self, journal: list[typing.Any], last: typing.SupportsInt | typing.SupportsIndex, end_ns: typing.SupportsInt | typing.SupportsIndex, between: typing.Any = None) -> None:
         """
-        Repeats a journal on a fresh cluster, and calls `between` now and then: it may look at the cluster, and ends the replay by raising.
+        Replays a journal on a fresh cluster. Periodically calls `between`, which may inspect the cluster or raise an exception to stop the replay.
         """
     def run_engine(self, until_ms: typing.SupportsFloat | typing.SupportsIndex | None, max_steps: typing.SupportsInt | typing.SupportsIndex, stop: str, watch: collections.abc.Callable[..., typing.Any] | None, in_python: bool, condition: dict[str, typing.Any] | None = None) -> bool:
         """
@@ -315,14 +315,14 @@ class Cluster:
         """
     def settle_step(self) -> Event | None:
         """
-        One event of electionlab.Cluster.settle; None when there is nothing more.
+        Runs one event of electionlab.Cluster.settle. Returns None if there are no more.
         """
     def step(self) -> Event | None:
         """
-        The next event happens.
+        Runs the next event.
 
         Returns:
-            The event, or None when nothing is left to happen.
+            The event, or None if no events are left.
         """
     def trace_copy(self) -> Trace:
         """
@@ -334,7 +334,7 @@ class Cluster:
         """
     def view(self, node: typing.Any) -> tuple[str, int, int]:
         """
-        (role, believed leader, epoch) of a node.
+        A node's role, the leader it follows, and its epoch.
         """
     def violations(self) -> typing.Any:
         """
@@ -348,12 +348,12 @@ class Cluster:
     @property
     def actors(self) -> int:
         """
-        Members and services together.
+        The number of members plus the number of services.
         """
     @property
     def agreed(self) -> bool:
         """
-        One node acts as leader, every live node names it, and no member is still to be switched on.
+        Whether one node acts as leader, every live node follows it, and every member has started.
         """
     @property
     def events(self) -> int:
@@ -363,12 +363,12 @@ class Cluster:
     @property
     def last_event(self) -> int:
         """
-        The last event of the recorded run; beyond `events` after going back.
+        The last event of the recorded run. It is greater than `events` after going back.
         """
     @property
     def leader_id(self) -> int:
         """
-        The acting leader of the highest epoch; 0: nobody.
+        The acting leader with the highest epoch, or 0 if there is none.
         """
     @property
     def live_members(self) -> int:
@@ -398,17 +398,17 @@ class Cluster:
     @property
     def what_hinders(self) -> str:
         """
-        What probably keeps the nodes from electing a leader although they can: slow links, lost messages, split votes; empty: nothing known.
+        The likely reason why a possible election has not succeeded, such as slow links, lost messages or split votes; empty if unknown.
         """
     @property
     def why_no_leader(self) -> str:
         """
-        Why no leader is possible as things stand; empty when one is.
+        Why no leader can be elected right now; empty if one can.
         """
     @property
     def why_not_agreed(self) -> str:
         """
-        What keeps the live nodes from agreeing on the leader; else empty.
+        Why the live nodes do not agree on the leader; empty if they do.
         """
 def catalog() -> list[typing.Any]:
     """
@@ -416,7 +416,7 @@ def catalog() -> list[typing.Any]:
     """
 def catalog_at_work() -> list[typing.Any]:
     """
-    The same for protocols with a resource that their leaders work on, named NAME_at_work.
+    Like `catalog`, but for the protocols named NAME_at_work, whose leaders write to a resource.
     """
 def check_distribution(value: typing.Any, name: str) -> typing.Any:
     """
@@ -424,11 +424,11 @@ def check_distribution(value: typing.Any, name: str) -> typing.Any:
     """
 def check_link(link: typing.Any) -> None:
     """
-    ValueError names a bad entry of a link's settings.
+    Raises ValueError if a link's settings are invalid.
     """
 def check_machine(machine: typing.Any) -> None:
     """
-    ValueError names a bad entry of a machine's settings.
+    Raises ValueError if a machine's settings are invalid.
     """
 def check_options(protocol: str, nodes: typing.SupportsInt | typing.SupportsIndex, options: dict[str, typing.Any]) -> typing.Any:
     """
@@ -439,15 +439,15 @@ def check_options(protocol: str, nodes: typing.SupportsInt | typing.SupportsInde
     """
 def check_resource(resource: typing.Any) -> None:
     """
-    ValueError names a bad entry of a resource's settings.
+    Raises ValueError if a resource's settings are invalid.
     """
 def closest(given: str, names: collections.abc.Sequence[str]) -> str:
     """
-    The name that somebody who wrote `given` probably meant; empty if none is near it.
+    The name that `given` is probably a misspelling of; empty if none is close.
     """
 def copy_plain(value: typing.Any) -> typing.Any:
     """
-    A deep copy of data that states and messages are made of; None if there is something else.
+    A deep copy of the plain data in a state or message; None if it contains other types.
     """
 def deviations_of_phi(phi: typing.Annotated[numpy.typing.ArrayLike, numpy.float64]) -> typing.Any:
     """
@@ -455,53 +455,53 @@ def deviations_of_phi(phi: typing.Annotated[numpy.typing.ArrayLike, numpy.float6
     """
 def draw_distribution(value: typing.Any, size: typing.SupportsInt | typing.SupportsIndex, seed: typing.SupportsInt | typing.SupportsIndex) -> numpy.typing.NDArray[numpy.float64]:
     """
-    Draws from a delay distribution, in milliseconds: what the engine would draw.
+    Samples a delay distribution exactly as the engine does, in milliseconds.
     """
 def is_quorum(quorum: typing.Any, voters: typing.SupportsInt | typing.SupportsIndex, votes: collections.abc.Sequence[typing.SupportsInt | typing.SupportsIndex]) -> bool:
     """
-    Whether these votes are a quorum: of so many that vote, where only their number counts.
+    Whether these votes form a quorum. The number of voters matters for quorums that only count votes.
     """
 def load_protocol(path: str) -> tuple[str, typing.Any]:
     """
-    The protocol in a library: the name of this build for the engine, and a dictionary as in `catalog`. See electionlab.load_protocol.
+    Loads the protocol in a library. Returns the engine's name for this build and a dictionary as in `catalog`. See electionlab.load_protocol.
     """
 def option_warnings(protocol: str, nodes: typing.SupportsInt | typing.SupportsIndex, options: dict[str, typing.Any]) -> list[str]:
     """
-    What a user should know of options that are allowed, one sentence each.
+    Warnings about options that are allowed but risky, one sentence each.
     """
 def phi_of_deviations(z: typing.Annotated[numpy.typing.ArrayLike, numpy.float64]) -> typing.Any:
     """
-    -log10 of the chance that a standard normal exceeds z, with equal bits everywhere.
+    -log10 of the probability that a standard normal exceeds z, identical on every machine.
     """
 def run_scenario(text: str, between: typing.Any = None) -> str:
     """
-    Runs a scenario and returns its text with every output replaced by what the engine prints: equal to the input when the scenario holds. Calls `between` now and then, which ends it by raising.
+    Runs a scenario and returns its text with every output replaced by what the engine prints. The result equals the input if the scenario passes. Periodically calls `between`, which may raise an exception to stop the run.
 
     Raises:
-        ValueError: A directive is bad; the message names its line.
+        ValueError: A directive is invalid; the message names its line.
     """
 def run_trials(protocol: typing.Any, nodes: typing.SupportsInt | typing.SupportsIndex, options: dict[str, typing.Any], config: dict[str, typing.Any], experiment: dict[str, typing.Any], *, first: typing.SupportsInt | typing.SupportsIndex = 0, trials: typing.SupportsInt | typing.SupportsIndex, threads: typing.SupportsInt | typing.SupportsIndex = 0, progress: collections.abc.Callable[..., typing.Any] | None = None) -> dict[str, typing.Any]:
     """
-    Trials of one experiment: things done at moments, and how long until there is a leader again.
+    Runs trials of one experiment. Each applies actions at given times and measures how long it takes to get a leader again.
 
     Args:
-        protocol: Its name, or one written in Python, whose trials run one after the other on the calling thread.
-        experiment: A dictionary: moments (each at_ms, a range, and action), from (the moment that is measured from; -1: the start), until ('agreed', 'elected' or 'horizon'), horizon_ms, only_leaderless.
+        protocol: A name, or a protocol written in Python, whose trials run sequentially on the calling thread.
+        experiment: A dictionary with moments (each has at_ms, a range, and action), from (the moment to measure from, or -1 for the start), until ('agreed', 'elected' or 'horizon'), horizon_ms and only_leaderless.
         progress: Called about ten times a second with the number of finished trials; returning a false value cancels.
 
     Returns:
-        One read-only array per measure, an entry per trial; times in ms since the moment that is measured from, NaN where the trial ended before. `measured` is 0 where a leader was to be lost and was not.
+        One read-only array per measure, with one entry per trial. Times are in ms since `from`, or NaN if the trial ended first. `measured` is 0 if the leader should have been lost but was not.
     """
 def seed_that_draws(draws: collections.abc.Sequence[tuple[typing.SupportsInt | typing.SupportsIndex, typing.SupportsInt | typing.SupportsIndex, typing.SupportsInt | typing.SupportsIndex, typing.SupportsInt | typing.SupportsIndex, typing.SupportsInt | typing.SupportsIndex]], most: typing.SupportsInt | typing.SupportsIndex) -> int | None:
     """
-    The first seed below `most` with which a cluster draws so; None: there is none. Each draw: node, crashes of it before, number of the draw since, which part of all words it falls in, number of parts.
+    The first seed below `most` that produces these random draws, or None. Each draw is given as: the node, its earlier crashes, the number of the draw since the last crash, the part of the random range that it falls in, and the number of parts.
     """
 def watch_detector(protocol: str, nodes: typing.SupportsInt | typing.SupportsIndex, options: dict[str, typing.Any], config: dict[str, typing.Any], *, watched: typing.SupportsInt | typing.SupportsIndex = 1, watcher: typing.SupportsInt | typing.SupportsIndex = 2, warm_up_ms: typing.SupportsFloat | typing.SupportsIndex, observe_ms: typing.SupportsFloat | typing.SupportsIndex, crash_after_ms: typing.Any, horizon_ms: typing.SupportsFloat | typing.SupportsIndex, seed: typing.SupportsInt | typing.SupportsIndex, first: typing.SupportsInt | typing.SupportsIndex = 0, trials: typing.SupportsInt | typing.SupportsIndex) -> dict[str, typing.Any]:
     """
-    Trials in which one node watches another: how often it is wrong while that one lives, and how fast it knows when that one has crashed. Runs on the calling thread.
+    Runs trials in which one node watches another. They measure how often it suspects a live node, and how fast it detects a crash. Runs on the calling thread.
 
     Returns:
-        One read-only array per measure, an entry per trial: mistakes and suspected_ms while observed, detection_ms after the crash (NaN: trusts it at the horizon).
+        One read-only array per measure, with one entry per trial: mistakes and suspected_ms during the observation, and detection_ms after the crash (NaN if the node is still trusted at the horizon).
     """
 __version__: str = '0.1.0'
 action_kinds: list[typing.Any] = ['crash', 'restart', 'pause', 'resume', 'partition', 'cut', 'mend', 'heal', 'set_link', 'set_clock', 'slow', 'set_disk', 'deliver', 'drop', 'duplicate', 'delay', 'fire', 'at', 'when', 'at_random', 'command', 'send', 'tick', 'set_timer', 'set_state', 'start']

@@ -81,7 +81,7 @@ def test_check_takes_time_from_its_options() -> None:
         (["raft", "--crashes", "99"], "faults.crashes=99: must be a whole number from 0 to 31"),
         (["raft", "--memory", "much"], "--memory 'much': must be a number of bytes such as"),
         (["raft", "--tick", "5"], "--tick: needs --timing-delay as well"),
-        (["raft", "--invariant", "peace"], "invariants='peace': is not known here"),
+        (["raft", "--invariant", "peace"], "invariants='peace': is unknown"),
         (["raft", "--network", "tube"], "network='tube': must be one of"),
         (["raft", "--plot", "run.doc"], "--plot 'run.doc': must end in"),
         (["raft", "--depth=-1"], "bounds.depth=-1: must be a whole number of at least 0"),

@@ -245,8 +245,8 @@ def test_a_horizon_that_is_too_near_is_noticed() -> None:
     ("timing", "says"),
     [
         ({"rates": {9: 1.0}}, r"timing.rates=.*nodes are from 1 to 3, each once"),
-        ({"rates": {1: 2.0}}, r"timing.rates=.*a rate is from 0.5 to 1.5"),
-        ({"rates": {1: "fast"}}, r"timing.rates=.*a rate is from 0.5 to 1.5"),
+        ({"rates": {1: 2.0}}, r"timing.rates=.*each rate must be from 0.5 to 1.5"),
+        ({"rates": {1: "fast"}}, r"timing.rates=.*each rate must be from 0.5 to 1.5"),
         ({"rates": {1: 1.0000000015}}, r"whole number of nanoseconds on each clock"),
         ({"tick_ms": 0.000001, "rates": {1: 1.25}}, r"whole number of nanoseconds on each clock"),
         ({"rates": 1.25}, r"timing.rates=1.25: must be a dict"),

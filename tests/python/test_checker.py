@@ -338,7 +338,7 @@ def test_a_handler_that_is_not_deterministic_is_told_of() -> None:
     ("arguments", "says"),
     [
         ({"protocol": 3}, "protocol=3"),
-        ({"invariants": ["one_king"]}, "invariants='one_king': is not known here; known are: one_"),
+        ({"invariants": ["one_king"]}, "invariants='one_king': is unknown; valid names are: one_"),
         ({"faults": {"crashes": 1}}, "faults=.*must be an electionlab.Budget"),
         ({"faults": el.Budget(crashes=-1)}, "faults.crashes=-1: must be a whole number from 0"),
         ({"faults": el.Budget(losses="many")}, "faults.losses='many'"),
@@ -349,7 +349,7 @@ def test_a_handler_that_is_not_deterministic_is_told_of() -> None:
         ({"bounds": el.Bounds(seconds=float("nan"))}, "bounds.seconds=nan"),
         ({"timing": el.Timing(tick_ms=0)}, "timing.tick_ms=0.0: must be above 0"),
         ({"timing": el.Timing(clock_drift=2)}, "clock_drift=2"),
-        ({"timing": el.Timing(), "network": "fifo"}, "cannot be had together"),
+        ({"timing": el.Timing(), "network": "fifo"}, "this combination is not supported"),
         ({"timing": 5}, "timing=5: must be an electionlab.Timing"),
         ({"network": "tube"}, "network='tube': must be one of 'multiset', 'fifo', 'duplicating'"),
         ({"threads": 0}, "threads=0"),

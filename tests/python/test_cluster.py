@@ -356,7 +356,7 @@ def test_observer_may_act_but_not_go_back() -> None:
     cluster.undo()
     assert whole_state(cluster) == state
     cluster.observe(lambda e: cluster.undo())
-    with pytest.raises(ValueError, match="a run that is under way cannot go back"):
+    with pytest.raises(ValueError, match="cannot go back while a run is in progress"):
         cluster.run_for(100)
 
 
@@ -573,7 +573,7 @@ def test_cluster_that_runs_elsewhere_is_refused_not_broken() -> None:
     thread.join()
     assert refusals > 10
     assert len(said) == 1
-    assert "another thread runs it" in said.pop()
+    assert "another thread is running it" in said.pop()
     assert cluster.pending
 
 
@@ -647,7 +647,7 @@ def test_a_cluster_that_is_not_made_yet_is_refused() -> None:
             assert self.now == 0
             super().__init__(el.Raft(3))
 
-    with pytest.raises(ValueError, match="cluster=an unfinished one"):
+    with pytest.raises(ValueError, match="cluster=an uninitialised cluster"):
         Early()
     bare = el.Cluster.__new__(el.Cluster)
     for use in (bare.step, bare.fork, lambda: bare.now, lambda: bare.run(until=5)):

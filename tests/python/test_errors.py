@@ -63,7 +63,7 @@ def test_number_of_nodes(protocol: Any, nodes: Any) -> None:
         ({"heartbeat_interval_ms": 0}, "heartbeat_interval_ms=0.0: must be above 0"),
         ({"timeout_policy": "sometimes"}, "timeout_policy='sometimes': must be one of 'redrawn'"),
         ({"timeout_policy": 3}, "timeout_policy=3"),
-        ({"timeout_policy": "\ud800"}, "timeout_policy='.*ud800': must be text that UTF-8"),
+        ({"timeout_policy": "\ud800"}, "timeout_policy='.*ud800': must be text that .* UTF-8"),
         ({"logs": [(1, 2)]}, "logs=.*one entry for each of the 5 nodes"),
         ({"terms": [1, 2]}, r"terms=\[1, 2\]: must be empty or have one for each of the 5"),
         ({"terms": [1, 1, 1, 1, -1]}, "terms=-1: must be a whole number of at least 0"),
@@ -71,7 +71,8 @@ def test_number_of_nodes(protocol: Any, nodes: Any) -> None:
         ({"logs": [(1,)] * 5}, "logs=.*'index' is missing"),
         (
             {"heartbeat_ms": 3},
-            "heartbeat_ms=3: did you mean heartbeat_interval_ms. Known are: election_timeout_ms",
+            "heartbeat_ms=3: did you mean heartbeat_interval_ms. Valid names are: "
+            "election_timeout_ms",
         ),
     ],
 )
@@ -118,7 +119,7 @@ def test_seeds_that_are_good(seed: Any) -> None:
         ({"actions": 3}, "actions=3: must be a list"),
         ({"actions": "crash"}, "actions='crash': must be a list"),
         ({"actions": [el.crash(6)]}, "crash.node=6"),
-        ({"actions": [el.crash("trigger")]}, "crash.node='trigger': .*in what 'when' does"),
+        ({"actions": [el.crash("trigger")]}, "crash.node='trigger': .*that 'when' applies"),
         ({"actions": [el.at(5, el.pause("trigger"))]}, "pause.node='trigger'"),
         ({"actions": [el.when(el.at(5, el.crash("trigger")), role="leader")]}, "crash.node='trig"),
         (
@@ -214,7 +215,7 @@ CALLS: list[tuple[str, Callable[[Any], Any], str]] = [
     ("fire", lambda c: c.fire(1, "bogus"), "fire.timer='bogus': must be one of 'election'"),
     ("fire unarmed", lambda c: c.fire(c.leader, "election"), "timer='election': is not armed at"),
     ("fire node", lambda c: c.fire(9, "election"), "fire.node=9"),
-    ("at past", lambda c: c.at(0, el.crash(1)), "at_ms=0.0: must not lie in the past"),
+    ("at past", lambda c: c.at(0, el.crash(1)), "at_ms=0.0: must not be in the past"),
     ("at nan", lambda c: c.at(NAN, el.crash(1)), "at.at_ms=nan"),
     ("at None", lambda c: c.at(None, el.crash(1)), "at.at_ms=None"),
     ("at action", lambda c: c.at(1e4, 3), "action=3"),
@@ -292,12 +293,12 @@ CALLS: list[tuple[str, Callable[[Any], Any], str]] = [
     ("act 3", lambda c: c.act(3), "action=3"),
     ("act text", lambda c: c.act("crash"), "action='crash'"),
     ("act unknown", lambda c: c.act({"action": "explode"}), "action.action='explode'"),
-    ("act extra", lambda c: c.act({**el.crash(1), "x": 2}), "crash.x=2: is not known here"),
+    ("act extra", lambda c: c.act({**el.crash(1), "x": 2}), "crash.x=2: is unknown"),
     ("act deep", lambda c: c.act(AN_ACTION), "must not be nested deeper"),
     ("peek 3", lambda c: c.peek(3), "action=3"),
     ("peek", lambda c: c.peek(el.crash(9)), "crash.node=9"),
     ("observe", lambda c: c.observe(3), "observer=3: must be a function"),
-    ("replay", lambda c: c.replay([], 0, 0), "only a cluster at its start"),
+    ("replay", lambda c: c.replay([], 0, 0), "only a fresh cluster"),
     ("is_cut", lambda c: c.is_cut(1, 99), "receiver=99"),
     ("actor_kind", lambda c: c.actor_kind(99), "node=99"),
     ("view", lambda c: c.view(0), "node=0"),
@@ -452,7 +453,7 @@ def test_a_condition_on_an_epoch_that_comes() -> None:
 @pytest.mark.parametrize("kind", [el.Event, el.PendingEvent, _core.Trace])
 def test_what_only_a_cluster_makes(kind: Any) -> None:
     for make in (kind, lambda: kind.__new__(kind), lambda: object.__new__(kind)):
-        with pytest.raises(TypeError, match=r"only a cluster makes them|is not safe"):
+        with pytest.raises(TypeError, match=r"only a cluster can create|is not safe"):
             make()
     with pytest.raises(TypeError):
         copy.copy(settled(el.Raft(3)).step())

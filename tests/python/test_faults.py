@@ -243,7 +243,7 @@ def test_pending_tells_what_waits_and_why() -> None:
     for refused in (cluster.drop, cluster.deliver, cluster.duplicate, cluster.peek):
         with pytest.raises(ValueError, match="cannot happen out of turn"):
             refused(held[0])
-    with pytest.raises(ValueError, match=rf"arrived at node {other}, where it waits its turn"):
+    with pytest.raises(ValueError, match=rf"arrived at node {other}, where it is queued"):
         cluster.drop(held[0].message)
     cluster.resume(other)
     first = cluster.pending[0]
@@ -410,7 +410,7 @@ def test_random_faults_without_repair_stop_at_keep_up() -> None:
     assert took(cluster, "restart") == 0
     counts = cluster.fault_report["actions"]["crash"]
     assert counts["asked"] > 20
-    assert "of nobody: too few members are up" in str(cluster.trace)
+    assert "is skipped because too few members are up" in str(cluster.trace)
     steps = cluster.trace.columns["step"]
     assert len(set(steps.tolist())) == cluster.events  # every event has a row
 

@@ -406,7 +406,7 @@ def test_peek_of_a_message_a_timer_and_an_action() -> None:
     assert f"node {timer.node}: its {timer.timer} timer expires" in cluster.peek(timer)[1]
     assert cluster.peek(timer) == cluster.peek(el.fire(timer.node, timer.timer))
     assert "node 2: crash" in cluster.peek(planned)[0]
-    assert "is lost: dropped by hand" in cluster.peek(el.drop(message.message))[1]
+    assert "is lost because it was dropped by hand" in cluster.peek(el.drop(message.message))[1]
     assert whole_state(cluster) == state
     with pytest.raises(ValueError, match="is not in flight"):
         cluster.peek(el.deliver(10**9))
@@ -428,7 +428,7 @@ def test_message_that_has_not_left_cannot_arrive() -> None:
     message = messages_in_flight(cluster)[0]
     assert message.sent_ms == pytest.approx(cluster.now + 20)
     state = whole_state(cluster)
-    with pytest.raises(ValueError, match="has not left its node"):
+    with pytest.raises(ValueError, match="has not been sent yet"):
         cluster.deliver(message)
     assert whole_state(cluster) == state
 

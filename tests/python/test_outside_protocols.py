@@ -140,7 +140,7 @@ def test_each_class_runs_the_code_that_it_was_loaded_with(lowest: Any, tmp_path:
 
 
 def test_name_of_one_of_the_engine_is_taken(tmp_path: Path) -> None:
-    with pytest.raises(ValueError, match="called 'raft' as one of the engine"):
+    with pytest.raises(ValueError, match="called 'raft', like a built-in protocol"):
         el.load_protocol(build(tmp_path, lowest="raft"))
 
 
@@ -160,9 +160,9 @@ def test_library_for_another_version_is_refused(library: Path, tmp_path: Path) -
 
 def test_what_is_no_library(tmp_path: Path) -> None:
     (tmp_path / "text.so").write_text("int main() {}")
-    with pytest.raises(ValueError, match="holds no protocol"):
+    with pytest.raises(ValueError, match="contains no protocol"):
         el.load_protocol(tmp_path / "text.so")
-    with pytest.raises(ValueError, match=r"none\.so'.*must be a library that can be read"):
+    with pytest.raises(ValueError, match=r"none\.so'.*must be a readable library"):
         el.load_protocol(tmp_path / "none.so")
 
 

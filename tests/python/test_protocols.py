@@ -93,14 +93,14 @@ def test_rings_of_ids_take_an_order_and_initiators(protocol: Any) -> None:
     hops = {(row["node"], row["peer"]) for row in rows(cluster.trace, kind="send")}
     assert hops == {(3, 1), (1, 4), (4, 2), (2, 3)}
     for options, said in [
-        ({"order": [1, 2, 3]}, r"order=\[1, 2, 3\]: must hold every node from 1 to 4"),
+        ({"order": [1, 2, 3]}, r"order=\[1, 2, 3\]: must contain every node from 1 to 4"),
         (
             {"order": [1, 2, 3, 3]},
-            r"order=\[1, 2, 3, 3\]: must hold each node once, and has 3 twice",
+            r"order=\[1, 2, 3, 3\]: must contain each node once, but has 3 twice",
         ),
         ({"order": [2**32 + 1, 2, 3, 4]}, "order=4294967297: must be at most"),
         ({"order": [1.0, 2, 3, 4]}, "order=1.0: must be a whole number"),
-        ({"initiators": [5]}, r"initiators=\[5\]: must hold nodes from 1 to 4"),
+        ({"initiators": [5]}, r"initiators=\[5\]: must contain nodes from 1 to 4"),
     ]:
         with pytest.raises(ValueError, match=said):
             protocol(4, **options)

@@ -190,7 +190,7 @@ def test_quorums_are_values() -> None:
     assert el.Raft(nodes=3, quorum=weighted).options["quorum"]["needed"] == 3
     for quorum, nodes, said in [
         (el.Quorum.grid(2, 3), 5, r'quorum={"grid": \[2, 3\]}: rows times columns must be at most'),
-        (el.Quorum.sets([[1, 1, 2]]), 3, "no set may hold a node twice"),
+        (el.Quorum.sets([[1, 1, 2]]), 3, "no set may contain a node twice"),
         (el.Quorum.sets([[1, 2], [2, 9]]), 3, "must be sets of nodes from 1 to 3"),
     ]:
         with pytest.raises(ValueError, match=said):

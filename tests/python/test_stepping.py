@@ -262,7 +262,7 @@ def test_a_node_starts_when_it_is_told_to() -> None:
     event = cluster.start(3)
     assert (event.kind, event.node) == ("start", 3)
     assert cluster.run_until_leader(200, agreed=True)
-    with pytest.raises(ValueError, match="node=3: has started already"):
+    with pytest.raises(ValueError, match="node=3: has already started"):
         cluster.start(3)
 
 
@@ -331,7 +331,7 @@ MISTAKES: list[tuple[Callable[[el.Cluster], Any], str]] = [
     (lambda c: c.set_state(1), r"set_state=nothing: needs a field"),
     (lambda c: c.set_state(1, vote=2), r"set_state.vote"),
     (lambda c: c.set_state(1, voted_for=9), r"voted_for=9: must be a whole number from 0 to 3"),
-    (lambda c: c.start(1), r"node=1: has started already"),
+    (lambda c: c.start(1), r"node=1: has already started"),
     (lambda c: c.isolate([]), r"node=\[\]: must be a node or a group"),
     (lambda c: c.command(1, "TransferLeadership"), r"TransferLeadership.to=None: must be given"),
     (
@@ -425,7 +425,7 @@ def test_protocols_in_python_are_stepped_alike() -> None:
     cluster.set_state(3, sum=1000)
     cluster.settle()
     assert [node.disk["sum"] for node in cluster.nodes] == [0, 110, 1010]
-    with pytest.raises(ValueError, match="set_state='total': is no field of node 1"):
+    with pytest.raises(ValueError, match="set_state='total': is not a field of node 1"):
         cluster.set_state(1, total=3)
     assert whole_state(pickle.loads(pickle.dumps(cluster))) == whole_state(cluster)
 

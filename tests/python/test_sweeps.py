@@ -306,7 +306,7 @@ def test_trial_in_which_time_stands_still_ends_with_an_error() -> None:
         def on_message(self, ctx: el.NodeContext, sender: int, message: el.Message) -> None:
             ctx.set_timer("restless", 0)
 
-    with pytest.raises(RuntimeError, match="time stands still; is there a timer of 0 ms"):
+    with pytest.raises(RuntimeError, match=r"time stands still\. Does a timer of 0 ms"):
         el.sweep(Restless(3), trials=1)
 
 

@@ -282,27 +282,27 @@ def remove(*path: Any) -> Any:
         (put("events", 10**18), "events in"),
         (put("events", 2**70), "out of range"),
         (put("events", -5), "out of range"),
-        (put("events", 1), "its rows do not match|do not lead there"),
-        (put("end_ns", 10**18), "do not lead there"),
+        (put("events", 1), "its rows do not match|ends elsewhere"),
+        (put("end_ns", 10**18), "ends elsewhere"),
         (put("end_ns", 2**63), "out of range"),
         (put("hash", "0" * 16), "its rows do not match"),
         (put("hash", 5), "'hash' is missing"),
         (remove("protocol"), "'protocol' is missing"),
         (put("protocol", "name", "rafft"), "Must be one of"),
         (put("protocol", "name", ["raft"]), "must be one of"),
-        (put("protocol", "name", "raft"), "is not known here"),
+        (put("protocol", "name", "raft"), "is unknown"),
         (remove("protocol", "name"), "'name' is missing"),
         (remove("protocol", "in_python"), "'in_python' is missing"),
         (put("protocol", "in_python", True), "written in Python"),
         (put("protocol", "nodes", 10**9), "nodes=1000000000"),
-        (put("protocol", "nodes", 4), "does not match the replay|do not lead there|not fit"),
+        (put("protocol", "nodes", 4), "does not match the replay|ends elsewhere|not fit"),
         (put("protocol", "options", [1, 2]), "must be a dictionary"),
         (put("protocol", "options", "leader_timeout_ms", -5), "leader_timeout_ms=-5"),
         (put("protocol", "options", "x", 1), "x=1"),
         (put("config", "seed", 2**64), "64 bits"),
         (put("config", "seed", -1), "seed=-1"),
-        (put("config", "seed", 2), "does not match the replay|do not lead there|not fit"),
-        (put("config", "seed", None), "does not match the replay|do not lead there|not fit"),
+        (put("config", "seed", 2), "does not match the replay|ends elsewhere|not fit"),
+        (put("config", "seed", None), "does not match the replay|ends elsewhere|not fit"),
         (put("config", "colour", 1), "colour=1"),
         (put("config", []), "'config' is missing or not a dict"),
         (put("config", "network", "loss_probability", 7), "loss_probability=7"),
@@ -311,7 +311,7 @@ def remove(*path: Any) -> Any:
         (put("config", "initial_leader", 77), "initial_leader=77"),
         (
             put("journal", [{"after": 0}]),
-            "time does not fit|do not lead there|not match the replay",
+            "time does not fit|ends elsewhere|not match the replay",
         ),
         (put("journal", [3]), "journal=3"),
         (put("journal", 0, "at_ns", -1), "at_ns=-1"),
@@ -575,7 +575,7 @@ def test_rows_name_what_happened() -> None:
         with pytest.raises(IndexError):
             trace.message(index)
     told = str(trace)
-    assert "grants its vote of term 2" in told
+    assert "grants its vote in term 2" in told
     assert len(list(trace.lines(details=False))) == cluster.events < len(list(trace.lines()))
     assert repr(trace) == (
         f"Trace(raft, nodes=3, seed=7, events={cluster.events}, rows={len(trace)}, "

@@ -246,23 +246,25 @@ def test_detector_with_one_timer_for_each_peer(tmp_path: Path) -> None:
     expired = rows(cluster.trace, kind="timer", timer="suspect")
     assert [row["peer"] for row in expired] == [1, 1, 1]
     assert all("peer" not in row for row in rows(cluster.trace, kind="timer", timer="beat"))
-    assert "node 3: its suspect timer about node 1 expires" in str(cluster.trace)
+    assert "node 3: its suspect timer for node 1 expires" in str(cluster.trace)
 
     event = cluster.fire(2, "suspect", about=4)
     assert (event.timer, event.peer) == ("suspect", 4)
     [other] = [p for p in cluster.pending if (p.node, p.peer, p.timer) == (2, 3, "suspect")]
     assert "timer='suspect', peer=3" in repr(other)
-    assert any("about node 3 expires" in line for line in cluster.peek(other))
+    assert any("for node 3 expires" in line for line in cluster.peek(other))
     cluster.deliver(other)
     assert cluster.node(2)["suspected"] == [1, 3, 4]
     for bad, says in [
         ({"about": 2}, "not armed at node 2"),
-        ({}, "fire.about=None: must be a node: there is such a timer about each peer"),
+        ({}, "fire.about=None: must be a node, because there is one such timer for each peer"),
         ({"about": 9}, "fire.about=9"),
     ]:
         with pytest.raises(ValueError, match=says):
             cluster.fire(2, "suspect", **bad)
-    with pytest.raises(ValueError, match="there is one such timer, about nobody"):
+    with pytest.raises(
+        ValueError, match="must be left out, because this timer does not belong to a peer"
+    ):
         cluster.fire(2, "beat", about=3)
     cluster.run_for(100)
     cluster.trace.save(tmp_path / "run.jsonl")
@@ -590,7 +592,7 @@ def test_unrecorded_cluster_refuses_to_go_on_after_half_an_event() -> None:
         cluster.run_for(100)
     protocol.disarm()
     for drive in (cluster.step, cluster.run, lambda: cluster.crash(1)):
-        with pytest.raises(ValueError, match="cannot go back to before it"):
+        with pytest.raises(ValueError, match="cannot undo it"):
             drive()
 
 
@@ -755,7 +757,7 @@ def test_handler_that_drives_its_own_cluster_is_refused() -> None:
     kept[0].run_for(15)
     protocol.arm(kept[0])
     for drive in (lambda: kept[0].fire(2, "tick"), lambda: kept[0].run_for(50)):
-        with pytest.raises(ValueError, match="a handler of its own protocol calls it"):
+        with pytest.raises(ValueError, match="its own protocol's handlers called it"):
             drive()
     protocol.disarm()
     kept[0].run_for(50)
@@ -1004,7 +1006,7 @@ class Restless(el.UserProtocol):
 
 def test_time_that_stands_still_ends_the_run() -> None:
     cluster = el.Cluster(Restless(2), seed=1, record=False)
-    with pytest.raises(RuntimeError, match=r"events at 5\.000 ms: time stands still; is"):
+    with pytest.raises(RuntimeError, match=r"events at 5\.000 ms: time stands still\. Does"):
         cluster.run_for(1000)
     assert 100_000 <= cluster.events < 150_000
     assert cluster.now == 5.0

@@ -31,7 +31,7 @@ std::string read_library(const std::string& path) {
     std::ifstream file(path, std::ios::binary);
     std::string content(std::istreambuf_iterator<char>(file), {});
     if (!file || content.empty()) {
-        invalid("path", "'" + path + "'", "must be a library that can be read");
+        invalid("path", "'" + path + "'", "must be a readable library");
     }
     return content;
 }
@@ -42,8 +42,9 @@ void check_library_version(const std::string& path, const std::string& content) 
     static constexpr std::string_view before = EL_LIBRARY_MARK;
     const std::size_t mark = content.find(before);
     if (mark == std::string::npos) {
-        invalid("path", "'" + path + "'",
-                "holds no protocol; `electionlab build` makes such a library from a source file");
+        invalid(
+            "path", "'" + path + "'",
+            "contains no protocol; use `electionlab build` to make a library from a source file");
     }
     const std::string version = content.c_str() + mark + before.size();
     if (version != EL_LIBRARY_VERSION) {
@@ -67,7 +68,7 @@ const AnyProtocol& open_copy(const std::string& path, const std::string& content
     const int file = mkstemp(copy.data());
     if (file < 0) {
         invalid("path", "'" + path + "'",
-                "was built again; to load it, its folder must be one that can be written to");
+                "was rebuilt, and can only be reloaded if its folder is writable");
     }
     close(file);
     std::ofstream(copy, std::ios::binary) << content;
@@ -83,7 +84,7 @@ void check_library_name(const std::string& path, std::string_view name) {
             return c == '_' || (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9');
         })) {
         invalid("path", "'" + path + "'", "its protocol is called '" + std::string(name) +
-                "': about().name must be of small letters, digits and _");
+                "', but about().name may only contain lowercase letters, digits and _");
     }
     const auto has_name = [&](const CatalogEntry& entry) {
         return entry.describe().about.name == name;
@@ -91,7 +92,7 @@ void check_library_name(const std::string& path, std::string_view name) {
     if (std::ranges::any_of(catalog(), has_name) ||
         std::ranges::any_of(catalog_at_work(), has_name)) {
         invalid("path", "'" + path + "'", "its protocol is called '" + std::string(name) +
-                "' as one of the engine: give it another name in about()");
+                "', like a built-in protocol; give it another name in about()");
     }
 }
 

@@ -296,7 +296,7 @@ private:
             made(1);
             if (left == 0) {
                 invalid("settle", std::to_string(most_steps) + " events",
-                        "messages answer messages without end");
+                        "the nodes never stop answering each other's messages");
             }
         }
         return "";
@@ -322,11 +322,14 @@ private:
         if (d.words.empty()) {
             const Condition condition = condition_from_value(entries, cluster_->scope(), "run");
             const auto met = [&](const Event&) { return cluster_->holds(condition); };
-            return met({}) || run_until(until, StopWhen::never, met) ? "" : "not within the time\n";
+            return met({}) || run_until(until, StopWhen::never, met)
+                       ? ""
+                       : "not within the time limit\n";
         }
         for (const StopWhen when : {StopWhen::leader, StopWhen::agreement, StopWhen::violation}) {
             if (d.words[0] == enum_name(when)) {
-                return run_until(until, when) ? "" : "no " + d.words[0] + " within the time\n";
+                return run_until(until, when) ? ""
+                                              : "no " + d.words[0] + " within the time limit\n";
             }
         }
         invalid("run", "'" + d.words[0] + "'",
@@ -387,7 +390,7 @@ private:
             } else if (next < places.size()) {
                 action.emplace_back(std::string(places[next++]), parse_value(word));
             } else {
-                invalid(d.name, "'" + word + "'", "is a word too many");
+                invalid(d.name, "'" + word + "'", "is an unexpected extra word");
             }
         }
         if (!groups.empty()) {
@@ -430,7 +433,7 @@ private:
             const View view = cluster_->view(node);
             out += "node " + std::to_string(node) + ": " + std::string(enum_name(view.role));
             out += view.leader != no_node ? ", leader " + std::to_string(view.leader) : ", no leader known";
-            out += view.epoch != 0 ? ", epoch " + std::to_string(view.epoch) + "\n" : "\n";
+            out += epoch_suffix(cluster_->description().about, view.epoch) + "\n";
         }
         return out;
     }

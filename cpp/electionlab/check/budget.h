@@ -18,7 +18,7 @@ namespace electionlab::check {
 /// How often something may happen in a run; `unlimited` is as often as it likes, and uncounted.
 inline constexpr std::uint8_t unlimited = 255;
 
-/// Faults that the checker may choose. Everything is 0 unless said otherwise.
+/// Faults that the checker may choose. Everything is 0 by default.
 struct Budget {
     std::uint8_t crashes = 0;
     std::uint8_t restarts = unlimited;  ///< of nodes that crashed
@@ -41,7 +41,7 @@ struct Budget {
 enum class NetworkKind : std::uint8_t {
     multiset,     ///< any message may arrive next
     fifo,         ///< of each link, the one sent first
-    duplicating,  ///< a set: a message that arrived may arrive again, for ever
+    duplicating,  ///< a set: a message that arrived may arrive again, forever
 };
 
 /// Time in whole ticks: a message takes so long, a timer as long as its protocol says, on a clock

@@ -142,7 +142,7 @@ std::vector<Duration> clock_steps(const Value& given, Duration tick, NodeId acto
         const auto* real = (*pair)[1].get_if<double>();
         const double rate = whole != nullptr ? static_cast<double>(*whole) : real != nullptr ? *real : 0;
         if (!(rate >= 0.5 && rate <= 1.5)) {
-            refuse(item, "a rate is from 0.5 to 1.5");
+            refuse(item, "each rate must be from 0.5 to 1.5");
         }
         const double billionths = std::round(rate * billion);
         const auto exact = static_cast<std::int64_t>(billionths);
@@ -178,11 +178,12 @@ Budget Budget::from_value(const Value& value, NodeId actors) {
     budget.cut_from_start = in.boolean("cut_from_start", false);
     in.finish();
     if (budget.cut_from_start && budget.partition_family.empty()) {
-        invalid("faults.cut_from_start", "true", "needs a partition_family, whose first it takes");
+        invalid("faults.cut_from_start", "true",
+                "needs a partition_family, because it uses the first partition in it");
     }
     if (budget.duplicates == unlimited) {
         invalid("faults.duplicates", "'unlimited'",
-                "must be a number; for copies without end take network='duplicating'");
+                "must be a number; for unlimited copies use network='duplicating'");
     }
     return budget;
 }
@@ -257,7 +258,7 @@ Request Request::from_value(const Value& value, const Description& protocol, Nod
         request.rules.clocks = std::move(clocks);
         request.space.timing = read;
         if (request.space.network == NetworkKind::fifo) {
-            invalid("timing", "with network='fifo'", "cannot be had together");
+            invalid("timing", "with network='fifo'", "this combination is not supported");
         }
     }
     request.space.symmetry = in.boolean("symmetry", false);
@@ -273,7 +274,7 @@ Request Request::from_value(const Value& value, const Description& protocol, Nod
     request.search.runs = in.integer("runs", 1000, 1, std::int64_t{1} << 40);
     request.space.drop_stale = in.boolean("drop_stale", false);
     if (request.search.exact && (request.search.order != Order::breadth || request.space.symmetry)) {
-        invalid("exact", "true", "can be had with search='breadth' only, and not with symmetry");
+        invalid("exact", "true", "requires search='breadth' and cannot be combined with symmetry");
     }
 
     const auto place = [](const std::vector<std::string>& names, std::string_view name) {
@@ -311,7 +312,7 @@ Request Request::from_value(const Value& value, const Description& protocol, Nod
         } else {
             invalid("invariants", show(item),
                     name != nullptr && *name == one_leader_per_epoch
-                        ? "cannot be asked of a protocol without epochs"
+                        ? "cannot be checked for a protocol without epochs"
                         : known_are(name == nullptr ? "" : *name, known));
         }
     }
@@ -329,15 +330,15 @@ Report::Report(std::unique_ptr<Rules> rules, Request request)
             !request_.space.always.empty() || !request_.space.between.empty() ||
             !request_.search.sometimes.empty()) {
             invalid("symmetry", "true",
-                    "cannot be had with time, and not with partitions, commands or predicates, which "
-                    "name nodes");
+                    "cannot be combined with timing, or with partitions, commands or predicates, "
+                    "which refer to specific nodes");
         }
         if (rules_->members() > 6) {
             invalid("symmetry", "true", "takes at most 6 nodes");
         }
     }
     if (request_.space.drop_stale && !rules_->knows_stale()) {
-        invalid("drop_stale", "true", "this protocol does not tell which messages are stale");
+        invalid("drop_stale", "true", "this protocol does not declare which messages are stale");
     }
     if (rules_->actors() > 64) {
         invalid("nodes", std::to_string(rules_->members()), "the checker takes at most 64 actors");
@@ -370,7 +371,7 @@ void Report::add_bounds(std::vector<std::string>& bounds_hit) const {
 
 void Report::run_eventually(const Predicate& goal) {
     if (request_.space.symmetry) {
-        invalid("symmetry", "true", "cannot be had when asking for what happens in the end");
+        invalid("symmetry", "true", "cannot be combined with a liveness check");
     }
     liveness_ = search_lasso(*space_, goal, request_.search.progress);
     add_bounds(liveness_.bounds_hit);

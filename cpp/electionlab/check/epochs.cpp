@@ -13,10 +13,11 @@ bool Epochs::shifts(const Situation& situation, const Outcome& first) {
     }
     const bool same = shifts_by(1, situation, first) && shifts_by(1000, situation, first);
     if (!same && !has_none(situation)) {
-        throw std::runtime_error(std::string(subject_.description().about.name) +
-                                 ": what it declares to be epochs (is_epoch) are none: node " +
-                                 std::to_string(situation.node.node) +
-                                 " does something else when all of them are greater");
+        throw std::runtime_error(
+            std::string(subject_.description().about.name) +
+            ": the fields declared by is_epoch do not behave like epochs: node " +
+            std::to_string(situation.node.node) +
+            " acts differently when all of them are increased");
     }
     return same;
 }

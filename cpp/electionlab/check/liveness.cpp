@@ -19,7 +19,7 @@ using Clock = std::chrono::steady_clock;
 using Index = std::uint32_t;
 constexpr Index nobody = ~Index{0};
 
-// Which steps must not wait for ever.
+// Which steps must not wait forever.
 bool is_fair(StepKind kind) {
     return kind == StepKind::deliver || kind == StepKind::drop_at_down || kind == StepKind::fire ||
            kind == StepKind::tick || kind == StepKind::resume || kind == StepKind::heal ||
@@ -37,8 +37,8 @@ Step by_message(const Space& space, Step step) {
 
 [[noreturn]] void no_epochs(const Space& space) {
     throw std::runtime_error(std::string(space.rules().description().about.name) +
-                             ": what it declares to be epochs (is_epoch) are none: a run found with "
-                             "it cannot be repeated in true epochs");
+                             ": the fields declared by is_epoch do not behave like epochs: a run "
+                             "that was found cannot be replayed with the actual epochs");
 }
 
 class LassoSearch {
@@ -121,8 +121,9 @@ private:
             std::vector<std::uint32_t> higher = world;
             space_.raise(higher, 1);
             if (goal_.holds(space_, higher) != holds) {
-                throw std::runtime_error(goal_.name + ": depends on the numbers of epochs, and is " +
-                                         "asked of states in which only their differences are known");
+                throw std::runtime_error(
+                    goal_.name + ": depends on absolute epoch numbers, but is " +
+                    "checked on states that keep only the differences between epochs");
             }
         }
         return holds;
@@ -302,15 +303,15 @@ private:
     using Label = std::tuple<StepKind, NodeId, std::uint32_t>;
     static Label label(const Step& step) { return {step.kind, step.node, step.what}; }
 
-    // Whether the step must not wait for ever. In a circle that raises epochs no message with an
-    // epoch waits for ever, or it would fall behind.
+    // Whether the step must not wait forever. In a circle that raises epochs no message with an
+    // epoch waits forever, or it would fall behind.
     [[nodiscard]] bool must_come(const Step& step, bool shifted) const {
         const bool of_message = step.kind == StepKind::deliver || step.kind == StepKind::drop_at_down;
         return is_fair(step.kind) &&
                !(shifted && of_message && space_.rules().message(step.what).least_epoch != 0);
     }
 
-    // Whether a run may stay in these states for ever: each fair step that can be taken in all of
+    // Whether a run may stay in these states forever: each fair step that can be taken in all of
     // them is taken between two of them. `shifted`: such a run raises epochs again and again.
     void judge(std::vector<Index> component, bool shifted) {
         std::sort(component.begin(), component.end());

@@ -1,9 +1,9 @@
 // That something happens in the end, in every run that is fair; or a run in which it never does.
 //
-// A run is fair if nothing that can happen from some moment on for ever, a message that may arrive,
-// an armed timer that may fire, time that may pass, a pause or a cut that may end, waits for ever
+// A run is fair if nothing that can happen from some moment on forever, a message that may arrive,
+// an armed timer that may fire, time that may pass, a pause or a cut that may end, waits forever
 // (weak fairness). Faults need not happen. A counterexample is a "lasso": some steps, and then a
-// circle of steps for ever; or some steps, and then nothing more that must happen.
+// circle of steps forever; or some steps, and then nothing more that must happen.
 #pragma once
 
 #include <cstdint>

@@ -286,7 +286,7 @@ std::string Space::wrongly_stale() {
             if (acts || !stays) {
                 return "node " + std::to_string(local.node) + " calls " +
                        show(rules_.message_value(m)) + " stale, but it " +
-                       (acts ? "acts on it" : "does not after another event");
+                       (acts ? "acts on it" : "no longer calls it stale after another event");
             }
         }
     }

@@ -43,7 +43,7 @@ Subject::Subject(const AnyProtocol& of, std::shared_ptr<const void> with, NodeId
     EL_ASSERT(!clocks || clocks->step.size() == actors);
     if (timers.per_node() > 64) {
         invalid("nodes", std::to_string(members),
-                "the checker takes at most 64 timers per node, and here are " +
+                "the checker takes at most 64 timers per node, but this protocol needs " +
                     std::to_string(timers.per_node()));
     }
 }

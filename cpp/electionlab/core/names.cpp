@@ -107,8 +107,8 @@ std::string must_be_one_of(std::string_view given, const std::vector<std::string
 
 std::string known_are(std::string_view given, const std::vector<std::string>& names) {
     const std::string meant = closest(given, names);
-    return (meant.empty() ? "is not known here; known" : "did you mean " + meant + "? Known") +
-           " are: " + listed(names, "");
+    return (meant.empty() ? "is unknown; valid" : "did you mean " + meant + "? Valid") +
+           " names are: " + listed(names, "");
 }
 
 }  // namespace electionlab

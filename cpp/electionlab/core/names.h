@@ -17,7 +17,7 @@ std::string closest(std::string_view given, const std::vector<std::string>& name
 /// For an error about a value: "did you mean 'raft'? Must be one of 'raft', 'ring'".
 std::string must_be_one_of(std::string_view given, const std::vector<std::string>& names);
 
-/// For an error about an entry: "did you mean term? Known are: term, index".
+/// For an error about an entry: "did you mean term? Valid names are: term, index".
 std::string known_are(std::string_view given, const std::vector<std::string>& names);
 
 /// All names of an enumeration's values.

@@ -141,7 +141,7 @@ void Quorum::validate(NodeId nodes, std::string_view name) const {
         if (const auto [rows, columns] = sides_of(sets); rows * columns > nodes) {
             invalid(std::string(name),
                     show(Value::Dict{{"grid", Value::List{rows, columns}}}),
-                    "rows times columns must be at most the " + all + " nodes, and are " +
+                    "rows times columns must be at most the " + all + " nodes, but is " +
                         std::to_string(rows * columns));
         }
         if (sets.empty() || !std::all_of(sets.begin(), sets.end(), fits)) {
@@ -153,12 +153,13 @@ void Quorum::validate(NodeId nodes, std::string_view name) const {
             });
         };
         if (std::any_of(sets.begin(), sets.end(), repeats)) {
-            refuse("no set may hold a node twice");
+            refuse("no set may contain a node twice");
         }
     }
     if (!unsafe && !intersect(*this, *this, nodes)) {
-        refuse("has two quorums that share no node, and both could decide; say 'unsafe': true to "
-               "see it happen");
+        refuse(
+            "has two quorums that share no node, so both could decide; set 'unsafe': true to see "
+            "it happen");
     }
 }
 

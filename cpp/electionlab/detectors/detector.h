@@ -48,26 +48,29 @@ struct DetectorOptions {
     template <class Self, class Visit>
     static void describe(Self& self, Visit&& option) {
         option("detector", self.detector,
-               "What judges a peer's silence: a fixed time-out, Chen, Toueg and Aguilera's NFD-S "
-               "(needs synchronised clocks) or NFD-E, or phi accrual.");
+               "The failure detector: a fixed timeout, Chen, Toueg and Aguilera's NFD-S (needs "
+               "synchronised clocks) or NFD-E, or phi accrual.");
         option("heartbeat_interval_ms", self.heartbeat_interval,
                "Time between a node's heartbeats (eta); above 0.");
         option("timeout_ms", self.timeout,
-               "fixed: silence after which a peer is suspected; above the heartbeat interval and "
-               "the spread of the delay.");
+               "For 'fixed': how long a peer may be silent before it is suspected. Should exceed "
+               "the heartbeat interval plus the variation in delay.");
         option("freshness_shift_ms", self.freshness_shift,
-               "nfd_s: how long after its sending a heartbeat is due (delta); above the usual delay.");
+               "For 'nfd_s': how long after it is sent a heartbeat is due (delta). Should exceed "
+               "the usual delay.");
         option("freshness_margin_ms", self.freshness_margin,
-               "nfd_e: how long after its expected arrival a heartbeat is due (alpha).");
+               "For 'nfd_e': how long after its expected arrival a heartbeat is due (alpha).");
         option("arrival_window", self.arrival_window,
-               "nfd_e: arrivals that the expected one is estimated from; 1 to 100000.");
+               "For 'nfd_e': how many past arrivals are used to predict the next; 1 to 100000.");
         option("phi_threshold", self.phi_threshold,
-               "phi: suspicion level at which a peer is suspected; above 0, at most 1000000.");
-        option("phi_window", self.phi_window, "phi: gaps between arrivals kept; 2 to 100000.");
+               "For 'phi': the suspicion level at which a peer is suspected; above 0, at most "
+               "1000000.");
+        option("phi_window", self.phi_window,
+               "For 'phi': how many gaps between arrivals are kept; 2 to 100000.");
         option("phi_min_deviation_ms", self.phi_min_deviation,
-               "phi: the gaps' standard deviation is taken for at least this; above 0.");
+               "For 'phi': a lower bound on the standard deviation of the gaps; above 0.");
         option("phi_acceptable_pause_ms", self.phi_acceptable_pause,
-               "phi: silence that is added to the mean gap, for pauses that are nothing unusual.");
+               "For 'phi': time added to the mean gap to tolerate ordinary pauses.");
     }
     void validate() const;
     [[nodiscard]] std::vector<std::string> warnings() const;
@@ -85,7 +88,7 @@ struct PeerWatch {
     NfdE nfd_e;
     PhiAccrual phi;
 
-    /// Begins to watch a peer, trusting it. How long, if nothing is heard: one time-out; or, with
+    /// Begins to watch a peer, trusting it. How long, if nothing is heard: one timeout; or, with
     /// freshness points, until the first heartbeat that it could send now is due.
     Duration begin(const DetectorOptions& options, Instant now);
     /// A heartbeat arrives: for how much longer the peer is trusted from now on; nothing if it came

@@ -1,4 +1,4 @@
-// A fixed time-out: a peer is suspected when nothing was heard of it for so long.
+// A fixed timeout: a peer is suspected when nothing was heard of it for so long.
 //
 // Source:      the simple algorithm that W. Chen, S. Toueg and M. K. Aguilera compare with, "On the
 //              Quality of Service of Failure Detectors", IEEE Transactions on Computers 51(5), 2002.

@@ -119,7 +119,7 @@ void read_option(T& option, const Value& value, std::string_view name) {
             ++at;
             if (item == nullptr) {
                 invalid(std::string(name), show(value),
-                        "each entry needs " + std::to_string(T::field_total) + " values, '" +
+                        "each entry needs " + std::to_string(T::field_total) + " values, but '" +
                             std::string(field) + "' is missing");
             }
             read_option(target, *item, name);
@@ -160,7 +160,7 @@ std::vector<std::string> option_warnings(const Options& options) {
 }
 
 /// The warning that a leader's signs of life are not more frequent than the silence `silence` (an
-/// option called `name`) after which it is suspected, if so: such a cluster elects for ever.
+/// option called `name`) after which it is suspected, if so: such a cluster elects forever.
 template <class Silence>
 std::vector<std::string> late_heartbeats(Duration interval, std::string_view name,
                                          const Silence& silence) {

@@ -1,27 +1,28 @@
-// Bully election: the highest live node leads, and says so to all below it.
+// Bully election: the highest live node becomes leader and tells all lower nodes.
 //
 // Source:      H. Garcia-Molina, "Elections in a Distributed Computing System", IEEE Transactions on
 //              Computers C-31(1), 1982, in the form of the textbooks (Tanenbaum and van Steen,
 //              Distributed Systems, section 6.5 / 5.4.1).
-// Modelled:    ELECTION to higher nodes only, OK, COORDINATOR to lower nodes, a time-out for each of
-//              the two, no second election while one is held, a recovered node takes over if it is
-//              the highest; a leader's heartbeats and a time-out for them, which detect its crash.
-// Left out:    the 1982 paper's node states, its task reorganisation and group numbers.
-// Deviations:  ELECTION names the leader that is missed, and only a node that follows the same one,
-//              and has not just heard it come forward, holds an election of its own; any other
-//              merely answers OK, and a leader adds a COORDINATOR for the sender. Else each late
-//              ELECTION would start elections all over.
-//              With `minimum_nodes` (Elasticsearch before version 7, not the paper) who announces
-//              itself leads once enough nodes have joined it, and until it hears of too few; a node
-//              joins no other while it hears its leader.
-//              A heartbeat of a higher node counts as a repeated COORDINATOR, so that a node that
-//              missed the announcement still learns its leader; a leader answers a heartbeat of a
-//              lower one with COORDINATOR.
-// Assumptions: every message arrives within a known time, nodes crash but never pause, no partitions.
-//              Dropped any of them, two nodes may lead at once: nothing here counts a majority.
-// Cost:        best n-2 COORDINATOR messages (the next highest detects), worst O(n^2): with the
+// Modelled:    ELECTION to higher nodes, OK, and COORDINATOR to lower nodes, with timeouts for OK
+//              and COORDINATOR. A node runs one election at a time. A recovered node takes over if
+//              it is the highest. Followers detect a crash when the leader's heartbeats time out.
+// Left out:    The 1982 paper's node states, its task reorganisation and group numbers.
+// Deviations:  ELECTION names the missing leader. A receiver starts its own election only if it
+//              follows that leader and has not just heard its announcement. Other receivers only
+//              answer OK, and a leader also sends COORDINATOR. Otherwise every late ELECTION would
+//              start the elections again.
+//              With `minimum_nodes` (Elasticsearch before version 7, not the paper), a node that
+//              announces itself leads only while enough nodes have joined it. A node does not join
+//              another while it still hears from its leader.
+//              A heartbeat from a higher node counts as COORDINATOR, so a node that missed the
+//              announcement still learns who leads. A leader answers a heartbeat from a lower node
+//              with COORDINATOR.
+// Assumptions: Every message arrives within a known time, nodes crash but never pause, and there
+//              are no partitions. Otherwise two nodes may lead at once, because no majority is
+//              required.
+// Cost:        Best n-2 COORDINATOR messages (the next highest detects), worst O(n^2): with the
 //              top node dead and m nodes above the detector, m(m+1)/2 ELECTION, m(m-1)/2 OK.
-// Weaknesses:  no epoch, hence no fencing token; split brain in a partition.
+// Weaknesses:  No epoch, hence no fencing token; split brain in a partition.
 // Scenarios:   tests/scenarios/bully/
 #pragma once
 
@@ -36,7 +37,7 @@ namespace electionlab {
 /// Documented bugs, for the museum; see docs/museum.md.
 enum class BullyMutation : std::uint8_t {
     asks_lower_nodes,   ///< ELECTION goes to lower nodes, and an answer wins
-    no_second_timeout,  ///< after an OK it waits for COORDINATOR for ever
+    no_second_timeout,  ///< after an OK it waits for COORDINATOR forever
     no_dedupe,          ///< each ELECTION starts an election, also while one is held
 };
 
@@ -51,20 +52,21 @@ struct BullyOptions {
     template <class Self, class Visit>
     static void describe(Self& self, Visit&& option) {
         option("answer_timeout_ms", self.answer_timeout,
-               "Wait for an OK after ELECTION; must exceed two one-way delays.");
+               "How long a node waits for an OK after sending ELECTION. Must exceed two one-way "
+               "delays.");
         option("coordinator_timeout_ms", self.coordinator_timeout,
-               "Wait for COORDINATOR after an OK, then the election starts again; must exceed "
-               "answer_timeout_ms and two one-way delays.");
+               "How long a node waits for COORDINATOR after an OK before it starts a new election. "
+               "Must exceed answer_timeout_ms plus two one-way delays.");
         option("heartbeat_interval_ms", self.heartbeat_interval,
                "Time between a leader's heartbeats; above 0.");
         option("leader_timeout_ms", self.leader_timeout,
-               "Silence after which a node takes its leader for dead; above the heartbeat interval "
-               "and the spread of the delay.");
+               "How long the leader may be silent before a node considers it dead. Should exceed "
+               "the heartbeat interval plus the variation in delay.");
         option("minimum_nodes", self.minimum_nodes,
-               "A node leads only while so many follow it, itself included (Elasticsearch's "
-               "minimum_master_nodes); 1: whoever they are. heartbeat_interval_ms must then exceed "
-               "two one-way delays.");
-        option("mutations", self.mutations, "Bugs to be put in, by name; see docs/museum.md.");
+               "A node leads only while this many nodes follow it, including itself "
+               "(Elasticsearch's minimum_master_nodes). If this is above 1, heartbeat_interval_ms "
+               "must exceed two one-way delays.");
+        option("mutations", self.mutations, "Names of the bugs to inject; see docs/museum.md.");
     }
     void validate(NodeId nodes) const;
     [[nodiscard]] std::vector<std::string> warnings() const {

@@ -1,23 +1,24 @@
-// Chang and Roberts' election: a node passes on only ids greater than its own, so that the greatest
-// alone comes all the way round, and leads.
+// Chang and Roberts' election: a node forwards only ids greater than its own, so only the greatest
+// id travels all the way around the ring. Its owner becomes leader.
 //
 // Source:      E. Chang and R. Roberts, "An Improved Algorithm for Decentralized Extrema-Finding
 //              in Circular Configurations of Processes", CACM 22(5), 1979, pages 281-283; in the
 //              form of G. Coulouris et al., Distributed Systems, section 15.3 (5th ed.).
-// Modelled:    ids on a unidirectional ring, in any order; any set of initiators; smaller ids are
-//              stopped; the winner's announcement goes once round, as messages of their own kind.
-// Left out:    how the need of an election is noticed: an election takes place at the start only,
-//              and a leader's crash goes unnoticed.
-// Deviations:  none known from the textbook's form, which also says what a node does that did not
-//              begin: a smaller id makes it send its own instead; one that passed a greater id on
-//              takes part, and never sends its own.
-// Assumptions: no message is lost, no node crashes; all nodes are on before the first message
-//              arrives; any delay, in any order. Where the greatest id is lost, as its node
-//              crashes or a message is, nobody is ever elected.
-// Cost:        ELECTION, all n >= 2 nodes begin: at most n(n+1)/2 (ids descend clockwise), at
-//              least 2n-1 (they ascend), on average over all orders n H_n = n (1 + 1/2 + ... +
-//              1/n). One node begins, d hops before the greatest: d + n. ELECTED: n more.
-// Weaknesses:  no failure detection, no second election; no epoch, hence no fencing token.
+// Modelled:    Ids on a unidirectional ring, in any order; any set of initiators; discarding
+//              smaller ids; the winner's announcement, a separate message that circles the ring
+//              once.
+// Left out:    Failure detection. The only election runs at startup, so a leader's crash goes
+//              unnoticed.
+// Deviations:  None known from the textbook, which also covers nodes that are not initiators. Such
+//              a node replaces a smaller id with its own. Once it has forwarded a greater id, it is
+//              a participant and never sends its own.
+// Assumptions: No message is lost, no node crashes, and all nodes are up before the first message
+//              arrives. Messages may have any delay and order. If a crash or a lost message
+//              destroys the greatest id, nobody is elected.
+// Cost:        If all n >= 2 nodes start: at most n(n+1)/2 ELECTION (ids descend clockwise), at
+//              least 2n-1 (they ascend), and n H_n = n (1 + 1/2 + ... + 1/n) on average over all
+//              orders. If one node starts, d hops before the greatest: d + n. ELECTED adds n.
+// Weaknesses:  No failure detection, no second election; no epoch, hence no fencing token.
 // Scenarios:   tests/scenarios/chang_roberts/
 #pragma once
 

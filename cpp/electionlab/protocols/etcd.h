@@ -1,25 +1,25 @@
-// etcd's election (clientv3/concurrency): keys in a line, the oldest one leads.
+// etcd's election (clientv3/concurrency): each candidate writes a key, and the oldest key leads.
 //
 // Source:      etcd 3.5, client/v3/concurrency/election.go (Campaign, Proclaim, Resign, Observe),
 //              key.go (waitDeletes), session.go; client/v3/lease.go (keep-alives, deadline) and
 //              server/lease/lessor.go (polls, Promote).
-// Modelled:    a session: a lease kept alive each TTL / 3, lost when no answer has come for a TTL
-//              since the last; a campaign: put prefix + lease id if it is not there, then wait for
-//              the deletion of the last key created before, again and again; observing: the key
-//              created first, until it is deleted; the polls that etcd's loops are made of.
+// Modelled:    A session is a lease that is renewed every TTL / 3 and lost after a TTL without a
+//              reply. A campaign puts the key prefix + lease id if it is absent, then repeatedly
+//              waits for the next older key to be deleted. An observer watches the oldest key until
+//              it is deleted. Loops poll as they do in etcd.
 // Left out:    ResumeElection, and values that are not the candidate's number.
-// Deviations:  what TCP, gRPC and the client library do when a connection breaks is a request
-//              repeated after retry_interval_ms, and a watch made again each watch_check_ms. A
-//              node that loses its session begins another and campaigns again: in etcd that is
-//              the program's choice.
-// Assumptions: the service keeps its disk; a leader may act as such as long as its session lasts:
-//              that is not safe (below). Both count leases on monotonic clocks (since etcd 3.5),
-//              which no step of the wall clock moves.
-// Cost:        an election: 2 (grant) + 2 (put) + 2 (range) and a watch; a leader's death wakes the
-//              next in line alone, and whoever observes.
-// Weaknesses:  the client counts a session from the receiving of an answer and looks each second:
-//              two leaders for up to a second and a delay with perfect clocks. The create
-//              revision is the fencing number that tells them apart.
+// Deviations:  TCP, gRPC and the client library recover from broken connections. Here a client
+//              instead retries a request after retry_interval_ms and re-registers its watch every
+//              watch_check_ms. A node that loses its session opens a new one and campaigns again,
+//              which etcd leaves to the application.
+// Assumptions: The service keeps its disk. A leader acts for as long as its session lasts, which is
+//              not safe (see below). Client and service time leases on monotonic clocks (since etcd
+//              3.5), so jumps of the wall clock have no effect.
+// Cost:        An election takes 2 (grant) + 2 (put) + 2 (range) messages and a watch. A leader's
+//              death wakes only the next in line and any observers.
+// Weaknesses:  The client times its session from the arrival of a reply and checks it once a
+//              second. Even with perfect clocks, two nodes may therefore lead for up to a second
+//              plus one delay. The create revision is the fencing token that tells them apart.
 // Scenarios:   tests/scenarios/etcd/
 #pragma once
 
@@ -49,21 +49,22 @@ struct EtcdOptions {
         option("session_ttl_ms", self.session_ttl,
                "TTL of a session's lease; a whole number of seconds, at least 1000.");
         option("count_from", self.count_from,
-               "From when a client counts its session: from the receiving of an answer, as etcd's "
-               "does, or from the sending of what it answers.");
+               "When a client starts timing its session: on receiving a reply, as etcd's client "
+               "does, or on sending the request.");
         option("keep_alive_poll_ms", self.keep_alive_poll,
-               "How often a client looks whether a keep-alive is due; above 0.");
+               "How often a client checks whether a keep-alive is due; above 0.");
         option("deadline_poll_ms", self.deadline_poll,
-               "How often a client looks whether its session is over; 0: it knows at once.");
+               "How often a client checks whether its session has expired. With 0, it notices "
+               "immediately.");
         option("server_poll_ms", self.server_poll,
-               "How often the service looks for leases that are over; 0: it knows at once.");
+               "How often the service checks for expired leases. With 0, it notices immediately.");
         option("promote_extend_ms", self.promote_extend,
-               "What leases get beyond a new full term when the service is back (etcd: its "
-               "election timeout); 0 or more.");
+               "Extra time that leases get on top of a full TTL when the service restarts (in "
+               "etcd, the election timeout); 0 or more.");
         option("retry_interval_ms", self.retry_interval,
-               "A request without an answer is repeated after so long; above 0.");
+               "How long a client waits for a reply before it retries; above 0.");
         option("watch_check_ms", self.watch_check,
-               "How often a client makes sure of a watch; above 0.");
+               "How often a client re-registers a watch; above 0.");
     }
     void validate(NodeId nodes) const;
 };

@@ -1,24 +1,25 @@
-// FloodMax: on any connected graph, every node tells its neighbours the greatest id that it knows,
-// round by round, as many rounds as the graph's diameter.
+// FloodMax: in each round, every node of a connected graph tells its neighbours the greatest id it
+// knows. The number of rounds is the graph's diameter.
 //
 // Source:      N. A. Lynch, Distributed Algorithms, 1996, section 4.1: FloodMax, and OptFloodMax,
 //              which sends in a round only what it learned in the one before.
-// Modelled:    both, on a ring, line, star, complete graph, grid, or any list of edges.
-// Left out:    one-way edges. How the need of an election is noticed: an election takes place at
-//              the start only, and a leader's crash goes unnoticed.
-// Deviations:  The source's rounds are given: all nodes take them at once. Here a node makes them:
-//              `plain` needs no clock, for something comes from every neighbour in every round: a
-//              round is over when all of it is there. It then works with any delay.
-//              `optimised` is silent when nothing is new, and silence takes a clock to hear: a
-//              round lasts `round_ms`.
-// Assumptions: no message is lost or doubled, no node crashes, the diameter is known (or a bound
-//              above it). `plain`: all nodes are on before the first message arrives; any delay, in
-//              any order. `optimised`: all start at once, clocks run alike, and every message takes
-//              less than a round; or else several nodes lead.
-// Cost:        `plain`: exactly diameter x 2 edges. `optimised`: at most that; a node of degree d
-//              sends d messages in the first round and in each of the following that comes after
-//              one in which it learned of a greater id.
-// Weaknesses:  no failure detection, no second election; no epoch, hence no fencing token.
+// Modelled:    Both, on a ring, line, star, complete graph, grid, or any list of edges.
+// Left out:    One-way edges. Failure detection. The only election runs at startup, so a leader's
+//              crash goes unnoticed.
+// Deviations:  The source assumes synchronous rounds, whereas here each node keeps its own.
+//              `plain` needs no clock and works with any delay, because a round ends when a message
+//              has arrived from every neighbour.
+//              `optimised` sends nothing unless there is news. Only a clock can detect silence, so
+//              a round lasts `round_ms`.
+// Assumptions: No message is lost or duplicated, no node crashes, and the diameter or an upper
+//              bound is known. `plain` needs all nodes to be up before the first message arrives,
+//              and allows any delay and order. `optimised` may elect several leaders unless all
+//              nodes start together, clocks run at the same rate, and delays are shorter than a
+//              round.
+// Cost:        `plain` sends exactly diameter x 2 edges, and `optimised` at most that. With
+//              `optimised`, a node of degree d sends d messages in the first round and after each
+//              round in which it learns of a greater id.
+// Weaknesses:  No failure detection, no second election; no epoch, hence no fencing token.
 // Scenarios:   tests/scenarios/flood_max/
 #pragma once
 
@@ -56,20 +57,23 @@ struct FloodMaxOptions {
     template <class Self, class Visit>
     static void describe(Self& self, Visit&& option) {
         option("variant", self.variant,
-               "Every node sends in every round, or only when it learned of a greater id.");
-        option("topology", self.topology, "Who is whose neighbour; 'edges': as listed there.");
+               "Whether a node sends in every round, or only after it learns of a greater id.");
+        option("topology", self.topology,
+               "The shape of the graph. With 'edges', the option `edges` defines it.");
         option("edges", self.edges,
-               "Pairs of neighbours, each once; together they connect all nodes. "
-               "Only with topology='edges'.");
+               "Pairs of neighbours, for topology='edges' only. Each pair appears once, and "
+               "together they must connect all nodes.");
         option("order", self.order,
-               "The ids along the ring or line, from a star's centre, or a grid's rows. "
-               "Empty: 1 to nodes ascending.");
+               "The ids along the ring or line, outward from a star's centre, or along a grid's "
+               "rows. If empty, they ascend from 1.");
         option("columns", self.columns,
-               "Of a grid, whose last row may be shorter. 0: as square as can be.");
+               "The number of columns in a grid, whose last row may be shorter. With 0, the grid "
+               "is as square as possible.");
         option("diameter", self.diameter,
-               "The rounds to take, as the nodes know it. 0: the truth.");
+               "The diameter that the nodes assume, which is the number of rounds. With 0, they "
+               "know the true diameter.");
         option("round_ms", self.round,
-               "How long a round of variant='optimised' lasts; above every one-way delay.");
+               "How long a round of variant='optimised' lasts. Should exceed every one-way delay.");
     }
     void validate(NodeId nodes) const;
     /// Works the diameter out once for all nodes.

@@ -1,25 +1,25 @@
-// Franklin's election: in each round an active node compares its id with those of the next active
-// nodes on both sides, and only a local maximum goes on.
+// Franklin's election: in each round, an active node compares its id with those of the nearest
+// active nodes on both sides. Only local maxima stay active.
 //
 // Source:      W. R. Franklin, "On an Improved Algorithm for Decentralized Extrema Finding in
 //              Circular Configurations of Processors", CACM 25(5), 1982, pages 336-337; the
 //              winner's announcement as in Chang and Roberts' (see chang_roberts.h).
-// Modelled:    ids on a ring whose nodes send both ways, in any order; any set of initiators; a
-//              node that has lost passes on what comes; the announcement goes once round.
-// Left out:    how the need of an election is noticed: an election takes place at the start only,
-//              and a leader's crash goes unnoticed.
-// Deviations:  A node that a message reaches before it has begun begins itself first, so that the
-//              greatest of all ids wins, whoever begins.
-//              The source reads a link when it wants the next message. Here messages come when they
-//              come: what is early waits at its node, in the order of arrival.
-// Assumptions: no message is lost, no node crashes, all are on before the first message arrives;
-//              any delay. Links keep the order of messages (link option `fifo`). Where one message
-//              overtakes another, a node may compare its id with one of another round: the greatest
-//              id still wins, but the rounds are no longer those of the order of ids.
+// Modelled:    Ids on a bidirectional ring, in any order; any set of initiators; passive nodes that
+//              forward every message; an announcement that circles the ring once.
+// Left out:    Failure detection. The only election runs at startup, so a leader's crash goes
+//              unnoticed.
+// Deviations:  A node that receives a message before it has joined the election joins first, so the
+//              greatest id wins no matter which nodes start.
+//              In the source, a node reads a link when it wants the next message. Here messages may
+//              arrive early, so the node queues them in order of arrival.
+// Assumptions: No message is lost, no node crashes, and all nodes are up before the first message
+//              arrives. Links may have any delay but deliver in order (link option `fifo`). If
+//              messages are reordered, a node may compare its id with one from another round. The
+//              greatest id still wins, but the order of ids no longer determines the rounds.
 // Cost:        n >= 2 nodes: exactly 2n ELECTION messages a round, of at most floor(lg n) + 1
 //              rounds (fewer than half of the active nodes can be local maxima); n ELECTED more:
 //              at most 2n floor(lg n) + 3n in all.
-// Weaknesses:  no failure detection, no second election; no epoch, hence no fencing token.
+// Weaknesses:  No failure detection, no second election; no epoch, hence no fencing token.
 // Scenarios:   tests/scenarios/franklin/
 #pragma once
 

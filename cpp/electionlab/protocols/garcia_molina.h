@@ -1,22 +1,23 @@
-// Garcia-Molina's Bully as he published it: halt everybody below, name the coordinator, hand out the
-// task; nobody works for two coordinators at any moment.
+// Garcia-Molina's Bully as he published it: halt all lower nodes, announce the coordinator, and
+// hand out the task. No node ever works for two coordinators at once.
 //
-// Source:      H. Garcia-Molina, "Elections in a Distributed Computing System", IEEE Transactions on
-//              Computers C-31(1), 1982, sections II and III and appendix I (the Bully Election
-//              Algorithm). Only the paper's beginning could be read; what follows it, and the
-//              numbers of its sections, are from its widely known content.
-// Modelled:    the states Down, Election, Reorganization and Normal; the calls AreYouThere,
-//              AreYouNormal, Halt, NewCoordinator and Ready, one after the other in the order of his
-//              loops; the procedures Election, Recovery, Check and Timeout; the node that halted this
-//              one; a task, which is who takes part.
-// Left out:    what the task does. Down is the state of a node that is not running.
-// Deviations:  a call is a message and its answer, numbered, because nothing waits inside a handler.
-//              A node that recovers is in state Election at once. A coordinator's calls count as
-//              hearing from it, and restart the time after which a node looks for it.
-// Assumptions: his 1 to 9, of which the ones that fail in practice are: every message arrives within
-//              a known time, and nodes never pause, and always answer. Nodes may crash and recover.
+// Source:      H. Garcia-Molina, "Elections in a Distributed Computing System", IEEE Transactions
+//              on Computers C-31(1), 1982, sections II and III and appendix I (the Bully Election
+//              Algorithm). Only the beginning of the paper was available. The rest, including the
+//              section numbers, is based on its widely known content.
+// Modelled:    The states Down, Election, Reorganization and Normal; the calls AreYouThere,
+//              AreYouNormal, Halt, NewCoordinator and Ready, made one at a time in the paper's
+//              order; the procedures Election, Recovery, Check and Timeout; which node halted this
+//              one; a task, which is the list of participants.
+// Left out:    What the task does. Down is the state of a node that is not running.
+// Deviations:  A call is a numbered message and its answer, because handlers cannot block. A
+//              recovering node enters state Election immediately. Any call from the coordinator
+//              resets the timeout after which a node probes it.
+// Assumptions: The paper's assumptions 1 to 9. The ones that fail in practice are that every
+//              message arrives within a known time, and that nodes never pause and always answer.
+//              Nodes may crash and recover.
 // Cost:        8(n-1) messages when all start at once; 9n-16 when the highest of n crashes.
-// Weaknesses:  takes 6(n-1) delays; a partition leaves a coordinator on each side, even when healed.
+// Weaknesses:  Takes 6(n-1) delays. A partition leaves two coordinators, even after it heals.
 // Scenarios:   tests/scenarios/garcia_molina/
 #pragma once
 
@@ -36,13 +37,13 @@ struct GarciaMolinaOptions {
     template <class Self, class Visit>
     static void describe(Self& self, Visit&& option) {
         option("answer_timeout_ms", self.answer_timeout,
-               "Wait for the answer to a call, then the node that was called counts as down; must "
-               "exceed two one-way delays.");
+               "How long a node waits for the answer to a call before it considers the other node "
+               "down. Must exceed two one-way delays.");
         option("check_interval_ms", self.check_interval,
                "Time from one round of a coordinator's calls to the next; above 0.");
         option("coordinator_timeout_ms", self.coordinator_timeout,
-               "Time without a call of its coordinator after which a node looks for it, or, halted, "
-               "holds an election; above check_interval_ms.");
+               "How long a node waits for a call from its coordinator before it probes the "
+               "coordinator or, if halted, starts an election. Should exceed check_interval_ms.");
     }
     void validate(NodeId nodes) const;
     [[nodiscard]] std::vector<std::string> warnings() const {
@@ -92,7 +93,7 @@ struct GarciaMolina {
         EL_FIELDS(Disk)
     };
     enum class Status : std::uint8_t { down, election, reorganization, normal };
-    /// Which loop of calls is under way: of Timeout, of Election (four of them), of Check.
+    /// Which loop of calls is in progress: of Timeout, of Election (four of them), of Check.
     enum class Loop : std::uint8_t { none, probe, ask, halt, announce, ready, check };
     struct Memory {
         Status status = Status::down;    ///< S(i).s

@@ -1,19 +1,19 @@
-// Heartbeat election: every node watches every other one; the best node that is trusted leads.
+// Heartbeat election: every node watches all others and follows the best node that it trusts.
 //
-// Source:      the classic construction of an eventual leader from a failure detector: T. D. Chandra,
+// Source:      The classic way to build an eventual leader on a failure detector: T. D. Chandra,
 //              S. Toueg, "Unreliable Failure Detectors for Reliable Distributed Systems", Journal of
 //              the ACM 43(2), 1996 (the detectors), and their reduction to Omega by the lowest
 //              trusted id. The detectors themselves: see detectors/.
-// Modelled:    numbered heartbeats to all; one failure detector for each peer, which one is an
-//              option; the lowest (or highest) node that is not suspected is the leader.
-// Left out:    any agreement: each node believes what its own detector says.
-// Deviations:  none known. A leader that is known from the start is one whose betters are all
-//              suspected, until they are heard.
-// Assumptions: bounded delay and few enough losses for the detector's time; NFD-S: wall clocks that
-//              show the same (the others read the monotonic clock). Crash faults and restarts. In a
-//              partition each side has a leader of its own.
+// Modelled:    Numbered heartbeats to all nodes; one failure detector per peer, of a configurable
+//              kind; the lowest (or highest) node that is not suspected is the leader.
+// Left out:    Any agreement: each node believes what its own detector says.
+// Deviations:  None known. If an initial leader is given, all better nodes start out suspected
+//              until their heartbeats arrive.
+// Assumptions: Delays are bounded, and losses are rare enough for the detector's timeout. NFD-S
+//              needs synchronised wall clocks, while the others use the monotonic clock. Nodes may
+//              crash and restart. In a partition, each side has its own leader.
 // Cost:        n(n-1) messages in each heartbeat interval, whoever leads; none for an election.
-// Weaknesses:  no epoch, hence no fencing token; split brain in a partition and at every false alarm.
+// Weaknesses:  No epoch, hence no fencing token; split brain in partitions and on false alarms.
 // Scenarios:   tests/scenarios/heartbeat/
 #pragma once
 
@@ -42,8 +42,8 @@ struct HeartbeatOptions : DetectorOptions {
         DetectorOptions::describe(self, option);
         option("prefers", self.prefers, "Which of the trusted nodes leads.");
         option("partition_handling", self.partition_handling,
-               "What a node does that trusts no more than half of all nodes, itself included: it "
-               "goes on, or has no leader until it trusts more.");
+               "What a node does if it trusts at most half of all nodes, including itself. It "
+               "either carries on, or has no leader until it trusts more.");
     }
     void validate(NodeId) const { DetectorOptions::validate(); }
 };

@@ -1,21 +1,22 @@
-// Hirschberg and Sinclair's election: a node asks wider and wider stretches of the ring, on both
-// sides of it, whether anybody there has a greater id.
+// Hirschberg and Sinclair's election: a node probes further and further around the ring, in both
+// directions, to find out whether any node has a greater id.
 //
 // Source:      D. S. Hirschberg and J. B. Sinclair, "Decentralized Extrema-Finding in Circular
 //              Configurations of Processors", CACM 23(11), 1980, pages 627-628; the winner's
 //              announcement as in Chang and Roberts' (see chang_roberts.h).
-// Modelled:    ids on a ring whose nodes send both ways, in any order; any set of initiators;
-//              stretches of 1, 2, 4, ... nodes; a reply at the end of a stretch, or a refusal from
-//              the first greater node on it; whoever's question comes all the way round has won.
-// Left out:    how the need of an election is noticed: an election takes place at the start only,
-//              and a leader's crash goes unnoticed.
-// Deviations:  A node that a message reaches before it has begun begins itself first, so that the
-//              greatest of all ids wins, whoever begins.
-// Assumptions: no message is lost or doubled, no node crashes, all are on before the first message
-//              arrives; any delay, in any order. The number of nodes need not be known.
-// Cost:        n >= 2 nodes: less than 8n messages (questions and replies) a phase of at most
-//              1 + ceil(lg n), together at most 8n (1 + ceil(lg n)); n more to announce.
-// Weaknesses:  no failure detection, no second election; no epoch, hence no fencing token.
+// Modelled:    Ids on a bidirectional ring, in any order; any set of initiators; probes that reach
+//              1, 2, 4, ... nodes; a reply from the last node reached, or a refusal from the first
+//              greater node. A node wins if its probe travels all the way around.
+// Left out:    Failure detection. The only election runs at startup, so a leader's crash goes
+//              unnoticed.
+// Deviations:  A node that receives a message before it has joined the election joins first, so the
+//              greatest id wins no matter which nodes start.
+// Assumptions: No message is lost or duplicated, no node crashes, and all nodes are up before the
+//              first message arrives. Messages may have any delay and order. The number of nodes
+//              need not be known.
+// Cost:        For n >= 2 nodes, there are at most 1 + ceil(lg n) phases of fewer than 8n probes
+//              and replies each, so at most 8n (1 + ceil(lg n)) in total. The announcement adds n.
+// Weaknesses:  No failure detection, no second election; no epoch, hence no fencing token.
 // Scenarios:   tests/scenarios/hirschberg_sinclair/
 #pragma once
 

@@ -16,11 +16,12 @@ void check_ids(const char* name, const std::vector<NodeId>& ids, NodeId nodes) {
     std::vector<bool> seen(nodes + std::size_t{1});
     for (const NodeId id : ids) {
         if (id < 1 || id > nodes) {
-            invalid(name, show(to_value(ids)), "must hold nodes from 1 to " + std::to_string(nodes));
+            invalid(name, show(to_value(ids)),
+                    "must contain nodes from 1 to " + std::to_string(nodes));
         }
         if (seen[id]) {
             invalid(name, show(to_value(ids)),
-                    "must hold each node once, and has " + std::to_string(id) + " twice");
+                    "must contain each node once, but has " + std::to_string(id) + " twice");
         }
         seen[id] = true;
     }
@@ -32,7 +33,7 @@ void check_order(const std::vector<NodeId>& order, NodeId nodes) {
     check_ids("order", order, nodes);
     if (!order.empty() && order.size() != nodes) {
         invalid("order", show(to_value(order)),
-                "must hold every node from 1 to " + std::to_string(nodes) + ", or none");
+                "must contain every node from 1 to " + std::to_string(nodes) + ", or be empty");
     }
 }
 

@@ -24,14 +24,14 @@ struct IdRingOptions {
     template <class Self, class Visit>
     static void describe(Self& self, Visit&& option) {
         option("order", self.order,
-               "The ids clockwise, each of 1 to nodes once; messages go clockwise only. "
-               "Empty: 1 to nodes ascending.");
+               "The ids in clockwise order, each exactly once. If empty, they ascend from 1. "
+               "Messages travel clockwise only.");
         option("initiators", self.initiators,
-               "Nodes that begin at their start; the others begin when a message reaches them. "
-               "Empty: all.");
+               "Nodes that start an election on startup; all nodes if empty. The others join when "
+               "a message reaches them.");
         option("shuffle", self.shuffle,
-               "Instead of `order`: a seed from which an order is drawn, all equally likely. "
-               "0: none.");
+               "A seed for a uniformly random order, used instead of `order`. With 0, the ring is "
+               "not shuffled.");
     }
     void validate(NodeId nodes) const;
     /// Makes tables, so that in a large ring a node finds its place at once.
@@ -62,14 +62,14 @@ struct TwoWayRingOptions : IdRingOptions {
     template <class Self, class Visit>
     static void describe(Self& self, Visit&& option) {
         option("order", self.order,
-               "The ids clockwise, each of 1 to nodes once; messages go both ways. "
-               "Empty: 1 to nodes ascending.");
+               "The ids in clockwise order, each exactly once. If empty, they ascend from 1. "
+               "Messages travel both ways.");
         option("initiators", self.initiators,
-               "Nodes that begin at their start; the others begin when a message reaches them. "
-               "Empty: all.");
+               "Nodes that start an election on startup; all nodes if empty. The others join when "
+               "a message reaches them.");
         option("shuffle", self.shuffle,
-               "Instead of `order`: a seed from which an order is drawn, all equally likely. "
-               "0: none.");
+               "A seed for a uniformly random order, used instead of `order`. With 0, the ring is "
+               "not shuffled.");
     }
 
     /// The next node counterclockwise; the node itself in a ring of one.

@@ -1,26 +1,26 @@
 // Garcia-Molina's Invitation algorithm: nodes form groups, each with one coordinator, and groups
 // that can reach each other merge. Made for networks that split.
 //
-// Source:      H. Garcia-Molina, "Elections in a Distributed Computing System", IEEE Transactions on
-//              Computers C-31(1), 1982, section IV and appendix II (the Invitation Election
-//              Algorithm). Only the paper's beginning could be read; the rest is from its widely
-//              known content, compared with two public implementations.
-// Modelled:    the states Down, Election, Reorganization and Normal; group numbers, unique because
-//              they are made of the coordinator and of a counter that survives its crashes; the calls
-//              AreYouCoordinator, AreYouThere, Invitation, Accept and Ready; the procedures Check,
-//              Merge with the wait that lets higher coordinators go first, Timeout and Recovery; a
-//              task, which is who takes part.
-// Left out:    what the task does. Down is the state of a node that is not running.
-// Deviations:  a call is a message and its answer, numbered, because nothing waits inside a handler;
-//              calls of one loop leave together, and the loop ends with the last answer or at the
-//              time-out. READY completes an acceptance whose answer it overtook, as links here may
-//              reorder. AreYouCoordinator names the caller's group, and counts as a sign of life in
-//              that group. A coordinator that is invited while it waits to merge does not merge.
-// Assumptions: crash faults, a counter on a disk that keeps it. Time only for liveness: messages may
-//              be late or lost, nodes may pause.
-// Cost:        2(n-1) messages a check; 5(n-1) for a merge of all n nodes, whatever their groups.
-// Weaknesses:  it counts no majority: each part of a partition has a coordinator. Group numbers say
-//              which group, not which is newer: they fence nothing.
+// Source:      H. Garcia-Molina, "Elections in a Distributed Computing System", IEEE Transactions
+//              on Computers C-31(1), 1982, section IV and appendix II (the Invitation Election
+//              Algorithm). Only the beginning of the paper was available. The rest is based on its
+//              widely known content and was compared with two public implementations.
+// Modelled:    The states Down, Election, Reorganization and Normal; unique group numbers, made of
+//              the coordinator's id and a durable counter; the calls AreYouCoordinator,
+//              AreYouThere, Invitation, Accept and Ready; the procedures Check, Merge (with the
+//              wait that lets higher coordinators go first), Timeout and Recovery; a task, which is
+//              the list of participants.
+// Left out:    What the task does. Down is the state of a node that is not running.
+// Deviations:  A call is a numbered message and its answer, because handlers cannot block. The
+//              calls of one loop are sent together, and the loop ends with the last answer or a
+//              timeout. Links may reorder, so a READY that overtakes the answer to an acceptance
+//              completes it. AreYouCoordinator names the caller's group and counts as a heartbeat
+//              in that group. A coordinator that is invited while it waits to merge does not merge.
+// Assumptions: Crash faults and a durable counter. Timing matters only for liveness, so messages
+//              may be late or lost and nodes may pause.
+// Cost:        2(n-1) messages per check; 5(n-1) to merge all n nodes, regardless of their groups.
+// Weaknesses:  No majority is required, so each side of a partition has a coordinator. Group
+//              numbers do not say which group is newer, so they cannot be used for fencing.
 // Scenarios:   tests/scenarios/invitation/
 #pragma once
 
@@ -43,18 +43,20 @@ struct InvitationOptions {
     template <class Self, class Visit>
     static void describe(Self& self, Visit&& option) {
         option("check_interval_ms", self.check_interval,
-               "Time from one look of a coordinator for others to the next; above 0.");
+               "How often a coordinator looks for other coordinators; above 0.");
         option("answer_timeout_ms", self.answer_timeout,
-               "Wait for the answers to a call; above 0, should exceed two one-way delays.");
+               "How long a node waits for the answers to a call; above 0. Should exceed two "
+               "one-way delays.");
         option("invitation_timeout_ms", self.invitation_timeout,
-               "Wait for acceptances; above 0, should exceed three one-way delays.");
+               "How long a coordinator waits for acceptances; above 0. Should exceed three one-way "
+               "delays.");
         option("merge_delay_ms", self.merge_delay,
-               "A coordinator waits this long for each number that the highest coordinator it found "
-               "is above itself, before it merges; above 0, should exceed check_interval_ms, "
-               "answer_timeout_ms and a one-way delay together.");
+               "Before merging, a coordinator waits this long times the difference between the "
+               "highest coordinator's id that it found and its own; above 0. Should exceed the sum "
+               "of check_interval_ms, answer_timeout_ms and a one-way delay.");
         option("coordinator_timeout_ms", self.coordinator_timeout,
-               "Time without a call of its coordinator after which a node asks for it; above "
-               "check_interval_ms.");
+               "How long a node waits for a call from its coordinator before it probes the "
+               "coordinator. Should exceed check_interval_ms.");
     }
     void validate(NodeId nodes) const;
     [[nodiscard]] std::vector<std::string> warnings() const {
@@ -128,7 +130,7 @@ struct Invitation {
         IdList up;                     ///< S(i).Up: members besides the coordinator
         IdList task;                   ///< S(i).d
         Step step = Step::none;
-        std::int64_t call = 0;         ///< number of the calls that are under way
+        std::int64_t call = 0;         ///< number of the calls that are in flight
         IdList awaited;                ///< who has not answered them
         IdList found;                  ///< other coordinators, by the last check
         EL_FIELDS(Memory, status, group, up, task, step, call, awaited, found)

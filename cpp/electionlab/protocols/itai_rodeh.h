@@ -1,28 +1,28 @@
-// Itai and Rodeh's election: nodes without names draw ids by lot, the greatest leads, and those who
-// drew the same draw again.
+// Itai and Rodeh's election: anonymous nodes draw random ids, and the greatest id leads. Nodes that
+// tie draw again.
 //
 // Source:      A. Itai and M. Rodeh, "Symmetry Breaking in Distributive Networks", FOCS 1981, pages
 //              150-158, and Information and Computation 88(1), 1990, pages 60-87; in the form of W.
 //              Fokkink and J. Pang, "Simplifying Itai-Rodeh Leader Election for Anonymous Rings",
 //              ENTCS 128(6), 2005, pages 53-68: messages of id, round, hops and a bit.
-// Modelled:    a unidirectional ring of known size; Chang and Roberts' elimination among ids that
-//              are drawn, round by round; the bit that tells whether another node drew the same;
-//              the winner's announcement, once round.
-// Left out:    how the need of an election is noticed: an election takes place at the start only,
-//              and a leader's crash goes unnoticed.
-// Deviations:  A node that a message reaches before it has begun begins itself first.
-//              The announcement counts hops, which tell each node where its leader is: they have no
-//              names to tell. The view turns that place into the node's number, for the reader.
-//              A node's number serves the wiring alone (`order`): no rule reads it.
-// Assumptions: no message is lost or doubled, no node crashes, all are on before the first message
-//              arrives; any delay, in any order; the number of nodes is known. Where it is not
-//              (`ring_size` below the truth), several nodes may lead; where ids are not drawn by
-//              lot (one possible id), nobody ever leads: no algorithm without chance elects among
-//              nodes that are all alike (Angluin, STOC 1980).
-// Cost:        ends with probability 1 and no bound. ELECTION, n = 2, K possible ids, equal delays:
-//              exactly 3 + 4 (r - 1) in r rounds, and 3 + 4 / (K - 1) on average. In general
-//              O(n log n) on average. ELECTED: n more.
-// Weaknesses:  no failure detection, no second election; no epoch, hence no fencing token.
+// Modelled:    A unidirectional ring of known size; Chang and Roberts' elimination among the ids of
+//              each round; the bit that marks a duplicate id; an announcement that circles the ring
+//              once.
+// Left out:    Failure detection. The only election runs at startup, so a leader's crash goes
+//              unnoticed.
+// Deviations:  A node that receives a message before it has joined the election joins first.
+//              Nodes have no names, so the announcement counts hops to tell each node where the
+//              leader is. The view converts this position to a node number for display.
+//              Node numbers are used only to wire the ring (`order`), and no rule reads them.
+// Assumptions: No message is lost or duplicated, no node crashes, and all nodes are up before the
+//              first message arrives. Messages may have any delay and order. The ring's size is
+//              known, and several nodes may lead if `ring_size` is too small. With only one
+//              possible id nobody ever leads, because no deterministic algorithm can elect one of
+//              several identical nodes (Angluin, STOC 1980).
+// Cost:        It terminates with probability 1, but the time is unbounded. With n = 2, K possible
+//              ids and equal delays, r rounds take exactly 3 + 4 (r - 1) ELECTION messages, or 3 +
+//              4 / (K - 1) on average. In general the average is O(n log n). ELECTED adds n.
+// Weaknesses:  No failure detection, no second election; no epoch, hence no fencing token.
 // Scenarios:   tests/scenarios/itai_rodeh/
 #pragma once
 
@@ -42,14 +42,17 @@ struct ItaiRodehOptions : IdRingOptions {
     template <class Self, class Visit>
     static void describe(Self& self, Visit&& option) {
         option("order", self.order,
-               "The nodes clockwise, each of 1 to nodes once; messages go clockwise only. "
-               "Empty: 1 to nodes ascending.");
+               "The nodes in clockwise order, each exactly once. If empty, they ascend from 1. "
+               "Messages travel clockwise only.");
         option("initiators", self.initiators,
-               "Nodes that begin at their start; the others begin when a message reaches them. "
-               "Empty: all.");
-        option("ids", self.ids, "Ids are drawn from 1 to this; at most 10^9. 0: the ring's size.");
-        option("ring_size", self.ring_size,
-               "The number of nodes as the nodes know it; at most 10^9. 0: the truth.");
+               "Nodes that start an election on startup; all nodes if empty. The others join when "
+               "a message reaches them.");
+        option(
+            "ids", self.ids,
+            "Ids are drawn from 1 to this number; at most 10^9. With 0, the ring's size is used.");
+        option(
+            "ring_size", self.ring_size,
+            "The ring size that the nodes assume; at most 10^9. With 0, they know the true size.");
     }
     void validate(NodeId nodes) const;
 

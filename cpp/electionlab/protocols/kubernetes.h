@@ -1,25 +1,26 @@
-// Kubernetes' leader election: a record on the API server, renewed in time, or taken over.
+// Kubernetes' leader election: the leader must keep renewing a record on the API server, or another
+// node takes over.
 //
 // Source:      kubernetes/client-go, tools/leaderelection/leaderelection.go (Run, acquire, renew,
 //              tryAcquireOrRenew, release) and resourcelock/leaselock.go, as of Kubernetes 1.31;
-//              controller-runtime for the time-out of a request, half of RenewDeadline.
-// Modelled:    LeaderElectionRecord with all its fields, optimistic concurrency by resource
-//              version, the fast path of a leader's update and the slow one by Get, observed time
-//              on the own monotonic clock (Go compares its readings; the times in the record are by
-//              the wall clock, and nobody decides by them), JitterUntil and PollImmediateUntil,
-//              ReleaseOnCancel, an identity of host and process; the record's whole seconds.
-// Left out:    the callbacks, metrics, the health check, coordinated election (KEP-4355), and an
+//              controller-runtime for the timeout of a request, half of RenewDeadline.
+// Modelled:    LeaderElectionRecord with all its fields and its resolution of whole seconds;
+//              optimistic concurrency by resource version; a leader's fast update and the slow path
+//              through Get; JitterUntil and PollImmediateUntil; ReleaseOnCancel; an identity made
+//              of host and process. As in Go, observed time comes from the local monotonic clock.
+//              The record holds wall-clock times, but no decision depends on them.
+// Left out:    The callbacks, metrics, the health check, coordinated election (KEP-4355), and an
 //              API server of several replicas.
-// Deviations:  an elector that stops leading runs again at once; in client-go that is the
-//              program's choice, and most exit: that is a crash and a restart here.
-// Assumptions: the API server keeps its disk and nobody deletes the lease; the fastest clock runs
-//              less than LeaseDuration / (RenewDeadline + RetryPeriod + how long a try takes) as
-//              fast as the slowest (the source's comment says: about LeaseDuration /
-//              RenewDeadline); no pauses.
-// Cost:        a leader: 2 messages each RetryPeriod; another: 2 each RetryPeriod to
-//              RetryPeriod (1 + JitterFactor); an election: 4.
-// Weaknesses:  says itself that it does not fence; a leader that finds another one's record goes on
-//              until its RenewDeadline.
+// Deviations:  An elector that stops leading runs again immediately. client-go leaves this to the
+//              application, and most exit, which corresponds to a crash and a restart here.
+// Assumptions: The API server keeps its disk, nobody deletes the lease, and nodes do not pause. The
+//              ratio of the fastest to the slowest clock rate is below LeaseDuration /
+//              (RenewDeadline + RetryPeriod + the duration of one attempt). The comment in
+//              client-go gives it as about LeaseDuration / RenewDeadline.
+// Cost:        The leader costs 2 messages per RetryPeriod. Every other node costs 2 per interval
+//              of RetryPeriod to RetryPeriod (1 + JitterFactor). An election costs 4.
+// Weaknesses:  It does not fence, as its own documentation says. A leader that finds another node's
+//              record keeps acting until its RenewDeadline.
 // Scenarios:   tests/scenarios/kubernetes/
 #pragma once
 
@@ -52,24 +53,25 @@ struct KubernetesOptions {
     template <class Self, class Visit>
     static void describe(Self& self, Visit&& option) {
         option("lease_duration_ms", self.lease_duration,
-               "How long a candidate must see no change of the record before it takes over; at "
-               "least 1000. The record holds whole seconds: the rest is cut off.");
+               "How long the record must stay unchanged before a candidate takes over; at least "
+               "1000. The record stores it rounded down to whole seconds.");
         option("renew_deadline_ms", self.renew_deadline,
                "How long a leader tries to renew before it gives up; below lease_duration_ms and "
                "above retry_period_ms times the jitter factor.");
         option("retry_period_ms", self.retry_period,
-               "Time between a leader's renewals, and between tries; above 0.");
+               "Time between a leader's renewals, and between retries; above 0.");
         option("jitter_percent", self.jitter_percent,
-               "A candidate adds up to so much of retry_period_ms, drawn, to each wait (client-go: "
-               "JitterFactor 1.2, that is 120); at most 10000.");
+               "A candidate adds a random delay of up to this percentage of retry_period_ms to "
+               "each wait; at most 10000. client-go's JitterFactor of 1.2 corresponds to 120.");
         option("request_timeout_ms", self.request_timeout,
                "How long a request to the API server may take; above 0.");
         option("release_on_cancel", self.release_on_cancel,
-               "A leader that stops clears the record, so that the next need not wait.");
+               "Whether a leader that stops clears the record, so that its successor does not have "
+               "to wait.");
         option("stable_identity", self.stable_identity,
-               "A process that restarts has the identity that it had before, as a pod's bare name "
-               "is; else a new one.");
-        option("mutations", self.mutations, "Bugs to be put in, by name; see docs/museum.md.");
+               "Whether a restarted process keeps its identity, as it does if the identity is just "
+               "the pod's name.");
+        option("mutations", self.mutations, "Names of the bugs to inject; see docs/museum.md.");
     }
     void validate(NodeId nodes) const;
 

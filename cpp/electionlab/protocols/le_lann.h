@@ -1,25 +1,25 @@
-// Le Lann's election: every id goes all the way round the ring, and whoever has seen all of
-// them knows the greatest.
+// Le Lann's election: every id travels all the way around the ring, so every node learns which is
+// the greatest.
 //
 // Source:      G. Le Lann, "Distributed Systems - Towards a Formal Approach", Information
 //              Processing 77 (IFIP Congress), 1977, pages 155-160; as the textbooks tell it (G.
 //              Tel, Introduction to Distributed Algorithms, section 7.2).
-// Modelled:    ids on a unidirectional ring, in any order; any set of initiators; each node sends
-//              its id round, collects the others' and passes them on; its own ends with it.
-// Left out:    the token whose loss started the election, and how that is detected: an election
-//              takes place at the start only, and a leader's crash goes unnoticed.
-// Deviations:  A node that an id reaches before it has begun begins itself, its own id first. So
-//              all ids are collected and all nodes decide, whoever begins; in Tel's form only
-//              initiators send ids, and the others never know that the election is over.
-//              A node decides when it has seen all n ids, its own included. The source decides
-//              when the own id is back, for its links keep the order of messages and the own id is
-//              then the last; here a message may overtake another (link option `fifo`), and n is
-//              known.
+// Modelled:    Ids on a unidirectional ring, in any order; any set of initiators. Each node sends
+//              its id, records and forwards the other ids, and removes its own when it returns.
+// Left out:    The token whose loss starts the election. Failure detection. The only election runs
+//              at startup, so a leader's crash goes unnoticed.
+// Deviations:  A node that receives an id before it has joined the election first sends its own.
+//              All nodes therefore see all ids and decide, no matter which nodes start. In Tel's
+//              form only initiators send ids, and the others never learn that the election is over.
+//              A node decides when it has seen all n ids, including its own. In the source it
+//              decides when its own id returns, because links deliver in order, so that id comes
+//              last. Here messages may be reordered (link option `fifo`), and n is known.
 //              The greatest id leads.
-// Assumptions: no message is lost, no node crashes, all are on before the first message arrives;
-//              any delay. One lost id, and the nodes that it did not reach wait for it for ever.
-// Cost:        exactly n^2 messages for n >= 2, in every order and for every set of initiators.
-// Weaknesses:  no failure detection, no second election; no epoch, hence no fencing token.
+// Assumptions: No message is lost, no node crashes, and all nodes are up before the first message
+//              arrives. Messages may have any delay. If an id is lost, the nodes that it did not
+//              reach wait forever.
+// Cost:        Exactly n^2 messages for n >= 2, in every order and for every set of initiators.
+// Weaknesses:  No failure detection, no second election; no epoch, hence no fencing token.
 // Scenarios:   tests/scenarios/le_lann/
 #pragma once
 

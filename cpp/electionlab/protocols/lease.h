@@ -1,23 +1,23 @@
-// Leases for leadership: a manager lends the lead for a time; who does not renew it stops by itself.
+// Leases for leadership: a manager grants leadership for a limited time. A leader that cannot renew
+// its lease steps down on its own.
 //
 // Source:      C. G. Gray, D. R. Cheriton, "Leases: An Efficient Fault-Tolerant Mechanism for
 //              Distributed File Cache Consistency", SOSP 1989 (terms, renewal, clocks, the server's
 //              recovery by waiting for the longest term); M. Burrows, "The Chubby Lock Service",
 //              OSDI 2006, section 2.4 (sequencers, here fencing numbers).
-// Modelled:    one manager, an actor beyond the members; a lease of one term for the one thing
-//              that there is to hold, the lead; renewal, expiry, giving back; a fencing number
-//              that rises with every grant; members that ask again and again; recovery of the
-//              manager from durable grants, or by waiting for the longest term.
-// Left out:    many leases, leases shared by readers, callbacks that ask a holder to give back.
-// Deviations:  the paper's holder subtracts a bound for clock error from its term; here the bound
-//              is one on the rates of the clocks, so that a holder believes in
-//              D (1 - rho) / (1 + rho) of a term D, counted from the sending of its request.
-// Assumptions: every clock runs at a rate within 1 +- rho (all read monotonic clocks, which no step
-//              of the wall clock moves); a holder is not paused between looking at its clock and
-//              acting; the manager's disk is not lost.
-// Cost:        an Ask and an Answer for a grant or a renewal; a member that waits costs as many
-//              each retry interval.
-// Weaknesses:  the manager is a single point of failure; a pause past the end of the lease makes
+// Modelled:    One manager, which is not a member; a single lease of fixed length; renewal, expiry
+//              and release; a fencing number that grows with every grant; members that keep
+//              retrying; recovery of the manager, either from durable grants or by waiting until
+//              any lease must have expired.
+// Left out:    Multiple leases, leases shared by readers, callbacks that ask a holder to release.
+// Deviations:  In the paper, a holder subtracts a bound on clock error from its lease. Here the
+//              bound is on clock rates, so a holder relies on D (1 - rho) / (1 + rho) of a lease of
+//              length D, counted from when it sent the request.
+// Assumptions: Every clock runs at a rate within 1 +- rho. All clocks are monotonic, so jumps of
+//              the wall clock have no effect. A holder is not paused between reading its clock and
+//              acting. The manager keeps its disk.
+// Cost:        An Ask and an Answer per grant, per renewal, and per retry of a waiting member.
+// Weaknesses:  The manager is a single point of failure; a pause past the end of the lease makes
 //              two leaders, which only the fencing number can tell apart.
 // Scenarios:   tests/scenarios/lease/
 #pragma once
@@ -42,28 +42,27 @@ struct LeaseOptions {
     template <class Self, class Visit>
     static void describe(Self& self, Visit&& option) {
         option("lease_ttl_ms", self.lease_ttl,
-               "Term of a lease: what the manager waits, on its clock, after the last request that "
+               "How long a lease lasts on the manager's clock, counted from the last request that "
                "it granted; above 0.");
         option("renew_interval_ms", self.renew_interval,
-               "A holder asks again so long after it last asked; below what it believes in of "
-               "lease_ttl_ms.");
-        option("retry_interval_ms", self.retry_interval,
-               "Range from which a member without the lease draws how long after it last asked it "
-               "asks again; above 0.");
+               "Time between a holder's renewal requests. Must be below the part of lease_ttl_ms "
+               "that the holder relies on.");
+        option(
+            "retry_interval_ms", self.retry_interval,
+            "Range of the random time between requests from a member without the lease; above 0.");
         option("drift_bound_ppm", self.drift_bound_ppm,
-               "Bound rho on how far any clock's rate is from 1, in parts per million, below "
-               "500000: a holder believes in (1 - rho) / (1 + rho) of lease_ttl_ms. 0: in all of "
-               "it.");
+               "The assumed bound rho on clock drift, in parts per million; below 500000. A holder "
+               "relies on only (1 - rho) / (1 + rho) of lease_ttl_ms.");
         option("count_from", self.count_from,
-               "From when a holder counts its lease: from the sending of its request, or, unsafe, "
-               "from the receiving of the answer.");
+               "When a holder starts timing its lease: on sending the request, or on receiving the "
+               "answer, which is unsafe.");
         option("durable_grants", self.durable_grants,
-               "The manager writes down who holds the lease, and after a crash knows it; else it "
-               "waits for a whole lease_ttl_ms before it grants anything.");
+               "Whether the manager stores the lease holder on disk. If not, it waits for a whole "
+               "lease_ttl_ms after a crash before it grants a lease.");
     }
     void validate(NodeId nodes) const;
 
-    /// What a holder believes in, on its own clock: lease_ttl (1 - rho) / (1 + rho), rounded down.
+    /// What a holder relies on, on its own clock: lease_ttl (1 - rho) / (1 + rho), rounded down.
     [[nodiscard]] Duration held() const;
 };
 

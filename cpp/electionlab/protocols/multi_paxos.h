@@ -4,20 +4,20 @@
 //              Chandra, R. Griesemer and J. Redstone, "Paxos Made Live", PODC 2007, and R. van
 //              Renesse and D. Altinbuken, "Paxos Made Moderately Complex", ACM Computing Surveys
 //              47(3), 2015.
-// Modelled:    a distinguished proposer that runs phase 1 once and then phase 2 for each slot;
+// Modelled:    A distinguished proposer that runs phase 1 once and then phase 2 for each slot;
 //              values found in phase 1 are proposed again, gaps are filled with no-ops; heartbeats;
 //              random or ranked patience; stepping down for a higher ballot; lost requests are
 //              sent again.
-// Left out:    clients, snapshots, leases of the leader, membership change.
-// Deviations:  how silence is noticed is left open by section 3: heartbeats and patience are as in
+// Left out:    Clients, snapshots, leases of the leader, membership change.
+// Deviations:  Section 3 leaves failure detection open, so heartbeats and timeouts follow common
 //              practice. A promise reports the whole log, and a new leader proposes all of it
-//              again, not only the slots that it does not know to be chosen.
-// Assumptions: crash faults, a disk that keeps what was written. Safety needs no timing at all;
+//              again, even the slots that it knows are chosen.
+// Assumptions: Crash faults, a disk that keeps what was written. Safety needs no timing at all;
 //              liveness needs more than half of all nodes up and connected, and patience well above
 //              four one-way delays.
 // Cost:        2(n-1) messages and n-1 heartbeats for a candidate that nobody overtakes; 2(n-1) for
 //              each value after that.
-// Weaknesses:  a node that cannot hear the leader disturbs it with ever higher ballots.
+// Weaknesses:  A node that cannot hear the leader disturbs it with ever higher ballots.
 // Scenarios:   tests/scenarios/multi_paxos/
 #pragma once
 
@@ -46,16 +46,16 @@ struct MultiPaxosOptions {
     template <class Self, class Visit>
     static void describe(Self& self, Visit&& option) {
         option("failure_timeout_ms", self.failure_timeout,
-               "Range of the silence after which a node tries to lead; above the heartbeat "
-               "interval.");
+               "Range of the time that a node waits to hear from a leader before it runs for "
+               "election. Should exceed the heartbeat interval.");
         option("heartbeat_interval_ms", self.heartbeat_interval,
                "Time between a leader's heartbeats; above 0, below the failure timeout.");
         option("patience", self.patience,
-               "How a node's silence is chosen: anew each time from the range, or its minimum and "
-               "one rank_step_ms more for each lower node.");
+               "How a node chooses its failure timeout: at random from the range each time, or as "
+               "the minimum plus one rank_step_ms for each lower node.");
         option("rank_step_ms", self.rank_step,
-               "Of ranked patience; above two one-way delays, so that the lowest node is not "
-               "overtaken.");
+               "The extra wait per rank if patience is ranked. Should exceed two one-way delays, "
+               "so that the lowest node is not overtaken.");
     }
     /// Throws `InvalidArgument` naming the option.
     void validate(NodeId nodes) const;

@@ -1,23 +1,24 @@
-// Omega, communication-efficient: after it has settled only the leader sends.
+// Omega, communication-efficient: once the cluster is stable, only the leader sends messages.
 //
 // Source:      M. K. Aguilera, C. Delporte-Gallet, H. Fauconnier, S. Toueg, "Communication-efficient
 //              leader election and consensus with limited link synchrony", PODC 2004, the algorithm
 //              for one eventually timely source and fair lossy links.
-// Modelled:    ALIVE of whoever believes that it leads, with how often it was accused and its phase;
-//              a time-out for each peer that grows each time it was too short; ACCUSATION to who is
-//              late; the least accused of those heard of late leads, the lowest among equals; a node
-//              that stops on its own begins a new phase, so that its silence is not held against it.
-// Left out:    consensus on top of it.
-// Deviations:  nodes come back (the paper's crash for good): the accusations are on the disk, and a
-//              restart counts as one, so that a node that comes and goes does not take the lead
-//              back. A leader that is known from the start is one whose lower nodes were accused
-//              once. An ALIVE is answered with the higher count that is known of its sender, which
-//              it can only lack when its disk was lost.
-// Assumptions: some live node whose messages to all others become timely; the other links may be
-//              slow or lose messages, but not all of them for ever; durable counts.
-// Cost:        settled: n-1 messages in each interval, all from the leader. A change of leader:
-//              n-1 for each that comes forward in the meantime.
-// Weaknesses:  two leaders in a partition and while it settles; no epoch, so nothing to fence with.
+// Modelled:    A node that believes it leads sends ALIVE with its accusation count and phase. Each
+//              peer has a timeout that grows whenever it proves too short, and a late peer receives
+//              an ACCUSATION. Of the nodes heard from recently, the least accused leads, and the
+//              lowest id breaks ties. A node that steps down voluntarily starts a new phase, so its
+//              silence is not held against it.
+// Left out:    Consensus on top of it.
+// Deviations:  Nodes can restart, whereas crashes in the paper are permanent. Accusations are
+//              stored on disk and a restart counts as one, so an unstable node does not regain
+//              leadership. If an initial leader is given, each lower node starts with one
+//              accusation. A node that knows a higher count for the sender of an ALIVE replies with
+//              that count, which happens only if the sender lost its disk.
+// Assumptions: The messages from some live node to all others eventually become timely. Other links
+//              may be slow or lossy, but do not lose every message forever. Counts are durable.
+// Cost:        Once stable, the leader sends n-1 messages per interval. During a change of leader,
+//              every node that claims leadership sends n-1.
+// Weaknesses:  Two leaders in a partition and while it settles; no epoch, so nothing to fence with.
 // Scenarios:   tests/scenarios/omega/
 #pragma once
 
@@ -40,10 +41,10 @@ struct OmegaOptions {
         option("heartbeat_interval_ms", self.heartbeat_interval,
                "Time between a leader's ALIVE messages (eta); above 0.");
         option("timeout_ms", self.timeout,
-               "First time-out for a peer; above the heartbeat interval, and better above that and "
-               "the spread of the delay.");
+               "The initial timeout for a peer. Should exceed the heartbeat interval, ideally by "
+               "more than the variation in delay.");
         option("timeout_increment_ms", self.timeout_increment,
-               "By how much a time-out grows each time that it ran out; above 0.");
+               "How much a timeout grows each time it expires; above 0.");
     }
     void validate(NodeId nodes) const;
     [[nodiscard]] std::vector<std::string> warnings() const {
@@ -61,7 +62,7 @@ struct Omega {
         std::int64_t phase = 0;        ///< how often it stopped on its own
         EL_FIELDS(Alive, accusations, phase)
     };
-    /// "You were late": to the node whose time-out ran out.
+    /// "You were late": to the node whose timeout ran out.
     struct Accusation {
         std::int64_t phase = 0;  ///< the last phase heard of; a later one makes this void
         EL_FIELDS(Accusation, phase)
@@ -81,8 +82,8 @@ struct Omega {
     struct Peer {
         std::int64_t accusations = 0;  ///< the most heard of
         std::int64_t phase = 0;
-        std::int64_t expiries = 0;     ///< how often its time-out ran out
-        bool active = false;           ///< heard within its time-out
+        std::int64_t expiries = 0;     ///< how often its timeout ran out
+        bool active = false;           ///< heard within its timeout
         EL_FIELDS(Peer, accusations, phase, expiries, active)
     };
     struct Memory {

@@ -3,18 +3,18 @@
 // Source:      L. Lamport, "Paxos Made Simple", ACM SIGACT News 32(4), 2001, sections 2.2 to 2.5;
 //              quorums of the two phases apart: H. Howard, D. Malkhi and A. Spiegelman, "Flexible
 //              Paxos: Quorum Intersection Revisited", OPODIS 2016.
-// Modelled:    a proposer, an acceptor and a learner in every node; both phases; who proposes, when
-//              and what; back-off of a proposer that was overtaken; two ways of learning; any
-//              quorums whose two phases meet.
-// Left out:    more than one decision (see multi_paxos.h), membership change.
-// Deviations:  an acceptor that cannot answer says so with a Nack, where the paper lets it ignore
-//              the request and recommends to tell (2.5); a node that has learned the chosen value
-//              answers any request with it; what was learned is kept on the disk. Requests go to
-//              all nodes and not to one quorum.
-// Assumptions: crash faults, a disk that keeps what was written. Safety needs no timing at all;
-//              liveness needs that one proposer is left alone for three one-way delays.
-// Cost:        one proposer: 4(n-1) messages, and n-1 more to tell the others.
-// Weaknesses:  duelling proposers may go on for ever; nobody replaces the leader that was chosen.
+// Modelled:    A proposer, an acceptor and a learner in every node; both phases; which nodes
+//              propose what and when; backoff of an overtaken proposer; several ways of learning;
+//              any prepare and accept quorums that intersect.
+// Left out:    More than one decision (see multi_paxos.h), membership change.
+// Deviations:  An acceptor that refuses a request sends a Nack. The paper recommends this but also
+//              allows ignoring the request (2.5). A node that has learned the chosen value stores
+//              it on disk and answers every request with it. Requests go to all nodes rather than
+//              to one quorum.
+// Assumptions: Crash faults and a durable disk. Safety does not depend on timing. Liveness requires
+//              one proposer to be undisturbed for three one-way delays.
+// Cost:        One proposer: 4(n-1) messages, and n-1 more to tell the others.
+// Weaknesses:  Duelling proposers may go on forever; nobody replaces the leader that was chosen.
 // Scenarios:   tests/scenarios/paxos/
 #pragma once
 
@@ -56,29 +56,30 @@ struct PaxosOptions {
 
     template <class Self, class Visit>
     static void describe(Self& self, Visit&& option) {
-        option("proposers", self.proposers, "Nodes that propose, in this order. Empty: all.");
+        option("proposers", self.proposers,
+               "The nodes that propose, in this order; all nodes if empty.");
         option("propose_after_ms", self.propose_after,
                "Range of the time from a proposer's start to its first proposal.");
         option("stagger_ms", self.stagger,
-               "Each proposer waits so much longer than the one before it in the list.");
+               "Each proposer waits this much longer than the one before it in the list.");
         option("values", self.values,
-               "What each node proposes, node 1 first. Empty: itself, and the node that is chosen "
-               "leads.");
+               "The value that each node proposes, starting with node 1. If empty, each node "
+               "proposes itself and the chosen node leads.");
         option("backoff_ms", self.backoff,
-               "Range of the time until a proposer that was overtaken tries again. 0: at once; two "
-               "equal ends: always the same.");
+               "Range of the time that an overtaken proposer waits before it retries. With 0 it "
+               "retries immediately, and with equal ends the wait is fixed.");
         option("round_timeout_ms", self.round_timeout,
-               "A proposer without the answers of a quorum for so long tries again; above 0.");
+               "How long a proposer waits for answers from a quorum before it retries; above 0.");
         option("learning", self.learning,
-               "How the choice becomes known: acceptances go to the proposer and it tells all, to "
-               "the proposer alone, or every acceptance goes to all nodes.");
+               "How nodes learn the chosen value. Acceptances go to the proposer, which tells "
+               "everyone, or to the proposer only, or to all nodes.");
         option("prepare_quorum", self.prepare_quorum,
                "Which nodes must promise before a proposer may send its value.");
         option("accept_quorum", self.accept_quorum,
-               "Which nodes must accept a proposal for its value to be chosen. Each such quorum "
-               "must share a node with each quorum that promises, unless one of the two says "
+               "Which nodes must accept a proposal for its value to be chosen. Every accept quorum "
+               "must share a node with every prepare quorum, unless one of the two is marked "
                "'unsafe'.");
-        option("mutations", self.mutations, "Bugs to be put in, by name; see docs/museum.md.");
+        option("mutations", self.mutations, "Names of the bugs to inject; see docs/museum.md.");
     }
     /// Throws `InvalidArgument` naming the option.
     void validate(NodeId nodes) const;

@@ -1,33 +1,34 @@
-// Peterson's election, and Dolev, Klawe and Rodeh's: Franklin's idea on a ring whose nodes send one
-// way only. Ids move: an active node takes its active neighbour's id if that is a local maximum.
+// Peterson's election, and Dolev, Klawe and Rodeh's: Franklin's idea on a unidirectional ring. An
+// active node adopts its active neighbour's id if that id is a local maximum.
 //
 // Source:      G. L. Peterson, "An O(n log n) Unidirectional Algorithm for the Circular Extrema
 //              Problem", ACM TOPLAS 4(4), 1982, pages 758-762; D. Dolev, M. Klawe and M. Rodeh, "An
 //              O(n log n) Unidirectional Distributed Algorithm for Extrema Finding in a Circle",
 //              Journal of Algorithms 3(3), 1982, pages 245-260: its first algorithm. Neither paper
-//              could be read in full: their rules are from their widely known content.
-// Modelled:    both, found independently, and Peterson's improved one; see `PetersonVariant`. Ids
-//              in any order; any set of initiators; the announcement, which goes once round.
-// Left out:    how the need of an election is noticed: an election takes place at the start only,
-//              and a leader's crash goes unnoticed. The refinements of Dolev, Klawe and Rodeh that
-//              need 1.5 and 1.356 n lg n messages.
-// Deviations:  A node that a message reaches before it has begun begins itself first, so that the
-//              greatest of all ids wins, whoever begins.
-//              Peterson's improved variant is told from its idea and its bound: which of the two
-//              rules comes first is ours, and that it ends as Dolev, Klawe and Rodeh's does.
-// Assumptions: no message is lost, no node crashes, all are on before the first message arrives;
-//              any delay. Links keep the order of messages (link option `fifo`): a node tells the
-//              first message of a phase from the second by their order alone. Where one overtakes
-//              another, all nodes may give up, and ids circulate for ever, or a node leads that has
-//              not the greatest id.
-// Cost:        n >= 2 nodes, ELECTION, in bounds that are derived in docs/protocols/peterson.md:
-//              peterson, dolev_klawe_rodeh: 2n messages a phase of two active nodes or more, of
-//              which there are at most floor(lg n), and at most n (dolev_klawe_rodeh: exactly n)
-//              when one is left: at most 2n floor(lg n) + n.
-//              peterson_improved: exactly n a phase, of at most p, the greatest number with
-//              Fibonacci(p + 1) <= n: about 1.44 n lg n.
-//              ELECTED: n more.
-// Weaknesses:  no failure detection, no second election; no epoch, hence no fencing token.
+//              was available in full, so the rules are based on their widely known content.
+// Modelled:    Both algorithms, which were found independently, and Peterson's improved one (see
+//              `PetersonVariant`); ids in any order; any set of initiators; an announcement that
+//              circles the ring once.
+// Left out:    Dolev, Klawe and Rodeh's refinements that need 1.5 and 1.356 n lg n messages.
+//              Failure detection. The only election runs at startup, so a leader's crash goes
+//              unnoticed.
+// Deviations:  A node that receives a message before it has joined the election joins first, so the
+//              greatest id wins no matter which nodes start.
+//              Peterson's improved variant is reconstructed from its idea and its bound. We chose
+//              the order of its two rules, and made it end like Dolev, Klawe and Rodeh's.
+// Assumptions: No message is lost, no node crashes, and all nodes are up before the first message
+//              arrives. Links may have any delay but deliver in order (link option `fifo`), because
+//              only their order distinguishes the two messages of a phase. If they are reordered,
+//              all nodes may give up while ids circulate forever, or a node without the greatest id
+//              may lead.
+// Cost:        docs/protocols/peterson.md derives these bounds on ELECTION for n >= 2 nodes.
+//              peterson, dolev_klawe_rodeh: at most 2n floor(lg n) + n. At most floor(lg n) phases
+//              have two or more active nodes and cost 2n each. The last costs at most n (exactly n
+//              for dolev_klawe_rodeh).
+//              peterson_improved: about 1.44 n lg n. There are at most p phases of exactly n
+//              messages, where p is the greatest number with Fibonacci(p + 1) <= n.
+//              ELECTED adds n.
+// Weaknesses:  No failure detection, no second election; no epoch, hence no fencing token.
 // Scenarios:   tests/scenarios/peterson/
 #pragma once
 
@@ -55,7 +56,8 @@ struct PetersonOptions : IdRingOptions {
     static void describe(Self& self, Visit&& option) {
         IdRingOptions::describe(self, option);
         option("variant", self.variant,
-               "Two messages a phase as Peterson's or as Dolev, Klawe and Rodeh's, or one.");
+               "Which algorithm runs. Peterson's and Dolev, Klawe and Rodeh's send two messages "
+               "per phase, and the improved one sends one.");
     }
 };
 

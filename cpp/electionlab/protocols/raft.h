@@ -2,16 +2,16 @@
 //
 // Source:      D. Ongaro and J. Ousterhout, "In Search of an Understandable Consensus Algorithm",
 //              USENIX ATC 2014: Figure 2, sections 5.1, 5.2 and 5.4.1.
-// Modelled:    terms, three roles, votes made durable before they are answered, heartbeats (empty
+// Modelled:    Terms, three roles, votes made durable before they are answered, heartbeats (empty
 //              AppendEntries), the up-to-date rule by last term and then index, retried requests.
-//              What is not in Figure 2 (PreVote, CheckQuorum, leases, ...) is off by default and
-//              stands apart: raft_variants.h and raft_variants_rules.h.
-// Left out:    log replication (a node's log is its last term and index, given), membership change.
-// Deviations:  none known. Retries (5.1) are off by default: a candidate then just times out.
-// Assumptions: crash faults, a disk that keeps what was written; safety needs no timing at all,
+//              Features beyond Figure 2 (PreVote, CheckQuorum, leases, ...) are off by default and
+//              live in raft_variants.h and raft_variants_rules.h.
+// Left out:    Log replication (a log is just a fixed last term and index), membership change.
+// Deviations:  None known. Retries (5.1) are off by default: a candidate then just times out.
+// Assumptions: Crash faults, a disk that keeps what was written; safety needs no timing at all,
 //              liveness needs broadcast time << election timeout << time between failures (5.6).
 // Cost:        n-1 vote requests and n-1 answers per attempt; the number of attempts is unbounded.
-// Weaknesses:  a node that cannot hear the leader disturbs it with ever higher terms (see pre_vote).
+// Weaknesses:  A node that cannot hear the leader disrupts it with rising terms (see pre_vote).
 // Scenarios:   tests/scenarios/raft/
 #pragma once
 
@@ -59,7 +59,7 @@ enum class RaftMutation : std::uint8_t {
     answers_counted,            ///< a candidate counts granted votes, whoever sent them
     stale_grants_counted,       ///< a candidate counts votes of its earlier terms
     two_term_variables,         ///< heartbeats are compared with the term of the last leader
-    removed_server_campaigns,   ///< who has no vote stands for election nevertheless
+    removed_server_campaigns,   ///< a non-voter runs for election nevertheless
     prevote_ignores_lower_term, ///< PreVote's messages of older terms are passed over in silence
     precandidate_keeps_leader,  ///< who asks for PreVotes takes its leader for alive once more
     transfer_keeps_lease,       ///< a leader that hands over keeps its lease
@@ -79,24 +79,26 @@ struct RaftOptions {
     template <class Self, class Visit>
     static void describe(Self& self, Visit&& option) {
         option("election_timeout_ms", self.election_timeout,
-               "Range of the election timeout, both ends included; above the heartbeat interval.");
+               "Range of the election timeout, including both ends. Should exceed the heartbeat "
+               "interval.");
         option("heartbeat_interval_ms", self.heartbeat_interval,
                "Time between a leader's heartbeats; above 0.");
         option("timeout_policy", self.timeout_policy,
-               "How a timeout is drawn from its range: anew at every arming (the paper), once per "
-               "start, anew at each tick past the minimum, as a whole number of ticks (etcd), or "
-               "anew and rounded to whole ticks (LogCabin).");
+               "How a timeout is drawn from its range: each time the timer is set (the paper), "
+               "once per start, at each tick past the minimum, as a whole number of ticks (etcd), "
+               "or each time and rounded to whole ticks (LogCabin).");
         option("tick_ms", self.tick, "Length of a tick for the policies with ticks; above 0.");
         option("retry_interval_ms", self.retry_interval,
-               "A candidate repeats its request to nodes that have not answered; 0: never.");
+               "How often a candidate resends its request to nodes that have not answered. With 0, "
+               "it never does.");
         option("logs", self.logs,
-               "End of each node's log as (last term, last index), node 1 first; (0, 0): an empty "
-               "log. Empty: all logs are.");
+               "The end of each node's log as (last term, last index), starting with node 1. (0, "
+               "0) is an empty log. By default, all logs are empty.");
         option("terms", self.terms,
-               "Term that each node's disk has at first, node 1 first, at least the last term of "
-               "its log; empty: just that.");
+               "Each node's initial term, starting with node 1. It must be at least the last term "
+               "in the node's log, which is also the default.");
         RaftVariants::describe(self.variants, option);
-        option("mutations", self.mutations, "Bugs to be put in, by name; see docs/museum.md.");
+        option("mutations", self.mutations, "Names of the bugs to inject; see docs/museum.md.");
     }
     /// Throws `InvalidArgument` naming the option.
     void validate(NodeId nodes) const;
@@ -174,12 +176,12 @@ struct Raft {
         bool granted = false;
         EL_FIELDS(PreVoteReply, term, next_term, granted)
     };
-    /// Leadership transfer (thesis, 3.10): the receiver is to stand at once.
+    /// Leadership transfer (thesis, 3.10): the receiver must run for election at once.
     struct TimeoutNow {
         Term term = 0;
         EL_FIELDS(TimeoutNow, term)
     };
-    /// A vote request of a node that its leader told to stand: it may disrupt (4.2.3).
+    /// A vote request of a node that its leader told to run: it may disrupt (4.2.3).
     struct TransferVoteRequest {
         Term term = 0;
         LogEnd last_log;
@@ -206,7 +208,7 @@ struct Raft {
         NodeId to = no_node;
         EL_FIELDS(TransferLeadership, to)
     };
-    /// The leader stays; a target that was told already may stand nevertheless.
+    /// The leader stays; a target that was told already may run nevertheless.
     struct CancelTransfer {
         EL_FIELDS(CancelTransfer)
     };

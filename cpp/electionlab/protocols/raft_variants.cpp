@@ -27,7 +27,7 @@ void RaftVariants::validate(NodeId nodes, Duration least_timeout) const {
     }
     if (reads == ReadPolicy::lease && lease(least_timeout).ns < 1) {
         invalid("clock_drift_bound_ppm", std::to_string(clock_drift_bound_ppm),
-                "leaves no lease of the minimum of election_timeout_ms");
+                "is so large that the minimum of election_timeout_ms leaves no time for a lease");
     }
     constexpr std::int64_t highest = 1'000'000'000;
     if (!priorities.empty() &&
@@ -55,7 +55,7 @@ void RaftVariants::validate(NodeId nodes, Duration least_timeout) const {
                 show(name == "priorities"   ? to_value(priorities)
                      : name == "non_voters" ? to_value(non_voters)
                                             : to_value(witnesses)),
-                "must leave a node that may stand for election");
+                "must leave a node that may run for election");
     }
     const bool by_name = quorum.kind == Quorum::Kind::weighted || quorum.kind == Quorum::Kind::listed;
     quorum.validate(by_name ? nodes : voters(nodes), "quorum");

@@ -1,4 +1,4 @@
-// Options of Raft that are not in Figure 2 of the paper, and what a node keeps for them.
+// Raft's options beyond Figure 2 of the paper, and the state that a node keeps for them.
 //
 // Source:      D. Ongaro, "Consensus: Bridging Theory and Practice", PhD thesis, Stanford 2014:
 //              3.10 (leadership transfer), 4.2.1 (non-voting members), 4.2.3 (withheld votes),
@@ -6,16 +6,16 @@
 //              etcd's raft (CheckQuorum, the leader's use of its election timer), NuRaft
 //              (docs/leader_election_priority.md: target priorities), Howard, Malkhi and Spiegelman,
 //              "Flexible Paxos", OPODIS 2016 (quorums as a value).
-// Modelled:    all of these, each by itself and together; every one is off by default.
-// Left out:    bringing the target's log up to date before a transfer (logs are given and stay),
-//              the no-op entry that a leader commits before it serves reads.
-// Clock:       leases and withheld votes count on the monotonic clock, as everywhere today;
-//              hashicorp/raft once read the time of day.
-// Deviations:  PreVote has the thesis's rule (a node that hears a leader says no); etcd has that
-//              part with CheckQuorum only. A leader that has sent TimeoutNow gives up its lease
-//              for the rest of its term: the message may arrive late. A node that restarts
-//              withholds its vote at first where leases are used. NuRaft lowers the target
-//              priority also when another's request arrives; here only an own timeout does.
+// Modelled:    All of these, each by itself and together; every one is off by default.
+// Left out:    Bringing the target's log up to date before a transfer (logs are fixed), and the
+//              no-op entry that a leader commits before it serves reads.
+// Clock:       Leases and withheld votes use the monotonic clock, as current implementations do.
+//              hashicorp/raft once used the wall clock.
+// Deviations:  PreVote follows the thesis, so a node that hears from a leader says no. etcd does
+//              this only with CheckQuorum. A leader that has sent TimeoutNow gives up its lease for
+//              the rest of its term, because the message may arrive late. If leases are used, a
+//              restarted node initially withholds its vote. NuRaft also lowers the target priority
+//              when a vote request arrives, but here only the node's own timeout does.
 // Scenarios:   tests/scenarios/raft/
 #pragma once
 
@@ -58,36 +58,37 @@ struct RaftVariants {
     template <class Self, class Visit>
     static void describe(Self& self, Visit&& option) {
         option("pre_vote", self.pre_vote,
-               "A node asks who would vote for it before it raises its term; who hears a leader "
-               "would not (thesis, 9.6).");
+               "Whether a node asks who would vote for it before it raises its term. A node that "
+               "still hears from a leader says no (thesis, 9.6).");
         option("check_quorum", self.check_quorum,
                "A leader steps down when no quorum has answered its heartbeats for a quorum "
                "timeout (6.2).");
         option("quorum_timeout_ms", self.quorum_timeout,
-               "How often a leader with check_quorum looks who has answered, and how long it tries "
-               "to hand over; 0: the minimum of election_timeout_ms.");
+               "How often a leader with check_quorum checks who has answered, and how long a "
+               "handover may take. With 0, the minimum of election_timeout_ms is used.");
         option("leader_stickiness", self.leader_stickiness,
-               "A node ignores requests for its vote while it leads, or for the minimum of "
-               "election_timeout_ms after it heard the leader (4.2.3).");
+               "A node ignores vote requests while it leads, and for the minimum of "
+               "election_timeout_ms after it last heard from the leader (4.2.3).");
         option("stickiness_by_ticks", self.stickiness_by_ticks,
-               "With the policy quantised: votes and PreVotes are withheld until the node's own "
-               "ticks since it heard the leader make the minimum, and only while it knows a leader "
-               "(etcd); else by the time since.");
+               "For the policy 'quantised': a node counts its own ticks, rather than elapsed time, "
+               "to decide how long to withhold votes and PreVotes. It withholds them only while it "
+               "knows a leader, as in etcd.");
         option("reads", self.reads,
                "How a leader answers the command Read: after a confirming round of heartbeats, "
                "under a lease (votes are then withheld as with leader_stickiness), or unchecked.");
         option("clock_drift_bound_ppm", self.clock_drift_bound_ppm,
-               "By how much a clock is assumed to run fast or slow at most, in millionths; a lease "
-               "is shortened by it; 0 to 999999.");
+               "The assumed bound on clock drift, in parts per million; 0 to 999999. Leases are "
+               "shortened accordingly.");
         option("priorities", self.priorities,
-               "Each node's priority, node 1 first: who is below the target neither stands nor is "
-               "voted for, and the target sinks while there is no leader; 0: never stands; empty: "
-               "all equal.");
+               "Each node's priority, starting with node 1; all equal if empty. A node below the "
+               "target priority neither runs for election nor gets votes. The target falls while "
+               "there is no leader. A node with priority 0 never runs.");
         option("non_voters", self.non_voters,
-               "Nodes that follow but neither vote nor stand (learners).");
-        option("witnesses", self.witnesses, "Nodes that vote but never stand.");
+               "Nodes that follow the leader but neither vote nor run for election (learners).");
+        option("witnesses", self.witnesses, "Nodes that vote but never run for election.");
         option("quorum", self.quorum,
-               "Whose votes elect a leader; any two must share a voter, unless 'unsafe'.");
+               "Which sets of votes elect a leader. Any two must share a voter, unless the quorum "
+               "is marked 'unsafe'.");
     }
     /// Throws `InvalidArgument` naming the option.
     void validate(NodeId nodes, Duration least_timeout) const;
@@ -108,7 +109,7 @@ struct RaftVariants {
         return all_alike() ||
                (may_vote(node) && std::ranges::count(witnesses, node) == 0 && priority(node) > 0);
     }
-    /// Whether the node has an election timeout. With priorities, who may not stand has one, too:
+    /// Whether the node has an election timeout. With priorities, one that may not run does too:
     /// its target must sink, or it would vote for nobody.
     [[nodiscard]] EL_COLD bool times_out(NodeId node) const {
         return may_stand(node) || (!priorities.empty() && may_vote(node));
@@ -156,12 +157,12 @@ struct RaftVariantMemory {
         EL_FIELDS(Reads, answered, refused, waiting, queued)
     };
     bool polling = false;             ///< PreVote: asks who would vote for it
-    bool transferred = false;         ///< candidate: its leader told it to stand
+    bool transferred = false;         ///< candidate: its leader told it to run
     bool withholds = false;           ///< it has heard a leader, see withholds_until
     Instant withholds_until;          ///< on the own clock: no vote before; never: not known yet
     std::int64_t target_priority = 0; ///< 0: the highest of all, a leader has been heard
     NodeId transfer_to = no_node;     ///< leader: whom it hands over to
-    bool lease_given_up = false;      ///< leader: it has told another to stand in this term
+    bool lease_given_up = false;      ///< leader: it has told another to run in this term
     Instant lease_until;              ///< leader: on the own clock
     bool leased = false;              ///< leader: lease_until means something
     Rounds rounds;

@@ -1,5 +1,5 @@
-// The rules of Raft's variants: members that raft.h declares, and that Figure 2 does not have. Only
-// raft.cpp includes this. Sources and deviations stand in raft_variants.h.
+// The rules of Raft's variants: the members declared in raft.h that go beyond Figure 2. Only
+// raft.cpp includes this file. See raft_variants.h for sources and deviations.
 #pragma once
 
 #include <algorithm>
@@ -33,12 +33,13 @@ std::string Raft<MaxNodes>::why_no_leader(const Options& options, std::span<cons
         const NodeId all = options.variants.voters(members);
         return "no leader is possible: " + up +
                (options.variants.quorum.kind != Quorum::Kind::majority
-                    ? ", and these are no quorum"
+                    ? ", which is not a quorum"
                     : (all < members ? ", " + std::to_string(voters.size()) + " with a vote" : "") +
                           ", and a quorum of " + std::to_string(all) + " needs " +
                           std::to_string(quorum_size(all)));
     }
-    return somebody ? "" : "no leader is possible: " + up + ", and none of them may stand";
+    return somebody ? ""
+                    : "no leader is possible: " + up + ", and none of them may run for election";
 }
 
 // --- withheld votes (thesis, 4.2.3) ---------------------------------------------------------------
@@ -67,7 +68,7 @@ void Raft<MaxNodes>::heard_leader(State& s, const Context& ctx, Effects& effects
 // Only the election timer counts the node's ticks: it tells when the one before the minimum is.
 template <std::size_t MaxNodes>
 void Raft<MaxNodes>::minimum_is_near(State& s, const Context& ctx, Effects& effects) {
-    effects.note("has not heard its leader for an election timeout, less a tick");
+    effects.note("has not heard from its leader for an election timeout minus one tick");
     s.memory.more.withholds_until = ctx.clock + ctx.options.tick;
     if (times_out(ctx)) {
         effects.set_timer(Timer::election, ctx.options.rest_timer());
@@ -79,11 +80,11 @@ bool Raft<MaxNodes>::accepts_unequal(const State& s, const Context& ctx, NodeId 
                                      Effects& effects) {
     const RaftVariants& variants = ctx.options.variants;
     if (!variants.may_vote(ctx.self)) {
-        effects.note("refuses: it has no vote");
+        effects.note("refuses because it is not a voter");
         return false;
     }
     if (!variants.priorities.empty() && variants.priority(candidate) < target_priority(s, ctx)) {
-        effects.note("refuses: the priority of node {} is below {}", candidate,
+        effects.note("refuses because the priority of node {} is below {}", candidate,
                      target_priority(s, ctx));
         return false;
     }
@@ -113,7 +114,7 @@ bool Raft<MaxNodes>::waits_for_better(State& s, const Context& ctx, Effects& eff
         return false;
     }
     if (own < target) {
-        effects.note("does not stand: its priority {} is below {}", own, target);
+        effects.note("does not run for election because its priority {} is below {}", own, target);
     }
     s.memory.leader = no_node;
     await_leader(ctx, effects);
@@ -124,7 +125,7 @@ bool Raft<MaxNodes>::waits_for_better(State& s, const Context& ctx, Effects& eff
 
 template <std::size_t MaxNodes>
 void Raft<MaxNodes>::ask_who_would_vote(State& s, const Context& ctx, Effects& effects) {
-    effects.note("heard from no leader for an election timeout: asks who would vote for it");
+    effects.note("has not heard from a leader in time, so it asks who would vote for it");
     if (s.memory.role == Role::candidate) {
         effects.cancel_timer(Timer::retry);
     }
@@ -161,17 +162,17 @@ void Raft<MaxNodes>::on(State& s, const Context& ctx, NodeId from, const PreVote
                         Effects& effects) {
     if (m.next_term < s.disk.current_term &&
         ctx.options.has(RaftMutation::prevote_ignores_lower_term)) {
-        return effects.note("ignores a question about the old term {}", m.next_term);
+        return effects.note("ignores a PreVote request for the stale term {}", m.next_term);
     }
     bool granted = false;
     const bool voted_for_another = m.next_term == s.disk.current_term &&
                                    s.disk.voted_for != no_node && s.disk.voted_for != from;
     if (hears_leader(s, ctx)) {
-        effects.note("would not vote for node {}: there is a leader", from);
+        effects.note("would not vote for node {} because there is still a leader", from);
     } else if (m.next_term < s.disk.current_term || voted_for_another) {
         effects.note("would not vote for node {} in term {}", from, m.next_term);
     } else if (!ctx.options.up_to_date(m.last_log, s.disk.last_log)) {
-        effects.note("would not vote for node {}: its log is behind", from);
+        effects.note("would not vote for node {}, whose log is behind its own", from);
     } else if (accepts(s, ctx, from, effects)) {
         granted = true;
         effects.note("would vote for node {} in term {}", from, m.next_term);
@@ -186,7 +187,7 @@ void Raft<MaxNodes>::on(State& s, const Context& ctx, NodeId from, const PreVote
         return;
     }
     if (m.term < s.disk.current_term && ctx.options.has(RaftMutation::prevote_ignores_lower_term)) {
-        return effects.note("ignores an answer from the old term {}", m.term);
+        return effects.note("ignores an answer from the stale term {}", m.term);
     }
     s.memory.answered.insert(from);
     if (!m.granted) {
@@ -194,7 +195,7 @@ void Raft<MaxNodes>::on(State& s, const Context& ctx, NodeId from, const PreVote
     }
     s.memory.votes.insert(from);
     if (ctx.options.variants.is_quorum(s.memory.votes, ctx.members)) {
-        effects.note("{} of {} would vote for it: stands for election",
+        effects.note("learns that {} of {} would vote for it, so it runs for election",
                      static_cast<std::int64_t>(s.memory.votes.size()), ctx.members);
         stand_for_election(s, ctx, effects);
     }
@@ -244,7 +245,7 @@ void Raft<MaxNodes>::leave_office(State& s, Effects& effects) {
     more.rounds = {};
     const std::int64_t unanswered = more.reads.waiting + more.reads.queued;
     if (unanswered > 0) {
-        effects.note("leaves {} reads unanswered: it leads no longer", unanswered);
+        effects.note("leaves {} reads unanswered because it is no longer the leader", unanswered);
         more.reads.refused += unanswered;
         more.reads.waiting = more.reads.queued = 0;
     }
@@ -261,7 +262,7 @@ void Raft<MaxNodes>::heard_follower(State& s, const Context& ctx, NodeId from) {
 template <std::size_t MaxNodes>
 void Raft<MaxNodes>::review_office(State& s, const Context& ctx, Effects& effects) {
     if (!ctx.options.variants.is_quorum(s.memory.answered, ctx.members)) {
-        effects.note("steps down: no quorum has answered for a quorum timeout");
+        effects.note("steps down because no quorum has answered within the quorum timeout");
         effects.cancel_timer(Timer::heartbeat);
         leave_office(s, effects);
         s.memory.role = Role::follower;
@@ -284,7 +285,7 @@ void Raft<MaxNodes>::on(State& s, const Context& ctx, const TransferLeadership& 
                         Effects& effects) {
     RaftVariantMemory<MaxNodes>& more = s.memory.more;
     if (s.memory.role != Role::leader) {
-        return effects.note("cannot hand over: it does not lead");
+        return effects.note("cannot hand over because it is not the leader");
     }
     if (asked.to == ctx.self) {  // as in etcd
         return on(s, ctx, CancelTransfer{}, effects);
@@ -294,7 +295,7 @@ void Raft<MaxNodes>::on(State& s, const Context& ctx, const TransferLeadership& 
         return effects.note("cannot hand over to node {}", asked.to);
     }
     if (more.transfer_to == asked.to) {
-        return effects.note("hands over to node {} already", asked.to);
+        return effects.note("is already handing over to node {}", asked.to);
     }
     effects.note("hands over to node {}", asked.to);
     if (more.transfer_to == no_node) {
@@ -311,9 +312,9 @@ void Raft<MaxNodes>::on(State& s, const Context& ctx, const TransferLeadership& 
 template <std::size_t MaxNodes>
 void Raft<MaxNodes>::on(State& s, const Context&, const CancelTransfer&, Effects& effects) {
     if (s.memory.more.transfer_to == no_node) {
-        return effects.note("hands over to nobody");
+        return effects.note("has no handover to cancel");
     }
-    effects.note("no longer hands over to node {}: it was told so", s.memory.more.transfer_to);
+    effects.note("cancels the handover to node {} as requested", s.memory.more.transfer_to);
     end_transfer(s, effects);
 }
 
@@ -332,7 +333,7 @@ void Raft<MaxNodes>::on(State& s, const Context& ctx, NodeId from, const Timeout
         !ctx.options.variants.may_stand(ctx.self)) {
         return effects.note("does not take over from node {}", from);
     }
-    effects.note("takes over from node {}: stands for election", from);
+    effects.note("runs for election to take over from node {}", from);
     if (s.memory.more.polling) {
         stop_asking(s, effects);
     }
@@ -354,16 +355,18 @@ template <std::size_t MaxNodes>
 void Raft<MaxNodes>::on(State& s, const Context& ctx, const Read&, Effects& effects) {
     RaftVariantMemory<MaxNodes>& more = s.memory.more;
     if (s.memory.role != Role::leader || more.transfer_to != no_node) {
-        effects.note(s.memory.role == Role::leader ? "refuses the read: it hands over"
-                                                   : "refuses the read: it does not lead");
+        effects.note(s.memory.role == Role::leader
+                         ? "refuses the read because it is handing over"
+                         : "refuses the read because it is not the leader");
         ++more.reads.refused;
         return;
     }
     if (ctx.options.variants.reads == ReadPolicy::unchecked) {
-        effects.note("answers the read of term {} unchecked", s.disk.current_term);
+        effects.note("answers the read in term {} without checking that it still leads",
+                     s.disk.current_term);
         ++more.reads.answered;
     } else if (more.leased && ctx.clock < more.lease_until) {
-        effects.note("answers the read of term {}: its lease lasts {} us longer",
+        effects.note("answers the read in term {} because its lease lasts another {} us",
                      s.disk.current_term, (more.lease_until - ctx.clock).ns / 1000);
         ++more.reads.answered;
     } else {
@@ -376,11 +379,11 @@ template <std::size_t MaxNodes>
 void Raft<MaxNodes>::confirm(State& s, const Context& ctx, Effects& effects) {
     RaftVariantMemory<MaxNodes>& more = s.memory.more;
     if (more.rounds.open != 0) {
-        effects.note("waits with the read for the next round of heartbeats");
+        effects.note("delays the read until the next round of heartbeats");
         ++more.reads.queued;
         return;
     }
-    effects.note("waits with the read until a quorum confirms that it leads");
+    effects.note("delays the read until a quorum confirms that it leads");
     ++more.reads.waiting;
     send_round(s, ctx, effects);
 }
@@ -413,8 +416,8 @@ void Raft<MaxNodes>::close_round(State& s, const Context& ctx, Effects& effects)
             more.rounds.opened + ctx.options.variants.lease(ctx.options.election_timeout.min);
     }
     if (more.reads.waiting > 0) {
-        effects.note("answers reads that waited, {} in all: a quorum has confirmed term {}", more.reads.waiting,
-                     s.disk.current_term);
+        effects.note("answers the queued reads ({} in all) because a quorum has confirmed term {}",
+                     more.reads.waiting, s.disk.current_term);
         more.reads.answered += more.reads.waiting;
     }
     more.reads.waiting = std::exchange(more.reads.queued, 0);
@@ -427,7 +430,7 @@ template <std::size_t MaxNodes>
 void Raft<MaxNodes>::on(State& s, const Context& ctx, NodeId from, const RoundHeartbeat& m,
                         Effects& effects) {
     if (m.term < s.disk.current_term) {
-        effects.note("refuses a leader of the old term {}", m.term);
+        effects.note("rejects a leader with the stale term {}", m.term);
     } else {
         follow(s, ctx, from, effects);
     }

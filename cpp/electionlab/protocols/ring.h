@@ -5,15 +5,15 @@
 //              R. Roberts, CACM 22(5), 1979, who circulate ids rather than lists.
 // Modelled:    ELECTION collects the live nodes, COORDINATOR goes round once to tell them; every hop
 //              is acknowledged, and a successor that does not acknowledge is skipped; several
-//              initiators at once; a leader's heartbeats and a time-out for them.
-// Left out:    joining nodes; the ring's order is fixed: 1 -> 2 -> ... -> n -> 1.
-// Deviations:  a message that comes back to a node which already passed it on, because its initiator
-//              died, ends its round there: nothing circulates for ever. A heartbeat of a node above
-//              the known leader is believed: two rounds that ran at once end in one leader.
-// Assumptions: bounded delay, crash faults; a slow node that is skipped may not be on the list.
+//              initiators at once; a leader's heartbeats and a timeout for them.
+// Left out:    Joining nodes; the ring's order is fixed: 1 -> 2 -> ... -> n -> 1.
+// Deviations:  If an initiator dies, its message stops at the first node that sees it twice, so
+//              nothing circulates forever. A node accepts a heartbeat from a node higher than its
+//              leader, so two concurrent elections end with one leader.
+// Assumptions: Bounded delay, crash faults; a slow node that is skipped may not be on the list.
 // Cost:        2 x live messages delivered for each initiator (the list makes them Theta(n^2) ids),
 //              and as many acknowledgements.
-// Weaknesses:  no epoch, hence no fencing token; each part of a partition elects its own leader.
+// Weaknesses:  No epoch, hence no fencing token; each part of a partition elects its own leader.
 // Scenarios:   tests/scenarios/ring/
 #pragma once
 
@@ -45,18 +45,19 @@ struct RingOptions {
     template <class Self, class Visit>
     static void describe(Self& self, Visit&& option) {
         option("ack_timeout_ms", self.ack_timeout,
-               "Wait for the successor's acknowledgement, then it is skipped; must exceed two "
-               "one-way delays.");
+               "How long a node waits for an acknowledgement before it skips its successor. Must "
+               "exceed two one-way delays.");
         option("round_timeout_ms", self.round_timeout,
-               "Wait for the end of an election this node takes part in, then it starts one; at "
-               "least 2 n ack_timeout_ms is waited, two rounds with every other node skipped.");
+               "How long a node waits for an election to end before it starts a new one. It waits "
+               "at least 2 n ack_timeout_ms, enough for two rounds that skip all other nodes.");
         option("heartbeat_interval_ms", self.heartbeat_interval,
                "Time between a leader's heartbeats; above 0.");
         option("leader_timeout_ms", self.leader_timeout,
-               "Silence after which a node takes its leader for dead; above the heartbeat interval "
-               "and the spread of the delay. After an election at least n ack_timeout_ms: a leader "
-               "hears last that it leads if all others but one are skipped.");
-        option("mutations", self.mutations, "Bugs to be put in, by name; see docs/museum.md.");
+               "How long the leader may be silent before a node considers it dead. Should exceed "
+               "the heartbeat interval plus the variation in delay. After an election, a node "
+               "waits at least n ack_timeout_ms, because the winner may hear the result only after "
+               "the other nodes have been skipped.");
+        option("mutations", self.mutations, "Names of the bugs to inject; see docs/museum.md.");
     }
     void validate(NodeId nodes) const;
     [[nodiscard]] std::vector<std::string> warnings() const {
@@ -67,7 +68,7 @@ struct RingOptions {
     [[nodiscard]] Duration first_wait(NodeId members) const {
         return std::max(leader_timeout, ack_timeout * std::int64_t{members});
     }
-    /// Shorter than two rounds, elections would be started anew before they can end, for ever.
+    /// Shorter than two rounds, elections would be started anew before they can end, forever.
     [[nodiscard]] Duration round_wait(NodeId members) const {
         return std::max(round_timeout, ack_timeout * (2 * std::int64_t{members}));
     }

@@ -1,5 +1,5 @@
-// SWIM membership: random probing finds the dead, gossip on the probes tells it; the lowest member
-// of a node's view is its leader.
+// SWIM membership: random probes detect dead nodes, and gossip on the probes spreads the news. Each
+// node follows the lowest member in its view.
 //
 // Source:      A. Das, I. Gupta, A. Motivala, "SWIM: Scalable Weakly-consistent Infection-style
 //              Process Group Membership Protocol", DSN 2002: section 3.1 (probing), 3.2 and 4.1
@@ -7,20 +7,20 @@
 // Modelled:    PING, PING-REQ through k proxies, ACK; ALIVE, SUSPECT and CONFIRM with incarnation
 //              numbers; updates on every message, least often sent first, each lambda
 //              ceil(log2(n + 1)) times; targets in a random order that is drawn anew each round.
-// Left out:    joining nodes that nobody knew of, leaving.
-// Deviations:  the leader is this laboratory's addition; SWIM only keeps membership.
-//              A node said to be dead comes back with a higher incarnation, and an older CONFIRM
-//              does not override it (as in HashiCorp's memberlist); else a restarted node, or the
-//              other side of a partition, would stay out for ever. For the same reason the dead keep
-//              their turn in the order of targets, but their silence means nothing.
-//              A message to a node that its sender thinks suspect or dead says so first, so that
+// Left out:    Unknown nodes joining, and nodes leaving.
+// Deviations:  SWIM only tracks membership, so the leader is this laboratory's addition.
+//              A node that was declared dead can return with a higher incarnation, which an older
+//              CONFIRM does not override (as in HashiCorp's memberlist). Otherwise a restarted node
+//              or the other side of a partition would stay out forever. For the same reason, dead
+//              nodes are still probed in turn, but their silence is ignored.
+//              A message to a node that is suspected or declared dead carries that update first, so
 //              the answer can refute it (memberlist's "buddy system").
-//              Incarnations are on the disk; a restart begins a new one.
-//              Chance is the moment of a node's first probe, which is drawn; the rest follows from it.
-// Assumptions: crash faults, restarts; losses and delays that leave most probes answered in time.
-// Cost:        without faults 2 messages for each node in each period, whatever n. A silent target:
-//              up to 4k more.
-// Weaknesses:  views differ for a while; two leaders in a partition and after a false alarm; no epoch.
+//              Incarnations are stored on disk, and a restart begins a new one.
+//              Only the time of a node's first probe is random. Its other choices derive from that.
+// Assumptions: Crash faults, restarts; losses and delays that leave most probes answered in time.
+// Cost:        Without faults, 2 messages per node and period, regardless of n. A silent target
+//              costs up to 4k more.
+// Weaknesses:  Views differ for a while; two leaders in partitions and on false alarms; no epoch.
 // Scenarios:   tests/scenarios/swim/
 #pragma once
 
@@ -44,21 +44,24 @@ struct SwimOptions {
     template <class Self, class Visit>
     static void describe(Self& self, Visit&& option) {
         option("period_ms", self.period,
-               "Protocol period: each node probes one other in it; above ping_timeout_ms and four "
-               "one-way delays.");
+               "The protocol period, in which each node probes one other node. Should exceed "
+               "ping_timeout_ms plus four one-way delays.");
         option("ping_timeout_ms", self.ping_timeout,
-               "Wait for an ACK before proxies are asked; above two one-way delays.");
-        option("proxies", self.proxies, "How many are asked (k); 0: nobody is.");
+               "How long a node waits for an ACK before it asks proxies. Should exceed two one-way "
+               "delays.");
+        option("proxies", self.proxies,
+               "How many proxies are asked to ping a silent node (k); may be 0.");
         option("suspicion_timeout_ms", self.suspicion_timeout,
-               "How long a suspect may refute it before it is taken for dead; 0: not at all, as "
-               "without the suspicion mechanism.");
-        option("retransmissions", self.retransmissions,
-               "Each update is sent so many times ceil(log2(n + 1)) (lambda); at least 1.");
+               "How long a suspect has to refute the suspicion before it is declared dead. 0 turns "
+               "the suspicion mechanism off.");
+        option(
+            "retransmissions", self.retransmissions,
+            "The factor lambda; at least 1. Each update is sent lambda * ceil(log2(n + 1)) times.");
         option("updates_per_message", self.updates_per_message,
-               "Updates on one message; 1 to 1000.");
+               "How many updates a message can carry; 1 to 1000.");
         option("round_robin", self.round_robin,
-               "Targets come in a random order, each once in a round (section 4.3); False: each is "
-               "drawn anew (3.1).");
+               "Whether a node probes each target once per round, in random order (section 4.3). "
+               "If False, it draws each target independently (3.1).");
     }
     void validate(NodeId nodes) const;
     [[nodiscard]] std::vector<std::string> warnings() const {
@@ -66,7 +69,7 @@ struct SwimOptions {
             return {};
         }
         return {"ping_timeout_ms=" + show(ping_timeout.to_ms()) + ": not below period_ms=" +
-                show(period.to_ms()) + ", so nobody is ever asked to ping in another's place"};
+                show(period.to_ms()) + ", so no proxy is ever asked to ping"};
     }
 };
 

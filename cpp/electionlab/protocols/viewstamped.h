@@ -1,26 +1,26 @@
-// Viewstamped Replication: who leads is computed from the view number; a view change only agrees on
-// the next view, and carries every committed operation into it.
+// Viewstamped Replication: the view number determines the leader. A view change only agrees on the
+// next view and carries every committed operation into it.
 //
 // Source:      B. Oki and B. Liskov, "Viewstamped Replication", PODC 1988; B. Liskov and J.
 //              Cowling, "Viewstamped Replication Revisited", MIT-CSAIL-TR-2012-021, 2012, sections
 //              4.1 to 4.3 and 5.2. The flaw of 4.3: E. Michael, D. Ports, N. Sharma and A.
 //              Szekeres, "Recovering Shared Objects Without Stable Storage", DISC 2017, extended
 //              version, appendix B.1.
-// Modelled:    normal operation with Prepare, PrepareOk and Commit (the primary's sign of life),
+// Modelled:    Normal operation with Prepare, PrepareOk and Commit (the primary's sign of life),
 //              the view change, recovery with a nonce after a crash, fetching what was missed.
-// Left out:    clients and their table, checkpoints, change of the group, the service's execution.
-// Deviations:  views count from 1, and node 1 is the primary of view 1. Where the paper has 2f+1
-//              nodes, f+1 is a majority of any number. Logs are sent whole. A node that learns of a
-//              later view keeps its log until it has the new one (5.2 cuts it first). The nonce is
-//              a counter on the disk, which 4.3 offers beside a clock. `durable_view` is 1988's:
-//              the view is on the disk before anybody hears of it.
-// Assumptions: crash faults; no more than a minority is down or recovering at any time, or the
-//              state is lost for good; and for recovery without durable views, that no message of a
-//              view change is so slow as to be overtaken by its sender's crash and recovery.
-// Cost:        a view change of n nodes sends n(n-1) StartViewChange, n-1 DoViewChange and n-1
+// Left out:    Clients and their table, checkpoints, change of the group, the service's execution.
+// Deviations:  Views count from 1, and node 1 is the primary of view 1. The paper's f+1 of 2f+1
+//              nodes becomes a majority of any number. Logs are sent whole. A node that learns of a
+//              later view keeps its log until it has the new one (5.2 truncates it first). The
+//              nonce is a counter on disk, which 4.3 offers as an alternative to a clock.
+//              `durable_view` follows the 1988 paper, in which a node writes its view to disk
+//              before announcing it.
+// Assumptions: Crash faults. At most a minority is down or recovering at any time, or the state is
+//              lost for good. Without durable views, no view-change message may still be in flight
+//              after its sender has crashed and recovered.
+// Cost:        A view change of n nodes sends n(n-1) StartViewChange, n-1 DoViewChange and n-1
 //              StartView: (n-1)(n+2), when all are up.
-// Weaknesses:  the next primary may be down or slow, and costs a time-out; messages hold whole
-//              logs.
+// Weaknesses:  A timeout is lost if the next primary is down or slow. Messages carry whole logs.
 // Scenarios:   tests/scenarios/viewstamped/
 #pragma once
 
@@ -44,15 +44,15 @@ struct ViewstampedOptions {
         option("heartbeat_interval_ms", self.heartbeat_interval,
                "Time between an idle primary's Commits; above 0, below primary_timeout_ms.");
         option("primary_timeout_ms", self.primary_timeout,
-               "Silence of the primary after which a node begins a view change.");
+               "How long the primary may be silent before a node starts a view change.");
         option("view_change_timeout_ms", self.view_change_timeout,
-               "A view change that takes so long is given up for the next view; above four one-way "
-               "delays.");
+               "How long a view change may take before a node moves on to the next view. Should "
+               "exceed four one-way delays.");
         option("recovery_retry_ms", self.recovery_retry,
-               "A recovering node asks again after so long; above 0.");
+               "How long a recovering node waits before it retries; above 0.");
         option("durable_view", self.durable_view,
-               "A node's view is on its disk before anybody hears of it, and it recovers into no "
-               "earlier one.");
+               "Whether a node writes its view to disk before announcing it, so that it never "
+               "recovers into an earlier view.");
     }
     /// Throws `InvalidArgument` naming the option.
     void validate(NodeId nodes) const;

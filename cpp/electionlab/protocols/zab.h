@@ -1,36 +1,35 @@
-// Zab as ZooKeeper elects: FastLeaderElection finds whom a quorum votes for, and discovery and
-// synchronisation make that node the leader of a new epoch.
+// Zab's election as in ZooKeeper: FastLeaderElection finds a node that a quorum votes for.
+// Discovery and synchronisation then make that node the leader of a new epoch.
 //
 // Source:      F. Junqueira, B. Reed and M. Serafini, "Zab: High-performance broadcast for
 //              primary-backup systems", DSN 2011, phases 0 to 2; A. Medeiros, "ZooKeeper's atomic
 //              broadcast protocol: Theory and practice", 2012, sections 3 and 4; and ZooKeeper's
 //              own rules where they differ: FastLeaderElection, Leader, LearnerHandler and Learner
-//              of its server (3.9). These were read for the most part; the papers were not, and
-//              their phases are from their widely known content. Discovery was compared with the
-//              specification of the protocol in TLA+ that ZooKeeper publishes.
-// Modelled:    votes ordered by (peer epoch, zxid, server), rounds (the logical clock),
+//              of its server (3.9). Most of this code was read. The papers were not, so their
+//              phases are based on their widely known content. Discovery was compared with
+//              ZooKeeper's published TLA+ specification.
+// Modelled:    Votes ordered by (peer epoch, zxid, server), rounds (the logical clock),
 //              notifications with the sender's state, the quorum and the wait that finalises it,
 //              back-off of repeated notifications, late joiners that find the ensemble, the epoch
 //              agreed on by FOLLOWERINFO, LEADERINFO and ACKEPOCH with both epochs on the disk,
 //              NEWLEADER, ACK, UPTODATE, pings twice a tick, initLimit and syncLimit in ticks.
-// Left out:    the broadcast phase (a node's history is its last zxid, given), observers, changes
+// Left out:    The broadcast phase (a node's history is its last zxid, given), observers, changes
 //              of the ensemble, weights.
-// Deviations:  ZooKeeper's messages travel on TCP connections; here they are single messages that a
-//              link may lose, repeat or reorder. So they name the epoch that they belong to;
-//              `Closed` is what closing a connection, or connecting to a closed port, tells the
-//              other side (a node that crashes says nothing, as when its machine loses its power,
-//              unless the command CloseConnections comes right before; one that restarts closes
-//              what it had);
-//              a leader repeats each step to a learner that does not answer for a tick, as TCP
-//              would; and within a round a sender's vote only grows. A node counts its own vote at
-//              once, not by a message to itself. NEWLEADER carries the leader's last zxid in place
-//              of DIFF, TRUNC or SNAP. Time-outs on the leader's side of a connection are counted
-//              in its ticks.
-// Assumptions: crash faults, a disk that keeps what was written; safety needs no timing at all.
-// Cost:        with all n starting at once, (n-1)(2n-1) to n(n-1)(n+1)/2 notifications; then 7(n-1)
+// Deviations:  ZooKeeper uses TCP connections, but here a link may lose, duplicate or reorder
+//              individual messages. Each message therefore carries its epoch, a leader resends each
+//              step to a learner that is silent for a tick, and a sender's vote only grows within a
+//              round.
+//              `Closed` models a closed connection or port. A node that crashes sends nothing, as
+//              in a power failure, unless it gets the command CloseConnections just before. A node
+//              that restarts closes its old connections.
+//              A node counts its own vote directly instead of sending itself a message. NEWLEADER
+//              carries the leader's last zxid in place of DIFF, TRUNC or SNAP. The leader counts
+//              its connection timeouts in its own ticks.
+// Assumptions: Crash faults, a disk that keeps what was written; safety needs no timing at all.
+// Cost:        With all n starting at once, (n-1)(2n-1) to n(n-1)(n+1)/2 notifications; then 7(n-1)
 //              messages of discovery and synchronisation.
-// Weaknesses:  a vote that is not repeated in time is waited for up to max_notification_interval; a
-//              follower that accepted an epoch above the leader's cannot join it.
+// Weaknesses:  A node may wait up to max_notification_interval for a vote to be resent. A follower
+//              that has accepted a higher epoch than the leader's cannot join it.
 // Scenarios:   tests/scenarios/zab/
 #pragma once
 
@@ -100,26 +99,30 @@ struct ZabOptions {
     template <class Self, class Visit>
     static void describe(Self& self, Visit&& option) {
         option("tick_time_ms", self.tick_time,
-               "Length of a tick; a leader pings twice in each. ZooKeeper: 2000. Above 0.");
+               "Length of a tick; above 0. A leader pings twice per tick. ZooKeeper uses 2000.");
         option("init_limit", self.init_limit,
-               "Ticks that each step of discovery and synchronisation may take. At least 1.");
+               "How many ticks each step of discovery and synchronisation may take; at least 1.");
         option("sync_limit", self.sync_limit,
-               "Ticks of silence after which leader and follower give each other up. At least 1.");
+               "How many ticks of silence make a leader and a follower disconnect; at least 1.");
         option("finalize_wait_ms", self.finalize_wait,
-               "How long a quorum of votes must stay unchallenged. ZooKeeper: 200. Above 0; should "
-               "exceed two one-way delays.");
+               "How long a quorum of votes must stay unchallenged; above 0. Should exceed two "
+               "one-way delays. ZooKeeper uses 200.");
         option("min_notification_interval_ms", self.min_notification_interval,
-               "Silence after which a looking node repeats its vote at first. ZooKeeper: 200. Above 0.");
+               "How long a node that is looking for a leader initially waits before it resends its "
+               "vote; above 0. ZooKeeper uses 200.");
         option("max_notification_interval_ms", self.max_notification_interval,
-               "The interval doubles up to this one. ZooKeeper: 60000. At least the first interval.");
-        option("connect_retry_ms", self.connect_retry,
-               "Time between attempts to reach the leader that was voted for. ZooKeeper: 100. Above 0.");
+               "The interval between resends doubles up to this limit, which must be at least the "
+               "initial interval. ZooKeeper uses 60000.");
+        option(
+            "connect_retry_ms", self.connect_retry,
+            "Time between attempts to connect to the elected leader; above 0. ZooKeeper uses 100.");
         option("connect_tries", self.connect_tries,
-               "After so many refusals a follower looks again. ZooKeeper: 5. At least 1.");
+               "How many refused connections make a follower start a new election; at least 1. "
+               "ZooKeeper uses 5.");
         option("histories", self.histories,
-               "Each node's disk at first as (current epoch, epoch of its last zxid, counter of its "
-               "last zxid), node 1 first; empty: all are new.");
-        option("mutations", self.mutations, "Bugs to be put in, by name; see docs/museum.md.");
+               "Each node's initial disk as (current epoch, epoch of its last zxid, counter of its "
+               "last zxid), starting with node 1. If empty, all nodes are new.");
+        option("mutations", self.mutations, "Names of the bugs to inject; see docs/museum.md.");
     }
     void validate(NodeId nodes) const;
 

@@ -1,26 +1,29 @@
-// One lock znode: all race to create it, who succeeds leads, the others watch it. Kafka's
-// controller and YARN's active ResourceManager were elected so.
+// A lock znode: all nodes race to create it, the winner leads, and the others watch it. Kafka's
+// controller and YARN's active ResourceManager were elected this way.
 //
 // Source:      Hunt et al., USENIX ATC 2010, section 2.4 (simple locks); Apache Kafka before KRaft:
 //              KafkaController.elect and
 //              KafkaZkClient.registerControllerAndIncrementControllerEpoch; Apache Hadoop:
 //              org.apache.hadoop.ha.ActiveStandbyElector.
-// Modelled:    kafka: /controller is made and /controller_epoch raised in one multi, on condition
-//              of the version read before, so that an epoch has one controller at most. yarn: the
-//              new holder reads the breadcrumb, a persistent znode that names the last active; if
-//              that is another node it fences it, then writes its own name, and only then acts; who
-//              resigns removes it, so that nobody is fenced without need.
-// Left out:    creating the persistent znodes; what a fenced process is beyond its election;
-//              Kafka's election of partition leaders by the controller, which is another matter.
-// Deviations:  the data of /controller has the epoch beside the node (Kafka's brokers learn it from
-//              the controller's requests). Fencing is a message that the old active obeys and
-//              answers; what no answer means is an option (in Hadoop: the list of fencing methods).
-// Assumptions: the service is up, reachable, and keeps its disk. No majority of members is needed;
-//              fencing needs the old active to be reached.
-// Cost:        at a leader's death n-1 events. kafka: 4(n-1) requests and replies, yarn 3(n-1) and
-//              2 more, and a Fence (the winner reads and watches what it has made, too).
-// Weaknesses:  the herd; nobody waits in a line: who wins is chance. No leader while the service is
-//              down; who is cut off or paused may act after its session has expired.
+// Modelled:    kafka: one multi creates /controller and increments /controller_epoch if its version
+//              is unchanged, so each epoch has at most one controller.
+//              yarn: the new holder reads the breadcrumb, a persistent znode that names the
+//              previous leader. If that is another node, the holder fences it. It writes its own
+//              name before it acts. A leader that resigns removes the breadcrumb to avoid needless
+//              fencing.
+// Left out:    Creating the persistent znodes; effects of fencing outside the election; the
+//              election of partition leaders by Kafka's controller.
+// Deviations:  /controller stores the epoch as well as the node (Kafka's brokers learn it from the
+//              controller's requests). Fencing is a message that the previous leader obeys and
+//              answers. An option decides what happens without an answer (in Hadoop, the list of
+//              fencing methods does).
+// Assumptions: The service is up and reachable, and keeps its disk. No majority of members is
+//              needed, but fencing must be able to reach the previous leader.
+// Cost:        A leader's death causes n-1 events. kafka then needs 4(n-1) requests with replies,
+//              and yarn 3(n-1) + 2 and a Fence (the winner also reads and watches its own znode).
+// Weaknesses:  Every change wakes all nodes, and chance decides the winner because there is no
+//              queue. There is no leader while the service is down. An isolated or paused leader
+//              may act after its session has expired.
 // Scenarios:   tests/scenarios/zk_lock/
 #pragma once
 
@@ -54,20 +57,21 @@ struct ZkLockOptions {
     template <class Self, class Visit>
     static void describe(Self& self, Visit&& option) {
         coordination::SessionOptions::describe(self.sessions, option);
-        option(
-            "flavour", self.flavour,
-            "kafka: an epoch znode is raised with the lock; yarn: the last active is fenced before "
-            "the next one acts.");
+        option("flavour", self.flavour,
+               "With 'kafka', taking the lock increments an epoch znode. With 'yarn', the previous "
+               "leader is fenced before the next one acts.");
         option(
             "step_down_on_disconnect", self.step_down_on_disconnect,
             "Whether a leader stops acting while it is disconnected, or only when it learns that "
             "its session has expired (Kafka's controller).");
-        option("fence_timeout_ms", self.fence_timeout,
-               "yarn: how long the last active has to answer; above a round trip.");
+        option(
+            "fence_timeout_ms", self.fence_timeout,
+            "For 'yarn': how long the previous leader has to answer. Should exceed a round trip.");
         option("unfenced", self.unfenced,
-               "yarn: without its answer the new holder goes_on and acts, or gives_up the lock.");
+               "For 'yarn': whether the new holder acts anyway ('goes_on') or releases the lock "
+               "('gives_up') if the previous leader does not answer.");
         option("rejoin_delay_ms", self.rejoin_delay,
-               "yarn: how long a node that gave the lock up stays out.");
+               "For 'yarn': how long a node waits to rejoin after it releases the lock.");
     }
     /// Throws `InvalidArgument` naming the option.
     void validate(NodeId nodes) const;
@@ -116,7 +120,7 @@ struct ZkLock {
     struct Memory {
         coordination::Desk desk;      ///< the service's
         coordination::Client client;  ///< from here on a member's
-        Step asked = Step::nothing;   ///< under way
+        Step asked = Step::nothing;   ///< in flight
         Step next = Step::nothing;    ///< to be asked when that is answered
         Epoch lock_epoch = 0;         ///< of the lock it holds; of the epoch znode as read
         std::int64_t version = 0;  ///< of the epoch znode, or of the breadcrumb; -1: there is none

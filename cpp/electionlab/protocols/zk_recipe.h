@@ -1,26 +1,28 @@
-// ZooKeeper's election recipe: everybody makes a numbered ephemeral znode, the smallest number
-// leads, and each watches the znode before its own.
+// ZooKeeper's election recipe: each node creates a numbered ephemeral znode and watches the one
+// before its own. The node with the smallest number leads.
 //
 // Source:      "ZooKeeper Recipes and Solutions", section Leader Election, with the notes of
 //              section Locks on exists() and on the guid; Hunt et al., USENIX ATC 2010, section 2.4
 //              (simple locks without herd effect); Apache Curator's LeaderLatch for what it leaves
 //              open.
-// Modelled:    the queue of sequential ephemeral znodes; one watch each, on the predecessor or (the
-//              recipe's warning) on the leader; exists() that finds nothing goes back to listing; a
-//              create whose reply was lost, found again by its guid; session expiry, learnt late;
-//              stepping down while disconnected; resigning.
-// Left out:    creating /election; a second service.
-// Deviations:  none known from the recipe. It does not say how the others learn who leads, as only
-//              one is woken: here they list again every `look_interval` (LeaderLatch.getLeader asks
-//              the service, too). The guid is the node, its starts and its sessions, not random.
-// Assumptions: the service is up, reachable, and keeps its disk. No majority of members is needed,
+// Modelled:    The queue of sequential ephemeral znodes; one watch per node, on its predecessor or
+//              on the leader (which the recipe warns against); listing again if exists() finds
+//              nothing; finding a znode by its guid after a lost reply; learning late of session
+//              expiry; stepping down while disconnected; resigning.
+// Left out:    Creating /election; a second service.
+// Deviations:  None known. The recipe wakes only one node and does not say how the others learn who
+//              leads. Here they list the znodes every `look_interval` (LeaderLatch.getLeader also
+//              asks the service). The guid is not random, but is built from the node's id and its
+//              counts of starts and sessions.
+// Assumptions: The service is up, reachable, and keeps its disk. No majority of members is needed,
 //              and members need not reach each other.
-// Cost:        at a leader's death 1 event, 1 listing and its reply; all watch the leader: n-1
-//              each, and n-2 watches set again (a request and a reply each). Ever: a ping and its
-//              answer per member and third of a time-out.
-// Weaknesses:  nobody leads while the service is down; a leader that is cut off learns of its
-//              expiry from nobody: with step_down_on_disconnect it stops in time if delays and
-//              clocks behave (docs/protocols/zk_recipe.md), and a paused one never does.
+// Cost:        A leader's death costs 1 event, 1 listing and its reply. If all nodes watch the
+//              leader, it costs n-1 of each, plus a request and a reply for each of n-2 new
+//              watches. Each member also sends a ping, and gets an answer, three times per session
+//              timeout.
+// Weaknesses:  There is no leader while the service is down. An isolated leader is not told that
+//              its session has expired. With step_down_on_disconnect it stops in time if delays and
+//              clock drift are bounded (docs/protocols/zk_recipe.md), but a paused leader does not.
 // Scenarios:   tests/scenarios/zk_recipe/
 #pragma once
 
@@ -72,9 +74,9 @@ struct ZkRecipeOptions {
             "Whether a member that lost the reply to its create looks for its znode, by the guid "
             "in the name, before it makes another.");
         option("look_interval_ms", self.look_interval,
-               "How often a member that does not lead lists the znodes to know who does; 0: only "
-               "when it is woken.");
-        option("mutations", self.mutations, "Bugs to be put in, by name; see docs/museum.md.");
+               "How often a follower lists the znodes to find out who leads. With 0, it does so "
+               "only when a watch fires.");
+        option("mutations", self.mutations, "Names of the bugs to inject; see docs/museum.md.");
     }
     /// Throws `InvalidArgument` naming the option.
     void validate(NodeId nodes) const;
@@ -98,7 +100,7 @@ struct ZkRecipe {
         coordination::Database service;  ///< the service's
         EL_FIELDS(Disk, starts, service)
     };
-    /// The request under way.
+    /// The request in flight.
     enum class Asked : std::uint8_t { nothing, create, list, exists, remove };
     struct Memory {
         coordination::Desk desk;      ///< the service's

@@ -461,7 +461,7 @@ private:
             d.options.push_back(std::move(option));
         }
         d.promises.emplace_back("tokens accepted never decrease");
-        d.promises.emplace_back("who was taken over from writes no more");
+        d.promises.emplace_back("a replaced leader no longer writes");
         d.properties.clear();
     }
 
@@ -584,7 +584,7 @@ private:
 
     void fence_off(Work& work, EffectsAtWork& effects) const {
         work.fenced = true;
-        effects.note("is fenced off: another has taken the resource over");
+        effects.note("is fenced off because another node has taken over the resource");
         effects.cancel_timer(next_job_);
         effects.cancel_timer(write_);
     }

@@ -326,7 +326,7 @@ void Service::tick() {
         const NodeId client = db_.find_session(session)->client;
         const std::int64_t number = find(session)->number;
         work_.notes.push_back(
-            {"ends the session {} of node {}: not a word for too long", session, client});
+            {"expires session {} because node {} has been silent for too long", session, client});
         end_session(session);
         if (number != 0) {
             work_.sends.emplace_back(client, ConnectionClosed{session, number});
@@ -355,7 +355,8 @@ void Service::on(NodeId client, const Connect& m) {
     SessionId session = m.session;
     if (m.last_zxid > db_.zxid) {
         work_.notes.push_back(
-            {"refuses a client that has seen zxid {}: its own last is {}", m.last_zxid, db_.zxid});
+            {"refuses a client that has seen zxid {}, because its own last zxid is {}", m.last_zxid,
+             db_.zxid});
         return;
     }
     if (session == 0) {
@@ -557,7 +558,7 @@ void ClientPart::ping_due() {
 void ClientPart::silence() {
     if (c_.link == ClientState::connected) {
         work_.notes.push_back(
-            {"has not heard from the service for 2/3 of its time-out: disconnected"});
+            {"disconnects because the service has been silent for 2/3 of the session timeout"});
         disconnect();
     } else {
         connect();
@@ -598,7 +599,7 @@ void ClientPart::on(const Expired& m) {
 
 void ClientPart::on(const ConnectionClosed& m) {
     if (c_.link == ClientState::connected && m.session == c_.session && m.connection == c_.connection) {
-        work_.notes.push_back({"its connection is closed: disconnected"});
+        work_.notes.push_back({"is disconnected because its connection was closed"});
         disconnect();
     }
 }

@@ -4,15 +4,15 @@
 // Source:      P. Hunt, M. Konar, F. P. Junqueira, B. Reed, "ZooKeeper: Wait-free Coordination for
 //              Internet-scale Systems", USENIX ATC 2010, section 2; the ZooKeeper Programmer's
 //              Guide (data model, sessions, watches); the project's server and Java client where
-//              these are silent (bucketed expiry, 2/3 of the time-out, watches set again,
+//              these are silent (bucketed expiry, 2/3 of the timeout, watches set again,
 //              cversion).
 // Modelled:    create, delete, exists, getData, setData, getChildren, multi; ephemeral and
 //              sequential znodes; versions; zxids; one-shot watches on data, existence and
 //              children; sessions, pings, expiry, reconnection; a transaction is durable before it
 //              is answered.
 // Left out:    the servers behind the service and their elections (one actor, always up to date;
-//              after a restart sessions get their whole time-out again, as from a new leader of the
-//              ensemble); passwords, access lists, several requests under way at once.
+//              after a restart sessions get their whole timeout again, as from a new leader of the
+//              ensemble); passwords, access lists, several requests in flight at once.
 // Deviations:  a connection is a number, as messages here can be lost, copied and overtaken, which
 //              TCP would mend: who sees that something is missing counts the connection as silent.
 //              A client sets its watches again in Connect itself (ZooKeeper: SetWatches, next). The
@@ -254,16 +254,17 @@ struct SessionOptions {
     template <class Self, class Visit>
     static void describe(Self& self, Visit&& option) {
         option("session_timeout_ms", self.session_timeout,
-               "Silence after which the service ends a session, rounded up to its next tick.");
+               "How long a client may be silent before the service expires its session, rounded up "
+               "to the next tick.");
         option("tick_ms", self.tick,
-               "How often the service looks for silent sessions; 2 to 20 ticks are a session's "
-               "time-out.");
+               "How often the service checks for silent sessions. The session timeout must be 2 to "
+               "20 ticks.");
         option("connect_timeout_ms", self.connect_timeout,
-               "Range of the time after which a client that got no answer tries again to connect; "
-               "above a round trip.");
+               "Range of the time that a client waits for an answer before it tries to connect "
+               "again. Should exceed a round trip.");
         option("ping_interval_ms", self.ping_interval,
-               "Range of the time after which a client that has sent nothing pings; 0: a third of "
-               "the session time-out, as ZooKeeper's own client.");
+               "Range of the time after which an idle client sends a ping. With 0, it is a third "
+               "of the session timeout, as in ZooKeeper's own client.");
     }
     /// Throws `InvalidArgument` naming the option.
     void validate() const;
@@ -272,7 +273,7 @@ struct SessionOptions {
     [[nodiscard]] std::int64_t session_ticks() const {
         return (session_timeout.ns + tick.ns - 1) / tick.ns + 1;
     }
-    /// ZooKeeper's client gives its connection up after 2/3 of the time-out, and pings twice in it.
+    /// ZooKeeper's client gives its connection up after 2/3 of the timeout, and pings twice in it.
     [[nodiscard]] Duration read_timeout() const { return {session_timeout.ns * 2 / 3}; }
     [[nodiscard]] TimerSpec ping_timer() const {
         return ping_interval.max.ns > 0 ? TimerSpec::between(ping_interval)
@@ -350,7 +351,7 @@ public:
     Service(Database& database, Desk& desk, const SessionOptions& options, ServiceWork& work)
         : db_(database), desk_(desk), options_(options), work_(work) {}
 
-    /// It starts (again): nobody is connected, and every session has its whole time-out.
+    /// It starts (again): nobody is connected, and every session has its whole timeout.
     void start();
     void receive(NodeId client, const ToService& message);
     /// A tick: sessions that were silent too long end.
@@ -433,7 +434,7 @@ struct Happening {
     enum class Kind : std::uint8_t {
         opened,        ///< a new session
         reconnected,   ///< the same session again
-        disconnected,  ///< the request under way, if any, may have been done or not
+        disconnected,  ///< the request in flight, if any, may have been done or not
         expired,       ///< and its ephemerals are gone
         reply,
         event,
@@ -467,7 +468,7 @@ public:
     void ask(Request request);
     void receive(const ToClient& message);
     void ping_due();
-    /// Silence: of a connection for 2/3 of the time-out, of an attempt for `connect_timeout`.
+    /// Silence: of a connection for 2/3 of the timeout, of an attempt for `connect_timeout`.
     void silence();
 
 private:

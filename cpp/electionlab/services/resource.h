@@ -38,11 +38,11 @@ struct WorkOptions {
     static void describe(Self& self, Visit&& option) {
         option("fencing", self.fencing, "What the resource compares before it accepts a write.");
         option("work_interval_ms", self.work_interval,
-               "Time from a leader's write to its next job, and to asking again; above 0.");
+               "Time between a leader's write and its next job, and between retries; above 0.");
         option("work_ms", self.work, "Time a job takes, from its start to its write; above 0.");
         option("jobs", self.jobs,
-               "How many jobs a member does in all; it then asks once only to take over. 0: no end. "
-               "The checker ends only if work does.");
+               "How many jobs each member does in total, or 0 for no limit. With a limit, a member "
+               "asks only once to take over. The checker needs a limit to terminate.");
     }
     void validate() const {
         if (work_interval.ns <= 0) {

@@ -44,11 +44,12 @@ NodeId read_node(const Value& value, const ActionScope& scope, const std::string
             return members + 1 + i;
         }
     }
-    invalid(
-        name, show(value),
-        "must be a node from 1 to " + std::to_string(scope.actors) +
-            (named.empty() ? "" : ", or" + named.substr(1)) +
-            (targets == Targets::untriggered ? "; or 'trigger', in what 'when' does at once" : ""));
+    invalid(name, show(value),
+            "must be a node from 1 to " + std::to_string(scope.actors) +
+                (named.empty() ? "" : ", or" + named.substr(1)) +
+                (targets == Targets::untriggered
+                     ? "; 'trigger' is only allowed in an action that 'when' applies immediately"
+                     : ""));
 }
 
 std::vector<NodeId> read_nodes(const Value& value, const ActionScope& scope,
@@ -110,7 +111,7 @@ std::uint32_t read_name(Reader& in, std::string_view key, const std::vector<Name
     const auto found = std::find(names.begin(), names.end(), text);
     if (found == names.end()) {
         invalid(in.name(key), "'" + text + "'",
-                names.empty() ? "cannot be named: this protocol has none"
+                names.empty() ? "this protocol has none"
                               : must_be_one_of(text, names));
     }
     return static_cast<std::uint32_t>(found - names.begin());
@@ -129,8 +130,8 @@ void read_timer(Action& action, Reader& in, const ActionScope& scope) {
     const bool per_peer = protocol.per_peer[action.timer];
     if (per_peer == about.is_null()) {
         invalid(in.name("about"), show(about),
-                per_peer ? "must be a node: there is such a timer about each peer"
-                         : "there is one such timer, about nobody");
+                per_peer ? "must be a node, because there is one such timer for each peer"
+                         : "must be left out, because this timer does not belong to a peer");
     }
     action.about = per_peer ? read_node(about, scope, in.name("about"), Targets::none) : no_node;
 }
@@ -225,7 +226,7 @@ FaultPlan read_plan(const Value& value, const ActionScope& scope) {
         std::make_shared<const Action>(read_action(in.take("do"), scope, Targets::untriggered));
     const ActionKind kind = plan.action->kind;
     if (kind == ActionKind::at || kind == ActionKind::when || kind == ActionKind::at_random) {
-        invalid("plan.do", std::string(enum_name(kind)), "a plan repeats plain actions only");
+        invalid("plan.do", std::string(enum_name(kind)), "a plan can only repeat plain actions");
     }
     if (const Value& interval = in.take("interval_ms"); !interval.is_null()) {
         plan.interval = Distribution::from_value(interval, "plan.interval_ms");

@@ -25,7 +25,7 @@ namespace electionlab {
 enum class StopWhen : std::uint8_t {
     never,
     leader,      ///< a node acts as leader
-    agreement,   ///< one node acts as leader and every live member names it
+    agreement,   ///< one node acts as leader and every live member follows it
     no_leader,   ///< nobody acts as leader
     violation,   ///< an invariant breaks
 };

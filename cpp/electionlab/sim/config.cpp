@@ -28,7 +28,7 @@ void read_drift(Reader& in, NodeConfig& node) {
     }
     if (!good || ppb[0] > ppb[1]) {
         invalid(in.name("clock_drift_ppm"), show(given),
-                "must be a number from -500000 to 500000 or a pair (min, max) of such");
+                "must be a number from -500000 to 500000 or a pair (min, max) of such numbers");
     }
     node.clock_drift_ppb = ppb[0];
     node.clock_drift_max_ppb = ppb[1];
@@ -43,28 +43,28 @@ void refuse_before_start(const Action& action) {
     const std::string kind(enum_name(action.kind));
     if (action.target != Target::node) {
         refuse("'" + kind + " " + std::string(enum_name(action.target)) + "'",
-               "no node is up by then; name one by its number");
+               "no node is up yet, so give the node's number");
     }
     for (const auto& group : action.groups) {
         for (const NodeId node : group) {
             if (target_of(node) != Target::node) {
                 refuse("'" + kind + " " + std::string(enum_name(target_of(node))) + "'",
-                       "no node is up by then; name one by its number");
+                       "no node is up yet, so give the node's number");
             }
         }
     }
     switch (action.kind) {
         case ActionKind::restart:
-        case ActionKind::resume: refuse("'" + kind + "'", "no node is down or paused by then"); break;
+        case ActionKind::resume: refuse("'" + kind + "'", "no node is down or paused yet"); break;
         case ActionKind::deliver:
         case ActionKind::drop:
         case ActionKind::duplicate:
-        case ActionKind::delay: refuse("'" + kind + "'", "no message is in flight by then"); break;
-        case ActionKind::fire: refuse("'" + kind + "'", "no timer is armed by then"); break;
+        case ActionKind::delay: refuse("'" + kind + "'", "no message is in flight yet"); break;
+        case ActionKind::fire: refuse("'" + kind + "'", "no timer is armed yet"); break;
         case ActionKind::send:
         case ActionKind::tick:
         case ActionKind::set_timer:
-        case ActionKind::set_state: refuse("'" + kind + "'", "no node is up by then"); break;
+        case ActionKind::set_state: refuse("'" + kind + "'", "no node is up yet"); break;
         default: break;
     }
 }

@@ -14,8 +14,8 @@ void EndlessInstant::refuse(Instant now, std::int64_t events) {
         char at[64];
         std::snprintf(at, sizeof at, "%.3f ms", now.to_ms());
         throw std::runtime_error(std::to_string(events_) + " events at " + at +
-                                 ": time stands still; is there a timer of 0 ms that is set again "
-                                 "when it expires, or a message without delay that is answered?");
+                                 ": time stands still. Does a timer of 0 ms keep resetting itself, "
+                                 "or do nodes keep answering each other with no delay?");
     }
 }
 

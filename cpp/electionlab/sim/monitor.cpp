@@ -108,7 +108,7 @@ void Monitor::judge_agreement(std::span<const View> views, Instant now) {
     }
 }
 
-// Its role changed, or it goes on to stand or to lead, perhaps in another epoch.
+// Its role changed, or it goes on as candidate or leader, perhaps in another epoch.
 void Monitor::change_role(NodeId node, const View& before, const View& after, Instant now,
                           std::int64_t step, std::span<const View> views) {
     live_ += live(after) ? 1 : 0;

@@ -30,11 +30,11 @@ struct Failover {
     Instant lost;       ///< the last acting leader crashed, was paused or stepped down
     NodeId leader = no_node;               ///< who it was
     bool by_fault = false;                 ///< it crashed or was paused
-    /// A live node first stands for election, or begins to act without: at `lost` if one stood.
+    /// A live node first runs for election, or begins to act without: at `lost` if one ran.
     Instant detected = Instant::never();
     Instant elected = Instant::never();    ///< a live node first acts as leader again
-    Instant followed = Instant::never();   ///< and a majority of all members names it
-    Instant agreed = Instant::never();     ///< and every live node names it
+    Instant followed = Instant::never();   ///< and a majority of all members follows it
+    Instant agreed = Instant::never();     ///< and every live node follows it
     NodeId successor = no_node;
 };
 
@@ -66,10 +66,10 @@ struct Measures {
     std::int64_t unexplained_changes = 0;  ///< ... with no fault since the last change
     /// A leader was replaced that had neither crashed nor stepped down by itself.
     std::int64_t false_elections = 0;
-    std::int64_t candidacies = 0;    ///< a node stands for election (a new role or a new epoch)
-    std::int64_t epochs_stood = 0;   ///< epochs in which somebody stood
+    std::int64_t candidacies = 0;    ///< a node runs for election (a new role or a new epoch)
+    std::int64_t epochs_stood = 0;   ///< epochs in which somebody ran
     std::int64_t epochs_won = 0;     ///< ... and somebody came to lead
-    std::int64_t split_votes = 0;    ///< ... and nobody did so far, and somebody stood in a later one
+    std::int64_t split_votes = 0;    ///< ... and nobody did so far, and somebody ran in a later one
     std::int64_t failures_survived = 0;  ///< leaders lost to a fault, with agreement since
 };
 
@@ -127,7 +127,7 @@ public:
     }
     [[nodiscard]] std::span<const NodeId> acting() const { return acting_; }
     [[nodiscard]] NodeId live_members() const { return live_; }
-    /// One acting leader, every live member names it, and nobody is still to be switched on.
+    /// One acting leader, every live member follows it, and nobody is still to be switched on.
     [[nodiscard]] bool agreed() const { return agreed_; }
     /// What keeps the members from agreement while somebody acts as leader, in words.
     [[nodiscard]] std::string why_not_agreed(std::span<const View> views) const;
@@ -139,7 +139,7 @@ public:
     /// The last node that began to act as leader and still does, of the highest epoch.
     [[nodiscard]] NodeId leader(std::span<const View> views) const;
 
-    /// Of so many of the highest epochs it is known one by one whether they were stood in and won;
+    /// Of so many of the highest epochs it is known one by one whether they were contested and won;
     /// a node that stands in a lower one, thousands of elections too late, counts in no epoch.
     static constexpr std::size_t most_epochs_kept = 65536;
     [[nodiscard]] std::size_t epochs_kept() const { return epochs_.size(); }
@@ -147,7 +147,7 @@ public:
 private:
     struct EpochRecord {
         Epoch epoch = 0;
-        bool stood = false;  ///< somebody stood in it
+        bool stood = false;  ///< somebody ran in it
         bool won = false;    ///< somebody came to lead in it
     };
 
@@ -194,7 +194,7 @@ private:
     EpochLeaders leader_of_epoch_;
     CopiedList<Member> known_;   // by node
     CopiedList<NodeId> acting_;  // who acts as leader, ascending
-    NodeId standing_ = 0;         // members that stand for election
+    NodeId standing_ = 0;         // members that run for election
     NodeId live_ = 0;
     NodeId begun_ = 0;            // members that have begun
     NodeId last_leader_ = no_node;

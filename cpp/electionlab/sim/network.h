@@ -1,4 +1,4 @@
-// Links between nodes: what a message meets on its way, per direction.
+// Links between nodes: what a message meets in flight, per direction.
 #pragma once
 
 #include <cstdint>

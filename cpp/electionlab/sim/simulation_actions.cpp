@@ -9,8 +9,8 @@ namespace electionlab {
 [[noreturn]] static void refuse_nobody(Target target) {
     invalid("node", "'" + std::string(enum_name(target)) + "'",
             target == Target::leader     ? "nobody leads"
-            : target == Target::follower ? "no live node follows"
-                                         : "no live node is left to draw");
+            : target == Target::follower ? "no live node is a follower"
+                                         : "no live node is left to choose from");
 }
 
 const Event& Simulation::apply(const Action& asked) {
@@ -47,13 +47,13 @@ void Simulation::refuse_nonsense(const Action& action) {
                 refuse_message(action);
             } else if (action.kind == ActionKind::deliver && !has_left(key->slot())) {
                 invalid("message", std::to_string(action.message),
-                        "has not left its node, which writes to its disk before it sends");
+                        "has not been sent yet, because its sender is still writing to its disk");
             }
             break;
         case ActionKind::start:
             if (action.target == Target::node && find_start(node) == no_slot) {
                 invalid("node", std::to_string(node),
-                        "has started already, or has crashed before that");
+                        "has already started, or crashed before it could start");
             }
             break;
         case ActionKind::fire:
@@ -78,7 +78,7 @@ void Simulation::refuse_nonsense(const Action& action) {
                 for (const auto& [name, value] : *action.fields.get_if<Value::Dict>()) {
                     if (!protocol_->set_field(copy.get(), context(node, slots_[node - 1]), name,
                                               value)) {
-                        invalid("set_state", "'" + name + "'", "is no field of node " + who);
+                        invalid("set_state", "'" + name + "'", "is not a field of node " + who);
                     }
                 }
             } else if (const std::string timer = "'" + description_->timers[action.timer] + "'";
@@ -95,7 +95,7 @@ void Simulation::refuse_nonsense(const Action& action) {
         case ActionKind::at:
             if (action.at < now_) {
                 invalid("at_ms", show(action.at.to_ms()),
-                        "must not lie in the past; it is " + show(now_.to_ms()) + " ms");
+                        "must not be in the past; the time is now " + show(now_.to_ms()) + " ms");
             }
             break;
         default: break;
@@ -326,7 +326,7 @@ void Simulation::run_plan(int number) {
     }
     begin_event(RowKind::action, no_node);
     if (takes_down && monitor_.live_members() <= plan.plan.keep_up) {
-        return pass_over(action.kind, no_node, "of nobody: too few members are up");
+        return pass_over(action.kind, no_node, "is skipped because too few members are up");
     }
     if (carry_out(action, no_node, &target) && repairs && !action.repair_after) {
         repair(action, last_.node, repair_after);

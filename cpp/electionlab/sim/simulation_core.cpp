@@ -189,7 +189,7 @@ void SimulationCore::add_view_rows(NodeId node, const View& before, std::size_t 
     }
     for (const Violation& violation : monitor_.violations().subspan(known)) {
         TraceRow r = row_of(RowKind::violation, node, violation.other);
-        r.text = trace_->intern(std::string(violation.invariant) + ": node {} led as well");
+        r.text = trace_->intern(std::string(violation.invariant) + ": node {} was also leader");
         r.first = violation.other;
         trace_->append(r);
     }

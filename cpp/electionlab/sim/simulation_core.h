@@ -260,7 +260,7 @@ protected:
     bool set_cut(NodeId from, NodeId to, bool cut);
     bool cut_links(const Action& action, bool cut);
     bool partition(const Action& action);
-    // Without regard to what is on its way.
+    // Without regard to what is in flight.
     bool change_links(const Action& action);
 
     // --- clocks ---

@@ -194,7 +194,7 @@ void Simulation::refuse_message(const Action& which) const {
         for (std::uint32_t slot = line.first; slot != no_slot; slot = bodies_[slot].next) {
             if (is_it(slot)) {
                 invalid("message", shown, "has arrived at node " + std::to_string(bodies_[slot].to) +
-                                              ", where it waits its turn");
+                                              ", where it is queued");
             }
         }
     }
@@ -272,7 +272,7 @@ void Simulation::doom_departed() {
     });
 }
 
-// What is on its way arrives before what is sent from now on, on links that are FIFO.
+// What is in flight arrives before what is sent from now on, on links that are FIFO.
 void Simulation::keep_order_of_links() {
     const auto note = [&](const QueueKey& key) {
         const Pending& p = bodies_[key.slot()];

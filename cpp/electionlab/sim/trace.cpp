@@ -146,6 +146,10 @@ std::string unfilled(std::string text) {
     return text;
 }
 
+std::string epoch_suffix(const About& about, std::int64_t epoch) {
+    return epoch == 0 ? "" : ", " + std::string(about.epoch_word) + " " + std::to_string(epoch);
+}
+
 std::string Trace::text_of(const TraceRow& row) const {
     return row.text < 0 ? "" : fill(texts_[static_cast<std::size_t>(row.text)], row.first, row.second);
 }
@@ -154,22 +158,22 @@ namespace {
 
 std::string_view in_words(DropReason reason) {
     switch (reason) {
-        case DropReason::loss: return "the network loses it";
+        case DropReason::loss: return "the network drops it";
         case DropReason::cut: return "the link is cut";
         case DropReason::receiver_down: return "the receiver is down";
         case DropReason::sender_crashed: return "the sender crashed before it left";
-        case DropReason::by_hand: return "dropped by hand";
+        case DropReason::by_hand: return "it was dropped by hand";
         default: return "";
     }
 }
 
 std::string_view in_words(WaitReason reason) {
     switch (reason) {
-        case WaitReason::paused: return " waits: the node is paused";
-        case WaitReason::writing: return " waits for the node's disk";
-        case WaitReason::busy: return " waits its turn";
-        case WaitReason::handled: return " is taken up";
-        default: return " waits";
+        case WaitReason::paused: return " is queued because the node is paused";
+        case WaitReason::writing: return " is queued until the disk write finishes";
+        case WaitReason::busy: return " is queued because the node is busy";
+        case WaitReason::handled: return " is being processed";
+        default: return " is queued";
     }
 }
 
@@ -192,14 +196,14 @@ std::string Trace::line(const TraceRow& row) const {
     const std::string sender = "node " + std::to_string(row.peer);
     const auto its_timer = [&] {
         return "its " + description_->timers[static_cast<std::size_t>(row.timer)] + " timer" +
-               (row.peer == no_node ? "" : " about " + sender);
+               (row.peer == no_node ? "" : " for " + sender);
     };
     std::string what;
     switch (row.kind) {
         case RowKind::start: what = who + " starts"; break;
         case RowKind::deliver: what = who + " receives " + describe_message() + " from " + sender; break;
         case RowKind::drop:
-            what = describe_message() + " from " + sender + " to " + who + " is lost: " +
+            what = describe_message() + " from " + sender + " to " + who + " is lost because " +
                    std::string(in_words(static_cast<DropReason>(row.detail)));
             break;
         case RowKind::timer:
@@ -208,7 +212,7 @@ std::string Trace::line(const TraceRow& row) const {
         case RowKind::send: what = "  " + who + " sends " + describe_message() + " to " + sender; break;
         case RowKind::view:
             what = "  " + who + " is now " + std::string(enum_name(row.role)) +
-                   (row.epoch != 0 ? ", epoch " + std::to_string(row.epoch) : "") +
+                   epoch_suffix(description_->about, row.epoch) +
                    (row.leader != no_node && row.role != Role::leader
                         ? ", follows " + std::to_string(row.leader)
                         : "");
@@ -228,7 +232,7 @@ std::string Trace::line(const TraceRow& row) const {
                    std::string(in_words(static_cast<WaitReason>(row.detail)));
             break;
         case RowKind::lapse:
-            what = who + ": an expired timer was set anew or cancelled while it waited";
+            what = who + ": an expired timer was reset or cancelled while it was queued";
             break;
         case RowKind::leader: what = "  " + who + " begins to act as leader"; break;
     }

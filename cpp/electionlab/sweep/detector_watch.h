@@ -1,7 +1,7 @@
 // Trials of a failure detector: how often is it wrong about a node that lives, and how fast is it
 // once that node has crashed?
 //
-// It works on any protocol through its views: `watcher` trusts `watched` while it names it as its
+// It works on any protocol through its views: `watcher` trusts `watched` while it follows it as its
 // leader. So it measures what a detector does to an election, not what it says to itself.
 //
 // Source of the measures: W. Chen, S. Toueg, M. K. Aguilera, "On the Quality of Service of Failure

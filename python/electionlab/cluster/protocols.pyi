@@ -64,31 +64,31 @@ def loaded_class(build: str, library: str) -> type[Protocol]: ...
 class Raft(Protocol):
     """Raft leader election.
 
-    Needs: crash faults, durable votes; time only for liveness.
+    Needs: crash faults, durable votes; timing matters only for liveness.
     Cost: 2(n-1) messages per attempt.
-    Weak where: needs a majority; an isolated node inflates terms (see pre_vote).
+    Weaknesses: needs a majority; an isolated node inflates terms (see pre_vote).
 
     Args:
-        nodes: How many members, 1 to 10000.
-        election_timeout_ms: Range of the election timeout, both ends included; above the heartbeat interval. Default (150, 300).
+        nodes: The number of members, from 1 to 10000.
+        election_timeout_ms: Range of the election timeout, including both ends. Should exceed the heartbeat interval. Default (150, 300).
         heartbeat_interval_ms: Time between a leader's heartbeats; above 0. Default 50.
-        timeout_policy: How a timeout is drawn from its range: anew at every arming (the paper), once per start, anew at each tick past the minimum, as a whole number of ticks (etcd), or anew and rounded to whole ticks (LogCabin). One of 'redrawn', 'drawn_once', 'redrawn_each_tick', 'quantised', 'rounded'. Default 'redrawn'.
+        timeout_policy: How a timeout is drawn from its range: each time the timer is set (the paper), once per start, at each tick past the minimum, as a whole number of ticks (etcd), or each time and rounded to whole ticks (LogCabin). One of 'redrawn', 'drawn_once', 'redrawn_each_tick', 'quantised', 'rounded'. Default 'redrawn'.
         tick_ms: Length of a tick for the policies with ticks; above 0. Default 1.
-        retry_interval_ms: A candidate repeats its request to nodes that have not answered; 0: never. Default 0.
-        logs: End of each node's log as (last term, last index), node 1 first; (0, 0): an empty log. Empty: all logs are. Default ().
-        terms: Term that each node's disk has at first, node 1 first, at least the last term of its log; empty: just that. Default ().
-        pre_vote: A node asks who would vote for it before it raises its term; who hears a leader would not (thesis, 9.6). Default False.
+        retry_interval_ms: How often a candidate resends its request to nodes that have not answered. With 0, it never does. Default 0.
+        logs: The end of each node's log as (last term, last index), starting with node 1. (0, 0) is an empty log. By default, all logs are empty. Default ().
+        terms: Each node's initial term, starting with node 1. It must be at least the last term in the node's log, which is also the default. Default ().
+        pre_vote: Whether a node asks who would vote for it before it raises its term. A node that still hears from a leader says no (thesis, 9.6). Default False.
         check_quorum: A leader steps down when no quorum has answered its heartbeats for a quorum timeout (6.2). Default False.
-        quorum_timeout_ms: How often a leader with check_quorum looks who has answered, and how long it tries to hand over; 0: the minimum of election_timeout_ms. Default 0.
-        leader_stickiness: A node ignores requests for its vote while it leads, or for the minimum of election_timeout_ms after it heard the leader (4.2.3). Default False.
-        stickiness_by_ticks: With the policy quantised: votes and PreVotes are withheld until the node's own ticks since it heard the leader make the minimum, and only while it knows a leader (etcd); else by the time since. Default False.
+        quorum_timeout_ms: How often a leader with check_quorum checks who has answered, and how long a handover may take. With 0, the minimum of election_timeout_ms is used. Default 0.
+        leader_stickiness: A node ignores vote requests while it leads, and for the minimum of election_timeout_ms after it last heard from the leader (4.2.3). Default False.
+        stickiness_by_ticks: For the policy 'quantised': a node counts its own ticks, rather than elapsed time, to decide how long to withhold votes and PreVotes. It withholds them only while it knows a leader, as in etcd. Default False.
         reads: How a leader answers the command Read: after a confirming round of heartbeats, under a lease (votes are then withheld as with leader_stickiness), or unchecked. One of 'confirmed', 'lease', 'unchecked'. Default 'confirmed'.
-        clock_drift_bound_ppm: By how much a clock is assumed to run fast or slow at most, in millionths; a lease is shortened by it; 0 to 999999. Default 0.
-        priorities: Each node's priority, node 1 first: who is below the target neither stands nor is voted for, and the target sinks while there is no leader; 0: never stands; empty: all equal. Default ().
-        non_voters: Nodes that follow but neither vote nor stand (learners). Default ().
-        witnesses: Nodes that vote but never stand. Default ().
-        quorum: Whose votes elect a leader; any two must share a voter, unless 'unsafe'. Default 'majority'.
-        mutations: Bugs to be put in, by name; see docs/museum.md. Of 'double_vote', 'vote_not_persisted', 'candidacy_not_persisted', 'vote_cleared_by_leader', 'vote_cleared_on_step_down', 'no_log_check', 'length_only_log_check', 'longer_and_later_log_check', 'answers_counted', 'stale_grants_counted', 'two_term_variables', 'removed_server_campaigns', 'prevote_ignores_lower_term', 'precandidate_keeps_leader', 'transfer_keeps_lease'. Default ().
+        clock_drift_bound_ppm: The assumed bound on clock drift, in parts per million; 0 to 999999. Leases are shortened accordingly. Default 0.
+        priorities: Each node's priority, starting with node 1; all equal if empty. A node below the target priority neither runs for election nor gets votes. The target falls while there is no leader. A node with priority 0 never runs. Default ().
+        non_voters: Nodes that follow the leader but neither vote nor run for election (learners). Default ().
+        witnesses: Nodes that vote but never run for election. Default ().
+        quorum: Which sets of votes elect a leader. Any two must share a voter, unless the quorum is marked 'unsafe'. Default 'majority'.
+        mutations: Names of the bugs to inject; see docs/museum.md. Of 'double_vote', 'vote_not_persisted', 'candidacy_not_persisted', 'vote_cleared_by_leader', 'vote_cleared_on_step_down', 'no_log_check', 'length_only_log_check', 'longer_and_later_log_check', 'answers_counted', 'stale_grants_counted', 'two_term_variables', 'removed_server_campaigns', 'prevote_ignores_lower_term', 'precandidate_keeps_leader', 'transfer_keeps_lease'. Default ().
 
     Raises:
         ValueError: An option is unknown or out of range; the message names it.
@@ -126,16 +126,16 @@ class Bully(Protocol):
 
     Needs: bounded delay, crash faults only, no pauses, no partitions.
     Cost: m(m+1)/2 ELECTION + m(m-1)/2 OK + n-2 COORDINATOR, m = nodes above the detector.
-    Weak where: two leaders in a partition; no epoch, so nothing to fence with.
+    Weaknesses: two leaders in a partition; no epoch to use as a fencing token.
 
     Args:
-        nodes: How many members, 1 to 10000.
-        answer_timeout_ms: Wait for an OK after ELECTION; must exceed two one-way delays. Default 50.
-        coordinator_timeout_ms: Wait for COORDINATOR after an OK, then the election starts again; must exceed answer_timeout_ms and two one-way delays. Default 150.
+        nodes: The number of members, from 1 to 10000.
+        answer_timeout_ms: How long a node waits for an OK after sending ELECTION. Must exceed two one-way delays. Default 50.
+        coordinator_timeout_ms: How long a node waits for COORDINATOR after an OK before it starts a new election. Must exceed answer_timeout_ms plus two one-way delays. Default 150.
         heartbeat_interval_ms: Time between a leader's heartbeats; above 0. Default 50.
-        leader_timeout_ms: Silence after which a node takes its leader for dead; above the heartbeat interval and the spread of the delay. Default 200.
-        minimum_nodes: A node leads only while so many follow it, itself included (Elasticsearch's minimum_master_nodes); 1: whoever they are. heartbeat_interval_ms must then exceed two one-way delays. Default 1.
-        mutations: Bugs to be put in, by name; see docs/museum.md. Of 'asks_lower_nodes', 'no_second_timeout', 'no_dedupe'. Default ().
+        leader_timeout_ms: How long the leader may be silent before a node considers it dead. Should exceed the heartbeat interval plus the variation in delay. Default 200.
+        minimum_nodes: A node leads only while this many nodes follow it, including itself (Elasticsearch's minimum_master_nodes). If this is above 1, heartbeat_interval_ms must exceed two one-way delays. Default 1.
+        mutations: Names of the bugs to inject; see docs/museum.md. Of 'asks_lower_nodes', 'no_second_timeout', 'no_dedupe'. Default ().
 
     Raises:
         ValueError: An option is unknown or out of range; the message names it.
@@ -160,15 +160,15 @@ class Ring(Protocol):
 
     Needs: bounded delay, crash faults only, no partitions, a known ring.
     Cost: 2 x live messages per initiator (Theta(n^2) ids), as many acknowledgements.
-    Weak where: two leaders in a partition; no epoch, so nothing to fence with.
+    Weaknesses: two leaders in a partition; no epoch to use as a fencing token.
 
     Args:
-        nodes: How many members, 1 to 10000.
-        ack_timeout_ms: Wait for the successor's acknowledgement, then it is skipped; must exceed two one-way delays. Default 40.
-        round_timeout_ms: Wait for the end of an election this node takes part in, then it starts one; at least 2 n ack_timeout_ms is waited, two rounds with every other node skipped. Default 600.
+        nodes: The number of members, from 1 to 10000.
+        ack_timeout_ms: How long a node waits for an acknowledgement before it skips its successor. Must exceed two one-way delays. Default 40.
+        round_timeout_ms: How long a node waits for an election to end before it starts a new one. It waits at least 2 n ack_timeout_ms, enough for two rounds that skip all other nodes. Default 600.
         heartbeat_interval_ms: Time between a leader's heartbeats; above 0. Default 50.
-        leader_timeout_ms: Silence after which a node takes its leader for dead; above the heartbeat interval and the spread of the delay. After an election at least n ack_timeout_ms: a leader hears last that it leads if all others but one are skipped. Default 200.
-        mutations: Bugs to be put in, by name; see docs/museum.md. Of 'first_on_list_leads', 'no_coordinator_round', 'dead_not_skipped', 'orphans_pass'. Default ().
+        leader_timeout_ms: How long the leader may be silent before a node considers it dead. Should exceed the heartbeat interval plus the variation in delay. After an election, a node waits at least n ack_timeout_ms, because the winner may hear the result only after the other nodes have been skipped. Default 200.
+        mutations: Names of the bugs to inject; see docs/museum.md. Of 'first_on_list_leads', 'no_coordinator_round', 'dead_not_skipped', 'orphans_pass'. Default ().
 
     Raises:
         ValueError: An option is unknown or out of range; the message names it.
@@ -191,14 +191,14 @@ class LeLann(Protocol):
     """Le Lann's ring election: every id goes all the way round.
 
     Needs: no message is lost, no node crashes, a ring of known size; any delay.
-    Cost: n^2 messages, whoever begins.
-    Weak where: one lost id and nodes wait for it for ever; a leader's crash goes unnoticed; no epoch.
+    Cost: n^2 messages, no matter which nodes start.
+    Weaknesses: nodes wait forever if an id is lost; a leader's crash goes unnoticed; no epoch.
 
     Args:
-        nodes: How many members, 1 to 10000.
-        order: The ids clockwise, each of 1 to nodes once; messages go clockwise only. Empty: 1 to nodes ascending. Default ().
-        initiators: Nodes that begin at their start; the others begin when a message reaches them. Empty: all. Default ().
-        shuffle: Instead of `order`: a seed from which an order is drawn, all equally likely. 0: none. Default 0.
+        nodes: The number of members, from 1 to 10000.
+        order: The ids in clockwise order, each exactly once. If empty, they ascend from 1. Messages travel clockwise only. Default ().
+        initiators: Nodes that start an election on startup; all nodes if empty. The others join when a message reaches them. Default ().
+        shuffle: A seed for a uniformly random order, used instead of `order`. With 0, the ring is not shuffled. Default 0.
 
     Raises:
         ValueError: An option is unknown or out of range; the message names it.
@@ -219,14 +219,14 @@ class ChangRoberts(Protocol):
     """Chang and Roberts' ring election: only greater ids are passed on.
 
     Needs: no message is lost, no node crashes; any delay, in any order.
-    Cost: all begin: 2n-1 to n(n+1)/2 ELECTION, n H_n on average over all orders; n ELECTED.
-    Weak where: the greatest id lost and nobody is ever elected; a leader's crash goes unnoticed; no epoch.
+    Cost: if all nodes start: 2n-1 to n(n+1)/2 ELECTION, n H_n on average over all orders; n ELECTED.
+    Weaknesses: nobody is elected if the greatest id is lost; a leader's crash goes unnoticed; no epoch.
 
     Args:
-        nodes: How many members, 1 to 1000000.
-        order: The ids clockwise, each of 1 to nodes once; messages go clockwise only. Empty: 1 to nodes ascending. Default ().
-        initiators: Nodes that begin at their start; the others begin when a message reaches them. Empty: all. Default ().
-        shuffle: Instead of `order`: a seed from which an order is drawn, all equally likely. 0: none. Default 0.
+        nodes: The number of members, from 1 to 1000000.
+        order: The ids in clockwise order, each exactly once. If empty, they ascend from 1. Messages travel clockwise only. Default ().
+        initiators: Nodes that start an election on startup; all nodes if empty. The others join when a message reaches them. Default ().
+        shuffle: A seed for a uniformly random order, used instead of `order`. With 0, the ring is not shuffled. Default 0.
 
     Raises:
         ValueError: An option is unknown or out of range; the message names it.
@@ -244,17 +244,17 @@ class ChangRoberts(Protocol):
     ) -> None: ...
 
 class Franklin(Protocol):
-    """Franklin's ring election: local maxima go on, both ways.
+    """Franklin's ring election: only local maxima stay active.
 
-    Needs: no message is lost, no node crashes; any delay; links keep the order of messages, or else the cost is another.
+    Needs: no message is lost, no node crashes; any delay; the cost holds only if links deliver in order.
     Cost: 2n messages a round, at most floor(lg n) + 1 rounds, n to announce: at most 2n floor(lg n) + 3n.
-    Weak where: a lost message and it may never end; a leader's crash goes unnoticed; no epoch.
+    Weaknesses: may never finish if a message is lost; a leader's crash goes unnoticed; no epoch.
 
     Args:
-        nodes: How many members, 1 to 10000.
-        order: The ids clockwise, each of 1 to nodes once; messages go both ways. Empty: 1 to nodes ascending. Default ().
-        initiators: Nodes that begin at their start; the others begin when a message reaches them. Empty: all. Default ().
-        shuffle: Instead of `order`: a seed from which an order is drawn, all equally likely. 0: none. Default 0.
+        nodes: The number of members, from 1 to 10000.
+        order: The ids in clockwise order, each exactly once. If empty, they ascend from 1. Messages travel both ways. Default ().
+        initiators: Nodes that start an election on startup; all nodes if empty. The others join when a message reaches them. Default ().
+        shuffle: A seed for a uniformly random order, used instead of `order`. With 0, the ring is not shuffled. Default 0.
 
     Raises:
         ValueError: An option is unknown or out of range; the message names it.
@@ -274,16 +274,16 @@ class Franklin(Protocol):
 class Peterson(Protocol):
     """Peterson's and Dolev, Klawe and Rodeh's ring elections: n log n, one way.
 
-    Needs: no message is lost, no node crashes; any delay; links keep the order of messages.
+    Needs: no message is lost, no node crashes; any delay; links deliver in order.
     Cost: at most 2n floor(lg n) + n messages (improved: about 1.44 n lg n), n to announce.
-    Weak where: messages that overtake one another mislead it; a leader's crash goes unnoticed; no epoch.
+    Weaknesses: may fail if messages are reordered; a leader's crash goes unnoticed; no epoch.
 
     Args:
-        nodes: How many members, 1 to 10000.
-        order: The ids clockwise, each of 1 to nodes once; messages go clockwise only. Empty: 1 to nodes ascending. Default ().
-        initiators: Nodes that begin at their start; the others begin when a message reaches them. Empty: all. Default ().
-        shuffle: Instead of `order`: a seed from which an order is drawn, all equally likely. 0: none. Default 0.
-        variant: Two messages a phase as Peterson's or as Dolev, Klawe and Rodeh's, or one. One of 'peterson', 'peterson_improved', 'dolev_klawe_rodeh'. Default 'peterson'.
+        nodes: The number of members, from 1 to 10000.
+        order: The ids in clockwise order, each exactly once. If empty, they ascend from 1. Messages travel clockwise only. Default ().
+        initiators: Nodes that start an election on startup; all nodes if empty. The others join when a message reaches them. Default ().
+        shuffle: A seed for a uniformly random order, used instead of `order`. With 0, the ring is not shuffled. Default 0.
+        variant: Which algorithm runs. Peterson's and Dolev, Klawe and Rodeh's send two messages per phase, and the improved one sends one. One of 'peterson', 'peterson_improved', 'dolev_klawe_rodeh'. Default 'peterson'.
 
     Raises:
         ValueError: An option is unknown or out of range; the message names it.
@@ -302,17 +302,17 @@ class Peterson(Protocol):
     ) -> None: ...
 
 class HirschbergSinclair(Protocol):
-    """Hirschberg and Sinclair's ring election: stretches that double.
+    """Hirschberg and Sinclair's ring election: probes that double their reach.
 
-    Needs: no message is lost or doubled, no node crashes; any delay, in any order.
+    Needs: no message is lost or duplicated, no node crashes; any delay, in any order.
     Cost: at most 8n (1 + ceil(lg n)) messages, n to announce.
-    Weak where: a lost message and nobody may ever be elected; a leader's crash goes unnoticed; no epoch.
+    Weaknesses: may never elect a leader if a message is lost; a leader's crash goes unnoticed; no epoch.
 
     Args:
-        nodes: How many members, 1 to 10000.
-        order: The ids clockwise, each of 1 to nodes once; messages go both ways. Empty: 1 to nodes ascending. Default ().
-        initiators: Nodes that begin at their start; the others begin when a message reaches them. Empty: all. Default ().
-        shuffle: Instead of `order`: a seed from which an order is drawn, all equally likely. 0: none. Default 0.
+        nodes: The number of members, from 1 to 10000.
+        order: The ids in clockwise order, each exactly once. If empty, they ascend from 1. Messages travel both ways. Default ().
+        initiators: Nodes that start an election on startup; all nodes if empty. The others join when a message reaches them. Default ().
+        shuffle: A seed for a uniformly random order, used instead of `order`. With 0, the ring is not shuffled. Default 0.
 
     Raises:
         ValueError: An option is unknown or out of range; the message names it.
@@ -330,18 +330,18 @@ class HirschbergSinclair(Protocol):
     ) -> None: ...
 
 class ItaiRodeh(Protocol):
-    """Itai and Rodeh's election on anonymous rings: ids drawn by lot.
+    """Itai and Rodeh's election on anonymous rings: random ids.
 
-    Needs: the ring's size is known, no message is lost or doubled, no node crashes; any delay, in any order.
-    Cost: O(n log n) messages on average, without a bound; n to announce.
-    Weak where: several leaders where the ring's size is wrong; a leader's crash goes unnoticed; no epoch.
+    Needs: the ring's size is known, no message is lost or duplicated, no node crashes; any delay, in any order.
+    Cost: O(n log n) messages on average, unbounded in the worst case; n to announce.
+    Weaknesses: several leaders if the assumed ring size is wrong; a leader's crash goes unnoticed; no epoch.
 
     Args:
-        nodes: How many members, 1 to 10000.
-        order: The nodes clockwise, each of 1 to nodes once; messages go clockwise only. Empty: 1 to nodes ascending. Default ().
-        initiators: Nodes that begin at their start; the others begin when a message reaches them. Empty: all. Default ().
-        ids: Ids are drawn from 1 to this; at most 10^9. 0: the ring's size. Default 0.
-        ring_size: The number of nodes as the nodes know it; at most 10^9. 0: the truth. Default 0.
+        nodes: The number of members, from 1 to 10000.
+        order: The nodes in clockwise order, each exactly once. If empty, they ascend from 1. Messages travel clockwise only. Default ().
+        initiators: Nodes that start an election on startup; all nodes if empty. The others join when a message reaches them. Default ().
+        ids: Ids are drawn from 1 to this number; at most 10^9. With 0, the ring's size is used. Default 0.
+        ring_size: The ring size that the nodes assume; at most 10^9. With 0, they know the true size. Default 0.
 
     Raises:
         ValueError: An option is unknown or out of range; the message names it.
@@ -362,19 +362,19 @@ class ItaiRodeh(Protocol):
 class FloodMax(Protocol):
     """FloodMax: the greatest id floods a graph, round by round.
 
-    Needs: a connected graph of known diameter, no message is lost or doubled, no node crashes; optimised: all start at once, a delay below a round.
+    Needs: a connected graph of known diameter, no message is lost or duplicated, no node crashes; optimised: all nodes start together and delays are shorter than a round.
     Cost: diameter x 2 edges; optimised: at most that.
-    Weak where: several leaders where the diameter is underrated, or a round of the optimised variant too short; a leader's crash goes unnoticed; no epoch.
+    Weaknesses: several leaders if the diameter is underestimated or the optimised variant's rounds are too short; a leader's crash goes unnoticed; no epoch.
 
     Args:
-        nodes: How many members, 1 to 10000.
-        variant: Every node sends in every round, or only when it learned of a greater id. One of 'plain', 'optimised'. Default 'plain'.
-        topology: Who is whose neighbour; 'edges': as listed there. One of 'ring', 'line', 'star', 'complete', 'grid', 'edges'. Default 'ring'.
-        edges: Pairs of neighbours, each once; together they connect all nodes. Only with topology='edges'. Default ().
-        order: The ids along the ring or line, from a star's centre, or a grid's rows. Empty: 1 to nodes ascending. Default ().
-        columns: Of a grid, whose last row may be shorter. 0: as square as can be. Default 0.
-        diameter: The rounds to take, as the nodes know it. 0: the truth. Default 0.
-        round_ms: How long a round of variant='optimised' lasts; above every one-way delay. Default 20.
+        nodes: The number of members, from 1 to 10000.
+        variant: Whether a node sends in every round, or only after it learns of a greater id. One of 'plain', 'optimised'. Default 'plain'.
+        topology: The shape of the graph. With 'edges', the option `edges` defines it. One of 'ring', 'line', 'star', 'complete', 'grid', 'edges'. Default 'ring'.
+        edges: Pairs of neighbours, for topology='edges' only. Each pair appears once, and together they must connect all nodes. Default ().
+        order: The ids along the ring or line, outward from a star's centre, or along a grid's rows. If empty, they ascend from 1. Default ().
+        columns: The number of columns in a grid, whose last row may be shorter. With 0, the grid is as square as possible. Default 0.
+        diameter: The diameter that the nodes assume, which is the number of rounds. With 0, they know the true diameter. Default 0.
+        round_ms: How long a round of variant='optimised' lasts. Should exceed every one-way delay. Default 20.
 
     Raises:
         ValueError: An option is unknown or out of range; the message names it.
@@ -399,20 +399,20 @@ class ZkRecipe(Protocol):
     """ZooKeeper's election recipe.
 
     Needs: the coordination service is up, reachable and keeps its disk; no majority of members is needed.
-    Cost: 1 event, 1 listing and its reply at a leader's death (watch leader: n-1 each); pings to the service all the time.
-    Weak where: no leader while the service is down; who is cut off or paused may act after its session has expired.
+    Cost: 1 event, 1 listing and its reply when a leader dies (n-1 of each if all watch the leader); regular pings to the service.
+    Weaknesses: no leader while the service is down; an isolated or paused leader may act after its session has expired.
 
     Args:
-        nodes: How many members, 1 to 1000.
-        session_timeout_ms: Silence after which the service ends a session, rounded up to its next tick. Default 300.
-        tick_ms: How often the service looks for silent sessions; 2 to 20 ticks are a session's time-out. Default 50.
-        connect_timeout_ms: Range of the time after which a client that got no answer tries again to connect; above a round trip. Default (50, 100).
-        ping_interval_ms: Range of the time after which a client that has sent nothing pings; 0: a third of the session time-out, as ZooKeeper's own client. Default (0, 0).
+        nodes: The number of members, from 1 to 1000.
+        session_timeout_ms: How long a client may be silent before the service expires its session, rounded up to the next tick. Default 300.
+        tick_ms: How often the service checks for silent sessions. The session timeout must be 2 to 20 ticks. Default 50.
+        connect_timeout_ms: Range of the time that a client waits for an answer before it tries to connect again. Should exceed a round trip. Default (50, 100).
+        ping_interval_ms: Range of the time after which an idle client sends a ping. With 0, it is a third of the session timeout, as in ZooKeeper's own client. Default (0, 0).
         watch: The znode that a waiting member watches: its predecessor's, or the leader's, which wakes all of them at once. One of 'predecessor', 'leader'. Default 'predecessor'.
         step_down_on_disconnect: Whether a leader stops acting while it is disconnected (Curator's LeaderLatch does), or only when it learns that its session has expired. Default True.
         protected_create: Whether a member that lost the reply to its create looks for its znode, by the guid in the name, before it makes another. Default True.
-        look_interval_ms: How often a member that does not lead lists the znodes to know who does; 0: only when it is woken. Default 50.
-        mutations: Bugs to be put in, by name; see docs/museum.md. Of 'trusts_old_node', 'no_recheck_after_exists', 'forgets_its_node'. Default ().
+        look_interval_ms: How often a follower lists the znodes to find out who leads. With 0, it does so only when a watch fires. Default 50.
+        mutations: Names of the bugs to inject; see docs/museum.md. Of 'trusts_old_node', 'no_recheck_after_exists', 'forgets_its_node'. Default ().
 
     Raises:
         ValueError: An option is unknown or out of range; the message names it.
@@ -439,20 +439,20 @@ class ZkLock(Protocol):
     """ZooKeeper lock znode: Kafka's controller, YARN's active.
 
     Needs: the coordination service is up, reachable and keeps its disk; no majority of members is needed.
-    Cost: n-1 events and 4(n-1) requests with replies at a leader's death (yarn: 3(n-1) + 2, and a Fence); pings to the service all the time.
-    Weak where: a herd at each change; no leader while the service is down; who is cut off or paused may act after its session has expired.
+    Cost: n-1 events and 4(n-1) requests with replies when a leader dies (yarn: 3(n-1) + 2, and a Fence); regular pings to the service.
+    Weaknesses: every change wakes all nodes; no leader while the service is down; an isolated or paused leader may act after its session has expired.
 
     Args:
-        nodes: How many members, 1 to 1000.
-        session_timeout_ms: Silence after which the service ends a session, rounded up to its next tick. Default 300.
-        tick_ms: How often the service looks for silent sessions; 2 to 20 ticks are a session's time-out. Default 50.
-        connect_timeout_ms: Range of the time after which a client that got no answer tries again to connect; above a round trip. Default (50, 100).
-        ping_interval_ms: Range of the time after which a client that has sent nothing pings; 0: a third of the session time-out, as ZooKeeper's own client. Default (0, 0).
-        flavour: kafka: an epoch znode is raised with the lock; yarn: the last active is fenced before the next one acts. One of 'kafka', 'yarn'. Default 'kafka'.
+        nodes: The number of members, from 1 to 1000.
+        session_timeout_ms: How long a client may be silent before the service expires its session, rounded up to the next tick. Default 300.
+        tick_ms: How often the service checks for silent sessions. The session timeout must be 2 to 20 ticks. Default 50.
+        connect_timeout_ms: Range of the time that a client waits for an answer before it tries to connect again. Should exceed a round trip. Default (50, 100).
+        ping_interval_ms: Range of the time after which an idle client sends a ping. With 0, it is a third of the session timeout, as in ZooKeeper's own client. Default (0, 0).
+        flavour: With 'kafka', taking the lock increments an epoch znode. With 'yarn', the previous leader is fenced before the next one acts. One of 'kafka', 'yarn'. Default 'kafka'.
         step_down_on_disconnect: Whether a leader stops acting while it is disconnected, or only when it learns that its session has expired (Kafka's controller). Default False.
-        fence_timeout_ms: yarn: how long the last active has to answer; above a round trip. Default 50.
-        unfenced: yarn: without its answer the new holder goes_on and acts, or gives_up the lock. One of 'goes_on', 'gives_up'. Default 'goes_on'.
-        rejoin_delay_ms: yarn: how long a node that gave the lock up stays out. Default 1000.
+        fence_timeout_ms: For 'yarn': how long the previous leader has to answer. Should exceed a round trip. Default 50.
+        unfenced: For 'yarn': whether the new holder acts anyway ('goes_on') or releases the lock ('gives_up') if the previous leader does not answer. One of 'goes_on', 'gives_up'. Default 'goes_on'.
+        rejoin_delay_ms: For 'yarn': how long a node waits to rejoin after it releases the lock. Default 1000.
 
     Raises:
         ValueError: An option is unknown or out of range; the message names it.
@@ -478,22 +478,22 @@ class ZkLock(Protocol):
 class Zab(Protocol):
     """Zab's fast leader election, discovery and new epoch.
 
-    Needs: crash faults, durable epochs; time only for liveness.
+    Needs: crash faults, durable epochs; timing matters only for liveness.
     Cost: (n-1)(2n-1) to n(n-1)(n+1)/2 notifications when all start, then 7(n-1).
-    Weak where: needs a majority; waits for votes that are repeated ever more rarely.
+    Weaknesses: needs a majority; may wait a long time for a vote, because retries back off.
 
     Args:
-        nodes: How many members, 1 to 10000.
-        tick_time_ms: Length of a tick; a leader pings twice in each. ZooKeeper: 2000. Above 0. Default 40.
-        init_limit: Ticks that each step of discovery and synchronisation may take. At least 1. Default 10.
-        sync_limit: Ticks of silence after which leader and follower give each other up. At least 1. Default 5.
-        finalize_wait_ms: How long a quorum of votes must stay unchallenged. ZooKeeper: 200. Above 0; should exceed two one-way delays. Default 40.
-        min_notification_interval_ms: Silence after which a looking node repeats its vote at first. ZooKeeper: 200. Above 0. Default 40.
-        max_notification_interval_ms: The interval doubles up to this one. ZooKeeper: 60000. At least the first interval. Default 400.
-        connect_retry_ms: Time between attempts to reach the leader that was voted for. ZooKeeper: 100. Above 0. Default 40.
-        connect_tries: After so many refusals a follower looks again. ZooKeeper: 5. At least 1. Default 5.
-        histories: Each node's disk at first as (current epoch, epoch of its last zxid, counter of its last zxid), node 1 first; empty: all are new. Default ().
-        mutations: Bugs to be put in, by name; see docs/museum.md. Of 'fle_backward_round', 'fle_mixed_epochs'. Default ().
+        nodes: The number of members, from 1 to 10000.
+        tick_time_ms: Length of a tick; above 0. A leader pings twice per tick. ZooKeeper uses 2000. Default 40.
+        init_limit: How many ticks each step of discovery and synchronisation may take; at least 1. Default 10.
+        sync_limit: How many ticks of silence make a leader and a follower disconnect; at least 1. Default 5.
+        finalize_wait_ms: How long a quorum of votes must stay unchallenged; above 0. Should exceed two one-way delays. ZooKeeper uses 200. Default 40.
+        min_notification_interval_ms: How long a node that is looking for a leader initially waits before it resends its vote; above 0. ZooKeeper uses 200. Default 40.
+        max_notification_interval_ms: The interval between resends doubles up to this limit, which must be at least the initial interval. ZooKeeper uses 60000. Default 400.
+        connect_retry_ms: Time between attempts to connect to the elected leader; above 0. ZooKeeper uses 100. Default 40.
+        connect_tries: How many refused connections make a follower start a new election; at least 1. ZooKeeper uses 5. Default 5.
+        histories: Each node's initial disk as (current epoch, epoch of its last zxid, counter of its last zxid), starting with node 1. If empty, all nodes are new. Default ().
+        mutations: Names of the bugs to inject; see docs/museum.md. Of 'fle_backward_round', 'fle_mixed_epochs'. Default ().
 
     Raises:
         ValueError: An option is unknown or out of range; the message names it.
@@ -522,13 +522,13 @@ class GarciaMolina(Protocol):
 
     Needs: bounded delay, crash faults only, no pauses, no partitions.
     Cost: 8(n-1) when all start, 9n-16 when the highest crashes.
-    Weak where: 6(n-1) delays; partitions are not healed; no epoch to fence with.
+    Weaknesses: takes 6(n-1) delays; stays split after a partition heals; no epoch to use as a fencing token.
 
     Args:
-        nodes: How many members, 1 to 10000.
-        answer_timeout_ms: Wait for the answer to a call, then the node that was called counts as down; must exceed two one-way delays. Default 50.
+        nodes: The number of members, from 1 to 10000.
+        answer_timeout_ms: How long a node waits for the answer to a call before it considers the other node down. Must exceed two one-way delays. Default 50.
         check_interval_ms: Time from one round of a coordinator's calls to the next; above 0. Default 50.
-        coordinator_timeout_ms: Time without a call of its coordinator after which a node looks for it, or, halted, holds an election; above check_interval_ms. Default 200.
+        coordinator_timeout_ms: How long a node waits for a call from its coordinator before it probes the coordinator or, if halted, starts an election. Should exceed check_interval_ms. Default 200.
 
     Raises:
         ValueError: An option is unknown or out of range; the message names it.
@@ -548,17 +548,17 @@ class GarciaMolina(Protocol):
 class Invitation(Protocol):
     """Garcia-Molina's Invitation algorithm.
 
-    Needs: crash faults, a durable counter; time only for liveness.
-    Cost: 2(n-1) a check, 5(n-1) a merge of all.
-    Weak where: a coordinator in each part of a partition; group numbers fence nothing.
+    Needs: crash faults, a durable counter; timing matters only for liveness.
+    Cost: 2(n-1) messages per check, 5(n-1) to merge all nodes.
+    Weaknesses: a coordinator on each side of a partition; group numbers cannot be used for fencing.
 
     Args:
-        nodes: How many members, 1 to 10000.
-        check_interval_ms: Time from one look of a coordinator for others to the next; above 0. Default 50.
-        answer_timeout_ms: Wait for the answers to a call; above 0, should exceed two one-way delays. Default 30.
-        invitation_timeout_ms: Wait for acceptances; above 0, should exceed three one-way delays. Default 50.
-        merge_delay_ms: A coordinator waits this long for each number that the highest coordinator it found is above itself, before it merges; above 0, should exceed check_interval_ms, answer_timeout_ms and a one-way delay together. Default 100.
-        coordinator_timeout_ms: Time without a call of its coordinator after which a node asks for it; above check_interval_ms. Default 200.
+        nodes: The number of members, from 1 to 10000.
+        check_interval_ms: How often a coordinator looks for other coordinators; above 0. Default 50.
+        answer_timeout_ms: How long a node waits for the answers to a call; above 0. Should exceed two one-way delays. Default 30.
+        invitation_timeout_ms: How long a coordinator waits for acceptances; above 0. Should exceed three one-way delays. Default 50.
+        merge_delay_ms: Before merging, a coordinator waits this long times the difference between the highest coordinator's id that it found and its own; above 0. Should exceed the sum of check_interval_ms, answer_timeout_ms and a one-way delay. Default 100.
+        coordinator_timeout_ms: How long a node waits for a call from its coordinator before it probes the coordinator. Should exceed check_interval_ms. Default 200.
 
     Raises:
         ValueError: An option is unknown or out of range; the message names it.
@@ -581,17 +581,17 @@ class Lease(Protocol):
     """Leases from a lease manager.
 
     Needs: clock rates within 1 +- rho, no pauses; the manager keeps its disk.
-    Cost: 2 messages a grant or renewal, 2 each retry interval of a waiting member.
-    Weak where: the manager is a single point of failure; a paused holder wakes as leader.
+    Cost: 2 messages per grant or renewal, 2 per retry of a waiting member.
+    Weaknesses: the manager is a single point of failure; a paused holder still acts as leader when it resumes.
 
     Args:
-        nodes: How many members, 1 to 10000.
-        lease_ttl_ms: Term of a lease: what the manager waits, on its clock, after the last request that it granted; above 0. Default 150.
-        renew_interval_ms: A holder asks again so long after it last asked; below what it believes in of lease_ttl_ms. Default 50.
-        retry_interval_ms: Range from which a member without the lease draws how long after it last asked it asks again; above 0. Default (30, 60).
-        drift_bound_ppm: Bound rho on how far any clock's rate is from 1, in parts per million, below 500000: a holder believes in (1 - rho) / (1 + rho) of lease_ttl_ms. 0: in all of it. Default 200.
-        count_from: From when a holder counts its lease: from the sending of its request, or, unsafe, from the receiving of the answer. One of 'sending', 'receiving'. Default 'sending'.
-        durable_grants: The manager writes down who holds the lease, and after a crash knows it; else it waits for a whole lease_ttl_ms before it grants anything. Default True.
+        nodes: The number of members, from 1 to 10000.
+        lease_ttl_ms: How long a lease lasts on the manager's clock, counted from the last request that it granted; above 0. Default 150.
+        renew_interval_ms: Time between a holder's renewal requests. Must be below the part of lease_ttl_ms that the holder relies on. Default 50.
+        retry_interval_ms: Range of the random time between requests from a member without the lease; above 0. Default (30, 60).
+        drift_bound_ppm: The assumed bound rho on clock drift, in parts per million; below 500000. A holder relies on only (1 - rho) / (1 + rho) of lease_ttl_ms. Default 200.
+        count_from: When a holder starts timing its lease: on sending the request, or on receiving the answer, which is unsafe. One of 'sending', 'receiving'. Default 'sending'.
+        durable_grants: Whether the manager stores the lease holder on disk. If not, it waits for a whole lease_ttl_ms after a crash before it grants a lease. Default True.
 
     Raises:
         ValueError: An option is unknown or out of range; the message names it.
@@ -615,19 +615,19 @@ class Kubernetes(Protocol):
     """Kubernetes' leader election (client-go).
 
     Needs: the API server keeps the lease; clock rates and latency bounded; no pauses.
-    Cost: 2 messages each RetryPeriod of each elector, 4 for an election.
-    Weak where: does not fence; acts on until RenewDeadline though it sees another leader.
+    Cost: 2 messages per elector and RetryPeriod, 4 for an election.
+    Weaknesses: does not fence; a leader keeps acting until RenewDeadline even if it sees another leader.
 
     Args:
-        nodes: How many members, 1 to 10000.
-        lease_duration_ms: How long a candidate must see no change of the record before it takes over; at least 1000. The record holds whole seconds: the rest is cut off. Default 15000.
+        nodes: The number of members, from 1 to 10000.
+        lease_duration_ms: How long the record must stay unchanged before a candidate takes over; at least 1000. The record stores it rounded down to whole seconds. Default 15000.
         renew_deadline_ms: How long a leader tries to renew before it gives up; below lease_duration_ms and above retry_period_ms times the jitter factor. Default 10000.
-        retry_period_ms: Time between a leader's renewals, and between tries; above 0. Default 2000.
-        jitter_percent: A candidate adds up to so much of retry_period_ms, drawn, to each wait (client-go: JitterFactor 1.2, that is 120); at most 10000. Default 120.
+        retry_period_ms: Time between a leader's renewals, and between retries; above 0. Default 2000.
+        jitter_percent: A candidate adds a random delay of up to this percentage of retry_period_ms to each wait; at most 10000. client-go's JitterFactor of 1.2 corresponds to 120. Default 120.
         request_timeout_ms: How long a request to the API server may take; above 0. Default 5000.
-        release_on_cancel: A leader that stops clears the record, so that the next need not wait. Default False.
-        stable_identity: A process that restarts has the identity that it had before, as a pod's bare name is; else a new one. Default False.
-        mutations: Bugs to be put in, by name; see docs/museum.md. Of 'no_stop_callback', 'wall_clock_lease', 'retry_longer_than_ttl'. Default ().
+        release_on_cancel: Whether a leader that stops clears the record, so that its successor does not have to wait. Default False.
+        stable_identity: Whether a restarted process keeps its identity, as it does if the identity is just the pod's name. Default False.
+        mutations: Names of the bugs to inject; see docs/museum.md. Of 'no_stop_callback', 'wall_clock_lease', 'retry_longer_than_ttl'. Default ().
 
     Raises:
         ValueError: An option is unknown or out of range; the message names it.
@@ -652,20 +652,20 @@ class Kubernetes(Protocol):
 class Etcd(Protocol):
     """etcd's election (clientv3/concurrency).
 
-    Needs: the service keeps its disk; for one leader at a time: none is enough.
-    Cost: 6 messages and a watch to join; a death wakes the next in line alone.
-    Weak where: sessions counted from the answer, with polls: two leaders for a second.
+    Needs: the service keeps its disk; no assumption guarantees one leader at a time.
+    Cost: 6 messages and a watch to join; a crash wakes only the next in line.
+    Weaknesses: two leaders for a second, because clients time a session from the reply and poll for its end.
 
     Args:
-        nodes: How many members, 1 to 10000.
+        nodes: The number of members, from 1 to 10000.
         session_ttl_ms: TTL of a session's lease; a whole number of seconds, at least 1000. Default 60000.
-        count_from: From when a client counts its session: from the receiving of an answer, as etcd's does, or from the sending of what it answers. One of 'sending', 'receiving'. Default 'receiving'.
-        keep_alive_poll_ms: How often a client looks whether a keep-alive is due; above 0. Default 500.
-        deadline_poll_ms: How often a client looks whether its session is over; 0: it knows at once. Default 1000.
-        server_poll_ms: How often the service looks for leases that are over; 0: it knows at once. Default 500.
-        promote_extend_ms: What leases get beyond a new full term when the service is back (etcd: its election timeout); 0 or more. Default 1000.
-        retry_interval_ms: A request without an answer is repeated after so long; above 0. Default 500.
-        watch_check_ms: How often a client makes sure of a watch; above 0. Default 2000.
+        count_from: When a client starts timing its session: on receiving a reply, as etcd's client does, or on sending the request. One of 'sending', 'receiving'. Default 'receiving'.
+        keep_alive_poll_ms: How often a client checks whether a keep-alive is due; above 0. Default 500.
+        deadline_poll_ms: How often a client checks whether its session has expired. With 0, it notices immediately. Default 1000.
+        server_poll_ms: How often the service checks for expired leases. With 0, it notices immediately. Default 500.
+        promote_extend_ms: Extra time that leases get on top of a full TTL when the service restarts (in etcd, the election timeout); 0 or more. Default 1000.
+        retry_interval_ms: How long a client waits for a reply before it retries; above 0. Default 500.
+        watch_check_ms: How often a client re-registers a watch; above 0. Default 2000.
 
     Raises:
         ValueError: An option is unknown or out of range; the message names it.
@@ -690,22 +690,22 @@ class Etcd(Protocol):
 class Paxos(Protocol):
     """Paxos, single decree.
 
-    Needs: crash faults, durable promises and acceptances; time only for liveness.
+    Needs: crash faults, durable promises and acceptances; timing matters only for liveness.
     Cost: 4(n-1) messages with one proposer, and n-1 to tell all.
-    Weak where: duelling proposers may never finish; it chooses once, and nobody replaces the node that was chosen.
+    Weaknesses: duelling proposers may never finish; it chooses once, and nobody replaces the node that was chosen.
 
     Args:
-        nodes: How many members, 1 to 999.
-        proposers: Nodes that propose, in this order. Empty: all. Default ().
+        nodes: The number of members, from 1 to 999.
+        proposers: The nodes that propose, in this order; all nodes if empty. Default ().
         propose_after_ms: Range of the time from a proposer's start to its first proposal. Default (0, 100).
-        stagger_ms: Each proposer waits so much longer than the one before it in the list. Default 0.
-        values: What each node proposes, node 1 first. Empty: itself, and the node that is chosen leads. Default ().
-        backoff_ms: Range of the time until a proposer that was overtaken tries again. 0: at once; two equal ends: always the same. Default (20, 100).
-        round_timeout_ms: A proposer without the answers of a quorum for so long tries again; above 0. Default 100.
-        learning: How the choice becomes known: acceptances go to the proposer and it tells all, to the proposer alone, or every acceptance goes to all nodes. One of 'told', 'proposer', 'broadcast'. Default 'told'.
+        stagger_ms: Each proposer waits this much longer than the one before it in the list. Default 0.
+        values: The value that each node proposes, starting with node 1. If empty, each node proposes itself and the chosen node leads. Default ().
+        backoff_ms: Range of the time that an overtaken proposer waits before it retries. With 0 it retries immediately, and with equal ends the wait is fixed. Default (20, 100).
+        round_timeout_ms: How long a proposer waits for answers from a quorum before it retries; above 0. Default 100.
+        learning: How nodes learn the chosen value. Acceptances go to the proposer, which tells everyone, or to the proposer only, or to all nodes. One of 'told', 'proposer', 'broadcast'. Default 'told'.
         prepare_quorum: Which nodes must promise before a proposer may send its value. Default 'majority'.
-        accept_quorum: Which nodes must accept a proposal for its value to be chosen. Each such quorum must share a node with each quorum that promises, unless one of the two says 'unsafe'. Default 'majority'.
-        mutations: Bugs to be put in, by name; see docs/museum.md. Of 'promise_not_persisted', 'proposes_own_value', 'promise_reports_nothing'. Default ().
+        accept_quorum: Which nodes must accept a proposal for its value to be chosen. Every accept quorum must share a node with every prepare quorum, unless one of the two is marked 'unsafe'. Default 'majority'.
+        mutations: Names of the bugs to inject; see docs/museum.md. Of 'promise_not_persisted', 'proposes_own_value', 'promise_reports_nothing'. Default ().
 
     Raises:
         ValueError: An option is unknown or out of range; the message names it.
@@ -732,16 +732,16 @@ class Paxos(Protocol):
 class MultiPaxos(Protocol):
     """Multi-Paxos: leader election by Paxos.
 
-    Needs: crash faults, durable promises and acceptances; time only for liveness.
+    Needs: crash faults, durable promises and acceptances; timing matters only for liveness.
     Cost: 2(n-1) messages and n-1 heartbeats per attempt.
-    Weak where: needs a majority; a node that cannot hear the leader unseats it.
+    Weaknesses: needs a majority; a node that cannot hear the leader unseats it.
 
     Args:
-        nodes: How many members, 1 to 999.
-        failure_timeout_ms: Range of the silence after which a node tries to lead; above the heartbeat interval. Default (150, 300).
+        nodes: The number of members, from 1 to 999.
+        failure_timeout_ms: Range of the time that a node waits to hear from a leader before it runs for election. Should exceed the heartbeat interval. Default (150, 300).
         heartbeat_interval_ms: Time between a leader's heartbeats; above 0, below the failure timeout. Default 50.
-        patience: How a node's silence is chosen: anew each time from the range, or its minimum and one rank_step_ms more for each lower node. One of 'random', 'ranked'. Default 'random'.
-        rank_step_ms: Of ranked patience; above two one-way delays, so that the lowest node is not overtaken. Default 30.
+        patience: How a node chooses its failure timeout: at random from the range each time, or as the minimum plus one rank_step_ms for each lower node. One of 'random', 'ranked'. Default 'random'.
+        rank_step_ms: The extra wait per rank if patience is ranked. Should exceed two one-way delays, so that the lowest node is not overtaken. Default 30.
 
     Raises:
         ValueError: An option is unknown or out of range; the message names it.
@@ -764,15 +764,15 @@ class Viewstamped(Protocol):
 
     Needs: crash faults, never more than a minority down or recovering.
     Cost: (n-1)(n+2) messages per view change.
-    Weak where: a next primary that is down costs a time-out; without durable views a slow message of a view change may undo what was committed.
+    Weaknesses: loses a timeout if the next primary is down; without durable views, a slow view-change message may undo committed operations.
 
     Args:
-        nodes: How many members, 1 to 1000.
+        nodes: The number of members, from 1 to 1000.
         heartbeat_interval_ms: Time between an idle primary's Commits; above 0, below primary_timeout_ms. Default 50.
-        primary_timeout_ms: Silence of the primary after which a node begins a view change. Default 200.
-        view_change_timeout_ms: A view change that takes so long is given up for the next view; above four one-way delays. Default 100.
-        recovery_retry_ms: A recovering node asks again after so long; above 0. Default 50.
-        durable_view: A node's view is on its disk before anybody hears of it, and it recovers into no earlier one. Default False.
+        primary_timeout_ms: How long the primary may be silent before a node starts a view change. Default 200.
+        view_change_timeout_ms: How long a view change may take before a node moves on to the next view. Should exceed four one-way delays. Default 100.
+        recovery_retry_ms: How long a recovering node waits before it retries; above 0. Default 50.
+        durable_view: Whether a node writes its view to disk before announcing it, so that it never recovers into an earlier view. Default False.
 
     Raises:
         ValueError: An option is unknown or out of range; the message names it.
@@ -794,24 +794,24 @@ class Viewstamped(Protocol):
 class Heartbeat(Protocol):
     """Heartbeat election.
 
-    Needs: bounded delay, few losses for the detector's time, no partitions; nfd_s: synchronised clocks.
+    Needs: bounded delay, few losses within the detector's timeout, no partitions; nfd_s: synchronised clocks.
     Cost: n(n-1) heartbeats in each interval; no message for an election.
-    Weak where: two leaders in a partition and at every false alarm; no epoch, so nothing to fence with.
+    Weaknesses: two leaders in a partition and after every false alarm; no epoch to use as a fencing token.
 
     Args:
-        nodes: How many members, 1 to 1000.
-        detector: What judges a peer's silence: a fixed time-out, Chen, Toueg and Aguilera's NFD-S (needs synchronised clocks) or NFD-E, or phi accrual. One of 'fixed', 'nfd_s', 'nfd_e', 'phi'. Default 'fixed'.
+        nodes: The number of members, from 1 to 1000.
+        detector: The failure detector: a fixed timeout, Chen, Toueg and Aguilera's NFD-S (needs synchronised clocks) or NFD-E, or phi accrual. One of 'fixed', 'nfd_s', 'nfd_e', 'phi'. Default 'fixed'.
         heartbeat_interval_ms: Time between a node's heartbeats (eta); above 0. Default 50.
-        timeout_ms: fixed: silence after which a peer is suspected; above the heartbeat interval and the spread of the delay. Default 200.
-        freshness_shift_ms: nfd_s: how long after its sending a heartbeat is due (delta); above the usual delay. Default 150.
-        freshness_margin_ms: nfd_e: how long after its expected arrival a heartbeat is due (alpha). Default 150.
-        arrival_window: nfd_e: arrivals that the expected one is estimated from; 1 to 100000. Default 32.
-        phi_threshold: phi: suspicion level at which a peer is suspected; above 0, at most 1000000. Default 8.
-        phi_window: phi: gaps between arrivals kept; 2 to 100000. Default 200.
-        phi_min_deviation_ms: phi: the gaps' standard deviation is taken for at least this; above 0. Default 10.
-        phi_acceptable_pause_ms: phi: silence that is added to the mean gap, for pauses that are nothing unusual. Default 0.
+        timeout_ms: For 'fixed': how long a peer may be silent before it is suspected. Should exceed the heartbeat interval plus the variation in delay. Default 200.
+        freshness_shift_ms: For 'nfd_s': how long after it is sent a heartbeat is due (delta). Should exceed the usual delay. Default 150.
+        freshness_margin_ms: For 'nfd_e': how long after its expected arrival a heartbeat is due (alpha). Default 150.
+        arrival_window: For 'nfd_e': how many past arrivals are used to predict the next; 1 to 100000. Default 32.
+        phi_threshold: For 'phi': the suspicion level at which a peer is suspected; above 0, at most 1000000. Default 8.
+        phi_window: For 'phi': how many gaps between arrivals are kept; 2 to 100000. Default 200.
+        phi_min_deviation_ms: For 'phi': a lower bound on the standard deviation of the gaps; above 0. Default 10.
+        phi_acceptable_pause_ms: For 'phi': time added to the mean gap to tolerate ordinary pauses. Default 0.
         prefers: Which of the trusted nodes leads. One of 'lowest', 'highest'. Default 'lowest'.
-        partition_handling: What a node does that trusts no more than half of all nodes, itself included: it goes on, or has no leader until it trusts more. One of 'ignore', 'pause_minority'. Default 'ignore'.
+        partition_handling: What a node does if it trusts at most half of all nodes, including itself. It either carries on, or has no leader until it trusts more. One of 'ignore', 'pause_minority'. Default 'ignore'.
 
     Raises:
         ValueError: An option is unknown or out of range; the message names it.
@@ -841,18 +841,18 @@ class Swim(Protocol):
     """SWIM membership, lowest member leads.
 
     Needs: crash faults; most probes answered in time; durable incarnations.
-    Cost: 2 messages for each node in each period, whatever n; no message for an election.
-    Weak where: views differ for a while; two leaders in a partition; no epoch.
+    Cost: 2 messages per node and period, regardless of n; no message for an election.
+    Weaknesses: views differ for a while; two leaders in a partition; no epoch.
 
     Args:
-        nodes: How many members, 1 to 1000.
-        period_ms: Protocol period: each node probes one other in it; above ping_timeout_ms and four one-way delays. Default 200.
-        ping_timeout_ms: Wait for an ACK before proxies are asked; above two one-way delays. Default 50.
-        proxies: How many are asked (k); 0: nobody is. Default 3.
-        suspicion_timeout_ms: How long a suspect may refute it before it is taken for dead; 0: not at all, as without the suspicion mechanism. Default 600.
-        retransmissions: Each update is sent so many times ceil(log2(n + 1)) (lambda); at least 1. Default 3.
-        updates_per_message: Updates on one message; 1 to 1000. Default 6.
-        round_robin: Targets come in a random order, each once in a round (section 4.3); False: each is drawn anew (3.1). Default True.
+        nodes: The number of members, from 1 to 1000.
+        period_ms: The protocol period, in which each node probes one other node. Should exceed ping_timeout_ms plus four one-way delays. Default 200.
+        ping_timeout_ms: How long a node waits for an ACK before it asks proxies. Should exceed two one-way delays. Default 50.
+        proxies: How many proxies are asked to ping a silent node (k); may be 0. Default 3.
+        suspicion_timeout_ms: How long a suspect has to refute the suspicion before it is declared dead. 0 turns the suspicion mechanism off. Default 600.
+        retransmissions: The factor lambda; at least 1. Each update is sent lambda * ceil(log2(n + 1)) times. Default 3.
+        updates_per_message: How many updates a message can carry; 1 to 1000. Default 6.
+        round_robin: Whether a node probes each target once per round, in random order (section 4.3). If False, it draws each target independently (3.1). Default True.
 
     Raises:
         ValueError: An option is unknown or out of range; the message names it.
@@ -877,14 +877,14 @@ class Omega(Protocol):
     """Omega, communication-efficient.
 
     Needs: one live node whose messages become timely, fair lossy links, durable counts.
-    Cost: settled: n-1 ALIVE in each interval, all from the leader.
-    Weak where: two leaders in a partition and while it settles; no epoch.
+    Cost: n-1 ALIVE per interval once stable, all from the leader.
+    Weaknesses: two leaders in a partition and while it settles; no epoch.
 
     Args:
-        nodes: How many members, 1 to 1000.
+        nodes: The number of members, from 1 to 1000.
         heartbeat_interval_ms: Time between a leader's ALIVE messages (eta); above 0. Default 50.
-        timeout_ms: First time-out for a peer; above the heartbeat interval, and better above that and the spread of the delay. Default 150.
-        timeout_increment_ms: By how much a time-out grows each time that it ran out; above 0. Default 10.
+        timeout_ms: The initial timeout for a peer. Should exceed the heartbeat interval, ideally by more than the variation in delay. Default 150.
+        timeout_increment_ms: How much a timeout grows each time it expires; above 0. Default 10.
 
     Raises:
         ValueError: An option is unknown or out of range; the message names it.

@@ -287,13 +287,13 @@ TEST_CASE("liveness: what is declared to be an epoch and is none is told of",
     const auto [rules, space, result] = ask_for_leader<Stubborn>(in_the_fourth, 1, {});
     CHECK_FALSE(result.counterexample);
     CHECK(failure_of(result) ==
-          "stubborn: what it declares to be epochs (is_epoch) are none: a run found with it cannot be "
-          "repeated in true epochs");
+          "stubborn: the fields declared by is_epoch do not behave like epochs: a run that was "
+          "found cannot be replayed with the actual epochs");
     StubbornOptions parity;
     parity.every_second = true;  // a handler that is run again in a higher epoch does something else
     CHECK(failure_of(ask_for_leader<Stubborn>(parity, 1, {}).result) ==
-          "stubborn: what it declares to be epochs (is_epoch) are none: node 1 does something else "
-          "when all of them are greater");
+          "stubborn: the fields declared by is_epoch do not behave like epochs: node 1 acts "
+          "differently when all of them are increased");
     StubbornOptions second;
     second.leads_in = 2;  // the goal itself depends on the number
     CHECK(failure_of(ask_for_leader<Stubborn>(second, 1, {}).result).find("a leader: depends") == 0);

@@ -185,7 +185,7 @@ TEST_CASE("distribution: bad values are refused by name", "[core][distribution][
                       contains("delay_ms.kind") && contains("'gaussian'") && contains("lognormal"));
     CHECK_THROWS_WITH(read(Value::Dict{{"kind", "exponential"}}), contains("delay_ms.mean_ms"));
     CHECK_THROWS_WITH(read(Value::Dict{{"kind", "constant"}, {"ms", 1}, {"mean_ms", 2}}),
-                      contains("delay_ms.mean_ms") && contains("not known"));
+                      contains("delay_ms.mean_ms") && contains("is unknown"));
     CHECK_THROWS_WITH(read(Value::Dict{{"kind", "pareto"}, {"scale_ms", 1}, {"shape", 0}}),
                       contains("delay_ms.shape") && contains("above 0"));
     CHECK_THROWS_WITH(read(Value::Dict{{"kind", "uniform"}, {"min_ms", 3}, {"max_ms", 2}}),

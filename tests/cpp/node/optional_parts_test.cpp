@@ -300,7 +300,7 @@ TEST_CASE("peer timers: a detector suspects the peer that fell silent, and no ot
     for (const TraceRow& row : s.rows(RowKind::timer)) {
         REQUIRE(row.peer == (row.timer == 0 ? 1U : no_node));
     }
-    CHECK(told(s, "node 3: its suspect timer about node 1 expires"));
+    CHECK(told(s, "node 3: its suspect timer for node 1 expires"));
     CHECK(told(s, "node 3: its beat timer expires"));
 }
 
@@ -340,7 +340,8 @@ TEST_CASE("peer timers: fire needs the peer, and refuses what is not there", "[n
     CHECK_THROWS_WITH(s.act(fire("suspect", 3)), contains("about 3 is not armed at node 1"));
     CHECK_THROWS_WITH(s.act(fire("suspect", 1)), contains("not armed"));
     CHECK_THROWS_WITH(s.fire(1, "suspect"), contains("fire.about=None") && contains("each peer"));
-    CHECK_THROWS_WITH(s.act(fire("beat", 2)), contains("fire.about=2") && contains("about nobody"));
+    CHECK_THROWS_WITH(s.act(fire("beat", 2)),
+                      contains("fire.about=2") && contains("does not belong to a peer"));
     CHECK_THROWS_WITH(s.act(fire("suspect", 4)), contains("fire.about=4"));
     CHECK(s->fingerprint() == before);
 }
@@ -355,7 +356,7 @@ TEST_CASE("peer timers: what runs out in a pause waits, and lapses if it was set
     s.resume(3);  // held: signs of life of node 2, and timers about both; node 2's come first
     s.for_ms(5);
     CHECK(s.field(3, "memory.suspected") == Value(List{1}));
-    CHECK(told(s, "node 3: its suspect timer about node 1 waits"));
+    CHECK(told(s, "node 3: its suspect timer for node 1 is queued"));
     const auto lapses = s.rows(RowKind::lapse);
     CHECK(std::any_of(lapses.begin(), lapses.end(), [](const TraceRow& row) { return row.peer == 2; }));
 }

@@ -270,9 +270,10 @@ TEST_CASE("lease: bad options are refused", "[lease][format]") {
     refused(Dict{{"retry_interval_ms", 0}}, "retry_interval_ms=0.0: must be above 0");
     refused(Dict{{"drift_bound_ppm", 500'000}},
             "drift_bound_ppm=500000: must be from 0 to below 500000");
-    refused(Dict{{"lease_ttl_ms", 50}, {"drift_bound_ppm", 0}},
-            "renew_interval_ms=50.0: must be below what a holder believes in of lease_ttl_ms, "
-            "50.0 ms");
+    refused(
+        Dict{{"lease_ttl_ms", 50}, {"drift_bound_ppm", 0}},
+        "renew_interval_ms=50.0: must be below the part of lease_ttl_ms that a holder relies on, "
+        "50.0 ms");
 }
 
 // --- clocks that drift --------------------------------------------------------------------------

@@ -280,7 +280,7 @@ TEST_CASE("waiting: pending lists what waits, and why", "[sim][waiting][pending]
                                   "waiting VoteRequest at 3, sender_paused"});
         const auto pending = s->pending();
         const auto& held = pending[pending.size() - 3];
-        CHECK_THROWS_WITH(s.touch("drop", held.message), contains("waits its turn"));
+        CHECK_THROWS_WITH(s.touch("drop", held.message), contains("it is queued"));
         CHECK_THROWS_WITH(s.touch("deliver", pending.back().message), contains("paused"));
     }
     SECTION("at a node that writes") {
