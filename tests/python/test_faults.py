@@ -241,7 +241,7 @@ def test_pending_tells_what_waits_and_why() -> None:
     assert "waits='paused'" in repr(held[0])
     assert all(e.waits == "" for e in cluster.pending if e.kind != "waiting")
     for refused in (cluster.drop, cluster.deliver, cluster.duplicate, cluster.peek):
-        with pytest.raises(ValueError, match="cannot happen out of turn"):
+        with pytest.raises(ValueError, match="must wait its turn"):
             refused(held[0])
     with pytest.raises(ValueError, match=rf"arrived at node {other}, where it is queued"):
         cluster.drop(held[0].message)

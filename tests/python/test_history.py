@@ -390,7 +390,7 @@ def test_peek_tells_what_will_happen_and_changes_nothing() -> None:
 
 def test_peek_of_a_message_a_timer_and_an_action() -> None:
     cluster = el.Cluster(el.Raft(3), seed=5)
-    with pytest.raises(ValueError, match="cannot happen out of turn"):
+    with pytest.raises(ValueError, match="must wait its turn"):
         cluster.peek(cluster.pending[1])
     assert cluster.peek(cluster.pending[0]) == cluster.peek()
     assert cluster.peek()[0].endswith("node 1 starts")

@@ -417,7 +417,7 @@ class Cluster(Interventions, _core.Cluster):
             elif action == self.pending[0]:
                 action = None
             else:
-                raise ValueError(f"action={action!r}: cannot happen out of turn")
+                raise ValueError(f"action={action!r}: must wait its turn")
         trace = self.peek_trace(None if action is None else _checked_action(action))
         return [trace.line(row) for row in range(len(trace))]
 
