@@ -10,6 +10,8 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
+from electionlab.cluster.protocols import epoch_word
+
 if TYPE_CHECKING:
     from electionlab.cluster.cluster import Cluster
     from electionlab.cluster.trace import Trace
@@ -158,7 +160,7 @@ def outcome_lines(cluster: Cluster) -> list[str]:
     """The outcome in sentences."""
     outcome = outcome_of(cluster)
     leader, epoch = outcome["leader"], outcome["epoch"]
-    word = "term" if cluster.protocol.name in ("raft", "raft_at_work") else "epoch"
+    word = epoch_word(cluster.protocol.name)
     if leader is None:
         why = outcome["why_no_leader"]
         lines = [f"No leader at {cluster.now:.3f} ms" + (f": {why}" if why else "")]
@@ -179,11 +181,11 @@ def outcome_lines(cluster: Cluster) -> list[str]:
     return lines + [_broken(violation, word) for violation in outcome["violations"]]
 
 
-def _broken(violation: Mapping[str, Any], epoch_word: str) -> str:
+def _broken(violation: Mapping[str, Any], word: str) -> str:
     nodes = f"node {violation['node']}"
     if violation["other"]:
         nodes = f"nodes {violation['node']} and {violation['other']}"
-    epoch = f", {epoch_word} {violation['epoch']}" if violation["epoch"] else ""
+    epoch = f", {word} {violation['epoch']}" if violation["epoch"] else ""
     return f"BROKEN: {violation['invariant']}, {nodes}{epoch}, at {violation['at_ms']:.3f} ms"
 
 

@@ -363,7 +363,7 @@ def soak(
     Args:
         protocol: What runs; or a function of the number of nodes that makes it: clusters then have
             2 to 7.
-        faults: Storms go on until so many have taken effect.
+        faults: Keep running until this many faults have taken effect.
         kinds: Which, of `electionlab.studies.storm.KINDS`; None: all but those that the page of
             the protocol excludes, such as the loss of a disk that votes are on.
         one_leader_at_a_time: Two nodes that act as leader at one instant are a failure, too.
