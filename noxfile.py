@@ -76,6 +76,12 @@ def generated(session: nox.Session) -> None:
 
 
 @task
+def wasm(session: nox.Session) -> None:
+    """Build the engine as WebAssembly for saved pages; commit the result."""
+    run(session, PYTHON, "dev/wasm.py", *session.posargs)
+
+
+@task
 def site(session: nox.Session) -> None:
     """Build the documentation as a site."""
     run(session, PYTHON, "dev/site.py", *session.posargs)

@@ -25,6 +25,7 @@ CPP_ROOMS: dict[str, set[str]] = {
     "sim": {"core", "node"},
     "check": {"core", "node", "sim"},
     "sweep": {"core", "node", "sim"},
+    "debugger": {"core", "node", "sim"},
     "catalog": {
         "core", "node", "detectors", "services", "protocols", "sim", "check", "sweep",
     },

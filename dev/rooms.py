@@ -30,6 +30,7 @@ WORDS = {
     "cluster": "run it, break it, go back",
     "bindings": "Python meets the engine",
     "catalog": "each protocol, ready to run",
+    "debugger": "branches and snapshots",
     "check": "every order of events",
     "sweep": "trials, seeds, threads",
     "sim": "clock, network, faults, trace",

@@ -111,6 +111,8 @@ if has_task python || has_task lint; then
 fi
 if has_task python; then
     setup_browser
+    # A test rebuilds the WebAssembly engine. The package brings node only if there is none.
+    command -v em++ >/dev/null || apt_install emscripten
     # One test counts instructions with it, and is skipped, saying so, where it cannot be had.
     command -v valgrind >/dev/null || (apt_install valgrind) || say "valgrind: not installed"
     wait_real_servers

@@ -5,11 +5,11 @@
 #include <pybind11/typing.h>
 
 #include <algorithm>
-#include <mutex>
 #include <optional>
 #include <utility>
 #include <variant>
 
+#include "busy.h"
 #include "convert.h"
 #include "electionlab/catalog/catalog.h"
 #include "electionlab/core/errors.h"
@@ -19,76 +19,6 @@
 #include "stretch.h"
 
 namespace py = pybind11;
-
-namespace electionlab {
-namespace {
-
-// While a call is in progress a cluster is in between: another thread, or a handler of its own
-// protocol, must not touch it. An observer may: it is called between two events.
-class Busy {
-public:
-    explicit Busy(Cluster& cluster, Cluster::Use use = Cluster::Use::inside_event)
-        : cluster_(cluster), before_(claim(cluster, use)) {}
-    ~Busy() { cluster_.use = before_; }
-    Busy(const Busy&) = delete;
-    Busy& operator=(const Busy&) = delete;
-
-private:
-    static Cluster::Use claim(Cluster& cluster, Cluster::Use use) {
-#ifdef Py_GIL_DISABLED
-        // Two threads may have come past `load` below at the same moment.
-        static std::mutex claims;
-        const std::scoped_lock lock(claims);
-        if (use == Cluster::Use::inside_event && cluster.use == use) {
-            invalid("cluster", "a running cluster", "another thread is running it");
-        }
-#endif
-        return std::exchange(cluster.use, use);
-    }
-
-    Cluster& cluster_;
-    Cluster::Use before_;
-};
-
-}  // namespace
-}  // namespace electionlab
-
-namespace pybind11::detail {
-
-// Every call from Python to a cluster comes through here. pybind11 would make up an object for one
-// whose __init__ has not run, or failed.
-template <>
-struct type_caster<electionlab::Cluster> : type_caster_base<electionlab::Cluster> {
-    bool load(handle source, bool convert) {
-        static PyTypeObject* const cluster_type = reinterpret_cast<PyTypeObject*>(
-            get_type_handle(typeid(electionlab::Cluster), true).ptr());
-        auto* const object = reinterpret_cast<instance*>(source.ptr());
-        const bool is_cluster = source && PyObject_TypeCheck(source.ptr(), cluster_type);
-        if (is_cluster && object->simple_layout && object->simple_holder_constructed) {
-            value = object->simple_value_holder[0];  // the usual one, without looking types up
-        } else if (is_cluster) {
-            for (const auto& part : values_and_holders(object)) {
-                if (!part.holder_constructed()) {
-                    electionlab::invalid("cluster", "an uninitialised cluster",
-                                         "its __init__ has not run, or has failed; call "
-                                         "super().__init__(...) before anything else");
-                }
-            }
-        }
-        if (value == nullptr && !type_caster_base<electionlab::Cluster>::load(source, convert)) {
-            return false;
-        }
-        using electionlab::Cluster;
-        if (value != nullptr && static_cast<Cluster*>(value)->use == Cluster::Use::inside_event) {
-            electionlab::invalid(
-                "cluster", "a running cluster",
-                "another thread is running it, or one of its own protocol's handlers called it");
-        }
-        return true;
-    }
-};
-
-}  // namespace pybind11::detail
 
 namespace electionlab::bindings {
 
@@ -231,34 +161,12 @@ Trace trace_copy(const Cluster& cluster) {
 }
 
 py::list journal_list(const Cluster& cluster) {
-    py::list list;
-    for (const JournalEntry& entry : cluster.journal()) {
-        py::dict item;
-        item["after"] = entry.after_step;
-        item["at_ns"] = entry.at.ns;
-        if (entry.action) {
-            item["do"] = to_python(entry.action->to_value());
-        }
-        list.append(std::move(item));
-    }
-    return list;
+    return to_python(journal_to_value(cluster.journal()));
 }
 
 void replay(Cluster& cluster, const py::list& journal, std::int64_t last, std::int64_t end_ns,
             const py::object& between) {
-    std::vector<JournalEntry> entries;
-    for (const py::handle item : journal) {
-        const Value value = from_python(item, "journal");
-        Reader in(value, "journal");
-        JournalEntry entry;
-        entry.after_step = in.integer("after", 0, 0, INT64_MAX);
-        entry.at = Instant{in.integer("at_ns", 0, 0, INT64_MAX)};
-        if (in.has("do")) {
-            entry.action = std::make_shared<const Action>(action_from_value(in.take("do"), cluster.scope()));
-        }
-        in.finish();
-        entries.push_back(std::move(entry));
-    }
+    const auto entries = journal_from_value(from_python(journal, "journal"), cluster.scope());
     const Busy busy(cluster);
     Stretch stretch;
     cluster.replay(entries, last, Instant{end_ns}, [&] {

@@ -3,8 +3,6 @@
 #include <pybind11/pybind11.h>
 #include <pybind11/stl.h>
 
-#include <cstdio>
-
 #include "convert.h"
 #include "electionlab/sim/action.h"
 #include "module.h"
@@ -72,12 +70,14 @@ void bind_trace(py::module_& m) {
             "line", [](const Trace& t, py::ssize_t i) { return t.line(row_at(t, i)); },
             py::arg("row"), "A row as one readable line.")
         .def(
-            "hash",
-            [](const Trace& t) {
-                char text[17];
-                std::snprintf(text, sizeof text, "%016llx", static_cast<unsigned long long>(t.hash()));
-                return std::string(text);
-            },
+            "entry", [](const Trace& t, py::ssize_t i) { return to_python(t.entry(row_at(t, i))); },
+            py::arg("row"), "A row as a dictionary, with names instead of numbers.")
+        .def(
+            "json",
+            [](const Trace& t, py::ssize_t i) { return Value(t.entry(row_at(t, i))).to_json(); },
+            py::arg("row"), "A row as a line of a trace file.")
+        .def(
+            "hash", &Trace::hash_text,
             "A hash of all rows, as 16 hexadecimal digits. Equal runs have equal hashes on every "
             "machine.");
     m.attr("row_kinds") = names_of<RowKind>();

@@ -15,5 +15,6 @@ PYBIND11_MODULE(_core, m, py::mod_gil_not_used()) {
     b::bind_trials(m);
     b::bind_math(m);
     b::bind_scenario(m);
+    b::bind_session(m);
     b::bind_values(m);
 }

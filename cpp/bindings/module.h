@@ -15,6 +15,7 @@ void bind_cluster(pybind11::module_& m);
 void bind_trials(pybind11::module_& m);
 void bind_math(pybind11::module_& m);
 void bind_scenario(pybind11::module_& m);
+void bind_session(pybind11::module_& m);
 void bind_values(pybind11::module_& m);
 
 /// An event as Python sees it: names are looked up when they are asked for.

@@ -15,6 +15,7 @@ from docutils import nodes
 from sphinx import addnodes
 
 import electionlab as el
+from electionlab.look.debugger import write_runs
 
 ROOT = Path(__file__).resolve().parents[2]
 
@@ -66,22 +67,18 @@ def one_signature(
 
 
 def run_of(name: str) -> el.Cluster:
-    """An election, and, where another leader can follow, its crash and the next one."""
+    """A first election. The page is live, so the reader takes over from there."""
     cluster = el.Cluster(el.make_protocol(name, 5), seed=7)
     cluster.run_until_leader(agreed=True)
-    if cluster.protocol.about["fails_over"]:
-        cluster.run_for(100)
-        cluster.crash("leader")
-        cluster.run_until_leader(agreed=True)
     return cluster
 
 
 def add_runs(app: Any) -> None:
-    """Writes a page that plays such a run for each protocol."""
-    runs = Path(app.outdir) / "runs"
-    runs.mkdir(parents=True, exist_ok=True)
-    for name in el.PROTOCOLS:
-        run_of(name).trace.to_html(runs / f"{name}.html")
+    """Writes one page with the runs of all protocols, so that they share one engine."""
+    folder = Path(app.outdir) / "runs"
+    folder.mkdir(parents=True, exist_ok=True)
+    runs = {name: run_of(name).trace for name in el.PROTOCOLS}
+    write_runs(folder / "protocols.html", "A live election", runs)
 
 
 def prepare(app: Any, page: str, source: list[str]) -> None:
@@ -110,7 +107,7 @@ def show_run(app: Any, page: str, source: list[str]) -> None:
     if folder == "docs/protocols" and name in el.PROTOCOLS:
         title, _, rest = source[0].partition("\n")
         frame = (
-            f'<iframe class="run" src="../../runs/{name}.html" '
+            f'<iframe class="run" src="../../runs/protocols.html#run={name}" '
             f'title="An election that you can play, and a leader that you can crash"></iframe>'
         )
         source[0] = f"{title}\n\n```{{raw}} html\n{frame}\n```\n{rest}"

@@ -7,7 +7,7 @@ import collections.abc
 import numpy
 import numpy.typing
 import typing
-__all__: list[str] = ['CheckReport', 'Cluster', 'Event', 'PendingEvent', 'Trace', 'action_kinds', 'catalog', 'catalog_at_work', 'check_distribution', 'check_link', 'check_machine', 'check_options', 'check_resource', 'closest', 'copy_plain', 'deviations_of_phi', 'draw_distribution', 'drop_reasons', 'is_quorum', 'load_protocol', 'max_nodes', 'option_warnings', 'phi_of_deviations', 'roles', 'row_kinds', 'run_scenario', 'run_trials', 'seed_that_draws', 'trial_measures', 'watch_detector']
+__all__: list[str] = ['CheckReport', 'Cluster', 'Event', 'PendingEvent', 'Session', 'Trace', 'action_kinds', 'catalog', 'catalog_at_work', 'check_distribution', 'check_link', 'check_machine', 'check_options', 'check_resource', 'closest', 'copy_plain', 'deviations_of_phi', 'draw_distribution', 'drop_reasons', 'is_quorum', 'load_protocol', 'make_session', 'max_nodes', 'option_warnings', 'phi_of_deviations', 'roles', 'row_kinds', 'run_scenario', 'run_trials', 'seed_that_draws', 'session_actions', 'trial_measures', 'watch_detector']
 class CheckReport:
     """
     A check that has ended; see electionlab.check.
@@ -52,9 +52,17 @@ class Trace:
         """
         All columns by name, as read-only NumPy arrays over the trace's own memory.
         """
+    def entry(self, row: typing.SupportsInt | typing.SupportsIndex) -> typing.Any:
+        """
+        A row as a dictionary, with names instead of numbers.
+        """
     def hash(self) -> str:
         """
         A hash of all rows, as 16 hexadecimal digits. Equal runs have equal hashes on every machine.
+        """
+    def json(self, row: typing.SupportsInt | typing.SupportsIndex) -> str:
+        """
+        A row as a line of a trace file.
         """
     def line(self, row: typing.SupportsInt | typing.SupportsIndex) -> str:
         """
@@ -410,6 +418,23 @@ class Cluster:
         """
         Why the live nodes do not agree on the leader; empty if they do.
         """
+class Session:
+    """
+    The debugger's session. Use electionlab.look.debugger.Session instead.
+    """
+    def answer(self, request: dict[str, typing.Any]) -> typing.Any:
+        """
+        Carries out a request of the page.
+        """
+    def clusters(self) -> list[typing.Any]:
+        """
+        The cluster of each branch.
+        """
+    @property
+    def current(self) -> int:
+        """
+        The index of the current branch.
+        """
 def catalog() -> list[typing.Any]:
     """
     Every protocol of the engine as a dictionary: name, title, source, assumptions, cost, weaknesses, clock, epochs, majority, fails_over, max_nodes, messages, commands, timers, peer_timers, disk, memory, options, promises, properties.
@@ -465,6 +490,10 @@ def load_protocol(path: str) -> tuple[str, typing.Any]:
     """
     Loads the protocol in a library. Returns the engine's name for this build and a dictionary as in `catalog`. See electionlab.load_protocol.
     """
+def make_session(cluster: typing.Any, options: dict[str, typing.Any]) -> Session:
+    """
+    Starts a session on an electionlab.Cluster that records.
+    """
 def option_warnings(protocol: str, nodes: typing.SupportsInt | typing.SupportsIndex, options: dict[str, typing.Any]) -> list[str]:
     """
     Warnings about options that are allowed but risky, one sentence each.
@@ -509,4 +538,5 @@ drop_reasons: list[typing.Any] = ['', 'loss', 'cut', 'receiver_down', 'sender_cr
 max_nodes: int = 10000
 roles: list[typing.Any] = ['follower', 'candidate', 'leader', 'down', 'paused', 'service']
 row_kinds: list[typing.Any] = ['start', 'deliver', 'drop', 'timer', 'send', 'view', 'write', 'note', 'violation', 'action', 'leader', 'wait', 'lapse']
+session_actions: list[typing.Any] = ['command', 'crash', 'cut', 'delay', 'deliver', 'drop', 'duplicate', 'fire', 'heal', 'isolate', 'mend', 'partition', 'pause', 'restart', 'resume', 'send', 'set_clock', 'set_disk', 'set_link', 'set_state', 'set_timer', 'slow', 'start', 'tick']
 trial_measures: list[typing.Any] = ['from_ms', 'detection_ms', 'elected_ms', 'followed_ms', 'agreed_ms', 'ended_ms', 'no_leader_ms', 'no_majority_leader_ms', 'no_agreed_leader_ms', 'no_connected_leader_ms', 'split_brain_ms', 'candidacies', 'rounds', 'split_votes', 'leaderships', 'leader_changes', 'false_elections', 'messages', 'events', 'measured', 'censored', 'violated']

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import base64
+import gzip
 import json
 import re
-import zlib
 from pathlib import Path
 from typing import Any
 
@@ -14,7 +14,6 @@ from support import ENGINE
 
 import electionlab as el
 from electionlab.look.debugger import Session, html_of
-from electionlab.look.debugger.snapshot import difference, snapshot
 
 HOSTILE = [
     "</script><script>alert(1)</script>",
@@ -100,11 +99,11 @@ def test_two_branches_are_told_apart_since_they_parted() -> None:
     parted = s.cluster.events
     ask(s, "fork")
     ask(s, "act", actions=[{"action": "cut", "from": [1], "to": [2], "both_ways": True}])
-    s.branches[0].cluster.run(max_events=3)
-    ask(s, "advance", to_ms=s.branches[0].cluster.now)
+    s.branches[0].run(max_events=3)
+    ask(s, "advance", to_ms=s.branches[0].now)
     since = ask(s, "compare", branch=0)["since"]
     assert since["here"]["rows"][0]["action"] == "cut"
-    there = s.branches[0].cluster.trace
+    there = s.branches[0].trace
     assert [row["line"] for row in since["there"]["rows"]] == [
         there.line(i) for i in range(len(there)) if there.row(i)["step"] > parted
     ]
@@ -149,7 +148,7 @@ def test_a_fork_ends_here_and_goes_its_own_way() -> None:
     ask(s, "step")
     reply = ask(s, "act", actions=[{"action": "pause", "node": 1}])
     assert [b["last"] for b in reply["branches"]] == [end, 5]
-    assert s.branches[0].cluster.last_event == end
+    assert s.branches[0].last_event == end
 
 
 def test_time_passes_over_what_is_recorded_first_and_then_goes_on() -> None:
@@ -216,6 +215,25 @@ def test_what_was_done_can_be_taken_back(recorded: bool) -> None:
     assert (again["states"], again["rows"]) == (future["states"], future["rows"])
 
 
+def test_a_second_undo_does_not_bring_back_the_first_crash() -> None:
+    s = session()
+    future = ask(s, "film", event=8)
+    for node in (2, 3):
+        ask(s, "act", event=8, at_ms=0, actions=[{"action": "crash", "node": node}])
+        ask(s, "undo", event=8)
+        assert ask(s, "film", event=8) == future
+
+
+def test_observers_see_each_new_event_once_and_cannot_reenter() -> None:
+    s = session()
+    seen = []
+    s.cluster.observe(lambda event: seen.append((event.step, "error" in s.answer({"do": "fork"}))))
+    ask(s, "film", event=0)
+    ask(s, "run_to", what="leader")
+    ask(s, "act", actions=[{"action": "crash", "node": 1}])
+    assert seen == [(step, True) for step in range(1, s.cluster.events + 1)]
+
+
 def test_a_search_that_finds_nothing_leaves_the_run_where_it_is() -> None:
     s = session()
     ask(s, "run_to", what="leader")
@@ -241,7 +259,7 @@ def test_notices_what_is_done_from_python() -> None:
         ({"do": "seek", "event": 99}, "event=99: must be"),
         ({"do": "seek", "event": "1"}, "event='1': must be"),
         ({"do": "switch", "branch": 1}, "branch=1: must be"),
-        ({"do": "act", "actions": [{"action": "plan"}]}, "must be one of command"),
+        ({"do": "act", "actions": [{"action": "plan"}]}, "must be one of 'command'"),
         ({"do": "act", "actions": "crash"}, "actions: must be a list"),
         ({"do": "act", "actions": [{"action": "crash", "node": 9}]}, "node"),
         ({"do": "act", "actions": [{"action": "drop", "message": 77}]}, "77"),
@@ -304,7 +322,7 @@ def test_a_counterexample_opens_at_its_start_and_nothing_comes_by_itself_after_i
 def data_of(page: str) -> list[str]:
     found = re.search(r'data-title="[^"]*">([^<]*)<', page)
     assert found
-    return zlib.decompress(base64.b64decode(found[1])).decode().split("\n")
+    return gzip.decompress(base64.b64decode(found[1])).decode().split("\n")
 
 
 def patched(before: dict[str, Any], change: dict[str, Any]) -> dict[str, Any]:
@@ -325,22 +343,12 @@ def test_the_file_has_every_state_and_the_trace_itself(protocol: Any, tmp_path: 
     rows, events = len(trace), cluster.events
     states = [json.loads(line) for line in lines[1 + rows : 2 + rows + events]]
     state: dict[str, Any] = {}
+    live = Session(cluster)
     for event, line in enumerate(states):
         state = line if event % 128 == 0 else patched(state, line)
-        cluster.seek(event)
-        assert state == json.loads(json.dumps(snapshot(cluster)))
-    trace.save(tmp_path / "run.jsonl")
-    given = "\n".join(lines[2 + rows + events :]) + "\n"
-    assert given == (tmp_path / "run.jsonl").read_text(encoding="utf-8")
-
-
-def test_a_difference_turns_one_tree_into_another() -> None:
-    before = {"a": 1, "b": {"c": 1, "d": {}}, "e": [1], "f": {}}
-    after = {"a": None, "b": {"d": {"x": 0}}, "e": [1], "g": {"h": 2}}
-    change = difference(before, after)
-    assert patched(before, change) == after
-    assert "e" not in change["="]
-    assert difference(after, after) == {}
+        assert state == ask(live, "seek", event=event)["snapshot"]
+        assert [n["role"] for n in state["nodes"].values()] == [n.role for n in cluster.nodes]
+    assert lines[2 + rows + events : -1] == list(trace.file_lines())[:-1]
 
 
 class Talker(el.UserProtocol):
@@ -372,8 +380,8 @@ class Talker(el.UserProtocol):
 def test_hostile_names_cannot_leave_their_place_in_the_file(text: str) -> None:
     cluster = el.Cluster(Talker(text), seed=1)
     cluster.run_for(20)
-    page = html_of(cluster.trace, title=text, bookmarks=[{"branch": 0, "event": 1, "label": text}])
-    plain = html_of(el.Cluster(el.Raft(3), seed=1).trace)
+    page = html_of(cluster.trace, title=text, bookmarks={text: 1})
+    plain = html_of(el.Cluster(Talker("plain"), seed=1).trace)
     for sign in ("<script", "</script", "<svg", "<img", "<!--", "]]>"):
         assert page.count(sign) == plain.count(sign), sign
     assert "default-src 'none'" in page

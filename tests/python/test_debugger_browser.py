@@ -96,7 +96,7 @@ def test_the_widget_drives_the_cluster_of_a_notebook(browser: Any, tmp_path: Pat
         wait_for_event(page, 8)
         assert "down" in str(page.get_attribute("[data-node='5']", "aria-label"))
         page.select_option("[data-do=compare]", index=1)  # what had followed was kept
-        page.wait_for_selector(".el-beside >> text=The branches part after event 7")
+        page.wait_for_selector(".el-beside >> text=The branches diverge after event 7")
         watched.picture("notebook-branches")
 
         run_cell(page, 1)
@@ -105,7 +105,7 @@ def test_the_widget_drives_the_cluster_of_a_notebook(browser: Any, tmp_path: Pat
         assert "'down'" in said, said
         assert "['crash']" in said, said
 
-        page.fill('[aria-label="bookmark\'s name"]', "five is down")
+        page.fill('[aria-label="bookmark name"]', "five is down")
         page.keyboard.press("Tab")
         page.keyboard.press("Enter")
         page.wait_for_selector(".el-bookmark >> text=five is down")
@@ -256,7 +256,7 @@ def test_a_line_across_links_parts_the_network_and_branches_stand_side_by_side(
         now = session.cluster.now
 
         page.select_option("[data-do=compare]", index=1)
-        page.wait_for_selector(f".el-beside >> text=The branches part after event {start}")
+        page.wait_for_selector(f".el-beside >> text=The branches diverge after event {start}")
         assert "network" in page.inner_text(".el-differences")
         log = page.inner_text("[data-since=here]")
         assert "partition" in log
@@ -280,7 +280,7 @@ def test_a_line_across_links_parts_the_network_and_branches_stand_side_by_side(
         assert session.cluster.journal()[-1]["do"]["action"] == "cut"
         page.click("[data-do=heal]")
         page.wait_for_selector("[data-key^=cut]", state="detached")
-        page.fill("[aria-label^='groups to part']", "1 | 2 3 4 5")
+        page.fill("[aria-label^='groups of the partition']", "1 | 2 3 4 5")
         page.keyboard.press("Enter")
         page.wait_for_selector("[data-key='cut 1 2']", state="attached")
         assert cuts() == {(1, n) for n in range(2, 6)}
@@ -358,7 +358,9 @@ def test_what_a_service_holds_is_drawn(browser: Any, name: str) -> None:
             rows = page.locator("[data-held=znodes] .el-held-row").count()
             assert rows == len(disk["service"]["znodes"])
         elif "store" in disk:
-            first = page.locator("[data-held=keys] .el-held-row", has_text="the oldest: leads")
+            first = page.locator(
+                "[data-held=keys] .el-held-row", has_text="the oldest, so it leads"
+            )
             assert f"= {cluster.leader}" in first.inner_text()
         else:
             assert owners == [f"node {cluster.leader}"]
@@ -457,7 +459,7 @@ def run_of(protocol: Any, path: Path, **options: Any) -> el.Cluster:
     return cluster
 
 
-def test_the_file_replays_a_run_from_disk(browser: Any, tmp_path: Path) -> None:
+def test_without_webassembly_the_file_is_a_replay(browser: Any, tmp_path: Path) -> None:
     path = tmp_path / "run.html"
     cluster = run_of(el.Raft(nodes=5), path)
     trace = cluster.trace
@@ -465,8 +467,9 @@ def test_the_file_replays_a_run_from_disk(browser: Any, tmp_path: Path) -> None:
     leaders = [row["step"] for row in map(trace.row, range(len(trace))) if row["kind"] == "leader"]
     with Watched(browser) as watched:
         page = watched.page
+        page.add_init_script("delete globalThis.WebAssembly")
         page.goto(path.as_uri())
-        page.wait_for_selector("[data-node='5']")
+        page.wait_for_selector("text=is a replay, because this browser cannot run")
         assert event_of(page) == 0
         for event in leaders:
             page.click("[data-do=leader1]")
@@ -545,6 +548,7 @@ def test_hostile_names_show_as_text_and_run_nothing(browser: Any, tmp_path: Path
                 assert text in str(page.text_content(".el-legend"))
             assert page.query_selector("img, a[href], iframe, object, [onload], [onerror]") is None
             assert len(page.query_selector_all("script")) == 2
+            assert page.is_visible("text=is a replay, because its protocol is written in Python")
             assert not watched.complaints, (text, watched.complaints)
             assert all(url == path.as_uri() for url in watched.asked), watched.asked
         watched.picture("hostile")

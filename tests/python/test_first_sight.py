@@ -110,7 +110,7 @@ def test_a_click_crashes_the_leader_and_another_is_elected(browser: Any) -> None
         page.keyboard.press("Enter")
         says(page, "Node 2 crashes.")
         page.keyboard.press("Enter")
-        says(page, "Node 2 starts again.")
+        says(page, "Node 2 restarts.")
         page.click(".el-play")
         shown = page.inner_text(".el-clock")
         page.click("text=More")
@@ -187,7 +187,8 @@ def test_in_a_notebook_it_needs_no_scrolling(browser: Any, tmp_path: Path) -> No
         "import electionlab as el\n"
         "cluster = el.Cluster(el.Raft(nodes=5), seed=7)\n"
         "story = {'Five computers need one leader.': 0}\n"
-        "story[f'Node {cluster.run_until_leader().node} leads.'] = cluster.events\n"
+        "leader = cluster.run_until_leader()\n"
+        "story[f'Node {leader.node} leads.'] = cluster.events\n"
         "cluster.debug(bookmarks=story)",
     )
     view = {"width": 1280, "height": 720}

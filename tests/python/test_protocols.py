@@ -133,8 +133,8 @@ def test_catalogue_describes_every_protocol() -> None:
 # --- determinism ----------------------------------------------------------------------------------
 
 
-def golden_runs(name: str) -> dict[str, str]:
-    hashes = {}
+def golden_clusters(name: str) -> dict[str, el.Cluster]:
+    clusters = {}
     for nodes, faults in [(1, False), (3, False), (5, True), (9, True)]:
         cluster = el.Cluster(
             el.make_protocol(name, nodes),
@@ -152,12 +152,13 @@ def golden_runs(name: str) -> dict[str, str]:
             * faults,
         )
         cluster.run_for(5000)
-        hashes[f"{nodes} nodes, {'faults' if faults else 'calm'}"] = (
-            f"{cluster.trace.hash} after {cluster.events} events"
-        )
-    cluster = run_with_every_fault(name)
-    hashes["5 nodes, every kind of fault"] = f"{cluster.trace.hash} after {cluster.events} events"
-    return hashes
+        clusters[f"{nodes} nodes, {'faults' if faults else 'calm'}"] = cluster
+    return clusters | {"5 nodes, every kind of fault": run_with_every_fault(name)}
+
+
+def golden_runs(name: str) -> dict[str, str]:
+    clusters = golden_clusters(name)
+    return {run: f"{c.trace.hash} after {c.events} events" for run, c in clusters.items()}
 
 
 #: Rings and floods that wait for messages only, as set here.

@@ -11,6 +11,7 @@ from typing import Any
 import pytest
 from browser import PICTURES, Watched
 from support import ROOT
+from test_first_sight import go_on, label, says
 
 
 def build(texts: Path, out: Path) -> subprocess.CompletedProcess[str]:
@@ -64,6 +65,29 @@ def test_three_doors_lead_on(site: Path, browser: Any) -> None:
         assert page.inner_text("article h1").startswith(title)
         page.go_back()
     assert watched.complaints == []
+
+
+@pytest.mark.browser
+def test_the_leader_on_the_raft_page_is_crashed_and_replaced(site: Path, browser: Any) -> None:
+    view = {"width": 1280, "height": 800}
+    with Watched(browser, viewport=view, reduced_motion="reduce") as watched:
+        page = watched.page
+        page.goto((site / "docs/protocols/raft.html").as_uri())
+        run = page.wait_for_selector("iframe.run").content_frame()
+        says(run, "Five computers")
+        assert run.inner_text(".el-hint").startswith("Click a node")
+        go_on(run, "node 5 leads term 1")
+        run.click("text=Crash the leader")
+        says(run, "Node 5 crashes.")
+        go_on(run, "leads term 2")
+        assert sum("leader" in label(run, node) for node in range(1, 5)) == 1
+        watched.picture("site-raft")
+        page.goto((site / "docs/protocols/bully.html").as_uri())
+        says(page.wait_for_selector("iframe.run").content_frame(), "Five computers")
+        assert page.frames[1].inner_text("h2").startswith("Bully")
+        assert watched.complaints == []
+    engines = [p.name for p in site.rglob("*.html") if b'stream" id="engine"' in p.read_bytes()]
+    assert sorted(engines) == ["protocols.html", "stories.html"]
 
 
 def test_every_page_embeds_only_files_of_the_site(site: Path) -> None:

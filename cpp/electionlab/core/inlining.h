@@ -2,7 +2,7 @@
 // recording; kept in it is what happens at every event.
 #pragma once
 
-#if defined(__GNUC__)
+#if defined(__GNUC__) && !defined(__wasm__)  // in a page, size matters more than speed
 #define EL_COLD [[gnu::noinline]]
 #define EL_HOT [[gnu::always_inline]] inline
 #define EL_FLAT [[gnu::flatten]]  // with all that it calls, except for what is cold

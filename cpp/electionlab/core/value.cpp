@@ -98,6 +98,12 @@ const Value* Value::find(std::string_view key) const {
     return nullptr;
 }
 
+const Value& Value::operator[](std::string_view key) const {
+    static const Value nothing;
+    const Value* found = find(key);
+    return found == nullptr ? nothing : *found;
+}
+
 std::vector<std::string> Value::keys() const {
     std::vector<std::string> names;
     if (const auto* dict = get_if<Dict>()) {
@@ -153,10 +159,8 @@ std::string Reader::name(std::string_view key) const {
 bool Reader::has(std::string_view key) const { return source_->find(key) != nullptr; }
 
 const Value& Reader::take(std::string_view key) {
-    static const Value nothing;
     known_.emplace_back(key);
-    const Value* found = source_->find(key);
-    return found == nullptr ? nothing : *found;
+    return (*source_)[key];
 }
 
 std::int64_t Reader::integer(std::string_view key, std::int64_t otherwise, std::int64_t low,

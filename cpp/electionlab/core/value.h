@@ -43,6 +43,8 @@ public:
     }
     /// The entry of a dictionary; nullptr when there is none, or when this is no dictionary.
     [[nodiscard]] const Value* find(std::string_view key) const;
+    /// Like `find`, but a missing entry is a null value.
+    const Value& operator[](std::string_view key) const;
 
     /// The keys of a dictionary, in their order.
     [[nodiscard]] std::vector<std::string> keys() const;

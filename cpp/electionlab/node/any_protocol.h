@@ -38,7 +38,7 @@ public:
         bool handled_once = false; ///< a handler must not run again: a user's function may print
     };
     /// Where a context is made for its handlers.
-    static constexpr std::size_t context_size = sizeof(ContextBase) + sizeof(void*);
+    static constexpr std::size_t context_size = sizeof(Context<int>);
 
     /// A state has its disk at the beginning, and its memory at `memory_at`.
     AnyProtocol(const ValueType& disk, const ValueType& memory, const ValueType& message,

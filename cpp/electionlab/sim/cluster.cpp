@@ -88,6 +88,37 @@ Value violations_to_value(std::span<const Violation> violations) {
     return list;
 }
 
+Value journal_to_value(std::span<const JournalEntry> journal) {
+    Value::List list;
+    for (const JournalEntry& entry : journal) {
+        Value::Dict item{{"after", entry.after_step}, {"at_ns", entry.at.ns}};
+        if (entry.action) {
+            item.emplace_back("do", entry.action->to_value());
+        }
+        list.emplace_back(std::move(item));
+    }
+    return list;
+}
+
+std::vector<JournalEntry> journal_from_value(const Value& journal, const ActionScope& scope) {
+    const auto* list = journal.get_if<Value::List>();
+    if (list == nullptr) {
+        invalid("journal", show(journal), "must be a list");
+    }
+    std::vector<JournalEntry> entries;
+    for (const Value& item : *list) {
+        Reader in(item, "journal");
+        JournalEntry& entry = entries.emplace_back();
+        entry.after_step = in.integer("after", 0, 0, INT64_MAX);
+        entry.at = Instant{in.integer("at_ns", 0, 0, INT64_MAX)};
+        if (in.has("do")) {
+            entry.action = std::make_shared<const Action>(action_from_value(in.take("do"), scope));
+        }
+        in.finish();
+    }
+    return entries;
+}
+
 Value faults_to_value(const FaultCounts& counts) {
     Value::Dict actions;
     for (std::size_t kind = 0; kind < action_kinds; ++kind) {

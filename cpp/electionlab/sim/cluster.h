@@ -125,6 +125,9 @@ NodeId find_node(const Cluster& cluster, const Value& node);
 std::string why_not_agreed(Cluster& cluster);
 /// The measures of a run as a dictionary of names with units; what Python's `metrics` shows.
 Value measures_to_value(const Monitor& monitor, Instant now);
+/// A journal as it appears in a trace file, and back.
+Value journal_to_value(std::span<const JournalEntry> journal);
+std::vector<JournalEntry> journal_from_value(const Value& journal, const ActionScope& scope);
 Value faults_to_value(const FaultCounts& counts);
 Value failovers_to_value(std::span<const Failover> failovers);
 Value violations_to_value(std::span<const Violation> violations);

@@ -119,7 +119,7 @@ public:
             sum += word == 0 ? 0 : mix64(mix64(link) + word);
         };
         for (std::size_t i = 0; i < dense_.size(); ++i) {
-            add((i / actors_ + 1) << 32 | (i % actors_ + 1), dense_[i]);
+            add(std::uint64_t{i / actors_ + 1} << 32 | (i % actors_ + 1), dense_[i]);
         }
         for (const auto& [link, value] : sparse_) {
             add(link, value);

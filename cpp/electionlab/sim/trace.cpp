@@ -239,6 +239,48 @@ std::string Trace::line(const TraceRow& row) const {
     return stamp + what;
 }
 
+Value::Dict Trace::entry(const TraceRow& row) const {
+    Value::Dict entry;
+    const auto add = [&](const char* key, Value value, bool present = true) {
+        if (present && !value.is_null()) {
+            entry.emplace_back(key, std::move(value));
+        }
+    };
+    add("step", row.step);
+    add("time_ns", row.at.ns);
+    add("kind", enum_name(row.kind));
+    if (row.node != no_node) {
+        add("node", row.node);
+        add("role", enum_name(row.role));
+        add("leader", row.leader);
+        add("epoch", row.epoch);
+    }
+    add("peer", row.peer, row.peer != no_node);
+    add("message", row.message, row.message >= 0);
+    if (row.message_kind >= 0) {
+        add("message_kind", description_->messages[row.message_kind].name);
+        add("fields", message_of(row));
+    }
+    if (row.timer >= 0) {
+        add("timer", description_->timers[row.timer]);
+    }
+    if (row.kind == RowKind::drop) {
+        add("reason", enum_name(static_cast<DropReason>(row.detail)));
+    } else if (row.kind == RowKind::action) {
+        add("action", enum_name(static_cast<ActionKind>(row.detail)));
+    }
+    add("other_ns", row.other_ns, row.other_ns >= 0);
+    const std::string text = text_of(row);
+    add("text", text, !text.empty());
+    return entry;
+}
+
+std::string Trace::hash_text() const {
+    char text[17];
+    std::snprintf(text, sizeof text, "%016llx", static_cast<unsigned long long>(hash()));
+    return text;
+}
+
 std::uint64_t Trace::hash() const {
     std::uint64_t hash = golden_gamma;
     for (std::size_t i = 0; i < size(); ++i) {

@@ -52,6 +52,9 @@ class _Numbered:
     def __len__(self) -> int:
         return len(self.rows)
 
+    def json(self, row: int) -> str:
+        return json.dumps(self.rows[row], ensure_ascii=False, allow_nan=False)
+
     def columns(self) -> dict[str, npt.NDArray[Any]]:
         def numbers(name: str, default: int, kind: Any) -> npt.NDArray[Any]:
             return np.array([row.get(name, default) for row in self.rows], dtype=kind)
@@ -174,8 +177,8 @@ class ObservedTrace(Trace):
 
     def _file_lines(self) -> Iterator[str]:
         recipe = {**self.recipe, "rows": len(self), "hash": self.hash}
-        for entry in (recipe, *self._rows):
-            yield json.dumps(entry, ensure_ascii=False, allow_nan=False)
+        yield json.dumps(recipe, ensure_ascii=False, allow_nan=False)
+        yield from self.row_lines()
 
     def replay(self) -> Any:
         """Raises ValueError, because a real run cannot be replayed."""

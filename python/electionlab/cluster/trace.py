@@ -182,44 +182,8 @@ class Trace:
             raise ValueError(f"index={index!r}: must be a whole number from {-size} to {size - 1}")
         if not -size <= index < size:
             raise IndexError(f"row {index} of a trace with {size} rows")
-        place = index % size
-        return next(self._entries(place, place + 1))
-
-    def _entries(self, first: int, last: int) -> Iterator[dict[str, Any]]:
-        """Rows by name."""
-        names = ("step", "time_ns", "kind", "node", "role", "leader", "epoch", "peer", "message",
-                 "message_kind", "timer", "detail", "other_ns", "text")  # fmt: skip
-        columns = self.columns
-        values = zip(*(columns[name][first:last].tolist() for name in names), strict=True)
-        messages, timers = self.message_kinds, self.timers
-        for index, (
-            step, time_ns, number, node, role, leader, epoch, peer, message, message_kind, timer,
-            detail, other_ns, text,
-        ) in enumerate(values, first):  # fmt: skip
-            kind = _ROW_KINDS[number]
-            entry: dict[str, Any] = {"step": step, "time_ns": time_ns, "kind": kind}
-            if node:
-                entry |= {"node": node, "role": _ROLES[role], "leader": leader, "epoch": epoch}
-            if peer:
-                entry["peer"] = peer
-            if message >= 0:
-                entry["message"] = message
-            if message_kind >= 0:
-                entry["message_kind"] = messages[message_kind]
-                fields = self.message(index)
-                if fields is not None:
-                    entry["fields"] = fields
-            if timer >= 0:
-                entry["timer"] = timers[timer]
-            if kind == "drop":
-                entry["reason"] = _DROPS[detail]
-            if kind == "action":
-                entry["action"] = _ACTIONS[detail]
-            if other_ns >= 0:
-                entry["other_ns"] = other_ns
-            if text >= 0 and (said := self._core.text(index)):
-                entry["text"] = said
-            yield entry
+        entry: dict[str, Any] = self._core.entry(index)
+        return entry
 
     def to_frame(self) -> pd.DataFrame:
         """Returns the trace as a pandas DataFrame.
@@ -284,9 +248,7 @@ class Trace:
 
     def row_lines(self, first: int = 0) -> Iterator[str]:
         """Yields the rows from ``first`` onward as lines of a trace file."""
-        for start in range(first, len(self), 10_000):
-            for entry in self._entries(start, min(start + 10_000, len(self))):
-                yield json.dumps(entry, ensure_ascii=False, allow_nan=False)
+        return map(self._core.json, range(first, len(self)))
 
     def file_lines(self) -> Iterator[str]:
         """Yields the lines of the trace file, without newlines. The last one is the checksum."""
@@ -347,8 +309,9 @@ class Trace:
     ) -> None:
         """Writes a single HTML file that plays the run.
 
-        The page needs no server, Python or network access. It also contains the trace file, which
-        you can download from it.
+        The page needs no server, Python or network access. It contains the engine, so the reader
+        can crash nodes, cut links, go back and save a trace. If the protocol is written in Python
+        or was loaded from a library, the page is a replay and says so.
 
         Args:
             path: The file to write. An existing file is replaced atomically.

@@ -1,25 +1,21 @@
-"""The debugger: a run to step through, break and take back, in a notebook or as one HTML file.
+"""The debugger: step through a run, break it and go back, in a notebook or in one HTML file.
 
-`electionlab.Cluster.debug` shows it as a Jupyter widget that drives the cluster itself;
-`electionlab.Trace.to_html` writes the same page over a recorded run, to look at without Python.
+`electionlab.Cluster.debug` shows a Jupyter widget that drives the cluster itself.
+`electionlab.Trace.to_html` saves the same page with the engine inside, so it needs no Python.
 """
 
 from __future__ import annotations
 
+import os
 from collections.abc import Mapping
-from typing import TYPE_CHECKING
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
 
-from electionlab.cluster.checks import whole_number
+from electionlab.cluster.checks import path_of, whole_number
 from electionlab.cluster.cluster import Cluster
-from electionlab.look.debugger.page import (
-    View,
-    checked_view,
-    html_of,
-    write_html,
-    write_stories,
-)
-from electionlab.look.debugger.session import Session
-from electionlab.look.debugger.snapshot import Positions
+from electionlab.cluster.trace import Trace
+from electionlab.look.debugger.page import View, checked_view, page_of, write_page
+from electionlab.look.debugger.session import Positions, Session
 
 if TYPE_CHECKING:
     from electionlab.look.debugger.widget import Debugger
@@ -38,11 +34,11 @@ def show(
 
     Args:
         cluster: The first branch.
-        positions: Where nodes stand; None: on a ring.
-        height: Of the widget, pixels, 300 to 4000; None: 500 for the simple view, 860 for the full.
-        by_hand: Nothing comes by itself beyond the end of the run.
-        bookmarks: Events by name, to begin with; the simple view tells them as a story.
-        view: What it opens with, "simple" or "full".
+        positions: Where to draw the nodes. By default they form a ring.
+        height: In pixels, 300 to 4000. By default 500 for the simple view and 860 for the full one.
+        by_hand: If true, nothing happens on its own after the end of the run.
+        bookmarks: Event numbers by name. The simple view shows the names as a story.
+        view: The view to open, "simple" or "full".
 
     Raises:
         ValueError: The run is not recorded, or an argument is out of range.
@@ -58,4 +54,34 @@ def show(
     return Debugger(session, view=view, heights=heights)
 
 
-__all__ = ["Session", "html_of", "show", "write_html", "write_stories"]
+def html_of(
+    trace: Trace, *, title: str | None = None, view: View = "simple", **options: Any
+) -> str:
+    """The page of a run as text. The options are those of `Session`."""
+    run = Session(trace.replay(), **options).saved(title)
+    return page_of(run.title, [run], view)
+
+
+def write_html(trace: Trace, path: str | os.PathLike[str], **options: Any) -> None:
+    """Writes the page of a run; see `electionlab.Trace.to_html`."""
+    write_page(path_of("path", path), html_of(trace, **options))
+
+
+def write_stories(
+    path: Path, title: str, stories: Mapping[str, tuple[Trace, Mapping[str, int]]]
+) -> None:
+    """Writes one page with several chapters. Each title maps to a run and its sentences."""
+    chapters = [
+        Session(trace.replay(), bookmarks=sentences).saved(chapter)
+        for chapter, (trace, sentences) in stories.items()
+    ]
+    write_page(path, page_of(title, chapters))
+
+
+def write_runs(path: Path, title: str, runs: Mapping[str, Trace]) -> None:
+    """Writes one page in which several runs share the engine. ``#run=NAME`` shows one of them."""
+    saved = [Session(trace.replay()).saved(name=name) for name, trace in runs.items()]
+    write_page(path, page_of(title, saved))
+
+
+__all__ = ["Session", "html_of", "show", "write_html", "write_runs", "write_stories"]

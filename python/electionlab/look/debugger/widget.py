@@ -1,4 +1,4 @@
-"""The debugger as a Jupyter widget: carries requests of the page to a session and answers back."""
+"""The debugger as a Jupyter widget. It passes messages between the page and a session."""
 
 from __future__ import annotations
 
@@ -16,10 +16,10 @@ class Debugger(anywidget.AnyWidget):
     """A session, and the page that shows it.
 
     Attributes:
-        session: What answers the page.
-        view: What it opens with, "simple" or "full".
-        heights: Of each view, pixels.
-        title: Above the sentences.
+        session: Answers the page's requests.
+        view: The view to open, "simple" or "full".
+        heights: The height of each view in pixels.
+        title: Shown above the caption.
     """
 
     _esm = script()
@@ -34,19 +34,19 @@ class Debugger(anywidget.AnyWidget):
         self.on_msg(self._on_request)
 
     def __repr__(self) -> str:
-        """What a notebook shows that nobody has run yet."""
-        return f"{self.title}: run this cell, and it is alive"
+        """The text that a notebook shows until the cell is run."""
+        return f"{self.title}: run this cell to see it live"
 
     def _on_request(self, _widget: Any, request: Any, _buffers: Any) -> None:
         self.send(self.session.answer(request))
 
     @property
     def cluster(self) -> Cluster:
-        """The cluster of the branch that is shown."""
+        """The cluster of the branch on screen."""
         return self.session.cluster
 
     @property
     def bookmarks(self) -> dict[str, int]:
-        """Events by name, those of the branch that is shown; `debug` and `to_html` take them."""
+        """The bookmarks of the branch on screen, in the form that `debug` and `to_html` take."""
         session = self.session
         return {m["label"]: m["event"] for m in session.bookmarks if m["branch"] == session.current}

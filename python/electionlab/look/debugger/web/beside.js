@@ -1,5 +1,5 @@
 // Another branch beside the one that is shown: its ring, what differs, and both logs since they
-// parted.
+// diverged.
 
 class Beside extends Pane {
     constructor(page) {
@@ -43,7 +43,8 @@ class Beside extends Pane {
             for (const path of new Set([...a.keys(), ...b.keys()])) {
                 const [x, y] = [a.get(path), b.get(path)];
                 if (path.startsWith("timers.") || words(x) === words(y)) continue;
-                rows.push(make("tr", {}, make("td", { text: n }), make("td", { text: path }),
+                rows.push(make("tr", {}, make("td", { text: n }),
+                    make("td", { text: path === "epoch" ? numberName(this.about) : path }),
                     make("td", { text: words(x) }), make("td", { text: words(y) })));
             }
         }
@@ -54,7 +55,7 @@ class Beside extends Pane {
         }
         clear(this.pane, make("div", { class: "el-title",
             text: `${name}, event ${snapshot.event} · ${ms(snapshot.now)}` }), this.svg,
-            make("p", { text: `The branches part after event ${parted}. ` +
+            make("p", { text: `The branches diverge after event ${parted}. ` +
                 (rows.length ? "What differs now:" : "Nothing differs now.") }),
             rows.length ? make("div", { class: "el-differences", tabindex: 0 }, make("table", {},
                 make("tr", {}, ...["node", "field", "here", "there"].map(
@@ -65,7 +66,7 @@ class Beside extends Pane {
                 { class: "el-since", "data-since": where, tabindex: 0 },
                     make("b", { text: `${where}, since event ${parted}` }),
                     ...log.rows.map(({ step, time_ns: ns, line }) => make("div",
-                    { text: line.trimStart(),
+                    { text: logLine(line, this.about).trimStart(),
                         title: `event ${step}, ${ms(ns / 1e6)}` })),
                     log.more ? make("div", { text: `… ${log.more} more` }) : null,
                     log.rows.length ? null : make("div", { text: "nothing yet" })))));

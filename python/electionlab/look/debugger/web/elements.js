@@ -5,7 +5,7 @@
 // All text from a run goes through textContent or through attributes that cannot run anything.
 
 const SVG_NS = "http://www.w3.org/2000/svg";
-const FAR_MS = 1e7; // what is due later than this comes by hand only
+const FAR_MS = 1e7; // an event that is further away only happens if the user triggers it
 
 function put(element, attributes, children) {
     for (const [name, value] of Object.entries(attributes || {})) {
@@ -27,7 +27,7 @@ function clear(element, ...children) {
 }
 
 const ms = (value) => (value === null || value === undefined ? "?" : `${value.toFixed(3)} ms`);
-// For people: milliseconds while they are few, seconds beyond.
+// Milliseconds below one second, and seconds above.
 const brief = (value) => (value < 999.95 ? `${value.toFixed(1)} ms`
     : `${(value / 1000).toFixed(2)} s`);
 const clip = (value, low, high) => Math.min(Math.max(value, low), high);
@@ -52,7 +52,7 @@ function bisect(size, after) {
     return low;
 }
 
-// The tree after a change, as `difference` in snapshot.py writes it.
+// The tree after a change, as `difference` in snapshot.cpp writes it.
 function patched(before, change) {
     const after = { ...before, ...(change["="] || {}) };
     for (const key of change["-"] || []) delete after[key];
@@ -116,10 +116,12 @@ const SAYS = {
 const SAYING = new Map(Object.entries(SAYS)
     .flatMap(([says, names]) => names.map((name) => [name, says])));
 
+// True if a message says yes, false if it says no, and undefined if it says neither.
+const answerIn = (fields) => ["granted", "accepted", "yes", "ok", "written", "succeeded"]
+    .map((name) => fields?.[name]).find((value) => typeof value === "boolean");
+
 function saying({ message_kind: kind, fields, node }) {
-    const { granted, yes, ok, written, succeeded, accepted } = fields || {};
-    const answer = [granted, yes, ok, written, succeeded,
-        accepted].find((value) => typeof value === "boolean");
+    const answer = answerIn(fields);
     if (answer !== undefined) return answer ? "yes" : "no";
     if (kind === "Answer" && fields?.holder !== undefined) return fields.holder === node ? "yes"
         : "no";
@@ -131,3 +133,4 @@ const family = (about) => about.protocol.replace(/_at_work$/, "");
 const ELECTION_NUMBER = { raft: "term", paxos: "ballot", multi_paxos: "ballot", viewstamped: "view",
     lease: "lease", invitation: "group" };
 const numberName = (about) => ELECTION_NUMBER[family(about)] || "epoch";
+const logLine = (line, about) => line.replace(/\bepoch(?= \d)/, numberName(about));

@@ -1,8 +1,7 @@
 // A run as a film: what is seen at any moment, and how fast time passes.
 //
 // Every picture is a function of the moment, so going back is exact. The film's own time is
-// seconds:
-// silence passes quickly, an election slowly, and never faster than its sentences can be read.
+// in seconds. Silence passes quickly and an election slowly, and every sentence can be read.
 
 // Seconds of film for a simulated millisecond, when a message takes USUAL_FLIGHT ms.
 const PACE = { silence: 0.0135, routine: 0.045, election: 0.25 };
@@ -63,7 +62,7 @@ class Film {
         this.cuts = [];
         this.reads = [];
         this.waits = new Map(); // by timer: the longest that anybody waited
-        const due = new Map(), flights = [], carried = new Map();
+        const due = new Map(), flights = [];
         let before = null;
         for (const state of this.states) {
             if (String(state.cuts) !== String(before?.cuts ?? "")) {
@@ -82,12 +81,10 @@ class Film {
                     this.waits.set(timer, Math.max(this.waits.get(timer) || 0, at - state.now));
                 }
             }
-            for (const p of Object.values(state.pending)) if (p.kind === "message") carried.set(
-                p.message, p.fields);
             before = state;
         }
         for (const row of this.rows) {
-            row.fields = carried.get(row.message) ?? {};
+            row.fields ??= {};
             const at = row.time_ns / 1e6, says = row.message_kind ? saying(row) : "";
             if (row.kind === "send" && row.other_ns > row.time_ns && flights.length < 400) {
                 flights.push(row.other_ns / 1e6 - at);
@@ -174,7 +171,7 @@ class Film {
         return found;
     }
 
-    // The sides of a parted network, and how far they have drifted apart, 0 to 1.
+    // The sides of a partitioned network, and how far they have drifted apart, 0 to 1.
     partedAt(t, s) {
         const i = bisect(this.cuts.length, (k) => this.cuts[k].at > t) - 1;
         const now = this.cuts[i], before = this.cuts[i - 1];
@@ -271,7 +268,7 @@ const ease = (x) => {
 
 const readsOf = (node) => node?.memory?.reads ?? node?.memory?.more?.reads ?? null;
 
-// The two sides of a network that is parted right through; null if it is not.
+// The two sides of a network that is split in two, or null.
 function sidesOf(cuts, members) {
     if (!cuts.length) return null;
     const cut = new Set(cuts), left = new Set([1]);

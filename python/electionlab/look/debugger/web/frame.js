@@ -1,13 +1,11 @@
-// What holds a view: light or dark, usual or large, and the two ways in.
-
-
+// The frame around a view, which handles the theme and the size of the text.
 
 class Frame {
     // `chapters` are {title, source}.
     constructor(root, chapters, height) {
         this.root = root;
         this.chapters = chapters;
-        this.height = height; // pixels by view; null: as high as the page
+        this.height = height; // in pixels for each view, or null to fill the page
         this.large = false;
         this.theme = "auto";
         root.classList.add("el-frame");
@@ -23,9 +21,12 @@ class Frame {
 
     async open(view, chapter = 0, moment = undefined) {
         this.view?.close();
-        const inner = make("div", { class: `el-${view}` });
+        const inner = make("div", { class: `el-${view}`, tabindex: -1 });
         if (this.height) inner.style.setProperty("--el-height", `${this.height[view]}px`);
+        // Keys work right away in a page of its own, and keep working when the view changes.
+        const focus = this.root.contains(document.activeElement) || (!this.height && top === self);
         clear(this.root, inner);
+        if (focus) inner.focus({ preventScroll: true });
         this.view = view === "full" ? new Page(inner, this.chapters[chapter].source, this)
             : new SimpleView(inner, this.chapters, this);
         this.chapter = chapter;
@@ -65,40 +66,15 @@ class Frame {
     }
 }
 
-// --- the two ways in -----------------------------------------------------------------------------
+// --- the notebook's widget -----------------------------------------------------------------------
 
 function render({ model, el }) {
     const root = make("div", {}), source = new KernelSource(model);
     el.append(root);
     const frame = new Frame(root, [{ title: model.get("title"), source }], model.get("heights"));
     frame.open(model.get("view"))
-        .catch((error) => { root.textContent = `the debugger failed: ${error}`; });
+        .catch((error) => { root.textContent = `The debugger failed: ${error}`; });
     return () => frame.close();
 }
 
 export default { render };
-
-async function unpacked(script) {
-    const bytes = Uint8Array.from(atob(script.textContent), (c) => c.charCodeAt(0));
-    const stream = new Blob([bytes]).stream().pipeThrough(new DecompressionStream("deflate"));
-    return new Response(stream).text();
-}
-
-async function startPage(document) {
-    const root = document.getElementById("debugger");
-    const text = `<!doctype html>\n${document.documentElement.outerHTML}\n`; // before it is drawn
-    try {
-        const scripts = [...document.querySelectorAll("script[data-title]")];
-        const chapters = await Promise.all(scripts.map(async (script) => ({
-            title: script.dataset.title, source: new FileSource(await unpacked(script), text,
-                scripts.length === 1) })));
-        // #2@480: chapter 2, held at 480 ms
-        const asked = /^#(\d+)(?:@([\d.]+))?$/.exec(location.hash);
-        const chapter = asked ? clip(Number(asked[1]) - 1, 0, chapters.length - 1) : 0;
-        const full = root.dataset.view === "full" || /^#event=/.test(location.hash);
-        await new Frame(root, chapters, null).open(full ? "full" : "simple", chapter,
-            asked?.[2] && Number(asked[2]));
-    } catch (error) {
-        root.textContent = `this page cannot be shown: ${error}`;
-    }
-}

@@ -11,12 +11,12 @@ class Inspector extends Pane {
         this.title = make("h3", { text: "Node" });
         this.picker = make("select", { "aria-label": "node",
             onchange: (e) => this.select(e.target.value === "" ? null : Number(e.target.value)) },
-            make("option", { value: "", text: "of the last event" }),
+            make("option", { value: "", text: "last changed" }),
             ...Array.from({ length: this.about.actors }, (_, i) => make("option",
                 { value: i + 1, text: `node ${i + 1}` })));
     }
 
-    // Shows the state of a node; null: of the one that the last event changed.
+    // Shows the state of a node, or with null, of the node that the last event changed.
     select(node) {
         this.selected = node;
         this.render();
@@ -32,8 +32,8 @@ class Inspector extends Pane {
                 if (!Object.keys(value).length && path.includes(".")) found.set(path, "");
             } else found.set(path, value);
         };
-        const { role, leader, epoch, disk, memory, timers } = node;
-        walk({ role, leader, epoch, disk, memory, timers }, "");
+        const { role, leader, disk, memory, timers } = node;
+        walk({ role, leader, epoch: numberOf(node), disk, memory, timers }, "");
         return found;
     }
 
@@ -60,7 +60,7 @@ class Inspector extends Pane {
         const value = (path, item) => {
             if (path.startsWith("timers.")) {
                 const left = this.page.ring.left(item, snapshot.now);
-                return left === null ? "by hand" : `in ${left.toFixed(3)} ms (at ${ms(item)})`;
+                return left === null ? "manual" : `in ${left.toFixed(3)} ms (at ${ms(item)})`;
             }
             if (records(item)) {
                 const names = [...new Set(item.flatMap((x) => Object.keys(x)))];
@@ -89,7 +89,7 @@ class Inspector extends Pane {
                 : make("tr", {}, make("td", { text: name }), make("td", {}, value(path, item)));
             if (changed(path)) {
                 row.classList.add("el-changed");
-                const old = then.has(path) ? value(path, then.get(path)) : "not there";
+                const old = then.has(path) ? value(path, then.get(path)) : "not set";
                 row.lastChild.append(make("span", { class: "el-was" }, " was ", old));
             }
             rows.push(row);
@@ -97,10 +97,10 @@ class Inspector extends Pane {
         const gone = [...then.keys()].filter((path) => !now.has(path));
         for (const path of gone) {
             rows.push(make("tr", { class: "el-changed" }, make("td", { text: path }),
-                make("td", { text: "gone" })));
+                make("td", { text: "removed" })));
         }
         const { quorum } = this.about, head = node.votes ? make("p", { class: "el-votes",
-            text: votesOf(node, n, this.about) + (quorum ? `; ${quorum} are a majority` : "") })
+            text: votesOf(node, n, this.about) + (quorum ? `; a majority is ${quorum}` : "") })
             : null;
         clear(this.fields, head, make("table", { class: "el-fields" }, ...rows));
     }
@@ -131,13 +131,13 @@ class Inspector extends Pane {
                     () => this.page.act({ action: "deliver", message: p.message })),
                 this.page.button("drop", `drop: ${this.page.describe(p)}`,
                     () => this.page.act({ action: "drop", message: p.message })),
-                this.page.button("…", `more for: ${this.page.describe(p)}`,
+                this.page.button("…", `more actions: ${this.page.describe(p)}`,
                     (e) => this.page.menus.ofMessage(key, e.currentTarget)),
             ] : p.kind === "timer"
             ? [this.page.button("time out", `time out: ${this.page.describe(p)}`,
                 () => this.page.menus.fire(p))] : [];
             return make("div", { class: "el-entry" },
-                make("span", { class: "el-left", text: left === null ? "by hand"
+                make("span", { class: "el-left", text: left === null ? "manual"
                 : `+${brief(left)}` }),
                 this.entryText(p), ...buttons);
         }), entries.length > 80 ? make("div", { text: `… ${entries.length - 80} more` }) : null);

@@ -83,7 +83,7 @@ class Menus extends Pane {
                 : ["pause", () => this.page.act({ action: "pause", node }), down],
             ...timers.map((p) => [`time out: ${p.timer}${p.peer ? ` about ${p.peer}` : ""}`,
                 () => this.fire(p)]),
-            ["cut off from all others",
+            ["isolate",
                 () => this.page.act({ action: "partition", groups: [[node], others] })],
             ...this.about.commands.map((command) => this.commandRow(node, command)),
         ]);
@@ -94,7 +94,7 @@ class Menus extends Pane {
             placeholder: name, "aria-label": name }));
         const read = (text) => (/^-?\d+(\.\d+)?$/.test(text) ? Number(text) : text);
         return [make("div", { class: "el-menu-row" },
-            make("button", { type: "button", role: "menuitem", text: `ask: ${command.name}`,
+            make("button", { type: "button", role: "menuitem", text: `command: ${command.name}`,
                 onclick: () => this.page.act({ action: "command", node, command: command.name,
                     fields: Object.fromEntries(command.fields.map(
                         (name, i) => [name, read(inputs[i].value)])) }) }), ...inputs)];

@@ -112,7 +112,7 @@ class Page {
         await this.ask({ do: "step" });
     }
 
-    // Only the newest wish is kept while one is under way, so that a slider does not lag behind.
+    // While a request is in flight, only the newest target is kept, so the slider does not lag.
     async seek(event) {
         this.wanted = clip(event, 0, this.state.last);
         if (this.seeking) return;
@@ -189,11 +189,11 @@ class Page {
         const live = !this.source.readOnly;
         const b = (...args) => this.button(...args);
         this.bar = {
-            start: b("|◀", "to the start (Home)", () => this.seek(0)),
-            back: b("◀ back", "one event back (←)", () => this.back(), { "data-do": "back" }),
+            start: b("|◀", "go to the start (Home)", () => this.seek(0)),
+            back: b("◀ back", "previous event (←)", () => this.back(), { "data-do": "back" }),
             play: b("▶ play", "play or pause (space)", () => this.play(), { "data-do": "play" }),
-            step: b("step ▶", "one event on (→)", () => this.step(), { "data-do": "step" }),
-            end: b("▶|", "to the end (End)", () => this.seek(this.state.last)),
+            step: b("step ▶", "next event (→)", () => this.step(), { "data-do": "step" }),
+            end: b("▶|", "go to the end (End)", () => this.seek(this.state.last)),
         };
         const speed = make("select", { "aria-label": "speed",
             onchange: (e) => { this.speed = Number(e.target.value); } },
@@ -210,20 +210,20 @@ class Page {
             (kind === "leader" ? "leader change" : "violation"), () => this.jump(kind, way),
             { "data-do": `${kind}${way}` });
         this.label = make("input", { type: "text", maxlength: 200, size: 12,
-            placeholder: "bookmark's name", "aria-label": "bookmark's name" });
+            placeholder: "bookmark name", "aria-label": "bookmark name" });
         this.bookmarks = make("span", { class: "el-bookmarks" });
         this.branches = make("select", { "aria-label": "branch", "data-do": "branch",
             onchange: (e) => this.ask({ do: "switch", branch: Number(e.target.value) }) });
         this.besidePicker = make("select", { "aria-label": "compare with", "data-do": "compare",
             onchange: (e) => this.beside.compare(e.target.value) });
         this.groups = make("input", { type: "text", size: 12, placeholder: "1 2 | 3 4 5",
-            "aria-label": "groups to part, such as 1 2 | 3 4 5",
+            "aria-label": "groups of the partition, such as 1 2 | 3 4 5",
             onkeydown: (e) => { if (e.key === "Enter") this.partition(); } });
-        this.themeButton = b("◐ auto", "light, dark, or as the page around",
+        this.themeButton = b("◐ auto", "theme: light, dark or automatic",
             () => this.frame.nextTheme());
         const bars = [
             make("div", { class: "el-bar" },
-                b("Simple view", "one sentence, one ring",
+                b("Simple view", "open the simple view",
                 () => this.frame.open("simple", this.frame.chapter, this.shown)),
                 ...Object.values(this.bar), speed, this.slider, this.time),
             make("div", { class: "el-bar" },
@@ -233,21 +233,28 @@ class Page {
                 this.label, b("★", "bookmark this event (b)", () => this.bookmark()),
                 this.bookmarks,
                 make("span", { class: "el-gap" }),
-                b("trace", "export the trace file", () => this.export("trace")),
-                b("HTML", "export as a page", () => this.export("html")),
-                b("SVG", "export the pictures", () => this.exportSvg()),
-                b("A+", "larger, for a projector", () => this.frame.enlarge()),
+                live && this.source.openTrace
+                    ? b("open…", "open a trace file", () => this.openTrace()) : null,
+                make("span", { text: "save as" }),
+                b("trace", "save the trace file", () => this.export("trace")),
+                b("HTML", "save this branch as a page", () => this.export("html")),
+                b("SVG", "save the ring and the diagram", () => this.exportSvg()),
+                b("A+", "enlarge for a projector", () => this.frame.enlarge()),
                 this.themeButton),
         ];
         if (live) {
             bars.push(make("div", { class: "el-bar" },
-                b("fork here", "a branch from this event (f)", () => this.ask({ do: "fork" }),
+                b("fork here", "branch at this event (f)", () => this.ask({ do: "fork" }),
                     { "data-do": "fork" }),
-                this.branches, make("span", { text: "beside" }), this.besidePicker,
+                this.branches, make("span", { text: "compare with" }), this.besidePicker,
                 make("span", { class: "el-gap" }), this.groups,
-                b("✂ part", "partition the network", () => this.partition(), { "data-do": "part" }),
-                b("heal", "mend every link", () => this.act({ action: "heal" }),
+                b("✂ partition", "partition the network", () => this.partition(),
+                    { "data-do": "part" }),
+                b("heal", "restore every link (h)", () => this.act({ action: "heal" }),
                     { "data-do": "heal" })));
+        } else {
+            bars.push(make("div", { class: "el-bar",
+                text: `This page is a replay, because ${this.source.whyReplay}.` }));
         }
         this.status = make("div", { class: "el-status", role: "status", "aria-live": "polite" });
         this.title = make("div", { class: "el-title" });
@@ -256,9 +263,9 @@ class Page {
             make("div", { class: "el-pane" }, this.title, ring.svg, ring.legend, this.service.held),
             this.beside.pane,
             make("div", { class: "el-pane el-time-pane" },
-                make("h3", { text: "Space and time" },
-                    b("−", "more time in the diagram", () => diagram.zoom(2)),
-                    b("+", "less time in it", () => diagram.zoom(0.5))),
+                make("h3", { text: "Space-time diagram" },
+                    b("−", "zoom out", () => diagram.zoom(2)),
+                    b("+", "zoom in", () => diagram.zoom(0.5))),
                 diagram.plot, make("h3", { text: "Log" }), this.log.list),
             make("div", { class: "el-side" },
                 make("div", { class: "el-pane" },
@@ -311,7 +318,7 @@ class Page {
         if (way > 0 && !this.source.readOnly && !this.about.by_hand) {
             return this.ask({ do: "run_to", what: kind });
         }
-        return this.say(`no ${what} ${way > 0 ? "after" : "before"} event ${here}`);
+        return this.say(`There is no ${what} ${way > 0 ? "after" : "before"} event ${here}.`);
     }
 
     async bookmark() {
@@ -322,7 +329,20 @@ class Page {
     async export(what) {
         const reply = await this.source.ask({ do: "export", what });
         if (reply.error) return this.say(reply.error, true);
-        return download(reply.name, reply.text, reply.type);
+        const [suffix, type] = what === "html" ? ["html", "text/html"] : ["jsonl", "text/plain"];
+        const { protocol, seed } = this.about;
+        return download(`${protocol}-seed-${seed}.${suffix}`, reply.text, type);
+    }
+
+    openTrace() {
+        make("input", { type: "file", onchange: async ({ target: { files: [file] } }) => {
+            try {
+                await this.source.openTrace(file);
+                await this.frame.open("full", this.frame.chapter);
+            } catch (error) {
+                this.say(`${file.name} cannot be opened: ${error.message}.`, true);
+            }
+        } }).click();
     }
 
     // Both pictures in one file, one beside the other.
@@ -351,7 +371,7 @@ class Page {
         const groups = this.groups.value.split("|")
             .map((group) => group.split(/[\s,]+/).filter(Boolean).map(Number));
         if (groups.length < 2 || groups.flat().some((n) => !Number.isInteger(n))) {
-            return this.say("name the nodes of each side, such as 1 2 | 3 4 5", true);
+            return this.say("List the nodes on each side, such as 1 2 | 3 4 5.", true);
         }
         return this.act({ action: "partition", groups });
     }
@@ -373,7 +393,7 @@ class Page {
         }
         if (p.kind === "start") return `${this.nodeName(p.node)} starts`;
         if (p.kind === "action") return `action: ${words(p.fields)}`;
-        return `${this.nodeName(p.node)}: ${p.message_kind || p.timer} waits`;
+        return `${this.nodeName(p.node)}: ${p.message_kind || p.timer} is queued`;
     }
 
     colours() {
@@ -396,7 +416,7 @@ class Page {
         this.keepFocus(focused);
     }
 
-    // What had the focus may be gone: keys still count.
+    // The focused element may have been redrawn, but the keys must keep working.
     keepFocus(focused) {
         if (focused && !this.root.contains(document.activeElement)) this.root.focus(
             { preventScroll: true });
@@ -441,8 +461,8 @@ class Page {
         const quorum = this.about.quorum
             ? `, quorum ${this.about.quorum} of ${this.about.members}` : "";
         const who = names.length > 1 ? `split brain: nodes ${names.join(", ")} act as leader`
-            : names.length ? `node ${names[0]} leads` : "nobody leads";
-        const broken = snapshot.broken ? ` · ${snapshot.broken} invariants broken` : "";
+            : names.length ? `node ${names[0]} leads` : "no leader";
+        const broken = snapshot.broken ? ` · violations: ${snapshot.broken}` : "";
         this.title.textContent =
             `${this.about.protocol}, seed ${this.about.seed} · ${who}${quorum}${broken}`;
         this.title.classList.toggle("el-bad", names.length > 1 || snapshot.broken > 0);

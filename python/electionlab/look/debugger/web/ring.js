@@ -13,8 +13,8 @@ class Ring extends Pane {
         this.listen();
     }
 
-    // The picture is drawn anew at any moment, also between the press of a button and its release:
-    // so it is the picture that listens, and what was pressed is known by its key.
+    // The picture may be redrawn between the press of a button and its release. So the whole
+    // picture listens, and it identifies the pressed element by its key.
     listen() {
         const ring = this.svg;
         const keyOf = (e) => e.target.closest("[role=button]")?.getAttribute("data-key") ?? null;
@@ -90,7 +90,7 @@ class Ring extends Pane {
         if (!crossed.length) return this.page.say("the line crosses no link");
         const left = [], right = [];
         for (let i = 1; i <= n; i++) (side(a, b, this.places[i]) < 0 ? left : right).push(i);
-        // A line right across parts the network in two; a shorter one cuts single links.
+        // A line right across splits the network in two; a shorter one cuts single links.
         if (crossed.length === left.length * right.length) {
             return this.page.act({ action: "partition", groups: [left, right] });
         }
@@ -187,8 +187,8 @@ class Ring extends Pane {
             const title = `link from ${a} to ${b}${both ? " and back" : ""} is cut`;
             const can = active && few && !this.page.source.readOnly;
             group.append(draw("g", { "data-key": `cut ${pair}`, ...(can ? { role: "button",
-                tabindex: -1, "aria-label": `${title}: mend` } : {}) },
-                draw("title", { text: title + (can ? " (click mends it)" : "") }),
+                tabindex: -1, "aria-label": `${title}: restore` } : {}) },
+                draw("title", { text: title + (can ? " (click to restore it)" : "") }),
                 draw("line", { x1: p.x, y1: p.y, x2: q.x, y2: q.y, stroke: theme.alarm,
                     "stroke-width": 1.1, "stroke-dasharray": "3 4",
                     opacity: few ? 0.85 : 0.3 }), mark));

@@ -1,9 +1,7 @@
 // What happens and why, in sentences that a student understands at first reading.
 //
 // The node comes first, one event a sentence, and "so" or "because" is written out. Each
-// sentence is
-// made from the rows of the run that is shown, so a run that somebody breaks gets sentences of
-// its own.
+// sentence comes from the rows of the run, so a run that the reader changes gets new sentences.
 
 const COUNTS = ["none", "one", "two", "three", "four", "five", "six", "seven", "eight", "nine"];
 const count = (n) => COUNTS[n] || String(n);
@@ -30,17 +28,17 @@ const RULES = {
     zk_recipe: "Each node creates a numbered entry in the service. The smallest number leads.",
     zk_lock: "Each node tries to create the same entry in the service. The first one leads.",
     zab: "Each node votes for the node with the newest data. A majority must agree.",
-    garcia_molina: "Each node asks the higher ones whether they are there. The highest one " +
+    garcia_molina: "Each node asks the higher ones whether they are alive. The highest one " +
     "coordinates.",
-    invitation: "Each node leads a group of its own. Groups that meet are merged into one.",
-    lease: "A manager lends the lead for a short time. That is a lease.",
-    kubernetes: "The leader's name stands in one record. Its holder must renew it in time.",
+    invitation: "Each node leads its own group. Groups that meet are merged into one.",
+    lease: "A manager grants leadership for a limited time. That is a lease.",
+    kubernetes: "The leader's name is stored in one record. The leader must renew it in time.",
     etcd: "Each node writes a key with a lease. The oldest key leads.",
     paxos: "A node that wants to decide needs a majority twice: for a promise, and for a value.",
-    multi_paxos: "Each node waits to hear a leader. The first to time out asks for promises.",
-    viewstamped: "The leader's turn goes round: node 1 leads view 1, node 2 leads view 2.",
+    multi_paxos: "Each node waits to hear from a leader. The first to time out asks for promises.",
+    viewstamped: "The nodes take turns: node 1 leads view 1, node 2 leads view 2.",
     heartbeat: "Each node sends heartbeats. The lowest node that is not suspected leads.",
-    swim: "Each node asks one other whether it is alive. The lowest live node leads.",
+    swim: "Each node asks another whether it is alive. The lowest live node leads.",
     omega: "Each node counts accusations. The node that was accused least leads.",
 };
 
@@ -87,7 +85,7 @@ function raft(run) {
                 `votes too.`;
             if (tied) return `Node ${node} times out first this time, so it asks again, in term ` +
                 `${term}.`;
-            if (run.lastLeader) return `Node ${node} has heard no leader for too long, so it ` +
+            if (run.lastLeader) return `Node ${node} has not heard from a leader in time, so it ` +
                 `asks for votes in term ${term}.`;
             return `Node ${node} is the first to time out, so it asks for votes in term ${term}.`;
         }
@@ -100,7 +98,7 @@ function raft(run) {
             if (asks.get(node) === fields.term) return run.once("own",
                 `Node ${node} has voted for itself, so it says no.`);
             return run.once("no",
-                `Node ${node} has no vote for node ${peer} in this term, so it says no.`);
+                `Node ${node} cannot vote for node ${peer} in this term, so it says no.`);
         }
         if (kind === "deliver" && row.message_kind === "VoteReply" && fields.granted) {
             yes.set(node, (yes.get(node) || new Set([node])).add(peer));
@@ -112,7 +110,7 @@ function raft(run) {
                 `${node} leads term ${term}.`;
         }
         if (kind === "view" && row.role === "follower" && run.roles.get(node) === "leader") {
-            return `Node ${node} hears of term ${term}. That is newer than its own, so it steps ` +
+            return `Node ${node} sees term ${term}. That is newer than its own, so it steps ` +
                 `down.`;
         }
         return null;
@@ -124,7 +122,7 @@ function bully(run) {
         const { node, kind, peer } = row, top = Math.max(...run.live());
         if (kind === "timer" && row.timer === "leader") {
             return run.once(`ask ${run.down.size}`,
-                `Node ${node} misses the leader, so it asks every higher node: are you alive?`);
+                `Node ${node} hears no leader, so it asks every higher node: are you alive?`);
         }
         if (kind === "send" && row.message_kind === "Ok") {
             return run.once(`ok ${run.down.size}`,
@@ -148,7 +146,7 @@ function lease(run) {
         const { node, kind, fields, peer } = row;
         if (kind === "leader") {
             return run.lastLeader
-                ? `The old lease is over. Node ${node} asked next, so it leads now.`
+                ? `The old lease has expired. Node ${node} asked next, so it leads now.`
                 : `Node ${node} asked first, so it leads. Its ring shows how long the lease lasts.`;
         }
         if (kind === "send" && row.message_kind === "Answer" && fields.holder &&
@@ -157,7 +155,7 @@ function lease(run) {
                 `Node ${fields.holder} holds the lease, so the manager says no to node ${peer}.`);
         }
         if (kind === "view" && row.role === "follower" && run.roles.get(node) === "leader") {
-            return `Node ${node} sees that its lease is over, so it steps down.`;
+            return `Node ${node} sees that its lease has expired, so it steps down.`;
         }
         return null;
     };
@@ -188,13 +186,13 @@ function deed(run, row, film) {
             run.leader === 0) return `Node ${node} crashes. The others do not know it yet.`;
         if (majority && run.up < run.need) {
             return `Node ${node} crashes. Only ${count(run.up)} of ${count(run.n)} nodes are ` +
-                `left, and that is no majority.`;
+                `left, which is not a majority.`;
         }
         if (majority) return `Node ${node} crashes. ${left}, so ` +
             `${run.leader ? "the leader stays" : "they can elect a leader"}.`;
-        return `Node ${node} crashes. It did not lead, so little changes.`;
+        return `Node ${node} crashes. It was not the leader, so little changes.`;
     }
-    if (action === "restart") return `${who} starts again. It remembers only what it had written ` +
+    if (action === "restart") return `${who} restarts. It remembers only what it had written ` +
         `to its disk.`;
     if (action === "pause") return `${who} freezes. From outside, that looks like a crash.`;
     if (action === "resume") return `${who} wakes up. It does not know how long it slept.`;
@@ -250,7 +248,7 @@ function sentencesOf(film) {
         if (free) say(at, text);
         if (free && row.action === "crash" && row.node === run.lastLeader && !run.leader &&
             ["raft", "bully"].includes(family(about))) {
-            later(at, "No heartbeats arrive any more, so the timeouts run out.");
+            later(at, "No heartbeats arrive any more, so the followers will time out.");
         }
         if (row.step === rows[i + 1]?.step) return;
         const state = states[row.step - first], calm = film.settled(state);

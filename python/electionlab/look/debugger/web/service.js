@@ -4,8 +4,7 @@ const MOST_HELD = 120;
 const saidBy = ({ name, owner, notes }) => JSON.stringify([name, owner, notes]);
 
 // What a service holds, as parts with rows: {key, name, depth, owner, notes, left, share}. It
-// goes by
-// the fields that are there, so that a service of one's own with such fields is shown as well.
+// looks at the fields, so a user's own service with the same fields is shown too.
 function holdings(node, now) {
     const disk = node.disk || {}, memory = node.memory || {};
     const parts = [];
@@ -57,7 +56,7 @@ function keysAndLeases({ keys, leases }, service, now) {
     return [{ title: "keys", rows: keys.map(({ key, value, lease, create_revision: made }) => ({
         key: `key ${key}`, name: key,
             notes: [`= ${words(value)}`,
-            `revision ${made}${made === first ? ", the oldest: leads" : ""}`,
+            `revision ${made}${made === first ? ", the oldest, so it leads" : ""}`,
             lease ? `lease ${lease}` : "",
             watchers.has(key) ? `watched by ${[...watchers.get(key)].sort().join(", ")}`
             : ""].filter(Boolean),
@@ -75,7 +74,7 @@ function leaseRecord({ exists, record, resource_version: version }, now) {
         owner: record.holder,
         notes: [`resource version ${version}`, `transitions ${record.leader_transitions}`,
             `renewed at ${brief(record.renew_time)}`],
-        left: left > 0 ? `${brief(left)} left of ${brief(lasts)}` : `over for ${brief(-left)}`,
+        left: left > 0 ? `${brief(left)} left of ${brief(lasts)}` : `expired ${brief(-left)} ago`,
         share: left / lasts }] : [] };
 }
 
@@ -112,7 +111,8 @@ class Service extends Pane {
             const now = new Set(parts.flatMap(({ rows }) => rows.map((row) => row.key)));
             const gone = [...old.keys()].filter((key) => !now.has(key));
             if (gone.length && parts.length) {
-                cards.push(make("div", { class: "el-changed", text: `gone: ${gone.join(", ")}` }));
+                cards.push(make("div",
+                    { class: "el-changed", text: `removed: ${gone.join(", ")}` }));
             }
         }
         this.held.hidden = !cards.length;

@@ -7,7 +7,7 @@ const ICONS = {
     back: "M4 5h2.6v14H4zM20 5v14L8 12z", skip: "M4 5v14l12-7zM17.4 5H20v14h-2.6z",
     play: "M7 4v16l12-8z", pause: "M6 4h4v16H6zM14 4h4v16h-4z",
 };
-const LONGEST_CALM = 180; // seconds of film without a word: then it pauses
+const LONGEST_CALM = 180; // the film pauses after this many seconds without a new sentence
 
 const iconButton = (name, title, action) => make("button",
     { type: "button", class: `el-${name}`, "aria-label": title, title, onclick: action },
@@ -63,13 +63,13 @@ class SimpleView {
         clear(this.root, make("div", { class: "el-sight" },
             make("nav", { class: "el-top", "aria-label": "Chapters" }, ...this.numbers,
                 make("span", { class: "el-gap" }),
-                text("A+", "Larger, for a projector", () => this.frame.enlarge(), "el-enlarge"),
-                text("More", "The full debugger, at this moment", () => this.more(), "el-more")),
+                text("A+", "Enlarge for a projector", () => this.frame.enlarge(), "el-enlarge"),
+                text("More", "Open the full debugger", () => this.more(), "el-more")),
             make("section", { class: "el-words" }, this.title, this.caption, this.main, this.hint),
             this.ring.svg,
             make("footer", { class: "el-foot" },
-                iconButton("back", "One sentence back (←)", () => this.sentence(-1)),
-                this.playButton, iconButton("skip", "One sentence on (→)", () => this.sentence(1)),
+                iconButton("back", "Previous sentence (←)", () => this.sentence(-1)),
+                this.playButton, iconButton("skip", "Next sentence (→)", () => this.sentence(1)),
                 this.line, this.clock)));
         this.root.addEventListener("keydown", (e) => this.onKey(e));
         this.watchSize = new ResizeObserver(() => this.film && this.drawReigns());
@@ -92,7 +92,7 @@ class SimpleView {
         const does = { ArrowLeft: () => this.sentence(-1), ArrowRight: () => this.sentence(1),
             n: () => this.next(),
             " ": () => this.play(!this.playing) }[key];
-        if (!does) return;
+        if (!does || !this.film?.states.length) return;
         event.preventDefault();
         event.stopPropagation();
         does();
@@ -102,6 +102,7 @@ class SimpleView {
 
     async open(chapter, moment) {
         this.chapter = (chapter + this.chapters.length) % this.chapters.length;
+        if (moment === undefined) this.source.restart?.();
         const turn = this.turn = {}, reply = await this.source.ask({ do: "hello" });
         if (this.turn !== turn || this.closed) return;
         this.about = reply.about;
@@ -111,14 +112,17 @@ class SimpleView {
         this.title.textContent = this.chapters[this.chapter].title;
         const marks = reply.bookmarks.filter((mark) => mark.branch === reply.branch);
         this.story = marks.length > 0;
-        this.film = new Film(this.about, marks, marks.length ? reply.last : -1);
+        // The last sentence of a chapter stays on screen until the reader changes the run.
+        const holds = this.chapters.length > 1 && !this.source.changed;
+        const lastMark = Math.max(-1, ...marks.map((mark) => mark.event));
+        const freeFrom = !this.story || this.source.changed ? lastMark : reply.last;
+        this.film = new Film(this.about, marks, this.story && holds ? Infinity : freeFrom);
         // A run that has gone far is shown from where it stands, with some of its past.
         const now = this.story || this.source.readOnly ? 0 : reply.snapshot.event;
         const wanted = moment ?? (now ? reply.snapshot.now : 0);
         await this.load(Math.max(now - 150, 0));
-        for (let more = 0; more < 50 && !this.film.complete && this.film.to < wanted; more++) {
-            await this.load();
-        }
+        const short = () => this.film.to < wanted || this.film.last < lastMark;
+        for (let more = 0; more < 50 && !this.film.complete && short(); more++) await this.load();
         if (this.turn !== turn || this.closed || !this.film.states.length) return;
         this.axis = 0;
         this.ring.build();
@@ -197,6 +201,7 @@ class SimpleView {
         const to = clip(way < 0 && begun ? now : now + way, 0, film.sentences.length - 1);
         if (to === now && way > 0) this.seconds = film.length;
         else this.seconds = starts(to);
+        if (way > 0 && to === now && !film.complete) this.load();
         if (way < 0 || (this.playing && this.stopAt === Infinity) ||
             this.quiet) return this.render();
         this.play(true);
@@ -206,7 +211,7 @@ class SimpleView {
 
     // --- the one button --------------------------------------------------------------------------
 
-    // What comes next, as [words, deed].
+    // What comes next, as [label, action].
     nextStep() {
         const { film } = this, last = this.sentenceNow() >= film.sentences.length - 1;
         const leader = film.stateAt(this.t), following = this.chapters[this.chapter + 1];
@@ -285,7 +290,7 @@ class SimpleView {
         if (this.main.textContent !== words) this.main.textContent = words;
         this.main.classList.toggle("el-ready", this.sentenceNow() >= film.sentences.length - 1);
         this.ring.draw(t, seconds);
-        // The future is not told: a run that goes on has room left on its line.
+        // The time line hides the future, and leaves room for the run to continue.
         if (film.complete) this.axis = film.length;
         else if (!(this.axis > 1.1 * seconds)) this.axis = Math.max(30, 1.6 * seconds);
         const share = 100 * clip(seconds / this.axis, 0, 1);
@@ -298,8 +303,9 @@ class SimpleView {
         const hint = `${!this.source.readOnly} ${this.undone.length > 0}`;
         if (this.hinted !== hint) {
             this.hinted = hint;
-            clear(this.hint, this.source.readOnly ? null
-                : make("span", { text: "Click a node to crash it. " }),
+            clear(this.hint, make("span", { text: this.source.readOnly
+                ? `This page is a replay, because ${this.source.whyReplay}.`
+                : "Click a node to crash it. " }),
                 this.undone.length
                 ? make("button", { type: "button", class: "el-undo", text: "Undo",
                 onclick: () => this.undo() }) : null);

@@ -168,7 +168,7 @@ class SimpleRing {
         const radius = seated ? NODE.outer : NODE.timer;
         const waits = left > 0 && role !== "down" && role !== "absent" &&
             !(lends && role === "follower") && !service;
-        const verb = role === "down" || role === "absent" ? "start it" : "crash it";
+        const verb = role === "down" || role === "absent" ? "restart it" : "crash it";
         put(parts.g, { class: `el-node el-is-${role}${seated ? "" : " el-plain"}`,
             transform: `translate(${x.toFixed(2)} ${y.toFixed(2)}) scale(${this.scale.toFixed(3)})`,
             "aria-label": `${service ? about.kinds[n - 1] : `Node ${n}`}, ` +

@@ -1,16 +1,8 @@
-// Where a page gets its run from. The page never asks what kind of source it has.
+// Where a view gets its run from: a notebook's kernel, or a saved page (saved.js).
 //
-// A source has `ask(request)`, which promises an answer, `close()`, `onNews(reply)` for answers
-// that
-// nobody asked for, and `readOnly`, which is true if nothing can be done to the run.
-// `Session.answer` in session.py lists the requests. Those that the simple view needs are few:
-//   hello             about the run, and where it stands
-// film {event}      the states and rows after an event, and what will come unless somebody
-// interferes
-//   act {event, at_ms, actions}   does something at the moment that is shown
-//   undo {event}      takes back what was done after an event
-//   seek {event, at_ms}           takes the run to the moment that is shown
-// An engine inside the page needs no more than these to take a kernel's place.
+// A source has `ask(request)`, which returns a promise of the reply, and `close()`. It calls
+// `onNews(reply)` with the replies to other views of the same run. `readOnly` is true if the run
+// cannot be changed. cpp/electionlab/debugger/session.h lists the requests.
 
 class KernelSource {
     constructor(model) {
@@ -40,57 +32,20 @@ class KernelSource {
     }
 }
 
-const FILM_EVENTS = 1500; // that a file gives at once
+const FILM_EVENTS = 1500; // per reply
 
-class FileSource {
-    // Lines: about the run; one for each row; one for each event; the trace file.
-    // `alone`: its bookmarks and its moment stand in the page's address.
-    constructor(text, page, alone) {
-        this.readOnly = true;
-        this.alone = alone;
-        this.page = page;
+// Plays a run without an engine, by looking up what the session's "record" request wrote.
+class Recording {
+    // The text has a header line, a line for each row, a line for each state, and the trace file.
+    constructor(text) {
         this.lines = text.split("\n");
         this.head = JSON.parse(this.lines[0]);
         this.rows = this.head.timeline.rows;
+        this.traceStart = 2 + this.rows + this.head.events;
+        this.header = this.lines[this.traceStart];
         this.event = 0;
         this.cache = new Map();
         this.bookmarks = this.head.bookmarks;
-        this.onNews = () => {};
-        this.recall();
-    }
-    // Bookmarks and the moment shown stand in the page's address: they survive a reload, and a link
-    // to the page takes them along.
-    remember() {
-        if (!this.alone) return;
-        const marks = this.bookmarks.map(({ event, label }) =>
-            `${event}:${encodeURIComponent(label)}`);
-        const address = `#event=${this.event}&bookmarks=${marks.join(",")}`;
-        clearTimeout(this.remembering); // browsers allow few changes a second
-        this.remembering = setTimeout(() => {
-            try {
-                history.replaceState(null, "", address);
-            } catch {
-                // shown inside another page, which has the address
-            }
-        }, 300);
-    }
-    recall() {
-        if (!this.alone) return;
-        const said = new Map(location.hash.slice(1).split("&").map((part) => part.split("=", 2)));
-        const event = (text) => (/^\d+$/.test(text) ? clip(Number(text), 0, this.head.events)
-            : null);
-        this.event = event(said.get("event")) ?? 0;
-        if (!said.has("bookmarks")) return;
-        this.bookmarks = said.get("bookmarks").split(",").slice(0, 500).flatMap((mark) => {
-            const [at, label] = mark.split(":", 2);
-            if (event(at) === null) return [];
-            try {
-                return [{ branch: 0, event: event(at),
-                    label: decodeURIComponent(label ?? "").slice(0, 200) || `event ${at}` }];
-            } catch {
-                return []; // not something that this page wrote
-            }
-        });
     }
     snapshot(event) {
         const kept = this.cache.get(event);
@@ -122,10 +77,8 @@ class FileSource {
             bookmarks: this.bookmarks, timeline: this.head.timeline, ...extra,
         };
     }
-    async ask(request) {
+    ask(request) {
         const last = this.head.events;
-        if (!["hello", "film", "rows", "export"].includes(request.do)) queueMicrotask(() =>
-            this.remember());
         switch (request.do) {
             case "hello":
                 return this.state({ about: this.head.about });
@@ -169,16 +122,14 @@ class FileSource {
                     this.bookmarks.push({ branch: 0, event: this.event, label });
                 }
                 return this.state();
-            case "export": {
-                const about = this.head.about, name = `${about.protocol}-seed-${about.seed}`;
-                if (request.what === "html") {
-                    return { name: `${name}.html`, text: this.page, type: "text/html" };
-                }
-                const text = this.lines.slice(2 + this.rows + last).join("\n") + "\n";
-                return { name: `${name}.jsonl`, text, type: "text/plain" };
+            case "record": {
+                const head = JSON.stringify({ ...this.head, bookmarks: this.bookmarks });
+                return { text: [head, ...this.lines.slice(1, this.traceStart), ""].join("\n") };
             }
+            case "export":
+                return { text: this.lines.slice(this.traceStart).join("\n") };
             default:
-                return { error: "this page replays a recorded run; nothing can be done to it" };
+                return { error: "This page is a replay, so the run cannot be changed." };
         }
     }
     eventAt(time) {
@@ -186,6 +137,5 @@ class FileSource {
         const rows = bisect(this.rows, (i) => this.row(i).time_ns > ns);
         return rows ? this.row(rows - 1).step : 0;
     }
-    close() {}
 }
 

@@ -18,9 +18,8 @@ class Diagram extends Pane {
         }, { passive: false });
     }
 
-    // Protocols live in milliseconds or in minutes: until it is set by hand, the diagram
-    // shows about
-    // a hundred rows of the log. It follows only when it is far off, so that it seldom jumps.
+    // Time scales range from milliseconds to minutes, so until the user zooms, the diagram shows
+    // about a hundred rows of the log. It rescales only when it is far off, so it rarely jumps.
     fit() {
         const { starts, rows } = this.state.timeline, now = this.state.snapshot.now;
         const chunk = Math.max(starts.length - 2, 0);
@@ -187,7 +186,7 @@ class Diagram extends Pane {
                 const at = row.time_ns / 1e6;
                 const sent = row.other_ns === undefined ? at : row.other_ns / 1e6;
                 line(sent, row.peer, at, row.node, row.message_kind, row.kind === "drop", false,
-                    row.yes);
+                    answerIn(row.fields));
             }
         }
         for (const p of Object.values(this.state.snapshot.pending)) {

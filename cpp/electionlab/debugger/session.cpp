@@ -1,0 +1,504 @@
+#include "electionlab/debugger/session.h"
+
+#include <algorithm>
+#include <cmath>
+#include <utility>
+
+#include "electionlab/core/errors.h"
+#include "electionlab/core/names.h"
+#include "electionlab/debugger/snapshot.h"
+
+namespace electionlab::debugger {
+namespace {
+
+using List = Value::List;
+
+constexpr std::int64_t most_events = 20'000;  // per request, so that the page stays responsive
+constexpr std::int64_t film_events = 200;
+constexpr std::int64_t most_compared_rows = 200;
+constexpr std::int64_t key_interval = 128;  // events between the full states of a recording
+constexpr std::size_t most_branches = 256, most_actions = 2500, longest_label = 200;
+constexpr Duration search_time = seconds(60);
+constexpr Duration far_away = seconds(10'000);  // FAR_MS in the page
+constexpr const char* by_hand_note =
+    "Nothing happens on its own here: choose a message or a timer.";
+
+std::int64_t number_in(const Value& request, const char* key, std::int64_t low, std::int64_t high) {
+    if (request[key].is_null()) {
+        invalid(key, "None", "must be a whole number");
+    }
+    return Reader(request, "").integer(key, 0, low, high);
+}
+
+Instant time_in(const Value& request, const char* key) {
+    return {std::llround(Reader(request, "").number(key, 0, 0, 1e12) * 1e6)};
+}
+
+Instant next_due(const Cluster& cluster) {
+    Instant soonest = Instant::never();
+    for (const PendingEvent& event : cluster.pending()) {
+        soonest = std::min(soonest, event.at);
+    }
+    return soonest;
+}
+
+// Lets time pass up to the moment on screen, unless an event would happen first.
+void wait_until(Cluster& cluster, Instant time) {
+    if (cluster.now() < time && time < next_due(cluster)) {
+        cluster.run(time, 1, StopWhen::never, {});
+    }
+}
+
+// Returns a test that holds after an event in which a node becomes leader, or leads a new epoch.
+std::function<bool(const Event&)> new_leader_in(const Cluster& cluster) {
+    auto test = [&cluster, views = std::vector<View>(cluster.members())](const Event&) mutable {
+        bool found = false;
+        for (NodeId node = 1; node <= cluster.members(); ++node) {
+            const View now = cluster.view(node), was = std::exchange(views[node - 1], now);
+            found |= now.role == Role::leader && (was.role != now.role || was.epoch != now.epoch);
+        }
+        return found;
+    };
+    test({});
+    return test;
+}
+
+Value rows_between(const Trace& trace, std::int64_t after, std::int64_t last) {
+    const std::int64_t begin = rows_through(trace, after), end = rows_through(trace, last);
+    const std::int64_t cut = std::min(end, begin + most_compared_rows);
+    return Value::Dict{{"rows", log_rows(trace, begin, cut)}, {"more", end - cut}};
+}
+
+// The states from one event to another: the first in full, the others as differences.
+List states_of(Cluster& copy, std::int64_t first, std::int64_t last) {
+    List states;
+    Value before;
+    for (std::int64_t event = first; event <= last; ++event) {
+        copy.seek(event);
+        Value now = snapshot(copy);
+        states.push_back(event == first ? now : difference(before, now));
+        before = std::move(now);
+    }
+    return states;
+}
+
+std::string label_in(const Value& mark, std::int64_t event) {
+    std::string label = Reader(mark, "").text("label", "");
+    for (std::size_t i = 0, characters = 0; i < label.size(); ++i) {
+        if ((label[i] & 0xc0) != 0x80 && ++characters > longest_label) {  // UTF-8
+            label.resize(i);
+        }
+    }
+    return label.empty() ? "event " + std::to_string(event) : label;
+}
+
+}  // namespace
+
+std::vector<std::string> allowed_actions() {
+    return {"command", "crash", "cut", "delay", "deliver", "drop", "duplicate", "fire", "heal",
+            "isolate", "mend", "partition", "pause", "restart", "resume", "send", "set_clock",
+            "set_disk", "set_link", "set_state", "set_timer", "slow", "start", "tick"};
+}
+
+// --- branches ------------------------------------------------------------------------------------
+
+std::unique_ptr<Cluster> Branch::at(std::int64_t event) const {
+    auto copy = cluster->fork();
+    copy->seek(event);
+    return copy;
+}
+
+const Trace& Branch::trace() {
+    if (!cached) {
+        cached = in_past() ? at(last())->trace() : cluster->trace();
+    }
+    return *cached;
+}
+
+void Branch::touch() {
+    ++version;
+    cached.reset();
+}
+
+void Branch::refresh() {
+    const std::vector<JournalEntry> journal = cluster->journal();
+    std::shared_ptr<const Action> newest;
+    for (const JournalEntry& entry : journal) {
+        newest = entry.action ? entry.action : newest;
+    }
+    const decltype(seen) now{cluster->last_step(), journal.size(), newest};
+    const bool left_end = end && (*end > cluster->last_step() || *end < cluster->steps());
+    if (left_end) {
+        end.reset();
+    }
+    if (std::exchange(seen, now) != now || left_end) {
+        touch();
+    }
+}
+
+Branch& Session::add_branch(const std::string& origin) {
+    if (branches_.size() >= most_branches) {
+        invalid("branches", std::to_string(most_branches), "no more can be added");
+    }
+    const std::int64_t event = cluster().steps();
+    const std::string name = "branch " + std::to_string(branches_.size() + 1) + " (" + origin +
+                             " event " + std::to_string(event) + ")";
+    branches_.push_back({name, host_.fork(cluster()), current_, event, branch().end});
+    return branches_.back();
+}
+
+// Changing the past discards what followed, so that is saved as a branch first.
+void Session::keep_future(bool displaced) {
+    if (!branch().in_past()) {
+        return;
+    }
+    Branch& kept = add_branch("what followed");
+    kept.displaced = displaced;
+    kept.cluster->seek(kept.last());
+    for (Bookmark& mark : bookmarks_) {
+        if (mark.branch == current_ && mark.event > kept.parted) {
+            mark.branch = std::ssize(branches_) - 1;
+        }
+    }
+}
+
+// --- requests ------------------------------------------------------------------------------------
+
+Session::Session(std::shared_ptr<Cluster> first, const Value& options, Host host)
+    : host_(std::move(host)), by_hand_(options["by_hand"] == Value(true)), about_(about(*first)) {
+    branches_.push_back({"branch 1", std::move(first)});
+    about_.emplace_back("by_hand", by_hand_);
+    if (const auto* look = options["look"].get_if<Dict>()) {
+        about_.insert(about_.end(), look->begin(), look->end());
+    }
+    if (const auto* marks = options["bookmarks"].get_if<List>()) {
+        for (const Value& mark : *marks) {
+            const std::int64_t event = number_in(mark, "event", 0, branch().last());
+            bookmarks_.push_back({0, event, label_in(mark, event)});
+        }
+    }
+}
+
+Value Session::answer(const Value& request) {
+    using S = Session;
+    static constexpr std::pair<const char*, Dict (S::*)(const Value&)> handlers[] = {
+        {"hello", &S::hello},     {"state", &S::state},   {"film", &S::film},
+        {"step", &S::step},       {"seek", &S::seek},     {"advance", &S::advance},
+        {"run_to", &S::run_to},   {"settle", &S::settle}, {"act", &S::act},
+        {"undo", &S::undo},       {"fork", &S::fork},     {"switch", &S::switch_to},
+        {"compare", &S::compare}, {"rows", &S::rows},     {"bookmark", &S::bookmark},
+        {"record", &S::record}};
+    for (Branch& each : branches_) {
+        each.refresh();
+    }
+    std::string error = "do=" + show(request["do"]) + ": must be one of export";  // the host's
+    try {
+        for (const auto& [name, handler] : handlers) {
+            if (request["do"] == Value(name)) {
+                return (this->*handler)(request);
+            }
+            error.append(", ").append(name);
+        }
+    } catch (const InvalidArgument& refusal) {
+        error = refusal.what();
+    }
+    return state_with(request, "error", error);
+}
+
+Value::Dict Session::hello(const Value& request) { return state_with(request, "about", about_); }
+
+Value::Dict Session::state(const Value& request) {
+    branch().refresh();
+    List branches, bookmarks;
+    for (const Branch& b : branches_) {
+        const Value parent = b.parent < 0 ? Value() : Value(b.parent);
+        branches.emplace_back(
+            Dict{{"name", b.name}, {"parent", parent}, {"parted", b.parted}, {"last", b.last()}});
+    }
+    for (const Bookmark& m : bookmarks_) {
+        bookmarks.emplace_back(Dict{{"branch", m.branch}, {"event", m.event}, {"label", m.label}});
+    }
+    const Value version = List{current_, branch().version};
+    const std::int64_t event = cluster().steps();
+    Dict reply{{"branch", current_},
+               {"branches", std::move(branches)},
+               {"version", version},
+               {"last", branch().last()},
+               {"snapshot", snapshot(cluster())},
+               {"before", event == 0 ? Value() : snapshot(*branch().at(event - 1))},
+               {"bookmarks", std::move(bookmarks)}};
+    if (request["version"] != version) {
+        reply.emplace_back("timeline", timeline(branch().trace()));
+    }
+    return reply;
+}
+
+Value::Dict Session::state_with(const Value& request, const char* key, Value value) {
+    Dict reply = state(request);
+    reply.emplace_back(key, std::move(value));
+    return reply;
+}
+
+// A request with a time comes from a film, which may be ahead of the run.
+std::int64_t Session::shown_event(const Value& request) {
+    const bool ahead = !by_hand_ && !request["at_ms"].is_null();
+    return number_in(request, "event", 0, branch().last() + (ahead ? most_events : 0));
+}
+
+std::int64_t Session::named_branch(const Value& request) const {
+    return number_in(request, "branch", 0, std::ssize(branches_) - 1);
+}
+
+// --- moving in time ------------------------------------------------------------------------------
+
+void Session::happened(const Event& event) {
+    branch().end.reset();
+    branch().touch();
+    host_.observe(cluster(), event);
+}
+
+void Session::run(Instant until, std::int64_t events) {
+    cluster().run(until, events, StopWhen::never, [this](const Event& event) {
+        happened(event);
+        return false;
+    });
+}
+
+// Follows the recording as far as it goes, and simulates the rest.
+void Session::go_to(std::int64_t event) {
+    cluster().seek(std::min(event, branch().last()));
+    run(Instant::never(), event - cluster().steps());
+}
+
+Value::Dict Session::step(const Value& request) {
+    if (by_hand_ && !branch().in_past()) {
+        return state_with(request, "note", by_hand_note);
+    }
+    const std::int64_t next = cluster().steps() + 1;
+    go_to(next);
+    return state_with(request, "note", cluster().steps() < next ? "No events are left." : "");
+}
+
+Value::Dict Session::seek(const Value& request) {
+    go_to(shown_event(request));
+    return state(request);
+}
+
+// The states and rows after an event. Past the end of the run, it looks ahead on a copy.
+Value::Dict Session::film(const Value& request) {
+    const std::int64_t first = number_in(request, "event", 0, branch().last() + most_events);
+    const auto copy = branch().at(branch().last());
+    const auto is_over = [&] { return by_hand_ || next_due(*copy) - copy->now() > far_away; };
+    while (copy->steps() < first + film_events && !is_over() && copy->step()) {
+    }
+    const std::int64_t last = std::min(first + film_events, copy->steps());
+    const bool complete = last == copy->steps() && is_over();
+    const Trace& trace = last <= branch().last() ? branch().trace() : copy->trace();
+    List log = log_rows(trace, rows_through(trace, first), rows_through(trace, last));
+    return {{"states", states_of(*copy, std::min(first, last), last)},
+            {"rows", std::move(log)},
+            {"complete", complete},
+            {"ahead", !by_hand_}};
+}
+
+Value::Dict Session::advance(const Value& request) {
+    const Instant time = time_in(request, "to_ms");
+    if (branch().in_past()) {
+        go_to(std::clamp(event_at(branch().trace(), time), cluster().steps(), branch().last()));
+    } else if (!by_hand_ && time > cluster().now()) {
+        run(time, most_events);
+    }
+    const bool idle = !branch().in_past() && (by_hand_ || cluster().pending().empty());
+    return state_with(request, "idle", idle);
+}
+
+// Searches on a copy, so that the run stays where it is if nothing is found.
+Value::Dict Session::run_to(const Value& request) {
+    if (by_hand_) {
+        throw InvalidArgument(by_hand_note);
+    }
+    const Value &what = request["what"], &within = request["within_ms"];
+    const auto copy = branch().at(branch().last());
+    const Instant start = copy->now();
+    const Instant until =
+        start + (within.is_null() ? search_time : duration_from_ms(within, "within_ms"));
+    bool found = false;
+    std::string sought = "match";
+    if (what == Value("leader")) {
+        sought = "leader change";
+        found = copy->run(until, most_events, StopWhen::never, new_leader_in(*copy));
+    } else if (what == Value("violation")) {
+        sought = "violation";
+        found = copy->run(until, most_events, StopWhen::violation, {});
+    } else if (what.get_if<Dict>() != nullptr) {
+        const Condition condition = condition_from_value(what, copy->scope(), "what");
+        const auto holds = [&](const Event&) { return copy->holds(condition); };
+        found = holds({}) || copy->run(until, most_events, StopWhen::never, holds);
+    } else {
+        invalid("what", show(what), "must be 'leader', 'violation' or a condition");
+    }
+    if (found) {
+        go_to(copy->steps());
+        return state_with(request, "note", "");
+    }
+    const std::string searched = std::to_string((copy->now() - start).ns / ms(1).ns);
+    return state_with(request, "note", "There is no " + sought + " within the next " + searched +
+                                           " ms unless you intervene.");
+}
+
+// --- changing the run ----------------------------------------------------------------------------
+
+// Delivers everything that is in flight without letting time pass.
+Value::Dict Session::settle(const Value& request) {
+    keep_future(false);
+    for (std::int64_t events = 0; events < most_events; ++events) {
+        const Event* event = cluster().settle_step();
+        if (event == nullptr) {
+            return state(request);
+        }
+        happened(*event);
+    }
+    throw InvalidArgument("Messages are still in flight after " + std::to_string(most_events) +
+                          " events.");
+}
+
+Value::Dict Session::act(const Value& request) {
+    const auto* given = request["actions"].get_if<List>();
+    if (given == nullptr || given->empty() || given->size() > most_actions) {
+        throw InvalidArgument("actions: must be a list of 1 to " + std::to_string(most_actions) +
+                              " actions");
+    }
+    const std::vector<std::string> allowed = allowed_actions();
+    std::vector<Action> actions;
+    for (const Value& action : *given) {
+        const std::string name = Reader(action, "action").text("action", "");
+        if (std::find(allowed.begin(), allowed.end(), name) == allowed.end()) {
+            invalid("action", show(name), must_be_one_of(name, allowed));
+        }
+        actions.push_back(action_from_value(action, cluster().scope()));
+    }
+    const auto event = request["event"].is_null() ? cluster().steps() : shown_event(request);
+    const Instant time = time_in(request, "at_ms");
+
+    // Try them on a copy first, so that either all of them happen or none.
+    const auto trial = branch().at(std::min(event, branch().last()));
+    trial->run(Instant::never(), event - trial->steps(), StopWhen::never, {});
+    wait_until(*trial, time);
+    for (const Action& action : actions) {
+        trial->apply(action);
+    }
+
+    go_to(event);
+    if (request["unseen"] != Value(true)) {  // a future that nobody saw is not worth keeping
+        keep_future(true);
+    }
+    wait_until(cluster(), time);
+    for (const Action& action : actions) {
+        happened(cluster().apply(action));
+    }
+    return state(request);
+}
+
+// Takes back what was done after an event. The run continues as if it had never been done.
+Value::Dict Session::undo(const Value& request) {
+    const std::int64_t event = number_in(request, "event", 0, branch().last());
+    for (std::size_t i = branches_.size(); i-- > 0;) {
+        Branch& other = branches_[i];
+        if (other.displaced && other.parted == event &&
+            last_shared_event(other.trace(), branch().trace()) >= event) {
+            for (Bookmark& mark : bookmarks_) {
+                if (mark.branch == current_ && mark.event <= event) {
+                    mark.branch = static_cast<std::int64_t>(i);
+                }
+            }
+            other.displaced = false;
+            current_ = static_cast<std::int64_t>(i);
+            cluster().seek(event);
+            return state(request);
+        }
+    }
+    cluster().seek(event);
+    keep_future(false);
+    branch().end = event;
+    branch().touch();
+    return state(request);
+}
+
+Value::Dict Session::fork(const Value& request) {
+    Branch& added = add_branch("from");
+    added.end = added.parted;
+    current_ = std::ssize(branches_) - 1;
+    return state(request);
+}
+
+Value::Dict Session::switch_to(const Value& request) {
+    current_ = named_branch(request);
+    return state(request);
+}
+
+// --- looking -------------------------------------------------------------------------------------
+
+// Another branch at the same simulated time as the current one.
+Value::Dict Session::compare(const Value& request) {
+    const std::int64_t number = named_branch(request);
+    Branch& other = branches_[static_cast<std::size_t>(number)];
+    const std::int64_t event = Reader(request, "").integer(
+        "event", event_at(other.trace(), cluster().now()), 0, other.last());
+    const std::int64_t parted = last_shared_event(branch().trace(), other.trace());
+    return {{"branch", number},
+            {"name", other.name},
+            {"last", other.last()},
+            {"parted", parted},
+            {"snapshot", snapshot(*other.at(event))},
+            {"since", Dict{{"here", rows_between(branch().trace(), parted, cluster().steps())},
+                           {"there", rows_between(other.trace(), parted, event)}}}};
+}
+
+Value::Dict Session::rows(const Value& request) {
+    const std::int64_t first = number_in(request, "first", 0, INT32_MAX);
+    const std::int64_t last = number_in(request, "last", first, first + 4 * chunk_rows);
+    return {{"version", List{current_, branch().version}},
+            {"first", first},
+            {"rows", log_rows(branch().trace(), first, last)}};
+}
+
+Value::Dict Session::bookmark(const Value& request) {
+    if (request["remove"].is_null()) {
+        bookmarks_.push_back({current_, cluster().steps(), label_in(request, cluster().steps())});
+    } else {
+        const std::int64_t index = number_in(request, "remove", 0, std::ssize(bookmarks_) - 1);
+        bookmarks_.erase(bookmarks_.begin() + static_cast<std::ptrdiff_t>(index));
+    }
+    return state(request);
+}
+
+// The current branch as JSON lines that a page can play without an engine: a header, every row,
+// and the state after every event.
+Value::Dict Session::record(const Value&) {
+    const Trace& trace = branch().trace();
+    const std::int64_t last = branch().last();
+    List marks;
+    for (const Bookmark& m : bookmarks_) {
+        if (m.branch == current_ && m.event <= last) {
+            marks.emplace_back(Dict{{"branch", 0}, {"event", m.event}, {"label", m.label}});
+        }
+    }
+    std::string text;
+    const auto write = [&](const List& lines) {
+        for (const Value& line : lines) {
+            text.append(line.to_json()).push_back('\n');
+        }
+    };
+    write(List(1, Dict{{"about", about_}, {"events", last}, {"key", key_interval},
+                       {"timeline", timeline(trace)}, {"bookmarks", marks}}));
+    for (std::int64_t row = 0; row < std::ssize(trace); row += chunk_rows) {
+        write(log_rows(trace, row, row + chunk_rows));
+    }
+    const auto copy = branch().at(0);
+    for (std::int64_t event = 0; event <= last; event += key_interval) {
+        write(states_of(*copy, event, std::min(event + key_interval - 1, last)));
+    }
+    return {{"text", std::move(text)}};
+}
+
+}  // namespace electionlab::debugger

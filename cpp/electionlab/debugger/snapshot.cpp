@@ -1,0 +1,257 @@
+#include "electionlab/debugger/snapshot.h"
+
+#include <algorithm>
+#include <map>
+#include <set>
+#include <string>
+#include <utility>
+
+namespace electionlab::debugger {
+namespace {
+
+using Dict = Value::Dict;
+using List = Value::List;
+
+Value exact(const Value& value) {
+    constexpr std::int64_t limit = std::int64_t{1} << 53;
+    if (const auto* whole = value.get_if<std::int64_t>()) {
+        return *whole >= limit || *whole <= -limit ? Value(std::to_string(*whole)) : value;
+    }
+    if (const auto* list = value.get_if<List>()) {
+        List items;
+        for (const Value& item : *list) {
+            items.push_back(exact(item));
+        }
+        return items;
+    }
+    if (const auto* dict = value.get_if<Dict>()) {
+        Dict items;
+        for (const auto& [key, item] : *dict) {
+            items.emplace_back(key, exact(item));
+        }
+        return items;
+    }
+    return value;
+}
+
+// How many votes or promises a node holds, and for whom; null if it holds none.
+Value votes_of(const Value& memory, NodeId node) {
+    for (const char* name : {"votes", "promises", "starting"}) {
+        const auto* held = memory[name].get_if<List>();
+        if (held == nullptr || held->empty()) {
+            continue;
+        }
+        if (held->front().get_if<std::int64_t>() != nullptr) {
+            return Dict{{"count", std::uint64_t{held->size()}}, {"for", node}};
+        }
+        if (const Value& proposal = memory["proposal"]; !proposal["leader"].is_null()) {
+            const std::int64_t count = std::count_if(
+                held->begin(), held->end(), [&](const Value& v) { return v["vote"] == proposal; });
+            return Dict{{"count", count}, {"for", proposal["leader"]}};
+        }
+    }
+    return {};
+}
+
+Value node_of(const Cluster& cluster, NodeId node) {
+    const Value fields = exact(cluster.node(node));
+    const Value &disk = fields["disk"], &memory = fields["memory"], &voted = disk["voted_for"];
+    List unsaved;
+    for (const std::string& key : disk.keys()) {
+        if (disk[key] != fields["durable"][key]) {
+            unsaved.emplace_back(key);
+        }
+    }
+    const Role role = cluster.view(node).role;
+    const bool counts_votes = role == Role::candidate || role == Role::leader;
+    return Dict{{"role", fields["role"]},
+                {"leader", fields["leader"]},
+                {"epoch", fields["epoch"]},
+                {"votes", counts_votes ? votes_of(memory, node) : Value()},
+                {"voted_for", voted.get_if<std::int64_t>() != nullptr ? voted : Value(0)},
+                {"disk", disk.is_null() ? Dict{} : disk},
+                {"memory", memory.is_null() ? Dict{} : memory},
+                {"unsaved", std::move(unsaved)},
+                {"timers", fields["timers_due_ms"]}};
+}
+
+// The keys stay the same from one event to the next, which keeps the differences small.
+Dict pending_of(const Cluster& cluster) {
+    const Description& protocol = cluster.description();
+    Dict pending;
+    std::set<std::string> keys;
+    for (const PendingEvent& e : cluster.pending()) {
+        const std::string kind(enum_name(e.kind));
+        const std::string timer = e.timer < 0 ? "" : protocol.timers[e.timer];
+        std::string key =
+            e.message >= 0 ? "m" + std::to_string(e.message) : kind + std::to_string(e.node);
+        key += timer.empty() ? "" : " " + timer + " " + std::to_string(e.peer);
+        while (!keys.insert(key).second) {
+            key += '+';
+        }
+        pending.emplace_back(
+            key,
+            Dict{{"kind", kind},
+                 {"node", e.node},
+                 {"peer", e.peer},
+                 {"message", e.message},
+                 {"message_kind", e.message_kind < 0 ? "" : protocol.messages[e.message_kind].name},
+                 {"timer", timer},
+                 {"at", e.at == Instant::never() ? Value() : Value(e.at.to_ms())},
+                 {"sent", e.message < 0 ? Value() : Value(e.sent.to_ms())},
+                 {"fields", exact(e.fields)}});
+    }
+    return pending;
+}
+
+}  // namespace
+
+Value::Dict about(const Cluster& cluster) {
+    const Description& protocol = cluster.description();
+    List kinds, commands;
+    for (NodeId node = 1; node <= cluster.actors(); ++node) {
+        kinds.emplace_back(cluster.actor_kind(node));
+    }
+    for (const KindInfo& command : protocol.commands) {
+        List fields;
+        for (const FieldInfo& field : command.fields) {
+            fields.emplace_back(field.name);
+        }
+        commands.emplace_back(Dict{{"name", command.name}, {"fields", std::move(fields)}});
+    }
+    return {{"protocol", protocol.about.name},
+            {"members", cluster.members()},
+            {"actors", cluster.actors()},
+            {"kinds", std::move(kinds)},
+            {"seed", std::to_string(cluster.config().seed)},
+            {"quorum", protocol.about.majority ? cluster.members() / 2 + 1 : 0},
+            {"timers", List(protocol.timers.begin(), protocol.timers.end())},
+            {"commands", std::move(commands)},
+            {"chunk", chunk_rows}};
+}
+
+Value snapshot(Cluster& cluster) {
+    Dict nodes;
+    List cuts;
+    for (NodeId a = 1; a <= cluster.actors(); ++a) {
+        nodes.emplace_back(std::to_string(a), node_of(cluster, a));
+        for (NodeId b = 1; b <= cluster.actors(); ++b) {
+            if (a != b && cluster.is_cut(a, b)) {
+                cuts.emplace_back(std::to_string(a) + " " + std::to_string(b));
+            }
+        }
+    }
+    return Dict{{"event", cluster.steps()},
+                {"now", cluster.now().to_ms()},
+                {"nodes", std::move(nodes)},
+                {"pending", pending_of(cluster)},
+                {"cuts", std::move(cuts)},
+                {"broken", std::uint64_t{cluster.monitor().violations().size()}}};
+}
+
+Value difference(const Value& before, const Value& after) {
+    std::map<std::string_view, const Value*> old;  // thousands of messages may be in flight
+    for (const auto& [key, value] : *before.get_if<Dict>()) {
+        old.emplace(key, &value);
+    }
+    Dict set, patched, patch;
+    for (const auto& [key, value] : *after.get_if<Dict>()) {
+        const auto was = old.extract(key);
+        if (was && *was.mapped() == value) {
+            continue;
+        }
+        if (was && was.mapped()->get_if<Dict>() != nullptr && value.get_if<Dict>() != nullptr) {
+            patched.emplace_back(key, difference(*was.mapped(), value));
+        } else {
+            set.emplace_back(key, value);
+        }
+    }
+    List removed;
+    for (const auto& entry : old) {
+        removed.emplace_back(entry.first);
+    }
+    if (!set.empty()) {
+        patch.emplace_back("=", std::move(set));
+    }
+    if (!patched.empty()) {
+        patch.emplace_back("~", std::move(patched));
+    }
+    if (!removed.empty()) {
+        patch.emplace_back("-", std::move(removed));
+    }
+    return patch;
+}
+
+Value::List log_rows(const Trace& trace, std::int64_t first, std::int64_t last) {
+    List rows;
+    last = std::min(last, static_cast<std::int64_t>(trace.size()));
+    for (std::int64_t i = first; i < last; ++i) {
+        const TraceRow row = trace.row(static_cast<std::size_t>(i));
+        Dict entry = trace.entry(row);
+        entry.emplace_back("line", trace.line(row));
+        rows.push_back(exact(std::move(entry)));
+    }
+    return rows;
+}
+
+Value timeline(const Trace& trace) {
+    List starts, events, times, nodes, roles, epochs, marks, kinds, links;
+    std::set<int> kinds_sent;
+    std::set<std::pair<NodeId, NodeId>> links_used;
+    for (std::size_t i = 0; i < trace.size(); ++i) {
+        const TraceRow row = trace.row(i);
+        const bool is_action = row.kind == RowKind::action;
+        if (i % chunk_rows == 0) {
+            starts.emplace_back(List{row.step, row.at.to_ms()});
+        }
+        if (row.kind == RowKind::view) {
+            events.emplace_back(row.step);
+            times.emplace_back(row.at.to_ms());
+            nodes.emplace_back(row.node);
+            roles.emplace_back(enum_name(row.role));
+            epochs.push_back(exact(row.epoch));
+        } else if (row.kind == RowKind::send && row.message_kind >= 0) {
+            kinds_sent.insert(row.message_kind);
+            links_used.insert({std::min(row.node, row.peer), std::max(row.node, row.peer)});
+        } else if (is_action || row.kind == RowKind::leader || row.kind == RowKind::violation) {
+            const auto action = is_action ? enum_name(static_cast<ActionKind>(row.detail)) : "";
+            marks.emplace_back(
+                List{row.step, row.at.to_ms(), row.node, enum_name(row.kind), action});
+        }
+    }
+    for (const int kind : kinds_sent) {
+        kinds.emplace_back(trace.description().messages[kind].name);
+    }
+    for (const auto& [a, b] : links_used) {
+        links.emplace_back(List{a, b});
+    }
+    const Dict views{
+        {"event", events}, {"ms", times}, {"node", nodes}, {"role", roles}, {"epoch", epochs}};
+    return Dict{{"rows", std::uint64_t{trace.size()}}, {"starts", starts}, {"views", views},
+                {"marks", marks}, {"kinds", kinds}, {"links", links}};
+}
+
+std::int64_t rows_through(const Trace& trace, std::int64_t event) {
+    const std::int64_t* steps = trace.columns().step.data();
+    return std::upper_bound(steps, steps + trace.size(), event) - steps;
+}
+
+std::int64_t event_at(const Trace& trace, Instant time) {
+    const std::int64_t* times = trace.columns().time_ns.data();
+    const auto rows = std::upper_bound(times, times + trace.size(), time.ns) - times;
+    return rows == 0 ? 0 : trace.columns().step[rows - 1];
+}
+
+std::int64_t last_shared_event(const Trace& one, const Trace& other) {
+    std::int64_t event = 0;
+    for (std::size_t i = 0; i < std::min(one.size(), other.size()); ++i) {
+        const TraceRow a = one.row(i), b = other.row(i);
+        event = std::min(a.step, b.step);
+        if (one.entry(a) != other.entry(b) || one.action_of(a) != other.action_of(b)) {
+            return event - 1;
+        }
+    }
+    return event;
+}
+
+}  // namespace electionlab::debugger
