@@ -144,6 +144,9 @@ def test_a_yes_and_a_no_look_different_and_what_is_broken_covers_nothing() -> No
     (broken,) = artists(ax, "mark-violation")[0].get_offsets()
     others = [place for a in artists(ax, "mark-leader") for place in a.get_offsets()]
     assert all(abs(broken[1] - place[1]) > 0.3 for place in others)
+    # Messages that the checker never delivers are visible too.
+    lines = [line for a in artists(ax, "message-lines") for line in a.get_segments()]
+    assert all(line[1, 0] <= ax.get_xlim()[1] for line in lines)
 
 
 @pytest.mark.parametrize(("protocol", "seed"), TROUBLES)

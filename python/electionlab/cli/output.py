@@ -129,7 +129,7 @@ def report_run(
     trace = cluster.trace
     outcome = outcome_of(cluster)
     if plot is not None:  # first, because the reader may close the pipe during the text
-        save_picture(trace.plot, plot)
+        save_picture(lambda: trace.plot(zoom=True), plot)
     try:
         _print_run(cluster, outcome, as_json=as_json, quiet=quiet, everything=everything)
         sys.stdout.flush()

@@ -120,7 +120,8 @@ def _medians(
     if len(set(values)) == 1:
         return f"The median {quantity} is {values[0]}"
     low, high = (
-        ("never" if math.isinf(medians[k]) else values[k]) + (f" ({names[k]})" if names[k] else "")
+        ("never" if math.isinf(medians[k]) else values[k])
+        + (f" for “{names[k]}”" if names[k] else "")
         for k in (int(np.argmin(medians)), int(np.argmax(medians)))
     )
     return f"The median {quantity} ranges from {low} to {high}"

@@ -119,6 +119,6 @@ def _periods(trace: Trace, end_ms: float) -> list[_Period]:
         if sorted(leaders) != periods[-1].leaders:
             periods[-1].end_ms = at_ns / 1e6
             periods.append(_Period(sorted(leaders), at_ns / 1e6, end_ms))
-        if periods[-1].agreed_ms is None and leaders.issuperset(follows.values()):
+        if periods[-1].agreed_ms is None and follows and leaders.issuperset(follows.values()):
             periods[-1].agreed_ms = at_ns / 1e6
     return periods

@@ -192,9 +192,15 @@ def role_entry(role: str, height: float | None) -> Entry:
 def draw_marks(ax: Axes, lanes: Lanes) -> list[Entry]:
     """What happened to nodes, on their lanes."""
     places: dict[str, list[tuple[float, float]]] = {}
-    for mark in history.marks(lanes.trace):
+    marks = history.marks(lanes.trace)
+    known = set(marks)
+    for mark in marks:
+        if mark.kind == "leader" and history.Mark(mark.node, "resume", mark.at_ms) in known:
+            continue  # it only woke up, and a star would hide that
         if mark.node in lanes and lanes.shows(mark.at_ms):
             above = 0.36 if mark.kind == "violation" else 0.0  # not on the event that it is about
+            if "restart" in mark.kind and history.Mark(mark.node, "crash", mark.at_ms) in known:
+                above = -0.25
             places.setdefault(mark.kind, []).append((mark.at_ms, lanes.y(mark.node) - above))
     shrink = 1.0 if len(lanes.nodes) <= 12 else 0.7
     for kind, points in places.items():
@@ -262,12 +268,15 @@ def draw_epochs(ax: Axes, lanes: Lanes, *, above: float) -> list[Entry]:
             continue
         text = str(epoch) if abs(epoch) < 10**7 else f"{epoch:.2g}"
         x = _points(ax, at)
-        if x + 0.62 * size * len(text) + 6.0 > free.get(node, math.inf):
+        start = x + 2.5
+        for place in marked.get(node, ()):  # move past the marks that would cover the number
+            if start - 8 < place < start + 12:
+                start = place + 8
+        if start + 0.62 * size * len(text) + 6.0 > free.get(node, math.inf):
             continue
-        free[node] = x
+        free[node] = start
         drawn = True
-        near_mark = any(abs(mark - x) < 8 for mark in marked.get(node, ()))
-        aside = ScaledTranslation((8.0 if near_mark else 2.5) / 72, 0, ax.figure.dpi_scale_trans)
+        aside = ScaledTranslation((start - x) / 72, 0, ax.figure.dpi_scale_trans)
         style.write(
             ax,
             at,

@@ -128,6 +128,9 @@ def _ends(f: Flight, lanes: Lanes) -> tuple[float, float, float, float]:
     if f.fate == "delivered":
         short = lanes.half_height(f.receiver, f.end_ms) + 0.04
         return f.sent_ms, y0, f.end_ms, y1 - math.copysign(short, y1 - y0)
+    if f.end_ms > 100 * lanes.end_ms:  # held back, as by the checker: a stub shows its direction
+        stub_ms = 0.04 * (lanes.end_ms - lanes.start_ms)
+        return f.sent_ms, y0, f.sent_ms + stub_ms, y1 - math.copysign(0.45, y1 - y0)
     way = 1.0 if f.fate == "flying" else f.way
     if math.isnan(way):  # near the culprit, or else half-way, and between two lanes
         distance = abs(y1 - y0)
@@ -213,14 +216,10 @@ def _draw_answers(ax: Axes, lanes: Lanes, seen: Sequence[Flight]) -> list[Entry]
         answer = said.get((f.sender, f.receiver, f.sent_ms))
         if answer is not None:
             x0, y0, x1, y1 = _ends(f, lanes)
-            way = 0.5 / max(abs(y1 - y0), 1.0)  # next to the sender, and never on another lane
-            x, y = x0 + way * (x1 - x0), y0 + way * (y1 - y0)
-            if x > lanes.end_ms:  # nobody knows when it will arrive
-                x = x0 + 0.015 * (lanes.end_ms - lanes.start_ms)
-                y = y0 + math.copysign(0.5, y1 - y0)
-                while any((x, y) in points for points in places.values()):
-                    y += math.copysign(0.25, y1 - y0)
-            places.setdefault(answer, []).append((x, y))
+            way = 0.65 / max(abs(y1 - y0), 0.9)  # next to the sender, and never on another lane
+            if f.fate == "flying":  # at the end of what is visible of it
+                way = min(1.0, 0.8 * (lanes.end_ms - x0) / max(x1 - x0, 1e-9))
+            places.setdefault(answer, []).append((x0 + way * (x1 - x0), y0 + way * (y1 - y0)))
     entries: list[Entry] = []
     for answer, points in sorted(places.items(), reverse=True):  # refusals go on top
         xs, ys = zip(*points, strict=True)

@@ -67,7 +67,11 @@ def _titles(shown: Shown) -> list[tuple[str, str]]:
         below += f" The runs diverge at step {beside.parts} (yellow)."
     if beside.refused is not None:
         below += f" Step {beside.refused[0]} can no longer happen, so the replay stops there."
-    return [(exhibit.title, above), (exhibit.fix or "The repaired protocol", below)]
+    bug, fix = ("; ".join(notes) for notes in beside.notes)
+    if bug != fix:
+        above += f"\nLog of step {beside.parts}: {bug}" if bug else ""
+        below += f"\nLog of step {beside.parts}: {fix}" if fix else ""
+    return [(exhibit.title, above), (f"Fix: {exhibit.fix or exhibit.repaired}", below)]
 
 
 def _share_legend(upper: Axes, lower: Axes) -> None:

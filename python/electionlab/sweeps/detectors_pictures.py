@@ -120,6 +120,6 @@ def _about(curve: DetectorCurve) -> str:
     seconds = lines["observed_s"].max() / trials
     return (
         f"2 nodes, heartbeat every {curve.heartbeat_interval_ms:g} ms, one-way delay (ms) "
-        f"{n.one_way_delay_ms!r}, loss {n.loss_probability or 0:g};\n{trials:,} trials of "
+        f"{n.one_way_delay_ms!r}, loss {n.loss_probability or 0:g}; {trials:,} trials of "
         f"{seconds:g} s per point, node 1 crashes once in each; seed {curve.seed}"
     )

@@ -83,12 +83,15 @@ def _play_database(seed: int, runs: int) -> Findings:
             seed, runs, _two_primaries, lambda c: _work(c)["stale"] > 0,
             name=name, fencing=fencing, record=False,
         )  # fmt: skip
+    writes: dict[str, Any] = {
+        "start_ms": 800.0, "end_ms": 950.0, "messages": True, "kinds": ["Write", "WriteReply"],
+    }  # fmt: skip
     return findings(
         facts, clusters,
         Timeline(title="Raft without fencing: the old primary keeps writing to the storage",
-                 cluster="raft_none"),
+                 cluster="raft_none", **writes),
         Timeline(title="Raft with fencing tokens: two nodes still lead, but only one can write",
-                 cluster="raft_token"),
+                 cluster="raft_token", **writes),
         Timeline(title="Lease: the old primary stops by itself before the next one begins",
                  cluster="lease_none"),
         Bars(title="Writes are lost unless the old primary is fenced or stops by itself",
