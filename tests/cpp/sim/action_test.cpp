@@ -202,7 +202,7 @@ TEST_CASE("action: a message that has not left its node cannot be delivered by h
     s.fire(1, "election");
     const auto requests = s.in_flight("VoteRequest");
     REQUIRE(requests.size() == 2);
-    CHECK_THROWS_WITH(s.touch("deliver", requests[0].message), contains("has not left"));
+    CHECK_THROWS_WITH(s.touch("deliver", requests[0].message), contains("not been sent"));
     s.until(11);
     s.touch("deliver", requests[0].message);
     CHECK(s.delivered("VoteRequest") == 1);
