@@ -26,9 +26,7 @@ def _judge_timeout(answer: float) -> Judgement:
         raise ValueError(f"answer={answer!r}: must be a time between 50 and 5000 ms")
     point = detector_curve({"fixed": [answer]}, trials=60).figures.iloc[0]
     wrong_per_s, late_ms = float(point["mistakes_per_s"]), float(point["detection_ms"])
-    seen = (
-        f"you get {wrong_per_s:.3f} false alarms a second, and detection takes {late_ms:.0f} ms"
-    )
+    seen = f"you get {wrong_per_s:.3f} false alarms a second, and detection takes {late_ms:.0f} ms"
     if wrong_per_s > _MOST_MISTAKES_PER_S:
         return wrong(f"{seen}. That is too many false alarms.")
     if late_ms > _LATEST_MS:
@@ -47,7 +45,7 @@ def _judge_timeout(answer: float) -> Judgement:
 """)
 def _judge_phi(answer: float) -> Judgement:
     return compared(
-        answer, -math.log10(1 / 10_000), "phi is the negative base-10 logarithm of the probability.",
+        answer, -math.log10(1 / 10_000), "phi is minus the base-10 logarithm of the probability.",
         within=0.01,
     )  # fmt: skip
 

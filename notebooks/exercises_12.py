@@ -59,11 +59,7 @@ def _judge_without_crash(answer: bool) -> Judgement:
     truth_value(answer, "answer=")
     result = _checked("one_leader_per_epoch", "vote_not_persisted")
     if answer is result.violated:
-        return right(
-            "only a crash erases the vote, so the checker finds no violation without one."
-            + result.verdict
-            + "."
-        )
+        return right("only a crash erases the vote, so the checker finds no violation without one.")
     return wrong("the checker tried every run of one term without a crash, and it disagrees.")
 
 
