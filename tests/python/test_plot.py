@@ -393,7 +393,7 @@ def test_names_stand_at_few_arrows_and_never_on_each_other() -> None:
         ({"nodes": []}, "nodes=.*must be different nodes"),
         ({"nodes": [1, 1]}, "nodes=.*must be different nodes"),
         ({"kinds": ["Vote"]}, "kinds: 'Vote' is not one of VoteRequest"),
-        ({"kinds": "Heartbeat"}, "kinds='Heartbeat': must be several"),
+        ({"kinds": "Heartbeat"}, "kinds='Heartbeat': must be a list of names"),
         ({"labels": "some"}, "labels='some': must be"),
         ({"max_messages": -1}, "max_messages=-1"),
     ],
