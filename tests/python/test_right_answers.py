@@ -83,6 +83,27 @@ def test_check_quorum_does_not_count_answers_of_earlier_terms() -> None:
     assert steps_down(lost=False) == steps_down(lost=True)
 
 
+def test_the_refusal_of_an_old_heartbeat_confirms_no_read() -> None:
+    cluster = el.Cluster(el.Raft(3), seed=1, initial_leader=1)
+    cluster.settle()
+    cluster.command(1, "Read")
+    cluster.delay("RoundHeartbeat", 1000, 1, 2)  # round 1 of term 1
+    for node in (3, 1):  # node 1 leads again, in term 3
+        cluster.fire(node, "election")
+        cluster.run_for(40)
+    cluster.deliver("RoundHeartbeat", 1, 2)
+    cluster.delay("RoundHeartbeatReply", 1000, 2, 1)
+    cluster.cut(1, [2, 3])
+    cluster.cut(3, 1)
+    cluster.run_for(15)
+    cluster.fire(3, "election")
+    cluster.run_for(40)
+    assert (cluster.leader, cluster.node(1).role) == (3, "leader")
+    cluster.command(1, "Read")  # round 1 of term 3
+    cluster.deliver("RoundHeartbeatReply", 2, 1)
+    assert cluster.node(1)["more"]["reads"]["waiting"] == 1
+
+
 def test_an_initial_leader_leads_above_all_terms_and_logs() -> None:
     cluster = el.Cluster(el.Raft(5, terms=[5] * 5), initial_leader=3)
     cluster.run(until=1)

@@ -431,9 +431,10 @@ void Raft<MaxNodes>::on(State& s, const Context& ctx, NodeId from, const RoundHe
                         Effects& effects) {
     if (m.term < s.disk.current_term) {
         effects.note("rejects a leader with the stale term {}", m.term);
-    } else {
-        follow(s, ctx, from, effects);
+        // The sender may lead again by now, and it numbers the rounds of each term from 1.
+        return effects.send(from, RoundHeartbeatReply{s.disk.current_term, 0});
     }
+    follow(s, ctx, from, effects);
     effects.send(from, RoundHeartbeatReply{s.disk.current_term, m.round});
 }
 
