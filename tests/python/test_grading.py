@@ -530,3 +530,41 @@ def test_the_command(tmp_path: Path) -> None:
         result = call(*arguments, code=2)
         assert result.stdout == ""
         assert said in result.stderr
+
+
+def test_neither_the_initial_leader_nor_a_forged_state_solves_a_task() -> None:
+    task = el.tasks["bully_split"]
+    cluster = el.Cluster(el.Bully(5), seed=1, initial_leader=1)
+    cluster.run(until=500)
+    assert missing(task.judge(cluster)) == ["two_leaders_at_once"]
+    cluster.isolate("leader")
+    cluster.run_for(500)
+    assert task.judge(cluster).passed
+    cluster.send("Coordinator", 2, 1)
+    assert missing(task.judge(cluster)) == ["forbidden"]
+
+
+def test_a_scheduled_fault_counts_once() -> None:
+    cluster = el.Cluster(el.Raft(3), seed=1, initial_leader=1)
+    cluster.at(100, el.crash("leader"))
+    cluster.run(until=1500)
+    assert el.tasks["failover"].judge(cluster).passed
+
+
+def test_the_first_election_is_not_downtime_and_manual_delays_count() -> None:
+    goals = {"nobody_leads": {"at_least_ms": 100}}
+    task = el.Task(name="t", title="t", protocol="raft", goals=goals, delay_at_most_ms=20)
+    cluster = el.Cluster(el.Raft(3), seed=1)
+    cluster.run_until_leader()
+    assert missing(task.judge(cluster)) == ["nobody_leads"]
+    cluster.delay("Heartbeat", 30)
+    cluster.run_for(100)
+    assert "delays" in missing(task.judge(cluster))
+
+
+def test_folders_that_are_nested_too_deeply_are_left_out(tmp_path: Path) -> None:
+    _split().trace.save(tmp_path / "ann.jsonl")
+    (tmp_path / ("x/" * 60)).mkdir(parents=True)
+    grades = el.grade(tmp_path, "two_leaders")
+    assert grades[0].passed
+    assert "nested too deeply" in grades.left_out[0]

@@ -6,10 +6,10 @@ import itertools
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+from electionlab.cluster.cluster import Cluster
 from electionlab.cluster.protocols import epoch_word
 
 if TYPE_CHECKING:
-    from electionlab.cluster.cluster import Cluster
     from electionlab.cluster.history import CutSpan
 
 
@@ -64,6 +64,12 @@ def _epoch(cluster: Cluster) -> str:
 def _two_leaders(cluster: Cluster, bounds: Mapping[str, Any]) -> tuple[bool, str]:
     asked = float(bounds.get("at_least_ms", 0.0))
     together = float(cluster.metrics["split_brain_ms"])
+    if together and (first := cluster.config["initial_leader"]):
+        # Bully, for example, replaces a low initial leader without any help from the student.
+        quiet = Cluster(cluster.protocol, seed=cluster.seed, initial_leader=first, record=False)
+        quiet.run(until=cluster.now, max_events=cluster.events + 1000)
+        if quiet.metrics["split_brain_ms"] >= together:
+            return False, f"with initial_leader={first}, two nodes lead this long without any fault"
     leading = [v for v in _views(cluster) if v.role == "leader" and v.end_ms > v.start_ms]
     for before, view in itertools.pairwise(leading):  # until two overlap, each ends before the next
         if before.end_ms > view.start_ms:
@@ -154,7 +160,8 @@ def _agreement(cluster: Cluster, bounds: Mapping[str, Any]) -> tuple[bool, str]:
 
 def _nobody_leads(cluster: Cluster, bounds: Mapping[str, Any]) -> tuple[bool, str]:
     asked = float(bounds.get("at_least_ms", 1000.0))
-    without = float(cluster.metrics["no_leader_ms"])
+    first = cluster.metrics["first_leader_ms"]
+    without = 0.0 if first is None else float(cluster.metrics["no_leader_ms"] - first)
     said = f"no leader for {without:.3f} ms after the first election, required: {asked:g} ms"
     return without >= asked, said
 

@@ -15,6 +15,8 @@ import os
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, NamedTuple
 
+import numpy as np
+
 from electionlab import _core
 from electionlab.classroom.goals import GOALS
 from electionlab.cluster import outside
@@ -26,6 +28,7 @@ from electionlab.cluster.protocols import AT_WORK, PROTOCOLS, make_protocol
 #: What repairs: these actions are free, all others count as faults.
 REPAIRS = ("restart", "resume", "mend", "heal")
 _WAITING = ("at", "when", "at_random")  # the action inside counts, when it happens
+_FORGERIES = ("set_state", "send")  # always forbidden, because they can produce any outcome
 #: What a student may choose in the configuration of a cluster; actions are counted as faults.
 _CHOSEN = ("seed", "initial_leader", "actions", "one_leader_at_a_time")
 _MACHINES = ("every_node", "nodes", "write_mode")
@@ -246,6 +249,9 @@ class Task:
     def rules_of_header(self, recipe: Mapping[str, Any], seed: int | None) -> list[Criterion]:
         """Checks the rules that do not need a replay."""
         rules = self._rules_of_protocol(recipe)
+        done = repr((recipe["config"], recipe.get("journal")))
+        if forged := [name for name in _FORGERIES if f"'action': '{name}'" in done]:
+            rules.append(Criterion("forbidden", False, f"{', '.join(forged)} is never allowed"))
         if seed is not None:
             found = recipe["config"].get("seed")
             rules.append(Criterion("seed", found == seed, f"{found!r}; it must be {seed}"))
@@ -382,7 +388,7 @@ def _faults(cluster: Cluster) -> dict[str, int]:
     actions = columns["kind"] == trace.row_kinds.index("action")
     for row in actions.nonzero()[0].tolist():
         name = _core.action_kinds[columns["detail"][row]]
-        if name not in REPAIRS:
+        if name not in (*_WAITING, *REPAIRS):
             add(name)
         elif (done := trace.action(row)) and done.get("lose_disk"):
             add("lost disk")
@@ -399,9 +405,11 @@ def _longest_delay_ms(cluster: Cluster) -> float:
     trace = cluster.trace
     columns = trace.columns
     sends = (columns["kind"] == trace.row_kinds.index("send")) & (columns["other_ns"] >= 0)
-    if not sends.any():
-        return 0.0
-    return float((columns["other_ns"][sends] - columns["time_ns"][sends]).max()) / 1e6
+    actions = columns["kind"] == trace.row_kinds.index("action")
+    delayed = columns["message"][actions & (columns["detail"] == _core.action_kinds.index("delay"))]
+    arrivals = columns["kind"] == trace.row_kinds.index("deliver")
+    rows = sends | (arrivals & np.isin(columns["message"], delayed))
+    return float(abs(columns["other_ns"][rows] - columns["time_ns"][rows]).max(initial=0)) / 1e6
 
 
 # --- homework that is there -----------------------------------------------------------------------
