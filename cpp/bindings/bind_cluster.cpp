@@ -205,6 +205,13 @@ void bind_cluster(py::module_& m) {
             "options: The protocol's options.\n    config: Network, nodes, seed and schedule.\n    "
             "record: Keep the history, which the trace and undo need.\n\nRaises:\n    ValueError: "
             "An argument is unknown or out of range; the message names it.")
+        .def(
+            "start_trial",
+            [](Cluster& c, std::uint64_t trial) {
+                const Busy busy(c);
+                c.start_trial(trial);
+            },
+            py::arg("trial"), "Starts over as another trial of the same seed; needs record=False.")
         .def("forked", &forked, "An independent copy, of the same class, without attributes.")
         .def(
             "step",

@@ -1,7 +1,10 @@
 // Scenario files, run by the same code as in the C++ tests.
 #include <pybind11/pybind11.h>
 
+#include <chrono>
+
 #include "electionlab/catalog/scenario.h"
+#include "electionlab/sim/watchdog.h"
 #include "module.h"
 #include "stretch.h"
 
@@ -9,7 +12,21 @@ namespace py = pybind11;
 
 namespace electionlab::bindings {
 
+static py::object run_watched(const py::function& work, const py::function& check) {
+    auto next = std::chrono::steady_clock::now();
+    const Watchdog watchdog([&] {
+        if (const auto now = std::chrono::steady_clock::now(); now >= next) {
+            const py::gil_scoped_acquire acquire;
+            check();
+            next = now + std::chrono::milliseconds(10);
+        }
+    });
+    return work();
+}
+
 void bind_scenario(py::module_& m) {
+    m.def("run_watched", &run_watched, py::arg("work"), py::arg("check"),
+          "Returns work(). During long events, the engine calls check(), which may raise.");
     m.def(
         "run_scenario",
         [](const std::string& text, const py::object& between) {

@@ -288,3 +288,12 @@ def test_functions_that_explain_themselves_are_still_those_of_their_modules() ->
     for made in (el.crash, el.sweep, el.Cluster, el.experiments.schedule, look.plot_ecdf):
         assert pickle.loads(pickle.dumps(made)) is made
     assert list(inspect.signature(el.crash).parameters) == ["node", "restart_after_ms", "lose_disk"]
+
+
+@pytest.mark.parametrize(
+    "name", ["election_timeout_ms", "network.one_way_delay_ms", "machine.write_delay_ms"]
+)
+def test_a_sweep_refuses_a_pair_that_could_be_one_range(name: str) -> None:
+    with pytest.raises(ValueError, match=r"write \[\(150, 300\)\]"):
+        el.sweep(RAFT, {name: (150, 300)}, trials=1)
+    assert len(el.sweep(RAFT, {"nodes": (3, 5)}, trials=1).points) == 2

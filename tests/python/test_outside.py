@@ -97,7 +97,7 @@ def _trace(path: Path) -> bytes:
         lambda data: data.replace(b"\n", b"\r\n"),
         lambda data: data.replace(b"\n", b"\r"),
         lambda data: data[:-1],
-        lambda data: data + b"\n\r\n",
+        lambda data: b"\n" + data.replace(b"\n", b"\r\r\n") + b"\n \t\r\n",
         lambda data: b"\xef\xbb\xbf" + data,
         lambda data: data.decode().encode("utf-16"),
         lambda data: data.decode().replace("\n", "\r\n").encode("utf-16"),
@@ -315,3 +315,71 @@ def test_a_recorder_notes_what_servers_say_in_plain_characters() -> None:
     recorder = Recorder("etcd", 1, {"server": "etcd\x1b[8m"})
     recorder.add(0, "note", node=1, text="a\nnode 1 acts as leader")
     assert str(recorder.trace(1)).endswith("node 1: a\\nnode 1 acts as leader")
+
+
+@pytest.mark.parametrize("kind", ["partition", "set_link", "at"])
+def test_the_budget_holds_in_the_middle_of_an_action(
+    kind: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Each of these takes many seconds before the first event."""
+    left, right = range(1, 5001), range(5001, 10_001)
+    header = _header(el.Cluster(el.Raft(3), seed=1), 0)
+    header["protocol"]["nodes"] = 10_000
+    header["config"]["actions"] = {
+        "partition": [el.partition(left, right)],
+        "set_link": [el.set_link(el.Link(loss_probability=0.5), left, right)],
+        "at": [el.at(1, el.heal())] * 30_000,
+    }[kind]
+    path = tmp_path / "run.jsonl"
+    path.write_bytes(_seal(header, ""))
+    monkeypatch.setattr(outside, "REPLAY_S", 0.05)
+    began = time.thread_time()
+    with pytest.raises(el.TraceError, match="takes more than 0 s"):
+        el.Trace.load(path)
+    assert time.thread_time() - began < 3
+
+
+def test_a_group_cannot_repeat_a_node_without_limit() -> None:
+    with pytest.raises(ValueError, match="must name each node only once"):
+        el.Cluster(el.Raft(3)).cut([1] * 100, [2] * 100)
+
+
+@pytest.mark.parametrize(
+    ("entry", "said"),
+    [
+        ('experiment = {kind = "schedule", actions = 3}', "experiment.actions=3"),
+        ("faults = 3", "faults=3"),
+        ("measures = 3", "measures=3"),
+        ("faults = [{action = [1]}]", "action="),
+        ("network = {latency_ms = 3}", "did you mean 'one_way_delay_ms'"),
+        ("options" + ".a" * 2000 + " = 1", "more than 50 parts"),
+        ("options = " + "{a.a.a.a.a.a.a.a = " * 100 + "1" + "}" * 100, "nested deeper"),
+    ],
+    ids=["actions", "faults", "measures", "action", "network", "dotted", "nested"],
+)
+def test_a_bad_entry_of_a_sweep_file_is_named(entry: str, said: str, tmp_path: Path) -> None:
+    path = tmp_path / "sweep.toml"
+    path.write_text(f'protocol = "raft"\n{entry}', encoding="utf-8")
+    with pytest.raises(ValueError, match=said):
+        _command("sweep", "--out", str(tmp_path / "x.parquet"))(path)
+
+
+def test_a_sparse_journal_is_not_read(tmp_path: Path) -> None:
+    path = tmp_path / "journal"
+    path.write_bytes(b"ELSWEEP1")
+    os.truncate(path, 2**40)
+    with pytest.raises(ValueError, match="sparse file"):
+        READERS["journal"](path)
+
+
+def test_a_result_has_only_numeric_measures_with_plain_names(tmp_path: Path) -> None:
+    from pyarrow import parquet
+
+    path = tmp_path / "result.parquet"
+    el.sweep(el.Raft(3), trials=1).to_parquet(path)
+    table = parquet.read_table(path)
+    parquet.write_table(table.append_column("text", [["x"]]), path)
+    assert "text" not in Sweep.read_parquet(path).measures
+    parquet.write_table(table.append_column("\x1b[2J", [[1.0]]), path)
+    with pytest.raises(ValueError, match="a column"):
+        Sweep.read_parquet(path)

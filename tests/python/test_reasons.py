@@ -132,3 +132,9 @@ def test_a_leader_needs_no_excuse() -> None:
     cluster = el.Cluster(el.Raft(3), seed=1)
     assert cluster.run_until_leader(agreed=True)
     assert cluster.why_no_leader == ""
+
+
+def test_protocols_without_a_majority_give_a_reason_too() -> None:
+    for fault, said in ((el.crash(2), "1 of 4 nodes is down"), (el.cut(2, 3), "links are cut")):
+        assert said in reason(el.Cluster(el.ChangRoberts(4), seed=1, actions=[fault]))
+    assert "nobody won" in reason(el.Cluster(el.Paxos(40), seed=1), 1000)

@@ -444,3 +444,27 @@ def test_the_session_steps_alike() -> None:
         assert not answer.get("note")
     assert session.cluster.is_cut(1, 2)
     assert session.answer({"do": "run_to", "what": {"epoch": 99}, "within_ms": 5})["note"]
+
+
+def test_a_very_long_tick_leaves_no_timer_in_the_past() -> None:
+    cluster = el.Cluster(el.Raft(1), seed=1, initial_leader=1, record=False)
+    cluster.settle()
+    cluster.tick(1, 1e8)
+    assert [event.at_ms for event in cluster.pending] == [50]
+
+
+@pytest.mark.parametrize(
+    ("protocol", "action"),
+    [
+        (el.MultiPaxos, el.send("Accept", 1, 2, ballot={"round": 9, "node": 1}, slot=0)),
+        (el.MultiPaxos, el.send("AcceptReply", 2, 1, ballot={"round": 1, "node": 1}, slot=10**9)),
+        (el.Viewstamped, el.set_state(1, committed=-1)),
+        (el.Swim, el.set_state(2, order=[1, 3], next=10**9)),
+        (el.Omega, el.set_state(2, leader=0)),
+        (el.Lease, el.set_timer(4, "ask", 0)),
+    ],
+)
+def test_an_impossible_state_is_an_error_and_not_a_crash(protocol: Any, action: el.Action) -> None:
+    cluster = el.Cluster(protocol(3), seed=1, initial_leader=1, actions=[el.at(1, action)])
+    with pytest.raises(ValueError, match="a state that its protocol cannot handle"):
+        cluster.run_for(1000)

@@ -159,7 +159,9 @@ std::string Reader::name(std::string_view key) const {
 bool Reader::has(std::string_view key) const { return source_->find(key) != nullptr; }
 
 const Value& Reader::take(std::string_view key) {
-    known_.emplace_back(key);
+    if (known_.empty() || known_.back() != key) {
+        known_.emplace_back(key);
+    }
     return (*source_)[key];
 }
 

@@ -17,7 +17,7 @@ Instant NfdE::heard(std::int64_t number, Instant now, Duration eta, Duration alp
         if (offsets.size() < window) {
             offsets.push_back(offset);
         } else {
-            offsets[oldest] = offset;
+            offsets.at(oldest) = offset;
             oldest = (oldest + 1) % window;
         }
     }

@@ -29,7 +29,7 @@ void PhiAccrual::add_gap(std::int64_t gap, std::size_t window) {
     if (gaps.size() < window) {
         gaps.push_back(gap);
     } else {
-        gaps[oldest] = gap;
+        gaps.at(oldest) = gap;
         oldest = (oldest + 1) % window;
     }
 }

@@ -7,6 +7,7 @@
 #include "electionlab/core/names.h"
 #include "electionlab/core/errors.h"
 #include "electionlab/node/any_protocol.h"
+#include "electionlab/sim/watchdog.h"
 
 namespace electionlab {
 namespace {
@@ -62,6 +63,9 @@ std::vector<NodeId> read_nodes(const Value& value, const ActionScope& scope,
     for (const Value& item : *list) {
         nodes.push_back(read_node(item, scope, name, targets));
     }
+    if (nodes.size() > std::size_t{scope.actors} + static_cast<std::size_t>(Targets::all)) {
+        invalid(name, "a list of " + std::to_string(nodes.size()), "must name each node only once");
+    }
     return nodes;
 }
 
@@ -86,6 +90,7 @@ void refuse_shared_nodes(const Action& action, const std::string& name) {
                 invalid(name, show(node_value(node)), "a node must not be in two groups");
             }
             seen.push_back(node);
+            Watchdog::poll();
         }
     }
 }
@@ -196,11 +201,11 @@ Condition read_condition(const Value& value, const ActionScope& scope, const std
     if (const Value& node = in.take("node"); !node.is_null() && !(node == Value(0))) {
         condition.node = read_node(node, scope, in.name("node"), Targets::leader);
     }
-    if (in.has("message")) {
+    if (!in.take("message").is_null()) {
         const auto kind = read_name(in, "message", description_of(scope).messages);
         condition.message = scope.protocol->messages[kind].name;
     }
-    if (in.has("role")) {
+    if (!in.take("role").is_null()) {
         condition.role = value_named<Role>(in.name("role"), in.text("role", "leader"));
     }
     condition.epoch = in.integer("epoch", 0, 0, std::int64_t{1} << 52);

@@ -65,6 +65,10 @@ public:
     virtual bool run(Instant until, std::int64_t max_steps, StopWhen stop,
                      const std::function<bool(const Event&)>& watch) = 0;
 
+    /// Starts over as another trial of the same seed, which is faster than making a new cluster.
+    /// Throws `InvalidArgument` if the cluster records its history.
+    virtual void start_trial(std::uint64_t trial) = 0;
+
     // --- history; `InvalidArgument` when the cluster does not record ---
     virtual std::unique_ptr<Cluster> fork() const = 0;
     /// Goes to the state right after step `step`, backwards or forwards within what happened.

@@ -7,6 +7,7 @@
 #include "electionlab/core/errors.h"
 #include "electionlab/core/fields.h"
 #include "electionlab/sim/action.h"
+#include "electionlab/sim/watchdog.h"
 
 namespace electionlab {
 namespace {
@@ -27,6 +28,7 @@ Value Link::to_value() const {
 }
 
 Link Link::from_value(const Value& value, const Link& otherwise, std::string_view name) {
+    Watchdog::poll();
     Reader in(value, std::string(name));
     Link link = otherwise;
     if (const Value& delay = in.take("one_way_delay_ms"); !delay.is_null()) {
@@ -103,6 +105,7 @@ bool Network::change_all(const Value& change) {
 }
 
 void Network::set(NodeId from, NodeId to, const Link& link) {
+    Watchdog::poll();
     const LinkOverride wanted{from, to, link};
     const auto place = std::lower_bound(exceptions_.begin(), exceptions_.end(), wanted, less);
     if (place != exceptions_.end() && place->from == from && place->to == to) {
@@ -114,6 +117,7 @@ void Network::set(NodeId from, NodeId to, const Link& link) {
 }
 
 bool Network::set_cut(NodeId from, NodeId to, bool cut, NodeId actors) {
+    Watchdog::poll();
     if (cut_.empty()) {
         words_ = actors / 64 + 1;
         cut_.assign((std::size_t{actors} + 1) * words_, 0);

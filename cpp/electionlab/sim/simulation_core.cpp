@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "electionlab/core/quorum.h"
+#include "electionlab/sim/watchdog.h"
 
 namespace electionlab {
 
@@ -325,6 +326,7 @@ bool SimulationCore::later(const Action& action) {
 
 void SimulationCore::schedule(Instant at, std::shared_ptr<const Action> action, NodeId trigger,
                               int plan, std::uint32_t episode) {
+    Watchdog::poll();
     Scheduled entry{at, next_order(), std::move(action), trigger, plan, episode};
     const auto place = std::upper_bound(
         scheduled_.begin(), scheduled_.end(), entry, [](const Scheduled& a, const Scheduled& b) {
@@ -514,6 +516,7 @@ bool SimulationCore::partition(const Action& action) {
     bool changed = false;
     for (const auto& group : action.groups) {
         for (const auto& other : action.groups) {
+            Watchdog::poll();
             if (&group == &other) {
                 continue;
             }

@@ -4,6 +4,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "electionlab/sim/watchdog.h"
+
 namespace electionlab {
 
 void Simulation::send_through_faults(NodeId from, NodeId to, std::uint32_t kind, const void* message,
@@ -74,6 +76,7 @@ void Simulation::send_through_faults(NodeId from, NodeId to, std::uint32_t kind,
 }
 
 std::uint32_t Simulation::add_slot() {
+    Watchdog::poll();
     const auto slot = static_cast<std::uint32_t>(bodies_.size());
     if (slot >> QueueKey::slot_bits != 0) {
         invalid("messages in flight", std::to_string(slot),
@@ -170,6 +173,7 @@ bool Simulation::send_by_hand(const Action& action) {
     bool any = false;
     for (const NodeId from : action.groups[0]) {
         for (const NodeId to : action.groups[1]) {
+            Watchdog::poll();
             if (from != to) {
                 send_through_faults(from, to, static_cast<std::uint32_t>(kind), message.get(),
                                     now_);

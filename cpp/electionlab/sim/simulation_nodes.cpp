@@ -4,6 +4,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "electionlab/sim/watchdog.h"
+
 namespace electionlab {
 
 void Simulation::forget_memory(NodeId node) {
@@ -52,6 +54,7 @@ bool Simulation::pass_time(NodeId node, Duration span) {
     };
     Duration left = span;
     for (int expired = 0; expired < most; ++expired) {
+        Watchdog::poll();
         std::size_t first = first_slot(node);
         for (std::size_t place = first; place < first_slot(node + 1); ++place) {
             const TimerTable::Slot &a = timers_.at(place), &b = timers_.at(first);
@@ -59,6 +62,7 @@ bool Simulation::pass_time(NodeId node, Duration span) {
         }
         if (layout_.per_node() == 0 || !timers_.armed(first) ||
             timers_.at(first).at - now_.ns > left.ns) {
+            pass(left);
             break;
         }
         const Duration wait{timers_.at(first).at - now_.ns};
@@ -67,7 +71,6 @@ bool Simulation::pass_time(NodeId node, Duration span) {
         const auto timer = layout_.place(first);
         fire(node, timer.timer, timer.about);
     }
-    pass(left);
     return span.ns > 0;
 }
 

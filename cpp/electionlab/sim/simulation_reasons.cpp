@@ -173,10 +173,19 @@ std::string Simulation::what_hinders() const {
         return std::to_string(100 * counts_.lost / messages_sent()) +
                " % of all messages were lost";
     }
-    if (!description_->about.majority) {  // a candidate needs no votes
-        return "";
-    }
     const auto candidacies = monitor_.measures().candidacies;
+    if (!description_->about.majority) {  // `why_no_leader` cannot tell which nodes it needs
+        if (const NodeId missing = members_ - monitor_.live_members(); missing > 0) {
+            return std::to_string(missing) + " of " + std::to_string(members_) + " nodes " +
+                   (missing == 1 ? "is" : "are") + " down or paused";
+        }
+        if (network_.cuts() > 0) {
+            return "links are cut";
+        }
+        if (candidacies <= members_) {
+            return "";
+        }
+    }
     return candidacies == 0 ? "no node has run for election yet"
            : candidacies == 1
                ? "a node ran for election once, and did not win"

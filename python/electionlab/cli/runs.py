@@ -160,7 +160,8 @@ def scenario(
             raise ValueError(f"{file}: not a scenario: {error}") from None
         text = data.decode()
         try:
-            played = run_scenario(text, Budget(len(data)).check)
+            budget = Budget(len(data))
+            played = budget.run(run_scenario, text, budget.check)
         except ValueError as error:
             raise ValueError(f"{file}: {error}") from None
         if not quiet:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import inspect
+import re
 import sys
 from collections.abc import Mapping
 from pathlib import Path
@@ -20,7 +22,7 @@ from electionlab.cli.output import (
 from electionlab.cluster import actions, network
 from electionlab.cluster.checks import meant, no_such
 from electionlab.cluster.network import Delay, Machine, Network
-from electionlab.cluster.outside import OutsideError, read_text
+from electionlab.cluster.outside import DEEPEST, OutsideError, check_depth, read_text
 from electionlab.cluster.protocols import make_protocol
 from electionlab.cluster.renamed import warn
 from electionlab.sweeps import experiments, samplers
@@ -37,6 +39,9 @@ _ENTRIES = (
 )  # fmt: skip
 _SCENARIOS = ("cold_start", "leader_crash", "partition", "pause", "rolling_restart", "schedule")
 _WAYS = ("over", "points", "zipped", "latin_hypercube")
+_KEY_PART = r"""[\w-]+|"(?:[^"\\\n]|\\.)*"|'[^'\n]*'"""
+#: A key such as a.b.c with very many parts costs the TOML parser quadratic time and memory.
+_LONG_KEY = re.compile(rf"(?:\.[ \t]*(?:{_KEY_PART})[ \t]*){{{DEEPEST}}}")
 
 
 # --- the file -------------------------------------------------------------------------------------
@@ -54,7 +59,11 @@ def read_toml(path: Path) -> dict[str, Any]:
     else:
         import tomli as tomllib
     try:
-        return tomllib.loads(read_text(path).decode())
+        text = read_text(path).decode()
+        if _LONG_KEY.search(text):
+            raise OutsideError(f"a key has more than {DEEPEST} parts")
+        document: dict[str, Any] = check_depth(tomllib.loads(text))
+        return document
     except OutsideError as error:
         raise ValueError(f"{path}: not a sweep file: {error}") from None
     except (tomllib.TOMLDecodeError, RecursionError) as error:
@@ -95,6 +104,10 @@ def _table(document: Mapping[str, Any], name: str) -> dict[str, Any]:
 
 def _made(name: str, cls: Any, given: Mapping[str, Any]) -> Any:
     """Creates an object from keyword arguments, and reports an unknown one by name."""
+    known = inspect.signature(cls).parameters
+    for key, value in given.items():
+        if key not in known:
+            raise ValueError(f"[{name}]: {key}={value!r}: {meant(key, known, 'it takes')}")
     try:
         return cls(**given)
     except TypeError as error:
@@ -113,7 +126,10 @@ def _experiment(document: Mapping[str, Any]) -> experiments.Experiment | None:
         raise ValueError(f"experiment={table!r}: {known}")
     given = {key: _setting(each) for key, each in table.items() if key != "kind"}
     if table["kind"] == "schedule":
-        given["actions"] = [_moment(entry) for entry in table.get("actions", [])]
+        entries = table.get("actions", [])
+        if not isinstance(entries, list):
+            raise ValueError(f"experiment.actions={entries!r}: must be a list of tables")
+        given["actions"] = [_moment(entry) for entry in entries]
     made = _made("experiment", getattr(experiments, table["kind"]), given)
     assert isinstance(made, experiments.Experiment)
     return made
@@ -170,7 +186,7 @@ def sweep_arguments(document: Mapping[str, Any]) -> dict[str, Any]:
     for name in document:
         if name not in _ENTRIES:
             raise ValueError(
-                f"{name}: unknown entry; a sweep file may contain {', '.join(_ENTRIES)}"
+                f"{name}: unknown entry; {meant(name, _ENTRIES, 'a sweep file may contain')}"
             )
     if "protocol" not in document:
         raise ValueError('protocol: must be given, such as protocol = "raft"')

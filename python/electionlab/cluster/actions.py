@@ -370,7 +370,7 @@ def tick(node: NodeLike, for_ms: float) -> Action:
 
     Args:
         node: The node whose time advances.
-        for_ms: How far it advances.
+        for_ms: How much time passes. It stops early if timers have fired 100,000 times.
     """
     return _action("tick", node=node, for_ms=for_ms)
 

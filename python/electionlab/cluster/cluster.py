@@ -32,7 +32,7 @@ if TYPE_CHECKING:
 _ENGINE_METHODS = {
     "failovers", "faults", "forked", "journal", "leader_id", "measures", "node_fields", "now_ns",
     "peek_trace", "pending_events", "python_state", "replay", "run_engine", "settle_step",
-    "trace_copy", "traffic",
+    "start_trial", "trace_copy", "traffic",
 }  # fmt: skip
 
 #: The default limit on the number of events in a run.
@@ -53,7 +53,7 @@ def _checked_action(action: Any) -> dict[str, Any]:
     if not isinstance(action, Mapping):
         raise ValueError(f"action={action!r}: must be an action such as el.crash(1)")
     kind = action.get("action")
-    if kind in _OLD_KINDS:
+    if isinstance(kind, str) and kind in _OLD_KINDS:
         warn(f"the action {kind!r}", repr(_OLD_KINDS[kind]))
     return dict(action)
 

@@ -49,10 +49,11 @@ def replayed(
     Each row is compared soon after it is made, so that a file costs no more than its own rows.
     """
     recipe = _recipe(file)
-    comparison = _Comparison(file)
+    budget = Budget(len(file.rows))
+    comparison = _Comparison(file, budget)
     try:
-        cluster = cluster_type._from_recipe(recipe, protocol, comparison.go_on)
-        comparison.end(cluster)
+        cluster = budget.run(cluster_type._from_recipe, recipe, protocol, comparison.go_on)
+        budget.run(comparison.end, cluster)
     except TraceError:
         raise
     except OutsideError as error:
@@ -90,12 +91,12 @@ def _recipe(file: Sealed) -> dict[str, Any]:
 class _Comparison:
     """Compares the rows of a running replay with those of the file."""
 
-    def __init__(self, file: Sealed) -> None:
+    def __init__(self, file: Sealed, budget: Budget) -> None:
         self._file = file
         self._rows = io.BytesIO(file.rows)
         self._compared = 0
         self._next_look = 0
-        self._budget = Budget(len(file.rows))
+        self._budget = budget
 
     def go_on(self, cluster: Cluster) -> None:
         """Called every few milliseconds. A comparison gets more expensive with each action."""

@@ -17,9 +17,13 @@ import stat
 import time
 import unicodedata
 import zlib
-from typing import Any
+from collections.abc import Callable
+from typing import Any, TypeVar, cast
 
+from electionlab import _core
 from electionlab.cluster.checks import path_of
+
+T = TypeVar("T")
 
 #: A file is refused if it is larger, packed or unpacked.
 MOST_BYTES = 64_000_000
@@ -92,7 +96,7 @@ def read_text(path: str | os.PathLike[str], most: int = MOST_TEXT) -> bytes:
     except UnicodeError:
         raise OutsideError("it is not UTF-8 text") from None
     if b"\r" in data:
-        data = data.replace(b"\r\n", b"\n").replace(b"\r", b"\n")
+        data = data.replace(b"\r\r\n", b"\n").replace(b"\r\n", b"\n").replace(b"\r", b"\n")
     return data
 
 
@@ -139,6 +143,11 @@ def parse_json(text: bytes) -> Any:
         value = json.loads(text.decode(), parse_constant=_refuse, object_pairs_hook=_once)
     except RecursionError:
         raise ValueError(f"nested deeper than {DEEPEST}") from None
+    return check_depth(value)
+
+
+def check_depth(value: Any) -> Any:
+    """Returns a parsed value unless it is nested too deeply or holds an invalid number or text."""
     level = [value]
     for _ in range(DEEPEST):
         level = [inner for outer in level for inner in _inside(outer)]
@@ -216,6 +225,10 @@ class Budget:
         self._most_s = REPLAY_S + size / REPLAY_BYTES_PER_S
         self._most_bytes = REPLAY_MEMORY + size * REPLAY_MEMORY_PER_BYTE
         self._began, self._before = time.thread_time(), _memory()
+
+    def run(self, work: Callable[..., T], *args: Any) -> T:
+        """Calls ``work(*args)`` and enforces the budget even in the middle of a long event."""
+        return cast("T", _core.run_watched(lambda: work(*args), self.check))
 
     def check(self) -> None:
         """Ends a replay that takes too much.

@@ -37,7 +37,7 @@ def read_sealed(path: str | os.PathLike[str]) -> Sealed:
     except outside.OutsideError as error:
         raise TraceError(f"{name}: not a trace: {error}") from None
     # Editors add a last line end, or take it away.
-    data = data.rstrip(b"\n") + b"\n"
+    data = data.strip() + b"\n"
     if data == b"\n":
         raise TraceError(f"{name}: not a trace: the file is empty")
     rows = data.find(b"\n") + 1

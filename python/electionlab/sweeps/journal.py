@@ -20,7 +20,7 @@ from typing import Any
 import numpy as np
 import numpy.typing as npt
 
-from electionlab.cluster.outside import OutsideError, parse_json, refuse_others, shown
+from electionlab.cluster.outside import MOST_BYTES, OutsideError, parse_json, refuse_others, shown
 
 Columns = dict[str, npt.NDArray[Any]]
 
@@ -129,11 +129,14 @@ class Journal:
 
     def _read(self, identity: dict[str, Any]) -> Iterator[tuple[str, int, int, Columns]]:
         """Every whole chunk; what follows the last is cut off."""
+        if not _MAGIC.startswith(os.pread(self._file, len(_MAGIC), 0)):
+            raise self._refuse("is not a sweep journal")
+        status = os.fstat(self._file)
+        if status.st_size > MOST_BYTES + 1000 * 512 * status.st_blocks:
+            raise self._refuse("was altered: it is a sparse file that holds almost no data")
         data = memoryview(self.path.read_bytes())
         first = _record_at(data, 0)
         if first is None:
-            if bytes(data[: len(_MAGIC)]) != _MAGIC[: len(data)]:
-                raise self._refuse("is not a sweep journal")
             self._refuse_later_records(data, 1)
             os.ftruncate(self._file, 0)  # it ended before anything was done
             self._append(_record({"identity": identity}, {}))

@@ -412,9 +412,13 @@ class Sweep:
             size = parquet.read_metadata(source)
             if size.num_rows * size.num_columns * 8 > 10**9 + 1000 * source.stat().st_size:
                 raise ValueError(f"{size.num_rows:,} trials are too many for a file of its size")
-            table = parquet.read_table(source)
-            about = outside.parse_json((table.schema.metadata or {})[_METADATA])
-            outside.check_words("a name", about["points"])
+            # Read only numbers: one long text, repeated in every row, would fill the memory.
+            schema = parquet.read_schema(source)
+            outside.check_words("a column", schema.names)
+            numeric = [field.name for field in schema if pa.types.is_primitive(field.type)]
+            table = parquet.read_table(source, columns=numeric)
+            about = outside.parse_json((schema.metadata or {})[_METADATA])
+            outside.check_words("a name", about)
             if about["format"] != _FORMAT:
                 raise ValueError(f"has format {about['format']}, not {_FORMAT}")
             points = tuple(

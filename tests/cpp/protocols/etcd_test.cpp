@@ -305,6 +305,25 @@ TEST_CASE("etcd: only the answer to its last request, or word of the key before 
     CHECK(m.deadline == Instant{} + seconds(89));
 }
 
+TEST_CASE("etcd: a leader steps down if Proclaim finds its key gone", "[etcd][lease][safety]") {
+    const bool found = GENERATE(true, false);
+    EtcdNode node(1, 3);
+    node.initial_leader = 1;
+    node.start();
+    node.command(Etcd::Proclaim{});
+    node.receive(4, kv::TxnReply{node.state.memory.member.campaign, 7, found, false, {}});
+    CHECK(node.view().leads() == found);
+}
+
+TEST_CASE("etcd: a reply to a request from before a restart is ignored", "[etcd][lease][safety]") {
+    EtcdNode node(1, 3);
+    node.start();
+    const std::int64_t request = node.state.memory.member.campaign;
+    node.restart();
+    node.receive(4, kv::LeaseGrantReply{request, 8, seconds(60)});
+    CHECK(node.state.memory.member.step == Etcd::Step::granting);
+}
+
 TEST_CASE("etcd: a death wakes the next in line alone", "[etcd][lease][cost]") {
     const NodeId n = GENERATE(3u, 5u, 9u);
     Story s("etcd", n, plain(), Dict{{"network", network(5)}, {"initial_leader", 1}});

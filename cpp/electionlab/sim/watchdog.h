@@ -1,0 +1,35 @@
+// Lets a caller stop the engine in the middle of an event.
+//
+// A run can normally be stopped between events. That is not enough for an untrusted file, because
+// one action can touch millions of links. Loops whose length a file controls call `Watchdog::poll`.
+#pragma once
+
+#include <functional>
+#include <utility>
+
+namespace electionlab {
+
+/// While it exists, long loops on this thread call `check`, which stops them by throwing. The
+/// cluster that was stopped must then be discarded.
+class Watchdog {
+public:
+    explicit Watchdog(std::function<void()> check)
+        : check_(std::move(check)), outer_(std::exchange(current_, this)) {}
+    ~Watchdog() { current_ = outer_; }
+    Watchdog(const Watchdog&) = delete;
+    Watchdog& operator=(const Watchdog&) = delete;
+
+    static void poll() {
+        if (current_ != nullptr && ++current_->polls_ % 256 == 0) {
+            current_->check_();
+        }
+    }
+
+private:
+    static inline thread_local Watchdog* current_ = nullptr;
+    std::function<void()> check_;
+    Watchdog* outer_;
+    unsigned polls_ = 0;
+};
+
+}  // namespace electionlab
