@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 from pathlib import Path
 
 import pytest
@@ -9,6 +10,7 @@ import pytest
 import electionlab as el
 from electionlab._core import run_scenario
 from electionlab.studies import soaked
+from electionlab.studies.soak import _storms
 from electionlab.studies.storm import KINDS
 
 #: Another one tries other storms.
@@ -75,4 +77,19 @@ def test_what_is_wrong_is_named() -> None:
         el.soak(el.Raft(3), faults=0)
     with pytest.raises(ValueError, match="protocol='rft'"):
         soaked.soaked(["rft"], each=print)
-    assert "lost disk" in KINDS
+    with pytest.raises(ValueError, match="none of these faults has any effect"):
+        el.soak(el.Raft(1), kinds=["partition"])
+
+
+def test_the_counts_are_those_of_the_trace() -> None:
+    kinds = ["crash", "slow node"]
+    zero = el.Cluster(el.Raft(3)).config["every_node"]["processing_ms"]
+    for storm in itertools.islice(_storms([el.Raft(3)], kinds, None, SEED, False), 4):
+        reused = storm.outcomes(3)[2]
+        cluster = storm.cluster(2, record=True)
+        assert storm.play(cluster) == reused
+        trace = cluster.trace
+        rows = (trace.columns["kind"] == trace.row_kinds.index("action")).nonzero()[0]
+        times = [(trace.action(row) or {}).get("processing_ms") for row in rows.tolist()]
+        slow = sum(time not in (None, zero) for time in times)
+        assert reused.faults["slow nodes"] == slow

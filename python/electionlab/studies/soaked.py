@@ -1,4 +1,4 @@
-"""The soak of every protocol: the table in docs/soak.md."""
+"""The configurations that `electionlab soak` tests: the rows of the table in docs/soak.md."""
 
 from __future__ import annotations
 
@@ -13,12 +13,12 @@ from electionlab.studies.storm import KINDS
 
 
 class Subject(NamedTuple):
-    """A line of the table.
+    """A row of the table.
 
     Attributes:
-        make: The protocol, for a number of nodes.
-        spared: Kinds of faults that its page excludes; None: those of the protocol by default.
-        one_leader_at_a_time: Whether its page promises that, too.
+        make: Makes the protocol from a number of nodes.
+        spared: The kinds of faults to leave out, or None for the protocol's default.
+        one_leader_at_a_time: Whether two leaders at the same instant are a failure.
     """
 
     make: Callable[[int], Protocol]
@@ -30,7 +30,7 @@ def _with(cls: Callable[..., Any], **options: Any) -> Callable[[int], Protocol]:
     return lambda nodes: cls(nodes, **options)
 
 
-#: Kubernetes' own proportions, in fewer seconds.
+#: The defaults of Kubernetes, divided by five.
 _SHORT = {
     "lease_duration_ms": 3000, "renew_deadline_ms": 2000, "retry_period_ms": 400,
     "request_timeout_ms": 1000,
@@ -72,12 +72,12 @@ def soaked(
     """Soaks one protocol after the other.
 
     Args:
-        names: Of `SUBJECTS`; a protocol's name stands for all its lines; none: all.
-        each: Is told of each line when it is done.
+        names: Keys of `SUBJECTS`, or a protocol's name for all its rows. By default, all rows.
+        each: Called with the name and the result of each finished row.
         options: As for `electionlab.soak`.
 
     Raises:
-        ValueError: There is no such line; or as for `electionlab.soak`.
+        ValueError: There is no such row, or `electionlab.soak` rejects an option.
     """
     chosen = [line for line in SUBJECTS if not names or {line, line.split(",")[0]} & set(names)]
     for name in names:

@@ -1,4 +1,4 @@
-"""Every kind of fault, drawn at random: what a soak does to a cluster."""
+"""Random plans of faults, which a soak injects into a cluster."""
 
 from __future__ import annotations
 
@@ -19,37 +19,38 @@ CALM = Link(
     one_way_delay_ms=_USUAL_MS, loss_probability=0.0, duplicate_probability=0.0,
     reorder_probability=0.0,
 )  # fmt: skip
-#: Nothing is under way for longer after the end of a storm [ms].
+_CALM_LINK = actions.set_link(CALM)["link"]
+#: Every delayed message arrives within this time after a storm [ms].
 LATE_MS = 1000.0
 
 
 class _Draw:
-    """Random numbers, and the nodes that they choose from."""
+    """Draws the random times and nodes of one storm."""
 
     def __init__(self, protocol: Protocol | UserProtocol, actors: int, seed: int) -> None:
         self.random = random.Random(f"storm {seed}")
         self.actors = list(range(1, actors + 1))
         about = protocol.about if isinstance(protocol, Protocol) else {}
-        # Who deletes the lease breaks what rests on its count: see docs/protocols/kubernetes.md.
+        # Deleting the lease resets its count of transitions; see docs/protocols/kubernetes.md.
         self.commands = [c for c in about.get("commands", ()) if c["name"] != "DeleteLease"]
         timers = about.get("timers", getattr(protocol, "timers", ()))
         self.timers = [name for name in timers if name not in about.get("peer_timers", ())]
-        #: Faults of this storm are at most so far apart [ms].
+        #: The longest gap between two faults of this storm [ms].
         self.pace_ms = self.random.choice((60, 200, 600, 2000))
 
     def span(self, least_ms: float, most_ms: float) -> float:
-        """A time, as often between 1 and 10 ms as between 10 and 100."""
+        """Draws a duration from a log-uniform distribution."""
         return float(round(least_ms * (most_ms / least_ms) ** self.random.random(), 3))
 
     def lasting(self) -> float:
-        """How long a fault lasts: most end before many others begin."""
+        """Draws the duration of a fault. Most are short, so that few overlap."""
         return self.span(0.1, 3000 if self.random.random() < 0.1 else 2 * self.pace_ms)
 
     def node(self) -> int:
         return self.random.choice(self.actors)
 
     def someone(self) -> int | str:
-        """A node by number, or whoever leads."""
+        """Draws a node's number or "leader"."""
         return "leader" if self.random.random() < 0.3 else self.node()
 
     def two(self) -> tuple[int, int]:
@@ -57,7 +58,7 @@ class _Draw:
         return one, other
 
 
-#: What a kind of fault makes: the fault, and what undoes it, if it does not end by itself.
+#: A fault and its repair. The repair is None if the fault needs none.
 Made = tuple[Action, Action | None]
 
 
@@ -83,7 +84,7 @@ def _cut(draw: _Draw) -> Made:
 def _isolate(draw: _Draw) -> Made:
     alone = draw.node()
     ends = [[alone], [node for node in draw.actors if node != alone]]
-    draw.random.shuffle(ends)  # it is not heard, or hears nobody
+    draw.random.shuffle(ends)  # cut either its outgoing or its incoming links
     both = draw.random.random() < 0.5
     return actions.cut(*ends, both_ways=both), actions.mend(*ends, both_ways=both)
 
@@ -158,12 +159,12 @@ KINDS: dict[str, Callable[[_Draw], Made]] = {
 }
 
 
-#: Protocols whose nodes forget all in a crash, and need a majority that remembers. In their storms
-#: with crashes one node is down at a time, and what could keep it from recovery is left out.
+#: Protocols whose nodes lose all state in a crash and recover it from a majority. Their storms
+#: crash one node at a time and leave out faults that could prevent its recovery.
 FORGETFUL = ("viewstamped",)
 _HARMLESS = ("clock step", "command", "early timer")
 _RECOVERY_MS = 500.0
-#: What needs two nodes.
+#: Faults that need at least two nodes.
 _BETWEEN = ("partition", "one-way cut", "isolation", "loss", "late messages", "copies")
 
 
@@ -174,23 +175,25 @@ def storm(
     end_ms: float,
     seed: int,
 ) -> list[Action]:
-    """Faults of some kinds at times, all drawn from the seed; the last comes first.
+    """Returns randomly scheduled faults and their repairs, latest first.
 
-    Each storm has only some of the kinds, so that one that hides another is sometimes missing.
-    In some they are a few milliseconds apart, in others up to two seconds.
+    Each storm uses a random subset of the kinds, because one kind can hide the effect of another.
+    The faults are a few milliseconds apart in some storms and up to two seconds apart in others.
 
     Args:
-        protocol: For which.
-        actors: Its members and services.
-        kinds: Names of `KINDS`.
-        end_ms: All happen before this.
-        seed: Of the storm.
+        protocol: The protocol under test.
+        actors: The number of members and services.
+        kinds: Names from `KINDS`.
+        end_ms: All faults happen before this time.
+        seed: The seed of the storm.
     """
     draw = _Draw(protocol, actors, seed)
     absent = {*(_BETWEEN if actors == 1 else ())}
     absent |= {"early timer"} if not draw.timers else set()
     absent |= {"command"} if not draw.commands else set()
     possible = [kind for kind in kinds if kind not in absent]
+    if not possible:
+        return []
     chosen = draw.random.sample(possible, draw.random.randint(1, len(possible)))
     forgets = protocol.name in FORGETFUL and "crash" in chosen
     if forgets:
@@ -213,8 +216,14 @@ def storm(
     return [actions.at(round(at, 3), action) for at, action in found if at < end_ms]
 
 
+def restores(action: Action) -> bool:
+    """Whether an action sets a link, a node, a disk or a clock back to normal."""
+    speeds = (action.get(name) for name in ("processing_ms", "write_delay_ms", "drift_ppm"))
+    return 0 in speeds or action.get("link") == _CALM_LINK
+
+
 def lingers(fault: Action) -> bool:
-    """Whether messages may be under way for longer than usual when it has ended."""
+    """Whether messages can still be late after this fault has been repaired."""
     link = fault.get("link", {})
     slow = link.get("one_way_delay_ms", [*_USUAL_MS]) != [*_USUAL_MS]
     return fault["action"] in ("set_disk", "slow") or slow or link.get("reorder_probability", 0) > 0
@@ -223,13 +232,13 @@ def lingers(fault: Action) -> bool:
 def calm(
     protocol: Protocol | UserProtocol, actors: int, faults: Sequence[Action], end_ms: float
 ) -> list[Action]:
-    """What undoes all that may be left of a storm, at its end."""
+    """Returns the actions that repair everything at the end of a storm."""
     done = {fault["do"]["action"] for fault in faults}
     found = [actions.heal()] if done & {"partition", "cut"} else []
     if "set_link" in done:
         found.append(actions.set_link(CALM))
     about: Any = protocol.about if isinstance(protocol, Protocol) else {"commands": ()}
-    # For electors that were told to stop.
+    # These commands restart electors that were told to stop.
     again = [c["name"] for c in about["commands"] if c["name"] in ("Run", "Campaign")]
     for node in range(1, actors + 1):
         if "set_clock" in done:
@@ -247,4 +256,4 @@ def calm(
     return [actions.at(end_ms, action) for action in found]
 
 
-__all__: Sequence[str] = ["CALM", "KINDS", "LATE_MS", "calm", "lingers", "storm"]
+__all__: Sequence[str] = ["CALM", "KINDS", "LATE_MS", "calm", "lingers", "restores", "storm"]
