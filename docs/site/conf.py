@@ -47,7 +47,7 @@ myst_links_external_new_tab = False
 suppress_warnings = ["mystnb.unknown_mime_type"]  # widgets need a kernel
 
 default_role = "py:obj"  # a name in backticks in a docstring becomes a link
-smartquotes = False  # docstrings quote Python strings
+smartquotes_action = "D"  # only dashes, because docstrings quote Python strings
 autodoc_typehints = "none"  # the signatures have them
 autodoc_member_order = "groupwise"
 napoleon_use_ivar = True  # attributes may be described at their definition as well
