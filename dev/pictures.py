@@ -76,7 +76,11 @@ def measured() -> None:
 def reproductions() -> None:
     for name, result, message in (
         ("splits", published.split_votes(), "The measured rates of split votes match the formula"),
-        ("overall", published.overall(2000), "A timeout range of 3 to 4 latencies elects fastest"),
+        (
+            "overall",
+            published.overall(trials=2000),
+            "A timeout range of 3 to 4 latencies elects fastest",
+        ),
         ("swim", published.swim_detection(), "A crash is probed within 1.6 periods on average"),
     ):
         ax = result.plot()

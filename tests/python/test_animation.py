@@ -171,3 +171,9 @@ def test_bad_arguments_are_refused(trace: el.Trace, tmp_path: Path) -> None:
     many = el.Cluster(el.Ring(65), seed=1)
     with pytest.raises(ValueError, match="65 members and services; must be at most 64"):
         many.trace.animate()
+
+
+def test_a_refused_vote_looks_different() -> None:
+    cluster = el.Cluster(el.Raft(4), seed=1)  # a split vote with four refusals
+    cluster.run(until=200)
+    assert cluster.trace.animate().count('fill="#B3261E"') == 4 + 1  # and one in the legend

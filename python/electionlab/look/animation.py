@@ -21,6 +21,7 @@ MOST_NODES = 64
 _WIDTH, _HEIGHT = 960.0, 540.0
 _CENTRE, _RADIUS = (250.0, 290.0), 175.0
 _LEFT, _RIGHT, _TOP, _BOTTOM = 590.0, 935.0, 90.0, 400.0  # of the time line
+_REFUSAL = style.KindStyle(style.ANSWERS[False][0], 1.0, "s")
 _BLINK = 0.01  # percent of the film in which something appears
 
 
@@ -188,6 +189,9 @@ _DOTS = {
 
 def _dot(look: style.KindStyle, more: str) -> str:
     """A message of a kind around the origin: its colour, and its shape says the same."""
+    if look is _REFUSAL:
+        cross = '<path d="M-4-4l8 8M4-4l-8 8" stroke="#FFFFFF" stroke-width="2"/>'
+        return f'<g{more}><path d="M-8-8H8V8H-8z" fill="{look.colour}"/>{cross}</g>'
     if look.marker not in _DOTS:
         return f'<circle r="6" fill="{look.colour}"{more}/>'
     count, turn = _DOTS[look.marker]
@@ -323,6 +327,11 @@ def _epochs(
     return found
 
 
+def _refusals(trace: Trace, flights: Sequence[Flight]) -> set[Flight]:
+    said = history.answers(trace)
+    return {f for f in flights if said.get((f.sender, f.receiver, f.sent_ms)) is False}
+
+
 def _messages(
     trace: Trace,
     flights: Sequence[Flight],
@@ -330,6 +339,7 @@ def _messages(
     sheet: _Sheet,
 ) -> list[str]:
     looks = style.kind_styles(trace.message_kinds)
+    refusals = _refusals(trace, flights)
     found = []
     for f in flights:
         (x0, y0), (x1, y1) = places[f.sender - 1], places[f.receiver - 1]
@@ -349,7 +359,7 @@ def _messages(
             + ("" if after >= 100 else f"100%{{opacity:0;{there}}}")
         )
         more = f' stroke="#FFFFFF" class="a m" style="animation-name:{name}"'
-        found.append(_dot(looks[f.kind], more))
+        found.append(_dot(_REFUSAL if f in refusals else looks[f.kind], more))
         if lost:
             more = _animated(sheet.seen([(end_ms, end_ms + sheet.moment_ms)]), 0, "a m s")
             found.append(_cross(x2, y2, 7, more))
@@ -433,6 +443,8 @@ def _legend(trace: Trace, flights: Sequence[Flight], shown: lanes.Lanes) -> list
         (_shape(role, 0, -5, 8), role) for role in style.ROLES if role in roles
     ]
     looks = style.kind_styles(trace.message_kinds)
+    if _refusals(trace, flights):
+        entries.append((_dot(_REFUSAL, ' transform="translate(0,-5)"'), "refused"))
     for kind in sorted({f.kind for f in flights}):
         dot = _dot(looks[kind], ' transform="translate(0,-5)"')
         entries.append((dot, style.plain(trace.message_kinds[kind], longest=18)))

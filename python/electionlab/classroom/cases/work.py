@@ -18,6 +18,7 @@ from electionlab.classroom.cases.panels import Bars, Holders, Shares, Timeline
 from electionlab.classroom.cases.partitions import TopicPartition
 from electionlab.cluster import actions
 from electionlab.cluster.cluster import Cluster
+from electionlab.cluster.history import split_brain_spans
 from electionlab.cluster.network import Network, Resource
 from electionlab.cluster.protocols import Protocol, make_protocol
 
@@ -83,8 +84,10 @@ def _play_database(seed: int, runs: int) -> Findings:
             seed, runs, _two_primaries, lambda c: _work(c)["stale"] > 0,
             name=name, fencing=fencing, record=False,
         )  # fmt: skip
+    both_ms = min((at for at, _ in split_brain_spans(clusters["raft_token"].trace)), default=200.0)
     writes: dict[str, Any] = {
-        "start_ms": 800.0, "end_ms": 950.0, "messages": True, "kinds": ["Write", "WriteReply"],
+        "start_ms": both_ms - 40, "end_ms": both_ms + 110, "messages": True,
+        "kinds": ["Write", "WriteReply"],
     }  # fmt: skip
     return findings(
         facts, clusters,
