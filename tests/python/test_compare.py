@@ -466,13 +466,13 @@ def test_the_familiar_table_stands_beside_it(three: Comparison) -> None:
     familiar = three.familiar()
     assert list(familiar.index) == ["bully", "raft"]
     assert FAMILIAR["raft"] == ("medium", "strong", "medium")
-    assert familiar.loc["bully", "and in one epoch, of the runs"] == "no epochs"
-    assert familiar.loc["raft", "and in one epoch, of the runs"] == "0 % [0, 16.1]"
+    assert familiar.loc["bully", "runs with two leaders in one epoch"] == "no epochs"
+    assert familiar.loc["raft", "runs with two leaders in one epoch"] == "0 % [0, 16.1]"
     assert familiar.loc["bully", "growth"].endswith(" n^2")
     for name in familiar.index:
         for column, measure, fault, unit in (
             ("messages per failover", "failover_messages", "", 1),
-            ("two leaders in partitions, of the time", "time_with_two_leaders", "partition", 100),
+            ("time with two leaders in partitions", "time_with_two_leaders", "partition", 100),
             ("median downtime, ms", "downtime_ms_p50", "", 1),
         ):
             one = three.measurement(name, measure, fault)
