@@ -105,6 +105,7 @@ def protocols_stub(module: ModuleType) -> str:
         "    __hash__: ClassVar[None]  # type: ignore[assignment]",
         "    def at_work(self, resource: Resource) -> Protocol: ...",
         "",
+        "def epoch_word(protocol: str) -> str: ...",
         "def make_protocol(",
         "    name: str, nodes: int, options: dict[str, Any] | None = None",
         ") -> Protocol: ...",

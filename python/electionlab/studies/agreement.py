@@ -151,9 +151,9 @@ PROMISED: dict[str, Promised] = {
 
 
 def agreement_ms(protocol: Protocol | UserProtocol, storm_ms: float) -> float:
-    """Within what time of the end of all faults every node names one leader [ms].
+    """Within what time of the end of all faults every node follows one leader [ms].
 
-    All nodes are up by then, links take up to 10 ms, and nothing is under way for longer.
+    All nodes are up by then, links take up to 10 ms, and nothing is in flight for longer.
     """
     if protocol.name not in PROMISED or not isinstance(protocol, Protocol):
         return OTHERWISE_MS

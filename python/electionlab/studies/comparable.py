@@ -66,7 +66,7 @@ _COMPARABLE: dict[str, Callable[[float], dict[str, Any]]] = {
 
 
 # Options that switch off polling which may do an election's work by chance: a look of the recipe
-# that happens to be on its way is a listing that the event need not cause.
+# that happens to be in flight is a listing that the event need not cause.
 UNPOLLED: dict[str, dict[str, Any]] = {"zk_recipe": {"look_interval_ms": 0.0}}
 # Rings whose source assumes that a link keeps the order of its messages.
 _FIFO = ("le_lann", "franklin", "peterson")

@@ -114,7 +114,7 @@ def _crash_leader(cluster: Cluster, patience_ms: float, *, agreed: bool) -> Fail
     if not cluster.run_until_leader(patience_ms, agreed=agreed):
         return None
     downtime_ms = cluster.now - crashed
-    # What else happens at this instant; without agreement, also what is on its way.
+    # What else happens at this instant; without agreement, also what is in flight.
     cluster.run_for(0.0 if agreed else 10 * DELAY_MS[1])
     peace.run(until=cluster.now)
     entry = cluster.metrics["failovers"][known]

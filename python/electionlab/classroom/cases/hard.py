@@ -358,7 +358,7 @@ def _play_paused(seed: int, runs: int) -> Findings:
     clusters: dict[str, Cluster] = {}
     for name, fencing in _SLEEPERS:
         label = f"{name}_{fencing}"
-        # The told run is the first in which the pause comes in the middle of a job.
+        # The run shown is the first in which the pause comes in the middle of a job.
         clusters[label] = _sleeper(name, fencing, _mid_job(name, seed))
         facts[f"{label}_told_seed"] = clusters[label].seed
         facts[f"{label}_stale_writes"] = _stale(clusters[label])
