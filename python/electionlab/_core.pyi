@@ -7,7 +7,7 @@ import collections.abc
 import numpy
 import numpy.typing
 import typing
-__all__: list[str] = ['CheckReport', 'Cluster', 'Event', 'PendingEvent', 'Session', 'Trace', 'action_kinds', 'catalog', 'catalog_at_work', 'check_distribution', 'check_link', 'check_machine', 'check_options', 'check_resource', 'closest', 'copy_plain', 'deviations_of_phi', 'draw_distribution', 'drop_reasons', 'is_quorum', 'load_protocol', 'make_session', 'max_nodes', 'option_warnings', 'phi_of_deviations', 'roles', 'row_kinds', 'run_scenario', 'run_trials', 'seed_that_draws', 'session_actions', 'trial_measures', 'watch_detector']
+__all__: list[str] = ['CheckReport', 'Cluster', 'Event', 'PendingEvent', 'Session', 'Trace', 'action_kinds', 'catalog', 'catalog_at_work', 'check_distribution', 'check_link', 'check_machine', 'check_options', 'check_resource', 'closest', 'copy_plain', 'deviations_of_phi', 'draw_distribution', 'drop_reasons', 'is_quorum', 'load_protocol', 'make_session', 'max_nodes', 'option_warnings', 'phi_of_deviations', 'roles', 'row_kinds', 'run_scenario', 'run_trials', 'run_watched', 'seed_that_draws', 'session_actions', 'trial_measures', 'watch_detector']
 class CheckReport:
     """
     A check that has ended; see electionlab.check.
@@ -325,6 +325,10 @@ class Cluster:
         """
         Runs one event of electionlab.Cluster.settle. Returns None if there are no more.
         """
+    def start_trial(self, trial: typing.SupportsInt | typing.SupportsIndex) -> None:
+        """
+        Starts over as another trial of the same seed; needs record=False.
+        """
     def step(self) -> Event | None:
         """
         Runs the next event.
@@ -520,6 +524,10 @@ def run_trials(protocol: typing.Any, nodes: typing.SupportsInt | typing.Supports
 
     Returns:
         One read-only array per measure, with one entry per trial. Times are in ms since `from`, or NaN if the trial ended first. `measured` is 0 if the leader should have been lost but was not.
+    """
+def run_watched(work: collections.abc.Callable[..., typing.Any], check: collections.abc.Callable[..., typing.Any]) -> typing.Any:
+    """
+    Returns work(). During long events, the engine calls check(), which may raise.
     """
 def seed_that_draws(draws: collections.abc.Sequence[tuple[typing.SupportsInt | typing.SupportsIndex, typing.SupportsInt | typing.SupportsIndex, typing.SupportsInt | typing.SupportsIndex, typing.SupportsInt | typing.SupportsIndex, typing.SupportsInt | typing.SupportsIndex]], most: typing.SupportsInt | typing.SupportsIndex) -> int | None:
     """
