@@ -139,6 +139,22 @@ def test_a_cluster_that_has_run_for_long_is_shown_as_it_is_now(browser: Any) -> 
         assert not watched.complaints
 
 
+@pytest.mark.parametrize(
+    ("name", "leader", "then"),
+    [("omega", 1, "ms after the crash"), ("le_lann", 5, "no new leader is elected")],
+)
+def test_captions_name_the_real_leader_and_what_follows_its_crash(
+    browser: Any, name: str, leader: int, then: str
+) -> None:
+    """In Omega, every node leads at first. Le Lann's run has ended by the time of the crash."""
+    with Watched(browser, reduced_motion="reduce") as watched:
+        watched.show(Session(el.Cluster(el.make_protocol(name, 5), seed=7)), view="simple")
+        go_on(watched.page, f"Every live node follows node {leader}.")
+        watched.page.click("text=Crash the leader")
+        says(watched.page, f"Node {leader} crashes.")
+        go_on(watched.page, then)
+
+
 @pytest.fixture(scope="module")
 def stories(tmp_path_factory: Any) -> Path:
     path = Path(tmp_path_factory.mktemp("stories"), "stories.html")

@@ -85,6 +85,10 @@ def test_runs_faults_and_traces(lowest: Any, tmp_path: Path) -> None:
     assert leader.node == 2
     cluster.trace.save(tmp_path / "run.jsonl")
     assert el.Trace.load(tmp_path / "run.jsonl").hash == cluster.trace.hash
+    cluster.trace.to_html(tmp_path / "run.html")
+    page = (tmp_path / "run.html").read_text(encoding="utf-8")
+    assert 'data-replay="its protocol was loaded from a library"' in page
+    assert 'id="engine"' not in page
     assert whole_state(pickle.loads(pickle.dumps(cluster))) == whole_state(cluster)
     cluster.undo(cluster.events - before["events"])
     assert whole_state(cluster) == before

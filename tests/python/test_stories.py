@@ -12,6 +12,7 @@ from typer.testing import CliRunner
 import electionlab as el
 from electionlab.classroom.stories import STORIES, Story, story_named, write_stories
 from electionlab.cli import app
+from electionlab.look.debugger.page import ENGINE
 
 Moment = tuple[el.Cluster, el.Cluster]  # right after the event, and right before it
 COUNTS = {"Two": 2, "Three": 3, "Four": 4, "Five": 5, "two": 2, "three": 3, "four": 4, "five": 5}
@@ -160,7 +161,7 @@ def test_one_command_lists_tells_and_writes_them(tmp_path: Path) -> None:
     result = CliRunner().invoke(app, ["story", "--out", str(page)])
     assert result.exit_code == 0, result.output
     assert page.read_text(encoding="utf-8").count("data-title=") == len(STORIES)
-    assert page.stat().st_size < 600_000
+    assert page.stat().st_size - ENGINE.stat().st_size * 4 / 3 < 600_000  # one engine, as base64
     assert CliRunner().invoke(app, ["story", "ringg"]).exit_code == 2
     with pytest.raises(ValueError, match="story 'ringg': did you mean 'ring'"):
         write_stories(page, ["ringg"])

@@ -86,8 +86,9 @@ class Film {
         for (const row of this.rows) {
             row.fields ??= {};
             const at = row.time_ns / 1e6, says = row.message_kind ? saying(row) : "";
-            if (row.kind === "send" && row.other_ns > row.time_ns && flights.length < 400) {
-                flights.push(row.other_ns / 1e6 - at);
+            const flight = row.other_ns / 1e6 - at;
+            if (row.kind === "send" && flight > 0 && flight < FAR_MS && flights.length < 400) {
+                flights.push(flight);
             }
             if (row.kind === "send" && says === "beat") this.beats[row.node].push(at);
             if (row.kind === "deliver" && says !== "ask") this.heard[row.node].push({ at,
@@ -183,7 +184,9 @@ class Film {
     // --- time ------------------------------------------------------------------------------------
 
     get to() {
-        return this.states[this.states.length - 1].now;
+        const { now } = this.states.at(-1), last = this.sentences?.at(-1);
+        // When a run has ended, the film continues until its last sentence has been shown.
+        return this.complete && last ? Math.max(now, last.at + this.flight) : now;
     }
 
     // Nothing is being decided: one node leads, and all that are alive follow it.
@@ -191,7 +194,9 @@ class Film {
         const live = Object.values(state.nodes).slice(0, this.about.members)
             .filter((x) => x.role !== "down");
         const leads = live.filter((x) => x.role === "leader").length;
-        return leads === 1 && live.every((x) => x.leader === live[0].leader);
+        const starting = Object.values(state.pending)
+            .some((p) => p.kind === "start" && p.at <= state.now);
+        return leads === 1 && !starting && live.every((x) => x.leader === live[0].leader);
     }
 
     warp() {

@@ -252,6 +252,11 @@ function sentencesOf(film) {
         }
         if (row.step === rows[i + 1]?.step) return;
         const state = states[row.step - first], calm = film.settled(state);
+        // Several nodes may have claimed to lead, and the last one to do so need not have won.
+        if (calm) {
+            run.leader = run.lastLeader =
+                run.live().find((n) => state.nodes[n].role === "leader") ?? run.leader;
+        }
         if (calm && !agreed && free) {
             const after = run.lostAt === null ? ""
                 : `, ${Math.round(at - run.lostAt)} ms after the crash`;
@@ -263,6 +268,11 @@ function sentencesOf(film) {
         }
         agreed = calm;
     });
+    const end = states.at(-1);
+    if (run.lostAt !== null && !run.leader && end.event > freeFrom &&
+        !Object.keys(end.pending).length) {
+        say(end.now, "No timer is running, so nobody notices, and no new leader is elected.");
+    }
     return inTurn(found, film);
 }
 
