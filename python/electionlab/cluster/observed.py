@@ -247,7 +247,9 @@ class _Checked:
         if not isinstance(about.get("system"), dict):
             raise ValueError(f"system={about.get('system')!r}: must be an object")
         check_words("system", about["system"])
-        check_words("protocol", [protocol.get("name")])
+        if not isinstance(protocol.get("name"), str):
+            raise ValueError(f"protocol.name={protocol.get('name')!r}: must be text")
+        check_words("protocol", protocol["name"])
         for name in ("services", "messages"):
             if not isinstance(about.get(name), list) or len(about[name]) > _MOST:
                 raise ValueError(f"{name}={about.get(name)!r}: must be a list of at most {_MOST}")
