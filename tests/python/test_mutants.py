@@ -40,7 +40,7 @@ def test_the_table_of_the_docs_counts_the_mutants_of_today() -> None:
     text = (ROOT / "docs/mutants.md").read_text()
     rows = {name: int(count) for name, count in re.findall(r"^\| (\w+) \| (\d+) \|", text, re.M)}
     total = rows.pop("all")
-    assert rows == {name: len(mutants.read(name)) for name in rows}
+    assert rows == {name: len(mutants.read(name)) for name in mutants.every_protocol()}
     assert total == sum(rows.values())
 
 
