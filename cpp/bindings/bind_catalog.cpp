@@ -79,6 +79,7 @@ Value describe_value(const CatalogEntry& entry) {
                        {"weaknesses", d.about.weaknesses},
                        {"clock", d.about.clock},
                        {"epochs", d.about.epochs},
+                       {"epoch_word", d.about.epoch_word},
                        {"majority", d.about.majority},
                        {"fails_over", d.about.fails_over},
                        {"loose_epochs", d.about.loose_epochs},

@@ -120,6 +120,7 @@ Value::Dict about(const Cluster& cluster) {
         commands.emplace_back(Dict{{"name", command.name}, {"fields", std::move(fields)}});
     }
     return {{"protocol", protocol.about.name},
+            {"epoch_word", protocol.about.epoch_word},
             {"members", cluster.members()},
             {"actors", cluster.actors()},
             {"kinds", std::move(kinds)},

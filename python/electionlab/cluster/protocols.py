@@ -31,8 +31,8 @@ class Protocol:
             hold text. The flags are epochs (epochs increase, and each has at most one leader),
             majority (an election needs more than half of all members) and fails_over (a crashed
             leader is replaced). The other keys are max_nodes, messages, commands, timers,
-            peer_timers, disk and memory (the fields of a node's state), options, promises and
-            properties.
+            peer_timers, disk and memory (the fields of a node's state), options, promises,
+            properties and epoch_word (its own word for an epoch, such as "term").
         library: The path of the library that it was loaded from. Empty for built-in protocols.
         engine_name: Its identifier in the engine: its name, or the build of its library.
     """
@@ -254,8 +254,8 @@ __all__ = [
 
 def epoch_word(protocol: str) -> str:
     """Returns the protocol's own word for an epoch, such as "term" for Raft."""
-    words = {"raft": "term", "paxos": "ballot", "multi_paxos": "ballot", "viewstamped": "view"}
-    return words.get(protocol.removesuffix("_at_work"), "epoch")
+    known = PROTOCOLS.get(protocol.removesuffix("_at_work"))
+    return str(known.about["epoch_word"]) if known else "epoch"
 
 
 def make_protocol(name: str, nodes: int, options: dict[str, Any] | None = None) -> Protocol:

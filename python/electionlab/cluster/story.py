@@ -197,8 +197,8 @@ def measure_lines(cluster: Cluster) -> list[str]:
     lost = sum(traffic["dropped"].values())
     lines = [
         f"Messages: {traffic['sent']} sent ({kinds}); {lost} lost",
-        f"Elections: {metrics['candidacies']} candidacies, {metrics['split_votes']} split votes, "
-        f"{metrics['leaderships']} leaderships; no leader for {metrics['no_leader_ms']:.3f} ms, "
+        f"Elections: candidacies {metrics['candidacies']}, split votes {metrics['split_votes']}, "
+        f"leaderships {metrics['leaderships']}; no leader for {metrics['no_leader_ms']:.3f} ms, "
         f"split brain for {metrics['split_brain_ms']:.3f} ms",
     ]
     for failover in metrics["failovers"]:

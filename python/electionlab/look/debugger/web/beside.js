@@ -44,7 +44,7 @@ class Beside extends Pane {
                 const [x, y] = [a.get(path), b.get(path)];
                 if (path.startsWith("timers.") || words(x) === words(y)) continue;
                 rows.push(make("tr", {}, make("td", { text: n }),
-                    make("td", { text: path === "epoch" ? numberName(this.about) : path }),
+                    make("td", { text: path === "epoch" ? this.about.epoch_word : path }),
                     make("td", { text: words(x) }), make("td", { text: words(y) })));
             }
         }
@@ -66,7 +66,7 @@ class Beside extends Pane {
                 { class: "el-since", "data-since": where, tabindex: 0 },
                     make("b", { text: `${where}, since event ${parted}` }),
                     ...log.rows.map(({ step, time_ns: ns, line }) => make("div",
-                    { text: logLine(line, this.about).trimStart(),
+                    { text: line.trimStart(),
                         title: `event ${step}, ${ms(ns / 1e6)}` })),
                     log.more ? make("div", { text: `… ${log.more} more` }) : null,
                     log.rows.length ? null : make("div", { text: "nothing yet" })))));

@@ -128,9 +128,4 @@ function saying({ message_kind: kind, fields, node }) {
     return SAYING.get(kind) || "ask";
 }
 
-// What a protocol calls the number that grows with each election.
 const family = (about) => about.protocol.replace(/_at_work$/, "");
-const ELECTION_NUMBER = { raft: "term", paxos: "ballot", multi_paxos: "ballot", viewstamped: "view",
-    lease: "lease", invitation: "group" };
-const numberName = (about) => ELECTION_NUMBER[family(about)] || "epoch";
-const logLine = (line, about) => line.replace(/\bepoch(?= \d)/, numberName(about));

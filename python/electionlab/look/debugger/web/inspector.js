@@ -83,7 +83,7 @@ class Inspector extends Pane {
                     timers: "timers" }[head];
                 rows.push(make("tr", { class: "el-part" }, make("th", { colspan: 2, text })));
             }
-            const name = rest.join(".") || (head === "epoch" ? numberName(this.about) : head);
+            const name = rest.join(".") || (head === "epoch" ? this.about.epoch_word : head);
             const row = records(item)
                 ? make("tr", {}, make("td", { colspan: 2, text: name }, value(path, item)))
                 : make("tr", {}, make("td", { text: name }), make("td", {}, value(path, item)));

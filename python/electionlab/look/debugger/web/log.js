@@ -90,7 +90,7 @@ class Log extends Pane {
                     this.page.pause();
                     this.page.seek(row.step);
                 } }, make("span", { class: "el-number", text: main ? row.step : "" }),
-                make("span", { text: logLine(row.line, this.about) }));
+                make("span", { text: row.line }));
             item.style.top = `${index * this.rowHeight()}px`;
             item.classList.toggle("el-current", row.step === current);
             item.classList.toggle("el-future", row.step > current);

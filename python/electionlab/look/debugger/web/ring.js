@@ -239,7 +239,7 @@ class Ring extends Pane {
                     : `${title}: ${rows.length}`);
             }
         }
-        const number = numberOf(node), name = numberName(this.about);
+        const number = numberOf(node), name = this.about.epoch_word;
         if (String(number) !== "0") lines.push(few ? `${name} ${number}` : `${name[0]}${number}`);
         if (big && node.votes) lines.push(few ? votesOf(node, n, this.about)
             : `${node.votes.count} votes`);

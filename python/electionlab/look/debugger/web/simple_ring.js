@@ -164,7 +164,7 @@ class SimpleRing {
         const fresh = (s - film.film(state.since)) / 0.45, swell = state.since > film.from &&
             fresh < 1 ? 5 * Math.sin(Math.PI * fresh) : 0;
         const number = Number(node.epoch) > 0 && role !== "down" && !service && this.fits > 0.6 &&
-            !(lends && role === "follower") ? `${numberName(about)} ${node.epoch}` : "";
+            !(lends && role === "follower") ? `${about.epoch_word} ${node.epoch}` : "";
         const radius = seated ? NODE.outer : NODE.timer;
         const waits = left > 0 && role !== "down" && role !== "absent" &&
             !(lends && role === "follower") && !service;

@@ -135,7 +135,7 @@ class Diagram extends Pane {
                         "stroke-width": role === "leader" ? 0.8 : 0.3,
                         "stroke-dasharray": role === "paused" ? "3 2" : null }));
                 }
-                const label = `${numberName(this.about)[0]}${views[i].epoch}`, known = number;
+                const label = `${this.about.epoch_word[0]}${views[i].epoch}`, known = number;
                 if (role !== "down") number = views[i].epoch; // a crashed node has it on its disk
                 if (lane > 20 && views[i].ms >= t0 && known !== null && number !== known &&
                     x(from) >= written) {
