@@ -23,7 +23,7 @@ const CatalogEntry* find_loaded(std::string_view) { return nullptr; }  // a page
 namespace {
 
 Value::List stack;
-std::string buffer;  // text on its way in or out
+std::string buffer;  // text that goes in or out
 Value header;        // of the trace file that was opened
 std::optional<debugger::Session> session;
 

@@ -33,7 +33,7 @@ struct ChangRoberts {
     using Options = IdRingOptions;
 
     // --- messages ---
-    /// An id on its way round the ring, as long as no greater one stops it.
+    /// An id that travels around the ring, as long as no greater one stops it.
     struct Election {
         NodeId id = no_node;
         EL_FIELDS(Election, id)

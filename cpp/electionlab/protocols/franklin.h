@@ -37,7 +37,7 @@ struct Franklin {
     using Options = TwoWayRingOptions;
 
     // --- messages ---
-    /// The id of an active node, on its way to the next active one.
+    /// The id of an active node, sent to the next active one.
     struct Election {
         NodeId id = no_node;
         bool clockwise = false;  ///< in a ring of two, both neighbours are the same node

@@ -41,7 +41,7 @@ struct HirschbergSinclair {
         bool clockwise = false;  ///< in a ring of two, both neighbours are the same node
         EL_FIELDS(Election, id, hops, reach, clockwise)
     };
-    /// On its way back to the node with this id: nobody is greater, or somebody is.
+    /// Returns to the node with this id: nobody is greater, or somebody is.
     struct Reply {
         NodeId id = no_node;
         bool ok = false;

@@ -73,7 +73,7 @@ struct ItaiRodeh {
     static constexpr bool draws = true;
 
     // --- messages ---
-    /// An id of this round on its way round the ring, as long as no greater one stops it.
+    /// An id of this round that travels around the ring, as long as no greater one stops it.
     struct Election {
         std::int64_t round = 0;
         std::int64_t id = 0;

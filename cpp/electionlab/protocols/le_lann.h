@@ -35,7 +35,7 @@ struct LeLann {
     using Options = IdRingOptions;
 
     // --- messages ---
-    /// An id on its way round the ring.
+    /// An id that travels around the ring.
     struct Election {
         NodeId id = no_node;
         EL_FIELDS(Election, id)

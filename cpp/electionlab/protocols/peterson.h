@@ -65,7 +65,7 @@ struct Peterson {
     using Options = PetersonOptions;
 
     // --- messages ---
-    /// An id on its way to the next active node.
+    /// An id that is sent to the next active node.
     struct Election {
         NodeId id = no_node;
         EL_FIELDS(Election, id)

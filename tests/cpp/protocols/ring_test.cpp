@@ -90,7 +90,7 @@ TEST_CASE("ring: k initiators at once cost k times as much and agree", "[ring][c
     }
 }
 
-TEST_CASE("ring: no orphan message goes round for ever when its initiator dies",
+TEST_CASE("ring: no orphan message circulates forever when its initiator dies",
           "[ring][liveness]") {
     for (std::int64_t seed = 0; seed < seeds(1500); ++seed) {
         const auto n = static_cast<NodeId>(3 + seed % 7);
