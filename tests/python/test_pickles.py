@@ -41,6 +41,8 @@ HELD: dict[str, Callable[[], Any]] = {
     "actions": lambda: [el.crash(1), el.at(5, el.heal()), el.at_random(el.crash(1), every_ms=5)],
     "settings": lambda: [el.Network(links={(1, 2): el.Link()}), el.Machine(), el.exponential(3)],
     "presets": lambda: dict(el.presets),
+    "cases": lambda: dict(el.cases),
+    "case result": lambda: el.cases["herd"].run(runs=1),
     "sweep": lambda: el.sweep(el.Raft(3), trials=3),
     "sweep at work": lambda: el.sweep(el.Raft(3).at_work(el.Resource()), trials=3),
     "check": lambda: el.check(el.Raft(3), bounds=FEW),

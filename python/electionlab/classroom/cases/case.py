@@ -144,10 +144,15 @@ def case(text: str) -> Callable[[Callable[[int, int], Findings]], Case]:
     """
     head, question, story, source = [" ".join(part.split()) for part in text.split("\n\n")]
     name, kind, title = re.fullmatch(r"(\w+) \((\w+)\): (.*)", head).groups()  # type: ignore[union-attr]
-    return lambda play: Case(
-        name=name, title=title, kind=kind, question=question, story=story, play=play,
-        source=source.removeprefix("Source: "),
-    )  # fmt: skip
+
+    def decorate(play: Callable[[int, int], Findings]) -> Case:
+        play.__qualname__ += ".play"  # where pickle finds it once the case has taken its name
+        return Case(
+            name=name, title=title, kind=kind, question=question, story=story, play=play,
+            source=source.removeprefix("Source: "),
+        )  # fmt: skip
+
+    return decorate
 
 
 class Cases(Named[Case]):
