@@ -132,6 +132,19 @@ def show_stories(app: Any, page: str, source: list[str]) -> None:
     source[0] = source[0].replace(block, grid)
 
 
+def show_debuggers(app: Any, tree: nodes.document, page: str) -> None:
+    """Replaces the output of a notebook's debugger cell with the site's live page of that run."""
+    addresses = {"el.Cluster(el.Raft(nodes=5), seed=7).debug()": "protocols.html#run=raft"}
+    for number, name in enumerate(el.stories.STORIES, 1):
+        addresses[f"el.stories.{name}().debug()"] = f"stories.html#{number}"
+    for cell in list(tree.findall(nodes.container)):
+        if cell.get("nb_element") == "cell_code":
+            last_line = cell[0].astext().strip().rpartition("\n")[2]
+            if address := addresses.get(last_line):
+                frame = f'<iframe class="run" src="../runs/{address}" title="A live run"></iframe>'
+                cell[1:] = [nodes.raw("", frame, format="html")]
+
+
 def explain_notebook(app: Any, tree: nodes.document, page: str) -> None:
     """Tells the reader of a notebook that its cells do not run on the site."""
     if page.startswith("notebooks/"):
@@ -181,5 +194,6 @@ def setup(app: Any) -> None:
     app.connect("autodoc-process-docstring", one_signature)
     app.connect("source-read", prepare)
     app.connect("doctree-resolved", explain_notebook)
+    app.connect("doctree-resolved", show_debuggers)
     app.connect("doctree-resolved", link_sources)
     app.connect("html-collect-pages", source_pages)

@@ -90,6 +90,12 @@ def test_the_leader_on_the_raft_page_is_crashed_and_replaced(site: Path, browser
     assert sorted(engines) == ["protocols.html", "stories.html"]
 
 
+def test_the_debugger_cells_of_notebooks_show_live_pages(site: Path) -> None:
+    pages = {p.stem: p.read_text(encoding="utf-8") for p in site.glob("notebooks/*.html")}
+    assert 'src="../runs/stories.html#1"' in pages["02_bully"]
+    assert [name for name, text in pages.items() if "run this cell to see it live" in text] == []
+
+
 def test_every_page_embeds_only_files_of_the_site(site: Path) -> None:
     embeds = re.compile(r'<(?:script|link|img|iframe) [^>]*?(?:src|href)="(?!data:)([^"?#]+)')
     pages = [*site.glob("docs/**/*.html"), *site.glob("notebooks/*.html")]
