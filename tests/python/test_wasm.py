@@ -202,6 +202,49 @@ def test_a_page_cuts_drops_branches_and_goes_back_as_python_does(browser: Any, s
         assert not watched.complaints
 
 
+def test_a_page_offers_the_stepping_calls_of_python(browser: Any, saved: Path) -> None:
+    cluster = el.Cluster(el.Raft(nodes=5), seed=7)
+    with Watched(browser) as watched:
+        page = watched.page
+
+        def enter(node: int | None, call: str, **typed: object) -> None:
+            page.dispatch_event(f"[data-node='{node}']" if node else "text=run…", "click")
+            for name, value in typed.items():
+                page.fill(f"[aria-label='{call} {name}']", str(value))
+            if call == "send":
+                watched.picture("live-stepping")
+                assert page.evaluate("() => document.querySelector('.el-menu').offsetLeft") > 0
+            page.keyboard.press("Enter")
+            wait_for_event(page, cluster.events)
+
+        page.goto(f"{saved.as_uri()}#event=0")
+        cluster.start(5, after_ms=900)
+        enter(5, "start", after_ms=900)
+        cluster.settle()
+        page.click("button:text-is('settle')")
+        wait_for_event(page, cluster.events)
+        for wrong, complaint in (("4", "name=value"), ("trem=4", "current_term")):
+            enter(3, "set_state", fields=wrong)
+            page.wait_for_selector(f".el-status.el-bad:has-text('{complaint}')")
+        cluster.set_state(3, current_term=4, voted_for=2)
+        enter(3, "set_state", fields="current_term=4 voted_for=2")
+        cluster.set_timer(3, "election", 15)
+        enter(3, "set_timer", timer="election", after_ms=15)
+        cluster.tick(3, 20)
+        enter(3, "tick", for_ms=20)
+        cluster.send("VoteReply", 1, 2, term=1, granted=True)
+        enter(1, "send", message="VoteReply", receiver=2, fields="term=1, granted=True")
+        enter(None, "run", until="role=leader node=3", within_ms=1)
+        page.wait_for_selector("text=There is no match within the next 1 ms")
+        assert cluster.run({"role": "leader", "node": 3}, within_ms=100)
+        enter(None, "run", until="role=leader node=3", within_ms=100)
+        cluster.command(3, "TransferLeadership", to=2)
+        enter(3, "command: TransferLeadership", to=2)
+        file = download(page, "trace", saved.with_name("stepping.jsonl"))
+        assert el.Trace.load(file).hash == cluster.trace.hash
+        assert not watched.complaints
+
+
 def test_a_page_opens_a_trace_from_python_unless_it_was_altered(browser: Any, saved: Path) -> None:
     cluster = el.Cluster(el.Etcd(nodes=3), seed=2**63 - 25)
     cluster.run_until_leader()

@@ -1,5 +1,24 @@
 // What can be done to a node or a message, as a menu beside it.
 
+// What the user typed: a number, a boolean or a list if it looks like one, and otherwise text.
+function typedValue(text) {
+    try {
+        return JSON.parse(text.replace(/^(True|False)$/, (word) => word.toLowerCase()));
+    } catch {
+        return text;
+    }
+}
+
+// Reads "term=4 votes=[1, 2]".
+function typedFields(text) {
+    const pairs = String(text).trim().split(/[\s,]+(?=[\w.]+\s*=)/).filter(Boolean);
+    return Object.fromEntries(pairs.map((pair) => {
+        const [, name, value] = /^([\w.]+)\s*=\s*(.+)$/.exec(pair) || [];
+        if (!name) throw new Error(`"${pair}": must have the form name=value`);
+        return [name, typedValue(value)];
+    }));
+}
+
 class Menus extends Pane {
     open(anchor, title, items) {
         this.close();
@@ -14,7 +33,7 @@ class Menus extends Pane {
                         action();
                     } })));
         this.menu.addEventListener("keydown", (e) => {
-            const entries = [...this.menu.querySelectorAll("button:not([disabled]), input")];
+            const entries = [...e.currentTarget.querySelectorAll("button:not([disabled]), input")];
             const at = entries.indexOf(document.activeElement);
             const way = { ArrowDown: 1, ArrowUp: -1 }[e.key];
             if (!way) return;
@@ -22,7 +41,7 @@ class Menus extends Pane {
             entries[(at + way + entries.length) % entries.length].focus();
         });
         this.page.root.append(this.menu);
-        const left = clip(box.left - frame.left + box.width, 0, frame.width - 230);
+        const left = clip(box.left - frame.left + box.width, 0, frame.width - 348);
         const top = clip(box.top - frame.top + box.height, 0,
             Math.max(frame.height - this.menu.offsetHeight - 8, 0)) + this.page.root.scrollTop;
         this.menu.style.left = `${left}px`;
@@ -65,7 +84,8 @@ class Menus extends Pane {
     }
 
     ofNode(node, anchor) {
-        this.page.inspector.select(node);
+        this.page.inspector.select(node); // redraws the ring, which replaces the anchor
+        anchor = this.page.ring.svg.querySelector(`[data-node='${node}']`) ?? anchor;
         const { role } = this.state.snapshot.nodes[node];
         const title = `${this.page.nodeName(node)}: ${role}`;
         if (this.page.source.readOnly) return undefined; // its state is shown
@@ -85,18 +105,55 @@ class Menus extends Pane {
                 () => this.fire(p)]),
             ["isolate",
                 () => this.page.act({ action: "partition", groups: [[node], others] })],
-            ...this.about.commands.map((command) => this.commandRow(node, command)),
+            ...this.about.commands.map(({ name, fields: names }) => this.row(`command: ${name}`,
+                Object.fromEntries(names.map((field) => [field, field])),
+                (fields) => this.page.act({ action: "command", node, command: name, fields }))),
+            ...this.steppingRows(node),
         ]);
     }
 
-    commandRow(node, command) {
-        const inputs = command.fields.map((name) => make("input", { type: "text", size: 4,
-            placeholder: name, "aria-label": name }));
-        const read = (text) => (/^-?\d+(\.\d+)?$/.test(text) ? Number(text) : text);
+    steppingRows(node) {
+        const row = (action, hints, who = { node }) => this.row(action, hints, (typed) =>
+            this.page.act({ action, ...who, ...typed,
+                ...(hints.fields && { fields: typedFields(typed.fields ?? "") }) }));
+        const unstarted = Object.values(this.state.snapshot.pending)
+            .some((p) => p.kind === "start" && p.node === node);
+        return unstarted ? [row("start", { after_ms: "after_ms" })] : [
+            row("tick", { for_ms: "for_ms" }),
+            row("set_timer", { timer: "timer", after_ms: "after_ms", about: "about" }),
+            row("set_state", { fields: "field=value …" }),
+            row("send", { message: "message", receiver: "receiver", fields: "field=value …" },
+                { sender: node }),
+        ];
+    }
+
+    ofRun(anchor) {
+        this.page.pause();
+        this.open(anchor, "Continue from the last event until a condition holds, such as " +
+            "role=leader node=1", [
+            this.row("run", { until: "condition", within_ms: "within_ms" }, (typed) => {
+                const what = typedFields(typed.until ?? "");
+                this.close();
+                this.page.ask({ do: "run_to", what, within_ms: typed.within_ms });
+            })]);
+    }
+
+    // A button with an input for each of `hints`. `action` gets the values that were filled in.
+    row(label, hints, action) {
+        const submit = (event) => {
+            event.preventDefault();
+            const filled = inputs.filter((input) => input.value.trim());
+            try {
+                action(Object.fromEntries(filled.map((i) => [i.name, typedValue(i.value.trim())])));
+            } catch (error) {
+                this.page.say(error.message, true);
+            }
+        };
+        const inputs = Object.entries(hints).map(([name, placeholder]) => make("input", {
+            type: "text", name, placeholder, "aria-label": `${label} ${name}`,
+            onkeydown: (e) => { if (e.key === "Enter") submit(e); } }));
         return [make("div", { class: "el-menu-row" },
-            make("button", { type: "button", role: "menuitem", text: `command: ${command.name}`,
-                onclick: () => this.page.act({ action: "command", node, command: command.name,
-                    fields: Object.fromEntries(command.fields.map(
-                        (name, i) => [name, read(inputs[i].value)])) }) }), ...inputs)];
+            make("button", { type: "button", role: "menuitem", text: label, onclick: submit }),
+            ...inputs)];
     }
 }

@@ -112,6 +112,13 @@ class Page {
         await this.ask({ do: "step" });
     }
 
+    settle() {
+        this.pause();
+        this.say("");
+        this.log.chunks.clear();
+        return this.ask({ do: "settle" });
+    }
+
     // While a request is in flight, only the newest target is kept, so the slider does not lag.
     async seek(event) {
         this.wanted = clip(event, 0, this.state.last);
@@ -247,7 +254,11 @@ class Page {
                 b("fork here", "branch at this event (f)", () => this.ask({ do: "fork" }),
                     { "data-do": "fork" }),
                 this.branches, make("span", { text: "compare with" }), this.besidePicker,
-                make("span", { class: "el-gap" }), this.groups,
+                make("span", { class: "el-gap" }),
+                b("settle", "deliver all messages without letting time pass", () => this.settle()),
+                b("run…", "run until a condition holds", (e) => this.menus.ofRun(e.currentTarget),
+                    { disabled: this.about.by_hand }),
+                this.groups,
                 b("✂ partition", "partition the network", () => this.partition(),
                     { "data-do": "part" }),
                 b("heal", "restore every link (h)", () => this.act({ action: "heal" }),
