@@ -136,7 +136,12 @@ once() {
     fi
 }
 
-pip_install() { "$venv/bin/python" -m pip install -q -c dev/requirements-test.txt "$@"; }
+# Python compiles a module when it is first imported, and most installed modules never are.
+pip_install() {
+    local bytecode=--no-compile
+    [ -z "${PYTHONDONTWRITEBYTECODE:-}" ] || bytecode=--compile  # then it would do so every time
+    "$venv/bin/python" -m pip install -q $bytecode -c dev/requirements-test.txt "$@"
+}
 
 has_cmake() {
     command -v cmake >/dev/null && cmake --version | awk '

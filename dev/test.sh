@@ -7,6 +7,7 @@
 # The tasks themselves stand in noxfile.py: `.venv/bin/nox -l` tells what each does.
 
 . "$(dirname "${BASH_SOURCE[0]}")/setup.sh"
+unset PYTHONDONTWRITEBYTECODE  # the tests start Python hundreds of times
 
 if [ -z "${CMAKE_CXX_COMPILER_LAUNCHER:-}" ] && command -v ccache >/dev/null; then
     # Another checkout may then use the same cache.

@@ -15,7 +15,7 @@ import inspect
 import re
 from collections.abc import Callable
 from pathlib import Path
-from typing import Annotated, Any, get_type_hints
+from typing import Annotated, Any
 
 import typer
 
@@ -157,18 +157,17 @@ def taken(source: Callable[..., Any], names: str = "", **others: str) -> Taken:
 
 def command(function: Callable[..., None]) -> Callable[..., None]:
     """Wraps a function for typer, expanding each `taken` parameter into its options."""
-    hints = get_type_hints(function, include_extras=True)
     groups: dict[str, Taken] = {}
     parameters = []
-    for parameter in inspect.signature(function).parameters.values():
-        more = getattr(hints[parameter.name], "__metadata__", ())
+    # Not get_type_hints: in Python 3.10 it hides Annotated inside Optional if the default is None.
+    for parameter in inspect.signature(function, eval_str=True).parameters.values():
+        more = getattr(parameter.annotation, "__metadata__", ())
         group = next((each for each in more if isinstance(each, Taken)), None)
         if group is not None:
             groups[parameter.name] = group
             parameters += group.options
         else:
-            kind = inspect.Parameter.KEYWORD_ONLY
-            parameters.append(parameter.replace(annotation=hints[parameter.name], kind=kind))
+            parameters.append(parameter.replace(kind=inspect.Parameter.KEYWORD_ONLY))
 
     @functools.wraps(function)
     def called(**given: Any) -> None:
