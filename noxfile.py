@@ -169,7 +169,8 @@ def python(session: nox.Session) -> None:
     """Run every Python test, with real servers and a browser, and execute the notebooks."""
     say("Python tests")
     # A test that hangs inside the engine holds no signal handler, so the time limit is a thread's.
-    limits = ("-n", JOBS, "--timeout", "600", "--timeout-method", "thread")
+    # Three workers keep two cores busy, because many tests wait for a server or a browser.
+    limits = ("-n", "3", "--timeout", "600", "--timeout-method", "thread")
     run_pytest(session, "pytest", *limits, MPLBACKEND="agg")
     say("notebooks")
     run_pytest(session, "notebooks", *limits, "tests/notebooks")

@@ -213,7 +213,7 @@ def partition() -> Story:
     answer = rows.find("note", node=new)
     down = rows.find("view", node=old, role="follower")
     return Story("Two leaders", cluster.trace, {
-        f"Node {old} leads term 1, and every node follows it.": split - 1,
+        f"Node {old} wins term 1, and then every node follows it.": split - 1,
         f"The network splits. Node {old} still leads, but it reaches only node {friend}.": split,
         f"Node {candidate['node']} hears no heartbeat, so it asks for votes in term 2.":
             candidate["step"],
