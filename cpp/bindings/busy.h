@@ -21,6 +21,11 @@ public:
     Busy(const Busy&) = delete;
     Busy& operator=(const Busy&) = delete;
 
+    [[noreturn]] static void refuse() {
+        invalid("cluster", "a running cluster",
+                "another thread is running it, or one of its own protocol's handlers called it");
+    }
+
 private:
     static Cluster::Use claim(Cluster& cluster, Cluster::Use use) {
 #ifdef Py_GIL_DISABLED
@@ -28,7 +33,7 @@ private:
         static std::mutex claims;
         const std::scoped_lock lock(claims);
         if (use == Cluster::Use::inside_event && cluster.use == use) {
-            invalid("cluster", "a running cluster", "another thread is running it");
+            refuse();
         }
 #endif
         return std::exchange(cluster.use, use);
@@ -67,9 +72,7 @@ struct type_caster<electionlab::Cluster> : type_caster_base<electionlab::Cluster
         }
         using electionlab::Cluster;
         if (value != nullptr && static_cast<Cluster*>(value)->use == Cluster::Use::inside_event) {
-            electionlab::invalid(
-                "cluster", "a running cluster",
-                "another thread is running it, or one of its own protocol's handlers called it");
+            electionlab::Busy::refuse();
         }
         return true;
     }
