@@ -45,6 +45,8 @@ def build(session: nox.Session) -> None:
 @nox.session
 def tests(session: nox.Session) -> None:
     """Run the Python tests without real servers and browsers, or those that you name."""
+    if not session.posargs:
+        need(session, "test_packages")
     quick = ("-m", "not browser and not slow", "-n", JOBS)
     run(session, PYTHON, "-m", "pytest", *(session.posargs or quick))
 
@@ -54,6 +56,7 @@ def protocol(session: nox.Session) -> None:
     """Build and run the C++ tests of the protocols that you name: nox -s protocol -- bully zab."""
     if not session.posargs:
         session.error("name a protocol: nox -s protocol -- bully")
+    need(session, "catch2")
     chosen = f"-DELECTIONLAB_PROTOCOLS={';'.join(session.posargs)}"
     configure(session, "dev", GCC, "-g1", chosen)
     run(session, "cmake", "--build", "build/dev")
@@ -78,13 +81,22 @@ def generated(session: nox.Session) -> None:
 @task
 def wasm(session: nox.Session) -> None:
     """Build the engine as WebAssembly for saved pages; commit the result."""
+    need(session, "emscripten")
     run(session, PYTHON, "dev/wasm.py", *session.posargs)
 
 
 @task
 def site(session: nox.Session) -> None:
     """Build the documentation as a site."""
+    need(session, "test_packages")
     run(session, PYTHON, "dev/site.py", *session.posargs)
+
+
+@task
+def notebooks(session: nox.Session) -> None:
+    """Execute notebooks and save their outputs: nox -s notebooks -- 02."""
+    need(session, "test_packages")
+    run(session, PYTHON, "dev/notebooks.py", "--write", *session.posargs)
 
 
 @task
@@ -228,6 +240,11 @@ def installed(session: nox.Session, extra: str) -> None:
 def run(session: nox.Session, *command: str, **env: str) -> None:
     """Runs a command; a failure ends the task."""
     session.run(*command, env=env, log=False)
+
+
+def need(session: nox.Session, what: str) -> None:
+    """Installs something if it is missing, with the function setup_WHAT of dev/setup.sh."""
+    run(session, "bash", "-c", f". dev/setup.sh && setup_{what}")
 
 
 def say(what: str) -> None:

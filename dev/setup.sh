@@ -158,6 +158,16 @@ setup_build() {
     hash -r
 }
 
+has_catch2() {
+    [ -n "$(find /usr/include/catch2 /usr/local/include/catch2 -maxdepth 1 \
+        -name 'catch*.hpp' 2>/dev/null)" ]
+}
+
+# The tasks of noxfile.py install these when they first need them.
+setup_catch2() { has_catch2 || apt_install catch2; }
+setup_emscripten() { command -v em++ >/dev/null || apt_install emscripten; }
+setup_test_packages() { once test pip_install -r dev/requirements-test.txt; }
+
 # A number that changes whenever a file does that the package is built from.
 sources_sum() {
     find CMakeLists.txt pyproject.toml LICENSE README.md cpp python dev/requirements-test.txt \

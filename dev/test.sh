@@ -27,11 +27,6 @@ find_tool() {
 find_gcc() { find_tool g++ g++-14 g++-13 g++-12 g++-11; }
 find_clang() { find_tool clang++ clang++-{19,18,17,16,15,14}; }
 
-has_catch2() {
-    [ -n "$(find /usr/include/catch2 /usr/local/include/catch2 -maxdepth 1 \
-        -name 'catch*.hpp' 2>/dev/null)" ]
-}
-
 can_sanitize() {
     echo 'int main() {}' |
         "$1" -fsanitize=address,undefined -x c++ - -o /dev/null >/dev/null 2>&1
@@ -107,13 +102,12 @@ once nox pip_install nox
 if has_task python; then setup_real_servers; fi
 if has_task cpp || has_task sanitize || has_task golden; then setup_cpp_tests; fi
 if has_task python || has_task lint; then
-    once test pip_install -r dev/requirements-test.txt
+    setup_test_packages
     has_task cpp || setup_package
 fi
 if has_task python; then
     setup_browser
-    # A test rebuilds the WebAssembly engine. The package brings node only if there is none.
-    command -v em++ >/dev/null || apt_install emscripten
+    setup_emscripten  # a test rebuilds the WebAssembly engine
     # One test counts instructions with it, and is skipped, saying so, where it cannot be had.
     command -v valgrind >/dev/null || (apt_install valgrind) || say "valgrind: not installed"
     wait_real_servers
