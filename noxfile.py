@@ -47,7 +47,7 @@ def tests(session: nox.Session) -> None:
     """Run the Python tests without real servers and browsers, or those that you name."""
     if not session.posargs:
         need(session, "test_packages")
-    quick = ("-m", "not browser and not slow", "-n", JOBS)
+    quick = ("-m", "not (browser or server or slow)", "-n", JOBS)
     run(session, PYTHON, "-m", "pytest", *(session.posargs or quick))
 
 

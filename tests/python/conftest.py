@@ -61,7 +61,11 @@ def browser() -> Iterator[Any]:
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """Tries the tests of those files up to twice more; the report names each that needed it."""
+    """Marks what a test needs, and retries tests that wait for other processes up to twice."""
     for item in items:
+        if "browser" in getattr(item, "fixturenames", ()):
+            item.add_marker(pytest.mark.browser)
+        if item.path.stem in ("test_real_etcd", "test_real_existing", "test_real_zookeeper"):
+            item.add_marker(pytest.mark.server)
         if item.path.stem in WITH_OTHER_PROCESSES:
             item.add_marker(pytest.mark.flaky(reruns=2, reruns_delay=2))

@@ -152,6 +152,13 @@ print(json.dumps(said))
     }
 
 
+def test_it_runs_the_first_example_of_the_readme(small: Path) -> None:
+    readme = (ROOT / "README.md").read_text(encoding="utf-8")
+    code, output = re.findall(r"```(?:python|text)\n(.*?)```", readme, re.DOTALL)[:2]
+    command = [sys.executable, "-S", "-c", code]
+    assert subprocess.check_output(command, text=True, env={"PYTHONPATH": str(small)}) == output
+
+
 def test_the_command_line_names_the_extra_in_one_line(small: Path) -> None:
     command = ["run", "raft", "--until", "300ms", "--plot", "picture.png"]
     result = subprocess.run(
