@@ -442,6 +442,20 @@ def test_a_leader_has_sent_a_heartbeat_before_it_crashes() -> None:
     assert usual < 0.82 < split(experiments.leader_crash(after_heartbeats=0))
 
 
+def test_a_worse_vote_cannot_silence_the_best_one() -> None:
+    """Node 1 repeats its vote every 400 ms, and each repetition travels faster than the last."""
+    cluster = el.Cluster(el.Zab(2), seed=1, actions=[el.at(0, el.isolate(1))])
+    cluster.run(until=3000)
+    cluster.fire(1, "notification")
+    cluster.run_for(100)
+    cluster.fire(2, "notification")
+    cluster.heal()
+    for delay_ms in (9, 8, 7):
+        cluster.set_link(el.Link(one_way_delay_ms=delay_ms))
+        cluster.run_for(400)
+    assert cluster.agreed
+
+
 # --- shrinking ------------------------------------------------------------------------------------
 
 

@@ -141,8 +141,8 @@ struct MultiPaxos {
         Ballot promised;
         std::vector<Accepted> accepted;  ///< slot 1 first
         // No rule reads these two; "one value per slot" does.
-        std::vector<Vote> history;  ///< all that it ever accepted
-        bool changed = false;       ///< a slot came to hold another value than before
+        std::vector<Vote> history;          ///< all that it ever accepted, ordered by slot
+        std::vector<std::int64_t> changed;  ///< the slots whose value was replaced, in order
         EL_FIELDS(Disk, promised, accepted, history, changed)
     };
     struct Memory {

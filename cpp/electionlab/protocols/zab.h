@@ -18,7 +18,8 @@
 // Deviations:  ZooKeeper uses TCP connections, but here a link may lose, duplicate or reorder
 //              individual messages. Each message therefore carries its epoch, a leader resends each
 //              step to a learner that is silent for a tick, and a sender's vote only grows within a
-//              round.
+//              round. At the longest interval a node resends its vote even if it hears others,
+//              where ZooKeeper resends its last vote when a connection returns.
 //              `Closed` models a closed connection or port. A node that crashes sends nothing, as
 //              in a power failure, unless it gets the command CloseConnections just before. A node
 //              that restarts closes its old connections.
