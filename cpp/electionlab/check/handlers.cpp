@@ -87,8 +87,12 @@ void Handlers::call(const Situation& situation, KeptNode& node, const ContextBas
 
 void Handlers::crash(KeptNode& node) const {
     protocol_.disk_type().assign(subject_.disk(node), subject_.stable(node));
-    protocol_.memory_type().destroy(subject_.memory(node));
-    protocol_.memory_type().create(subject_.memory(node));
+    if (protocol_.has().log) {
+        protocol_.forget(node.cell.get(), false);
+    } else {
+        protocol_.memory_type().destroy(subject_.memory(node));
+        protocol_.memory_type().create(subject_.memory(node));
+    }
     node.armed = 0;
     node.up = node.paused = false;
 }

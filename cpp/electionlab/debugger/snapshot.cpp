@@ -71,6 +71,7 @@ Value node_of(const Cluster& cluster, NodeId node) {
                 {"voted_for", voted.get_if<std::int64_t>() != nullptr ? voted : Value(0)},
                 {"disk", disk.is_null() ? Dict{} : disk},
                 {"memory", memory.is_null() ? Dict{} : memory},
+                {"log", fields["log"]},
                 {"unsaved", std::move(unsaved)},
                 {"timers", fields["timers_due_ms"]}};
 }

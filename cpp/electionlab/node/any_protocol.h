@@ -36,6 +36,7 @@ public:
         bool counted_lots = false; ///< its state counts what it has drawn: the checker can explore it
         bool stale = false;        ///< it tells which messages can do nothing any more
         bool handled_once = false; ///< a handler must not run again: a user's function may print
+        bool log = false;          ///< it replicates a log
     };
     /// Where a context is made for its handlers.
     static constexpr std::size_t context_size = sizeof(Context<int>);
@@ -106,6 +107,13 @@ public:
     /// Why the live nodes can elect nobody; nothing if the protocol does not say.
     [[nodiscard]] virtual std::optional<std::string> why_no_leader(
         const void* options, std::span<const View> views) const = 0;
+
+    // --- only for a protocol that has a log ---
+    /// The node's entries, each as {index, term, label, committed, applied, snapshot}.
+    [[nodiscard]] virtual Value log(const void* /*state*/) const { return {}; }
+    /// Clears the memory of a crashed node, except for what the log's promises must remember.
+    /// The disk is already as the crash left it.
+    virtual void forget(void* /*state*/, bool /*was_writing*/) const {}
 
     // --- the trace ---
     virtual void encode(const void* message, std::vector<std::int64_t>& words) const = 0;

@@ -94,6 +94,8 @@ void rename_nodes(T& value, std::span<const NodeId> names) {
         if (value) {
             rename_nodes(*value, names);
         }
+    } else if constexpr (requires { value.last_index(); value.begin(); }) {  // a Log
+        value.rewrite([&](auto& entry) { rename_nodes(entry, names); });
     } else if constexpr (detail::is_list<T> || std::same_as<T, std::vector<NodeId>>) {
         for (auto& item : value) {
             rename_nodes(item, names);

@@ -44,12 +44,24 @@ public:
     explicit AllStates(const void* const* each) : each_(each) {}
 
     [[nodiscard]] const void* of(NodeId node) const {
-        return each_ != nullptr ? each_[node - 1] : first_ + stride_ * (node - 1);
+        return each_ != nullptr ? static_cast<const std::byte*>(each_[node - 1]) + offset_
+                                : first_ + stride_ * (node - 1);
+    }
+    /// The states of a wrapped protocol, which begin `offset` bytes into these.
+    [[nodiscard]] AllStates inner(std::size_t offset) const {
+        AllStates states = *this;
+        if (each_ != nullptr) {
+            states.offset_ += offset;
+        } else {
+            states.first_ += offset;
+        }
+        return states;
     }
     [[nodiscard]] const Change& change() const { return change_; }
 
 private:
     const void* const* each_ = nullptr;
+    std::size_t offset_ = 0;  // added to each of them
     const std::byte* first_ = nullptr;
     std::size_t stride_ = 0;
     Change change_;

@@ -31,6 +31,7 @@ class ProtocolOf final : public AnyProtocol {
 
     static constexpr bool has_promises = requires { P::invariants(); };
     static constexpr bool has_properties = requires { P::properties(); };
+    static constexpr bool has_log = requires { typename P::Logs; };
     static constexpr bool counts_lots =
         requires(const State<P>& state, const Options& options, NodeId members) {
             P::drawn(state);
@@ -52,7 +53,8 @@ public:
                        .commands = HasCommands<P>,
                        .epochs = HasEpochFields<P>,
                        .counted_lots = counts_lots,
-                       .stale = knows_stale}) {}
+                       .stale = knows_stale,
+                       .log = has_log}) {}
 
     const Description& describe() const override { return electionlab::describe<P>(); }
     std::vector<ActorKind> actors(const void* options, NodeId members) const override {
@@ -182,6 +184,18 @@ public:
         return std::nullopt;
     }
 
+    Value log([[maybe_unused]] const void* state) const override {
+        if constexpr (has_log) {
+            return P::Logs::show(of(state));
+        }
+        return {};
+    }
+    void forget([[maybe_unused]] void* state, [[maybe_unused]] bool was_writing) const override {
+        if constexpr (has_log) {
+            P::Logs::forget(*static_cast<State<P>*>(state), was_writing);
+        }
+    }
+
     void encode(const void* message, std::vector<std::int64_t>& words) const override {
         MessageTraits<Message>::encode(*static_cast<const Message*>(message), words);
     }
@@ -249,7 +263,12 @@ private:
     static View after(void* state, const ContextBase& context, EffectBuffer& effects,
                       const Handler& handler) {
         auto& s = *static_cast<State<P>*>(state);
-        handler(s, in(context), static_cast<PEffects&>(effects));
+        if constexpr (has_log) {
+            P::Logs::watch(s, in(context),
+                           [&] { handler(s, in(context), static_cast<PEffects&>(effects)); });
+        } else {
+            handler(s, in(context), static_cast<PEffects&>(effects));
+        }
         if constexpr (has_promises) {
             effects.tell_news(effects.has_sends() && !(*static_cast<const Disk*>(effects.told()) == s.disk));
         }

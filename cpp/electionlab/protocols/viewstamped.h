@@ -29,6 +29,7 @@
 #include <vector>
 
 #include "electionlab/node/protocol.h"
+#include "electionlab/protocols/log_promises.h"
 
 namespace electionlab {
 
@@ -64,7 +65,7 @@ struct ViewstampedOptions {
 struct Viewstamped {
     using Options = ViewstampedOptions;
     using Nodes = NodeSet<1000>;
-    using Log = std::vector<std::int64_t>;  ///< the operations, number 1 first
+    using Log = electionlab::Log<std::int64_t>;  ///< the operations
 
     // --- messages (4.1) ---
     struct Prepare {
@@ -162,8 +163,9 @@ struct Viewstamped {
         Nodes starting;                      ///< view change: who else has said StartViewChange
         bool reported = false;               ///< view change: this node has said DoViewChange
         Found found;
+        Witness<std::int64_t> witness;
         EL_FIELDS(Memory, status, view, last_normal, log, committed, prepared, starting, reported,
-                  found)
+                  found, witness)
     };
     using State = electionlab::State<Viewstamped>;
     using Context = electionlab::Context<Options>;
@@ -193,6 +195,14 @@ struct Viewstamped {
     static About about();
     static constexpr std::array<Promise<Viewstamped>, 3> invariants();
     static std::vector<Property<Viewstamped>> properties();
+
+    // --- the log, as its promises see it ---
+    using Logs = LogPromises<Viewstamped>;
+    static LogView<std::int64_t> log(const State& s) {
+        return {s.memory.log, s.memory.view, s.memory.committed};
+    }
+    /// Entries carry no view. The whole log belongs to the last view in which the node was normal.
+    static Epoch term_at(const State& s, std::int64_t) { return s.memory.last_normal; }
 
 private:
     static void on(State& s, const Context& ctx, NodeId from, const Prepare& m, Effects& effects);

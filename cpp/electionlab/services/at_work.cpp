@@ -211,8 +211,10 @@ public:
                       Beside<OwnDisk>::own_size + election.node_type().memory_at(),
                       {.lots = election.has().lots,
                        .promises = true,
+                       .properties = election.has().properties,
                        .commands = election.has().commands,
-                       .handled_once = election.has().handled_once}),
+                       .handled_once = election.has().handled_once,
+                       .log = election.has().log}),
           election_(election),
           description_(election.describe()),
           name_(std::string(description_.about.name) + "_at_work"),
@@ -385,9 +387,16 @@ public:
         }
         return broken;
     }
-    std::uint64_t broken_properties(const void*, const AllStates&, std::span<const View>,
-                                    NodeId) const override {
-        return 0;
+    std::uint64_t broken_properties(const void* options, const AllStates& states,
+                                    std::span<const View> views, NodeId members) const override {
+        return election_.broken_properties(of(options).election.get(),
+                                           states.inner(Beside<OwnDisk>::own_size),
+                                           views.first(views.size() - 1), members);
+    }
+    Value log(const void* state) const override { return election_.log(disks.election(state)); }
+    void forget(void* state, bool was_writing) const override {
+        election_.forget(disks.election(state), was_writing);
+        memory_of(state) = {};
     }
     std::optional<std::string> why_no_leader(const void* options,
                                              std::span<const View> views) const override {
@@ -462,7 +471,6 @@ private:
         }
         d.promises.emplace_back("tokens accepted never decrease");
         d.promises.emplace_back("a replaced leader no longer writes");
-        d.properties.clear();
     }
 
     View after(void* state, const AtWorkContext& context, EffectsAtWork& effects) const {

@@ -6,7 +6,7 @@
 // It looks whether the node leads before it starts a job and before it writes. That is all a
 // program can do: a node that was paused, or has not heard yet, writes all the same.
 //
-// Properties over all nodes of the protocol are checked in clusters without a resource only.
+// All of the election's promises and properties are still checked.
 #pragma once
 
 #include <memory>

@@ -9,6 +9,9 @@
 namespace electionlab {
 
 void Simulation::forget_memory(NodeId node) {
+    if (has_.log) [[unlikely]] {
+        return protocol_->forget(cell(node), slots_[node - 1].disk_ready > now_);
+    }
     void* const memory = protocol_->node_type().memory(cell(node));
     protocol_->memory_type().destroy(memory);
     protocol_->memory_type().create(memory);

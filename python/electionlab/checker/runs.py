@@ -53,7 +53,7 @@ class CheckedState(NamedTuple):
 def state_of(cluster: Cluster) -> CheckedState:
     """A cluster as the checker's predicates see one."""
     actors = range(1, cluster.actors + 1)
-    kept = ("node", "role", "leader", "epoch", "disk", "durable", "memory")
+    kept = ("node", "role", "leader", "epoch", "disk", "durable", "memory", "log")
     every = [cluster.node_fields(number) for number in actors]  # plain data, even for Python
     nodes = [
         {name: node[name] for name in kept} | {"timers": sorted(node["timers_due_ms"])}

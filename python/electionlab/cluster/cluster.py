@@ -16,7 +16,7 @@ from electionlab.cluster.actions import Action, NodeLike
 from electionlab.cluster.checks import end_of_span, milliseconds, truth, whole_number
 from electionlab.cluster.interventions import Interventions
 from electionlab.cluster.network import Machine, Network, Resource, plain
-from electionlab.cluster.outcomes import Leader, Metrics, Node, NoLeader
+from electionlab.cluster.outcomes import Leader, LogEntry, Metrics, Node, NoLeader
 from electionlab.cluster.protocols import PROTOCOLS, Protocol, make_protocol
 from electionlab.cluster.renamed import property_now, warn
 from electionlab.cluster.trace import Trace
@@ -512,7 +512,14 @@ class Cluster(Interventions, _core.Cluster):
         if self._in_python:
             state = self.python_state(node)
             fields |= {part: by_field(value) for part, value in state.items()}
+        if fields["log"] is not None:
+            fields["log"] = [LogEntry(**entry) for entry in fields["log"]]
         return Node(**fields)
+
+    @property
+    def logs(self) -> dict[int, list[LogEntry]]:
+        """The replicated log of each member, by node number. Empty if the protocol has no log."""
+        return {n.node: n.log for n in self.nodes if n.kind == "member" and n.log is not None}
 
     @property
     def nodes(self) -> list[Node]:

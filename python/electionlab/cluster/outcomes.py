@@ -41,6 +41,27 @@ class NoLeader:
 
 
 @dataclasses.dataclass(frozen=True)
+class LogEntry:
+    """An entry of a node's replicated log; see docs/protocols/logs.md.
+
+    Attributes:
+        index: Its position, counting from 1.
+        term: Its term, ballot, view or epoch.
+        label: Its content as short text.
+        committed: Whether this node knows that it is committed.
+        applied: Whether this node has applied it.
+        snapshot: Whether this node has compacted it into a snapshot.
+    """
+
+    index: int
+    term: int
+    label: str
+    committed: bool
+    applied: bool
+    snapshot: bool
+
+
+@dataclasses.dataclass(frozen=True)
 class Node:
     """A node's state at one moment.
 
@@ -55,6 +76,7 @@ class Node:
         durable: The persistent state that it would be left with if it crashed now.
         memory: Its volatile state, by field.
         timers_due_ms: Its armed timers and when they expire, in ms since the start.
+        log: Its replicated log, or None if the protocol has none.
     """
 
     node: int
@@ -67,6 +89,7 @@ class Node:
     durable: Any
     memory: Any
     timers_due_ms: dict[str, float]
+    log: list[LogEntry] | None = dataclasses.field(default=None, repr=False)
 
     def __getitem__(self, field: str) -> Any:
         parts = [part for part in (self.disk, self.memory) if isinstance(part, dict)]

@@ -481,8 +481,8 @@ TEST_CASE("viewstamped: a slow message of a view change undoes what was committe
     CHECK(s.role(2) == Role::leader);
     CHECK(s.field(1, "memory.log") == nodes({71}));
     CHECK(s.field(2, "memory.log") == nodes({99}));
-    CHECK(broken(s) == std::vector<std::string>{"primary_has_what_was_committed",
-                                                "one_operation_per_number"});
+    CHECK(broken(s) == std::vector<std::string>{"leader_completeness",
+                                                "state_machine_safety"});
 }
 
 TEST_CASE("viewstamped: with a durable view nobody recovers into a view that it had left",
