@@ -24,6 +24,8 @@
 
 namespace electionlab {
 
+struct Configuration;
+
 class AnyProtocol {
 public:
     /// What it has, and what it does not.
@@ -114,6 +116,10 @@ public:
     /// Clears the memory of a crashed node, except for what the log's promises must remember.
     /// The disk is already as the crash left it.
     virtual void forget(void* /*state*/, bool /*was_writing*/) const {}
+    /// The members according to this node; null if membership never changes.
+    [[nodiscard]] virtual const Configuration* configuration(const void* /*state*/) const {
+        return nullptr;
+    }
 
     // --- the trace ---
     virtual void encode(const void* message, std::vector<std::int64_t>& words) const = 0;

@@ -190,6 +190,12 @@ public:
         }
         return {};
     }
+    const Configuration* configuration([[maybe_unused]] const void* state) const override {
+        if constexpr (requires { P::configuration(of(state)); }) {
+            return &P::configuration(of(state));
+        }
+        return nullptr;
+    }
     void forget([[maybe_unused]] void* state, [[maybe_unused]] bool was_writing) const override {
         if constexpr (has_log) {
             P::Logs::forget(*static_cast<State<P>*>(state), was_writing);

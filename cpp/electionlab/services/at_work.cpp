@@ -394,6 +394,9 @@ public:
                                            views.first(views.size() - 1), members);
     }
     Value log(const void* state) const override { return election_.log(disks.election(state)); }
+    const Configuration* configuration(const void* state) const override {
+        return election_.configuration(disks.election(state));
+    }
     void forget(void* state, bool was_writing) const override {
         election_.forget(disks.election(state), was_writing);
         memory_of(state) = {};

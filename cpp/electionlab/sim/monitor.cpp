@@ -14,6 +14,7 @@ void Monitor::reset(NodeId members, Checks checks) {
     members_ = members;
     checks_ = checks;
     measures_ = {};
+    configuration_ = {};
     failovers_.clear();
     violations_.clear();
     leader_of_epoch_.clear();
@@ -76,6 +77,27 @@ NodeId Monitor::named_of_several(std::span<const View> views) const {
     return named;
 }
 
+void Monitor::on_configuration(const Configuration& members, Instant now,
+                               std::span<const View> views) {
+    advance(now);
+    configuration_ = members;
+    judge_agreement(views, now);
+}
+
+void Monitor::judge_configuration(std::span<const View> views) {
+    const auto is_live = [&](NodeId node) { return node <= members_ && live(views[node - 1]); };
+    majority_ = std::any_of(acting_.begin(), acting_.end(), [&](NodeId leader) {
+        return configuration_.is_quorum(
+            [&](NodeId node) { return is_live(node) && views[node - 1].leader == leader; });
+    });
+    connected_ = !acting_.empty() && configuration_.is_quorum(is_live);
+    agreed_ = acting_.size() == 1;
+    for (NodeId node = 1; agreed_ && node <= members_; ++node) {
+        agreed_ = !is_member(node) || (is_live(node) ? views[node - 1].leader == acting_.front()
+                                                     : known_[node].has_begun);
+    }
+}
+
 void Monitor::judge_agreement(std::span<const View> views, Instant now) {
     // At most one acting leader can be named by a majority; look no further than that one.
     NodeId named = no_node;
@@ -89,6 +111,9 @@ void Monitor::judge_agreement(std::span<const View> views, Instant now) {
     const bool agreed_before = agreed_;
     agreed_ = named != no_node && acting_.size() == 1 && known_[named].believers == live_ &&
               begun_ == members_;
+    if (!configuration_.empty()) [[unlikely]] {
+        judge_configuration(views);
+    }
     if (!majority_ && !agreed_) {
         return;
     }
@@ -156,7 +181,7 @@ std::string Monitor::why_not_agreed(std::span<const View> views) const {
         }
         return std::pair((count == 1 ? "node" : "nodes") + nodes, count);
     };
-    const auto is_waited_for = [&](NodeId n) { return !known_[n].has_begun; };
+    const auto is_waited_for = [&](NodeId n) { return is_member(n) && !known_[n].has_begun; };
     if (const auto [nodes, count] = list(is_waited_for); count > 0) {
         return nodes + (count == 1 ? " has" : " have") + " never started";
     }
@@ -164,7 +189,8 @@ std::string Monitor::why_not_agreed(std::span<const View> views) const {
         return list([&](NodeId n) { return acts(n); }).first + " act as leader at once";
     }
     const auto [nodes, count] = list([&](NodeId n) {
-        return live(views[n - 1]) && !acting_.empty() && views[n - 1].leader != acting_.front();
+        return is_member(n) && live(views[n - 1]) && !acting_.empty() &&
+               views[n - 1].leader != acting_.front();
     });
     return count == 0 ? "" : nodes + (count == 1 ? " does" : " do") + " not follow it";
 }

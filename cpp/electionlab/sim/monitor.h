@@ -18,6 +18,7 @@
 #include "electionlab/core/inlining.h"
 #include "electionlab/core/time.h"
 #include "electionlab/core/value.h"
+#include "electionlab/node/configuration.h"
 #include "electionlab/node/uniqueness.h"
 #include "electionlab/node/view.h"
 
@@ -105,6 +106,11 @@ public:
         advance(now);
         connected_ = connected;
     }
+    /// The leader's configuration changed. From now on, only its members count for agreement, and
+    /// only its voters for a majority.
+    void on_configuration(const Configuration& members, Instant now, std::span<const View> views);
+    /// Empty if all nodes are members.
+    [[nodiscard]] const Configuration& configuration() const { return configuration_; }
     /// A fault was injected now: it explains the next change of leader.
     void on_fault(Instant now) {
         fault_since_change_ = true;
@@ -184,11 +190,16 @@ private:
     }
     EpochRecord* find_record(Epoch epoch);
     EL_COLD NodeId named_of_several(std::span<const View> views) const;
+    [[nodiscard]] bool is_member(NodeId node) const {
+        return configuration_.empty() || configuration_.has_member(node);
+    }
+    EL_COLD void judge_configuration(std::span<const View> views);
     void judge_agreement(std::span<const View> views, Instant now);
 
     NodeId members_ = 0;
     Checks checks_;
     Measures measures_;
+    Configuration configuration_;
     CopiedList<Failover> failovers_;
     CopiedList<Violation> violations_;
     EpochLeaders leader_of_epoch_;

@@ -482,11 +482,17 @@ void SimulationCore::judge_links() {
         return !network_.is_cut(from, to) && network_.link(from, to).loss < 1;
     };
     const auto is_connected = [&](NodeId leader) {
+        const auto is_linked = [&](NodeId node) {
+            const Role role = node <= members_ ? views_[node - 1].role : Role::down;
+            const bool live = role != Role::down && role != Role::paused;
+            return live && (node == leader || (is_open(leader, node) && is_open(node, leader)));
+        };
+        if (!monitor_.configuration().empty()) {
+            return monitor_.configuration().is_quorum(is_linked);
+        }
         NodeId linked = 0;
         for (NodeId node = 1; node <= members_; ++node) {
-            const Role role = views_[node - 1].role;
-            const bool live = role != Role::down && role != Role::paused;
-            linked += live && (node == leader || (is_open(leader, node) && is_open(node, leader)));
+            linked += is_linked(node);
         }
         return has_quorum(linked, members_);
     };

@@ -17,6 +17,17 @@ void Simulation::forget_memory(NodeId node) {
     protocol_->memory_type().create(memory);
 }
 
+// Where membership can change, the measures refer to the leader's configuration.
+void Simulation::follow_configuration() {
+    const NodeId leader = has_.log ? monitor_.leader(views()) : no_node;
+    const auto* members = leader == no_node ? nullptr : protocol_->configuration(cell(leader));
+    if (members != nullptr && *members != monitor_.configuration()) {
+        monitor_.on_configuration(*members, now_, views());
+        judge_links();
+        view_changed_ = true;
+    }
+}
+
 // The place of a node's start that is still to come.
 std::uint32_t Simulation::find_start(NodeId node) const {
     std::uint32_t start = no_slot;

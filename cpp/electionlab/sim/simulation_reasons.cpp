@@ -36,9 +36,34 @@ double most_ms(const Value& option) {
 
 }  // namespace
 
+// Where membership can change, each candidate needs a quorum of its own configuration.
+std::string Simulation::too_few_voters(std::span<const View> views) const {
+    const auto can_vote = [&](NodeId node) {
+        return node <= members_ && is_up(views[node - 1]) &&
+               !protocol_->configuration(cell(node))->empty();
+    };
+    std::string why = "no voter is up";
+    for (NodeId node = members_; node >= 1; --node) {
+        const Configuration& own = *protocol_->configuration(cell(node));
+        if (!can_vote(node) || (!own.has_voter(node) && views[node - 1].role == Role::follower)) {
+            continue;
+        }
+        if (own.is_quorum(can_vote)) {
+            return "";
+        }
+        why = "node " + std::to_string(node) + " needs a majority of the voters " +
+              (own.is_joint() ? show(to_value(own.old_voters)) + " and of " : "") +
+              show(to_value(own.voters)) + ", but too few of them can vote";
+    }
+    return std::string(impossible) + why;
+}
+
 std::string Simulation::too_few(std::span<const View> views) const {
     if (auto why = protocol_->why_no_leader(options_.get(), views)) {
         return *std::move(why);
+    }
+    if (protocol_->configuration(cell(1)) != nullptr) {
+        return too_few_voters(views);
     }
     const auto live = static_cast<NodeId>(std::ranges::count_if(views, is_up));
     if (!description_->about.majority || has_quorum(live, members_)) {

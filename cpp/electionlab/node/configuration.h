@@ -1,0 +1,42 @@
+// The members of a cluster whose membership can change (Raft, section 6).
+#pragma once
+
+#include "electionlab/core/fields.h"
+#include "electionlab/core/node_set.h"
+#include "electionlab/core/quorum.h"
+
+namespace electionlab {
+
+struct Configuration {
+    using Nodes = NodeSet<64>;
+
+    Nodes voters{};
+    Nodes old_voters{};  ///< empty except in a joint configuration
+    Nodes learners{};    ///< receive the log, but do not count towards a quorum
+    EL_FIELDS(Configuration, voters, old_voters, learners)
+
+    [[nodiscard]] bool empty() const { return voters == Nodes{}; }
+    [[nodiscard]] bool is_joint() const { return old_voters != Nodes{}; }
+    [[nodiscard]] bool has_voter(NodeId node) const {
+        return voters.contains(node) || old_voters.contains(node);
+    }
+    [[nodiscard]] bool has_member(NodeId node) const {
+        return has_voter(node) || learners.contains(node);
+    }
+    /// Whether the nodes for which agrees(node) is true are a quorum. A joint configuration needs
+    /// separate quorums of the old and the new voters.
+    [[nodiscard]] bool is_quorum(const auto& agrees, const Quorum& rule = {}) const {
+        const auto among = [&](const Nodes& all) {
+            Nodes agreeing;
+            all.for_each([&](NodeId node) {
+                if (agrees(node)) {
+                    agreeing.insert(node);
+                }
+            });
+            return rule.is_met(agreeing, static_cast<NodeId>(all.size()));
+        };
+        return among(voters) && (!is_joint() || among(old_voters));
+    }
+};
+
+}  // namespace electionlab
