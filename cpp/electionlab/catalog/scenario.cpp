@@ -258,7 +258,8 @@ private:
                 network.emplace_back("one_way_delay_ms", value);
             } else if (key == "loss") {
                 network.emplace_back("loss_probability", value);
-            } else if (key == "seed" || key == "initial_leader" || key == "write_mode") {
+            } else if (key == "seed" || key == "initial_leader" || key == "write_mode" ||
+                       key == "options") {
                 config.emplace_back(key, value);
             } else if (key == "config" && value.get_if<Value::Dict>() != nullptr) {
                 for (const auto& setting : *value.get_if<Value::Dict>()) {
@@ -396,15 +397,17 @@ private:
         if (!groups.empty()) {
             action.emplace_back("groups", std::move(groups));
         }
-        const bool speaks = (d.name == "command" || d.name == "send" || d.name == "set_state") &&
-                            d.find("fields") == nullptr;
+        const char* const rest = d.name == "set_options" ? "options" : "fields";
+        const bool speaks = (d.name == "command" || d.name == "send" || d.name == "set_state" ||
+                             d.name == "set_options") &&
+                            d.find(rest) == nullptr;
         Value::Dict fields;
         for (const auto& entry : d.entries) {
             const bool is_end = entry.first == "sender" || entry.first == "receiver";
             (speaks && !is_end ? fields : action).push_back(entry);
         }
         if (speaks) {
-            action.emplace_back("fields", std::move(fields));
+            action.emplace_back(rest, std::move(fields));
         }
         cluster_->apply(action_from_value(action, cluster_->scope()));
     }

@@ -263,6 +263,7 @@ Request Request::from_value(const Value& value, const Description& protocol, Nod
     }
     request.space.symmetry = in.boolean("symmetry", false);
     request.rules.initial_leader = static_cast<NodeId>(in.integer("initial_leader", 0, 0, members));
+    request.rules.options = in.take("options");
     request.rules.twice = in.boolean("twice", false);
     request.rules.commands = read_commands(in.take("commands"), protocol, actors);
     request.space.commands = request.rules.commands;

@@ -28,7 +28,7 @@ void Handlers::run(const Situation& situation, Outcome& outcome, Duration on) {
     const InputKind kind = situation.input.kind;
     const View before = protocol_.has().promises ? subject_.view(node) : View{};
     if (kind == InputKind::restart_empty) {
-        protocol_.empty_disk(subject_.stable(node), subject_.options.get(), node.node);
+        protocol_.empty_disk(subject_.stable(node), subject_.options_of(node.node), node.node);
     }
     if (kind == InputKind::restart_empty || kind == InputKind::reboot || kind == InputKind::crash) {
         crash(node);

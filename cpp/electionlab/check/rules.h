@@ -101,6 +101,7 @@ struct RulesRequest {
     bool twice = false;  ///< each handler runs twice on equal inputs, to see whether it is deterministic
     bool shifts = false;  ///< tell of each reaction whether it is the same in higher epochs
     std::optional<Clocks> clocks{};  ///< without, they stand at 0
+    Value options{};  ///< of single nodes: see `ClusterOptions::read`
 };
 
 /// A timer that a handler set (`armed`) or cancelled.

@@ -1,5 +1,7 @@
 #include "electionlab/check/subject.h"
 
+#include <algorithm>
+#include <bit>
 #include <string>
 #include <utility>
 
@@ -20,27 +22,43 @@ NodeId count_actors(const AnyProtocol& protocol, const void* options, NodeId mem
 }
 
 // The longest span that an option names says how far back a handler may look.
-Duration time_shown(const AnyProtocol& protocol, const void* options,
+Duration time_shown(const AnyProtocol& protocol, const void* options, const OptionsByNode& own,
                     const std::optional<Clocks>& clocks) {
     if (!clocks || clocks->since_start) {
         return {};
     }
-    return clocks->horizon.value_or(protocol.longest_option(options) * 2 + clocks->longest_delay);
+    Duration longest = protocol.longest_option(options);
+    for (const auto& entry : own) {
+        longest = std::max(longest, protocol.longest_option(entry.second.all.get()));
+    }
+    return clocks->horizon.value_or(longest * 2 + clocks->longest_delay);
 }
 
 }  // namespace
 
 Subject::Subject(const AnyProtocol& of, std::shared_ptr<const void> with, NodeId nodes, NodeId leader,
-                 std::optional<Clocks> time)
+                 std::optional<Clocks> time, const Value& by_node)
     : protocol(of),
       options(std::move(with)),
+      own_options(ClusterOptions{&of, options.get(), nodes}.read(by_node)),
       members(nodes),
       actors(count_actors(of, options.get(), nodes)),
       initial_leader(leader),
       clocks(std::move(time)),
-      clocks_show(time_shown(of, options.get(), clocks)),
+      clocks_show(time_shown(of, options.get(), own_options, clocks)),
       timers(of.describe().per_peer, actors) {
     EL_ASSERT(!clocks || clocks->step.size() == actors);
+    for (NodeId node = 1; node <= actors; ++node) {
+        if (const std::uint64_t early = of.write_rules(options_of(node)).early(); early != 0) {
+            const auto kind = static_cast<std::size_t>(std::countr_zero(early));
+            invalid("protocol", show(description().about.name),
+                    "with these options, node " + std::to_string(node) + " sends " +
+                        description().messages[kind].name +
+                        " without waiting for its disk. The checker completes every write at once, "
+                        "so it would miss a crash between the two. Let all messages wait for the "
+                        "disk, or use a simulation");
+        }
+    }
     if (timers.per_node() > 64) {
         invalid("nodes", std::to_string(members),
                 "the checker takes at most 64 timers per node, but this protocol needs " +
@@ -119,7 +137,7 @@ std::uint64_t Subject::hash(const KeptMessage& message) const {
 }
 
 Subject::Context::Context(const Subject& subject, const KeptNode& node) {
-    subject.protocol.make_context(at_, subject.options.get(),
+    subject.protocol.make_context(at_, subject.options_of(node.node),
                                   {node.node, subject.members, subject.actors, subject.initial_leader,
                                    subject.clock(node), {}});
 }

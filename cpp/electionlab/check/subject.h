@@ -10,6 +10,7 @@
 #include "electionlab/check/rules.h"
 #include "electionlab/node/any_protocol.h"
 #include "electionlab/node/cells.h"
+#include "electionlab/node/node_options.h"
 #include "electionlab/node/timer_layout.h"
 
 namespace electionlab::check {
@@ -46,10 +47,11 @@ class Subject {
 public:
     /// `options` must be validated; `InvalidArgument` if a node has more than 64 timers.
     Subject(const AnyProtocol& protocol, std::shared_ptr<const void> options, NodeId members,
-            NodeId initial_leader, std::optional<Clocks> clocks);
+            NodeId initial_leader, std::optional<Clocks> clocks, const Value& by_node);
 
     const AnyProtocol& protocol;
     const std::shared_ptr<const void> options;
+    const OptionsByNode own_options;
     const NodeId members;
     const NodeId actors;
     const NodeId initial_leader;
@@ -58,6 +60,10 @@ public:
     const TimerLayout timers;
 
     [[nodiscard]] const Description& description() const { return protocol.describe(); }
+    [[nodiscard]] const void* options_of(NodeId node) const {
+        const auto own = own_options.find(node);
+        return own == own_options.end() ? options.get() : own->second.all.get();
+    }
 
     // --- the parts of a node: whoever changes them has a copy of it ---
     [[nodiscard]] void* disk(const KeptNode& n) const { return type().disk(cell(n)); }

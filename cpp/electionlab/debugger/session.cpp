@@ -97,7 +97,8 @@ std::string label_in(const Value& mark, std::int64_t event) {
 std::vector<std::string> allowed_actions() {
     return {"command", "crash", "cut", "delay", "deliver", "drop", "duplicate", "fire", "heal",
             "isolate", "mend", "partition", "pause", "restart", "resume", "send", "set_clock",
-            "set_disk", "set_link", "set_state", "set_timer", "slow", "start", "tick"};
+            "set_disk", "set_link", "set_options", "set_state", "set_timer", "slow", "start",
+            "tick"};
 }
 
 // --- branches ------------------------------------------------------------------------------------

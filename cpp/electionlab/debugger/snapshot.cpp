@@ -64,7 +64,7 @@ Value node_of(const Cluster& cluster, NodeId node) {
     }
     const Role role = cluster.view(node).role;
     const bool counts_votes = role == Role::candidate || role == Role::leader;
-    return Dict{{"role", fields["role"]},
+    Dict result{{"role", fields["role"]},
                 {"leader", fields["leader"]},
                 {"epoch", fields["epoch"]},
                 {"votes", counts_votes ? votes_of(memory, node) : Value()},
@@ -74,6 +74,10 @@ Value node_of(const Cluster& cluster, NodeId node) {
                 {"log", fields["log"]},
                 {"unsaved", std::move(unsaved)},
                 {"timers", fields["timers_due_ms"]}};
+    if (!fields["options"].keys().empty()) {
+        result.emplace_back("options", fields["options"]);
+    }
+    return result;
 }
 
 // The keys stay the same from one event to the next, which keeps the differences small.

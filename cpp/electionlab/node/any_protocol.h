@@ -71,6 +71,7 @@ public:
     [[nodiscard]] virtual std::vector<std::string> option_warnings(const void* options) const = 0;
     /// The longest span of time that an option names.
     [[nodiscard]] virtual Duration longest_option(const void* options) const = 0;
+    [[nodiscard]] virtual WriteRules write_rules(const void* options) const = 0;
 
     // --- inputs: each returns the node's view after it ---
     /// A context of the protocol's own type; the engine changes its plain part from event to event.

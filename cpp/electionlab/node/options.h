@@ -9,9 +9,13 @@
 //         void validate(NodeId nodes) const;
 //         std::vector<std::string> warnings() const;  // optional: allowed, but hardly meant
 //         void prepare(NodeId nodes);   // optional: tables that handlers look things up in
+//         static constexpr std::array cluster_wide{"topology"};  // optional: see OptionScope
+//         static constexpr std::array live{"pre_vote"};          // optional: see OptionScope
 //     };
 #pragma once
 
+#include <algorithm>
+#include <array>
 #include <cmath>
 #include <limits>
 #include <string>
@@ -29,6 +33,13 @@
 
 namespace electionlab {
 
+/// Whether one node may have its own value of an option, and when that value may change.
+enum class OptionScope : std::uint8_t {
+    cluster,  ///< never: lists, quorums, and the options named in `Options::cluster_wide`
+    restart,  ///< while the node is down: all other options
+    live,     ///< at any time: times, and the options named in `Options::live`
+};
+
 /// One option as documentation and Python see it.
 struct OptionInfo {
     std::string name;                  ///< with its unit: election_timeout_ms
@@ -36,6 +47,7 @@ struct OptionInfo {
     Value default_value;
     std::string doc;
     std::vector<std::string> choices;  ///< of a choice, or of mutations
+    OptionScope scope = OptionScope::restart;
 };
 
 namespace detail {
@@ -137,6 +149,23 @@ void read_option(T& option, const Value& value, std::string_view name) {
     }
 }
 
+template <class Options>
+OptionScope option_scope(const OptionInfo& option) {
+    if constexpr (requires { Options::cluster_wide; }) {
+        if (std::count(Options::cluster_wide.begin(), Options::cluster_wide.end(), option.name)) {
+            return OptionScope::cluster;
+        }
+    }
+    if constexpr (requires { Options::live; }) {
+        if (std::count(Options::live.begin(), Options::live.end(), option.name)) {
+            return OptionScope::live;
+        }
+    }
+    return option.type == "list" || option.type == "quorum" ? OptionScope::cluster
+           : option.type.ends_with("ms")                    ? OptionScope::live
+                                                            : OptionScope::restart;
+}
+
 }  // namespace detail
 
 /// The options as a dictionary of Python-style names and units.
@@ -209,6 +238,9 @@ std::vector<OptionInfo> option_infos() {
         }
         infos.push_back(std::move(info));
     });
+    for (OptionInfo& info : infos) {
+        info.scope = detail::option_scope<Options>(info);
+    }
     return infos;
 }
 

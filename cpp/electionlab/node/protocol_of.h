@@ -87,6 +87,12 @@ public:
         });
         return longest;
     }
+    WriteRules write_rules([[maybe_unused]] const void* options) const override {
+        if constexpr (requires { P::write_rules(all(options)); }) {
+            return P::write_rules(all(options));
+        }
+        return {};
+    }
 
     ContextBase& make_context(void* at, const void* options, const ContextBase& base) const override {
         static_assert(sizeof(PContext) == context_size && std::is_trivially_copyable_v<PContext>);

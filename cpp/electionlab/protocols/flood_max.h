@@ -54,6 +54,8 @@ struct FloodMaxOptions {
     NodeId diameter = 0;
     Duration round = ms(20);
 
+    static constexpr std::array cluster_wide{"variant", "topology", "columns", "round_ms"};
+
     template <class Self, class Visit>
     static void describe(Self& self, Visit&& option) {
         option("variant", self.variant,

@@ -21,6 +21,8 @@ struct IdRingOptions {
     std::vector<NodeId> initiators;
     std::int64_t shuffle = 0;
 
+    static constexpr std::array cluster_wide{"shuffle"};
+
     template <class Self, class Visit>
     static void describe(Self& self, Visit&& option) {
         option("order", self.order,

@@ -39,6 +39,8 @@ struct ItaiRodehOptions : IdRingOptions {
     std::int64_t ids = 0;
     std::int64_t ring_size = 0;
 
+    static constexpr std::array cluster_wide{"ids"};
+
     template <class Self, class Visit>
     static void describe(Self& self, Visit&& option) {
         option("order", self.order,

@@ -52,6 +52,8 @@ enum class PetersonVariant : std::uint8_t {
 struct PetersonOptions : IdRingOptions {
     PetersonVariant variant = PetersonVariant::peterson;
 
+    static constexpr std::array cluster_wide{"shuffle", "variant"};
+
     template <class Self, class Visit>
     static void describe(Self& self, Visit&& option) {
         IdRingOptions::describe(self, option);

@@ -54,6 +54,8 @@ struct ZkLockOptions {
     Unfenced unfenced = Unfenced::goes_on;
     Duration rejoin_delay = ms(1000);
 
+    static constexpr std::array cluster_wide{"flavour"};
+
     template <class Self, class Visit>
     static void describe(Self& self, Visit&& option) {
         coordination::SessionOptions::describe(self.sessions, option);

@@ -266,6 +266,9 @@ public:
         return std::max({election_.longest_option(of(options).election.get()), work.work_interval,
                          work.work});
     }
+    WriteRules write_rules(const void* options) const override {
+        return election_.write_rules(of(options).election.get());
+    }
 
     // --- inputs ---
 
@@ -306,7 +309,7 @@ public:
         } else if (const auto* taken = std::get_if<TakeOverReply>(&own)) {
             on_take_over_reply(memory_of(state).work, context, *taken, effects);
         } else if (const auto* written = std::get_if<WriteReply>(&own)) {
-            on_write_reply(memory_of(state).work, *written, effects);
+            on_write_reply(memory_of(state).work, context, *written, effects);
         } else {
             elect(state, context, effects, [&](void* s, const ContextBase& c, EffectBuffer& e) {
                 return election_.on_message(s, c, from, messages.election(message), e);
@@ -526,6 +529,9 @@ private:
             effects.cancel_timer(write_);
         } else if (!own.view.leads() && work.leads) {
             work.leads = false;
+            if (context.options.work.keeps_working && work.takeover != 0 && !work.fenced) {
+                return effects.note("keeps working, although it no longer leads");
+            }
             effects.cancel_timer(next_job_);
             effects.cancel_timer(write_);
         }
@@ -583,8 +589,10 @@ private:
         }
     }
 
-    void on_write_reply(Work& work, const WriteReply& reply, EffectsAtWork& effects) const {
-        if (!work.leads || work.fenced || reply.takeover != work.takeover) {
+    void on_write_reply(Work& work, const AtWorkContext& context, const WriteReply& reply,
+                        EffectsAtWork& effects) const {
+        const bool works = work.leads || context.options.work.keeps_working;
+        if (!works || work.fenced || reply.takeover != work.takeover) {
             return;
         }
         if (!reply.accepted) {

@@ -10,6 +10,7 @@
 // Assumptions: its disk is never lost.
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <string_view>
 #include <vector>
@@ -33,6 +34,9 @@ struct WorkOptions {
     Duration work_interval = ms(20);
     Duration work = ms(5);
     std::int64_t jobs = 0;
+    bool keeps_working = false;
+
+    static constexpr std::array cluster_wide{"fencing"};
 
     template <class Self, class Visit>
     static void describe(Self& self, Visit&& option) {
@@ -43,6 +47,9 @@ struct WorkOptions {
         option("jobs", self.jobs,
                "How many jobs each member does in total, or 0 for no limit. With a limit, a member "
                "asks only once to take over. The checker needs a limit to terminate.");
+        option("keeps_working", self.keeps_working,
+               "Whether a member keeps working after it has lost the leadership, until the "
+               "resource refuses one of its writes.");
     }
     void validate() const {
         if (work_interval.ns <= 0) {

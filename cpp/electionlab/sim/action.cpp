@@ -195,6 +195,14 @@ void check_state(const Action& action, const ActionScope& scope) {
     }
 }
 
+void read_new_options(Action& action, Reader& in, const ActionScope& scope) {
+    action.fields = in.take("options");
+    if (action.fields.keys().empty() || scope.options.protocol == nullptr) {
+        invalid("set_options", show(action.fields), "needs an option and its new value");
+    }
+    (void)scope.options.changed({}, action.fields, false, "set_options");
+}
+
 Condition read_condition(const Value& value, const ActionScope& scope, const std::string& name) {
     Reader in(value, name);
     Condition condition;
@@ -365,9 +373,8 @@ void read_specifics(Action& action, Reader& in, const ActionScope& scope, Target
         case ActionKind::send:
             read_message_to_send(action, in, scope);
             break;
-        case ActionKind::set_state:
-            check_state(action, scope);
-            break;
+        case ActionKind::set_state: check_state(action, scope); break;
+        case ActionKind::set_options: read_new_options(action, in, scope); break;
         case ActionKind::at:
             action.at = Instant{} + duration_from_ms(in.take("at_ms"), "at.at_ms");
             action.inner = std::make_shared<const Action>(
@@ -442,16 +449,8 @@ Action read_action(const Value& value, const ActionScope& scope, Targets targets
 }  // namespace
 
 ActionScope scope_of(const AnyProtocol& protocol, const void* options, NodeId members) {
-    ActionScope scope{members, &protocol.describe()};
-    for (const ActorKind& kind : protocol.actors(options, members)) {
-        for (NodeId i = 1; i <= kind.count; ++i) {
-            std::string& name = scope.services.emplace_back(kind.name);
-            if (kind.count > 1) {
-                name += ' ';
-                name += std::to_string(i);
-            }
-        }
-    }
+    const ClusterOptions cluster{&protocol, options, members};
+    ActionScope scope{members, &protocol.describe(), cluster.services(), cluster};
     scope.actors += static_cast<NodeId>(scope.services.size());
     return scope;
 }
@@ -488,6 +487,7 @@ bool Action::has_node() const {
         case ActionKind::tick:
         case ActionKind::set_timer:
         case ActionKind::set_state:
+        case ActionKind::set_options:
         case ActionKind::start:
             return true;
         default:
@@ -579,9 +579,8 @@ Value Action::to_value() const {
         case ActionKind::start:
             add("after_ms", duration.to_ms());
             break;
-        case ActionKind::tick:
-            add("for_ms", duration.to_ms());
-            break;
+        case ActionKind::tick: add("for_ms", duration.to_ms()); break;
+        case ActionKind::set_options: add("options", fields); break;
         case ActionKind::command:
             add("command", command);
             [[fallthrough]];

@@ -17,12 +17,10 @@
 #include "electionlab/core/ids.h"
 #include "electionlab/core/time.h"
 #include "electionlab/core/value.h"
-#include "electionlab/node/protocol.h"
+#include "electionlab/node/node_options.h"
 #include "electionlab/sim/network.h"
 
 namespace electionlab {
-
-class AnyProtocol;
 
 /// What can be done to a cluster. The numbers are part of every trace file: append, never renumber.
 enum class ActionKind : std::uint8_t {
@@ -54,10 +52,11 @@ enum class ActionKind : std::uint8_t {
     set_timer,  ///< a timer of a node will expire after so long
     set_state,  ///< fields of a node's disk or memory get other values: a vote, a term
     start,      ///< a node that has not started yet starts now, or after so long
+    set_options,  ///< a node gets other values for some of the protocol's options
 };
 
 /// How many kinds there are: one more than the last.
-inline constexpr std::size_t action_kinds = static_cast<std::size_t>(ActionKind::start) + 1;
+inline constexpr std::size_t action_kinds = static_cast<std::size_t>(ActionKind::set_options) + 1;
 
 /// Which node an action means; all but `node` are looked up when the action is carried out.
 enum class Target : std::uint8_t {
@@ -118,7 +117,7 @@ struct Action {
     std::string timer_name{};                   ///< the same timer, by name
     NodeId about = no_node;                     ///< whom the timer is about
     std::string command{};                      ///< command: its name
-    Value fields{};                             ///< command, send: what it says; set_state
+    Value fields{};                             ///< command, send, set_state, set_options
     Duration duration{};                        ///< delay: by how much; tick, set_timer, start
     std::optional<Duration> clock_offset{};     ///< set_clock: to so much ahead of true time
     std::optional<std::int64_t> drift_ppb{};    ///< set_clock: from now on so much faster
@@ -147,6 +146,7 @@ struct ActionScope {
     NodeId actors = 0;
     const Description* protocol = nullptr;  ///< nullptr: one without messages, timers and commands
     std::vector<std::string> services{};    ///< names of the actors after the members
+    ClusterOptions options{};
 };
 /// That of a cluster.
 ActionScope scope_of(const AnyProtocol& protocol, const void* options, NodeId members);

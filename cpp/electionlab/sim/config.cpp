@@ -72,7 +72,7 @@ void refuse_before_start(const Action& action) {
 }  // namespace
 
 Value NodeConfig::to_value() const {
-    return Value::Dict{{"processing_ms", processing.to_value()},
+    Value::Dict fields{{"processing_ms", processing.to_value()},
                        {"write_delay_ms", write_delay.to_value()},
                        {"timer_lateness_ms", timer_lateness.to_value()},
                        {"start_ms", start.to_value()},
@@ -81,6 +81,10 @@ Value NodeConfig::to_value() const {
                         Value::List{static_cast<double>(clock_drift_ppb) / 1e3,
                                     static_cast<double>(clock_drift_max_ppb) / 1e3}},
                        {"monotonic_clock", monotonic_clock}};
+    if (timeout_seed != 0) {
+        fields.emplace_back("timeout_seed", timeout_seed);
+    }
+    return fields;
 }
 
 NodeConfig NodeConfig::from_value(const Value& value, const NodeConfig& otherwise,
@@ -103,6 +107,8 @@ NodeConfig NodeConfig::from_value(const Value& value, const NodeConfig& otherwis
     node.clock_offset = {static_cast<std::int64_t>(offset * 1e6 + (offset < 0 ? -0.5 : 0.5))};
     read_drift(in, node);
     node.monotonic_clock = in.boolean("monotonic_clock", node.monotonic_clock);
+    node.timeout_seed =
+        static_cast<std::uint32_t>(in.integer("timeout_seed", node.timeout_seed, 1, 1'000'000'000));
     in.finish();
     return node;
 }
@@ -127,6 +133,13 @@ Value SimulationConfig::to_value() const {
         node_list.push_back(Value::Dict{{"node", node}, {"config", config.to_value()}});
     }
     dict.emplace_back("nodes", std::move(node_list));
+    if (!options.empty()) {
+        Value::Dict by_node;
+        for (const auto& [node, own] : options) {
+            by_node.emplace_back(std::to_string(node), own.given);
+        }
+        dict.emplace_back("options", std::move(by_node));
+    }
     dict.emplace_back("initial_leader", initial_leader);
     Value::List action_list;
     for (const Action& action : actions) {
@@ -170,6 +183,7 @@ SimulationConfig SimulationConfig::from_value(const Value& value, NodeId members
             }
         }
     }
+    config.options = scope.options.read(in.take("options"));
     config.initial_leader = static_cast<NodeId>(in.integer("initial_leader", 0, 0, members));
     if (const Value& actions = in.take("actions"); !actions.is_null()) {
         const auto* list = actions.get_if<Value::List>();

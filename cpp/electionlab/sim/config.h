@@ -30,6 +30,7 @@ struct NodeConfig {
     std::int64_t clock_drift_ppb = 0;  ///< its clock runs this many parts per billion fast, ...
     std::int64_t clock_drift_max_ppb = 0;  ///< ... or between the two, drawn once a trial
     bool monotonic_clock = true;  ///< else rules read the wall clock; timers never do
+    std::uint32_t timeout_seed = 0;  ///< nodes with the same seed draw the same timeouts; 0: none
 
     [[nodiscard]] Value to_value() const;
     static NodeConfig from_value(const Value& value, const NodeConfig& otherwise, std::string_view name);
@@ -42,6 +43,7 @@ struct SimulationConfig {
     WriteMode write_mode = WriteMode::blocking;
     NodeConfig every_node;
     std::vector<std::pair<NodeId, NodeConfig>> nodes;  ///< exceptions, ascending
+    OptionsByNode options;
     NodeId initial_leader = no_node;
     std::vector<Action> actions;                       ///< taken before the first event: schedules
     bool one_leader_at_a_time = false;                 ///< also report two that act at one instant

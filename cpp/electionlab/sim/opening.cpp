@@ -40,12 +40,13 @@ bool Opening::is_alike(const Simulation& simulation) {
     const auto is_plain = [](const NodeConfig& node) {
         return node.processing.is_zero() && node.timer_lateness.is_zero() && node.start.is_zero() &&
                node.write_delay.kind() == Distribution::Kind::constant && node.clock_drift_ppb == 0 &&
-               node.clock_drift_max_ppb == 0;
+               node.clock_drift_max_ppb == 0 && node.timeout_seed == 0;
     };
     return is_plain(config.every_node) &&
            std::all_of(config.nodes.begin(), config.nodes.end(),
                        [&](const auto& node) { return is_plain(node.second); }) &&
            config.actions.empty() && config.network.is_calm() && !simulation.has_.lots &&
+           config.options.empty() && simulation.write_rules_.timers_after_write == 0 &&
            !simulation.trace_;
 }
 

@@ -25,6 +25,15 @@ const Event& Simulation::apply(const Action& asked) {
             }
         }
         refuse_nonsense(action);
+        if (action.kind == ActionKind::set_options) {
+            const NodeId node = action.target == Target::node
+                                    ? action.node
+                                    : resolve(action.target, action.kind, no_node, nullptr);
+            target_draws_ = draws;  // `carry_out` draws the same node again
+            if (node != no_node) {
+                (void)changed_options(node, action);
+            }
+        }
     } catch (...) {
         target_draws_ = draws;  // nothing has changed
         throw;
@@ -206,9 +215,8 @@ bool Simulation::carry_out(const Action& asked, NodeId trigger, const std::uint6
             case ActionKind::set_timer:
                 effective = set_timer(node, action);
                 break;
-            case ActionKind::set_state:
-                effective = set_state(node, action);
-                break;
+            case ActionKind::set_state: effective = set_state(node, action); break;
+            case ActionKind::set_options: effective = set_options(node, action); break;
             case ActionKind::start:
                 effective = start(node, action.duration);
                 break;

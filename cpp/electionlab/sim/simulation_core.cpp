@@ -39,6 +39,7 @@ void SimulationCore::reset_core(std::uint64_t seed, std::uint64_t trial, std::si
     triggers_.clear();
     plans_.clear();
     network_ = config_->network;
+    own_options_ = config_->options;
     last_arrival_.reset(0);
     cut_since_.reset(0);
     tracks_overtaking_ = false;
@@ -142,6 +143,9 @@ static std::string details_of(const Action& action) {
         const auto* fields = action.fields.get_if<Value::Dict>();
         return action.command +
                (fields == nullptr || fields->empty() ? "" : "(" + in_words(action.fields) + ")");
+    }
+    if (action.kind == ActionKind::set_options) {
+        return in_words(action.fields);
     }
     Value::Dict rest;
     const Value whole = action.to_value();
@@ -257,6 +261,14 @@ void SimulationCore::hash_config(std::uint64_t& hash, NodeId node) const {
     hash_word(hash, static_cast<std::uint64_t>(config.clock_drift_ppb));
     if (!config.monotonic_clock) {
         hash_word(hash, 1);
+    }
+    if (config.timeout_seed != 0) {
+        hash_word(hash, std::uint64_t{config.timeout_seed} << 1);
+    }
+    if (const auto own = own_options_.find(node); own != own_options_.end()) {
+        for (const char c : Value(own->second.given).to_json()) {
+            hash_word(hash, static_cast<unsigned char>(c));
+        }
     }
 }
 

@@ -103,6 +103,7 @@ protected:
     };
 
     std::vector<NodeConfig> node_configs_;   // one for all, as long as they are alike
+    OptionsByNode own_options_;
     std::vector<Instant> clock_since_;       // when a clock's rate last changed
     std::vector<Line> lines_;
     Network network_;

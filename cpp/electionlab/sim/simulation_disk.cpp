@@ -40,7 +40,7 @@ Instant Simulation::write(NodeId node) {
     const auto stream = random_stream(key_, node, Purpose::disk);
     const Instant done = std::max(now_, slot.disk_ready) + delay.draw(stream.word(slot.writes++));
     slot.disk_ready = done;
-    if (config_->write_mode == WriteMode::blocking) {
+    if (write_blocks(node)) {
         slot.busy_until = std::max(slot.busy_until, done);
     }
     add_write({done, node, true});
@@ -51,6 +51,17 @@ Instant Simulation::write(NodeId node) {
     }
     note_halt(node);
     return done;
+}
+
+// Whether the node handles nothing during the write that its handler has just asked for.
+bool Simulation::write_blocks(NodeId node) const {
+    const WriteRules rules = write_rules(node);
+    for (const EffectBuffer::Head& head : effects_->sends()) {
+        if (WriteRules::has(rules.sent_before_write, head.kind)) {
+            return true;
+        }
+    }
+    return config_->write_mode == WriteMode::blocking && rules.sent_during_writes == 0;
 }
 
 void Simulation::add_write(const Write& write) {

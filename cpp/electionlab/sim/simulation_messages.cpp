@@ -42,8 +42,8 @@ void Simulation::send_through_faults(NodeId from, NodeId to, std::uint32_t kind,
             last_arrival_.reset(actors_);
         }
         Instant& last = last_arrival_.at(from, to);
-        arrives = std::max(arrives, last);
-        last = lost == DropReason::none ? arrives : last;
+        arrives = std::max(arrives, leaves < sender.disk_ready ? link_clear_at(from, to) : last);
+        last = lost == DropReason::none ? std::max(arrives, last) : last;
     }
     std::int64_t body = -1;
     if (trace_) {
@@ -73,6 +73,19 @@ void Simulation::send_through_faults(NodeId from, NodeId to, std::uint32_t kind,
         bodies_[copy].tags.copy = 1;
     }
     put_in_flight(from, to, kind, message, leaves, arrives, number, next_order(), body);
+}
+
+// When the last message that has already left on a link arrives. A message that does not wait for
+// the disk stays behind that one, but passes those that do wait.
+Instant Simulation::link_clear_at(NodeId from, NodeId to) const {
+    Instant last;
+    queue_.for_each([&](const QueueKey& key) {
+        const Pending& p = bodies_[key.slot()];
+        if (p.tags.kind == PendingKind::message && p.from == from && p.to == to && p.sent <= now_) {
+            last = std::max(last, Instant{key.at});
+        }
+    });
+    return last;
 }
 
 std::uint32_t Simulation::add_slot() {

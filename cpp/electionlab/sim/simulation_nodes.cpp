@@ -122,6 +122,48 @@ bool Simulation::set_state(NodeId node, const Action& action) {
     return true;
 }
 
+const void* Simulation::options(NodeId node) const {
+    const auto own = own_options_.find(node);
+    return own == own_options_.end() ? options_.get() : own->second.all.get();
+}
+
+NodeOptions Simulation::own_options(NodeId node) const {
+    const auto own = own_options_.find(node);
+    return own == own_options_.end() ? NodeOptions{} : own->second;
+}
+
+const ContextBase& Simulation::with_own_options(const ContextBase& context) const {
+    return protocol_->make_context(own_context_, options(context.self), context);
+}
+
+NodeOptions Simulation::changed_options(NodeId node, const Action& action) const {
+    return ClusterOptions{protocol_, options_.get(), members_}.changed(
+        own_options(node), action.fields, slots_[node - 1].up, "set_options");
+}
+
+// The node's next handler sees the new options. Timers that are running keep their deadlines.
+bool Simulation::set_options(NodeId node, const Action& action) {
+    const NodeOptions changed = changed_options(node, action);
+    return std::exchange(own_options_[node], changed).given != changed.given;
+}
+
+// Gives each timer its stream now, so that `arm` need not look for a seed.
+void Simulation::seed_timeouts(NodeId node) {
+    for (std::size_t slot = first_slot(node); slot < first_slot(node + 1); ++slot) {
+        const auto place = layout_.place(slot);
+        timers_.stream(slot) =
+            timer_stream(Purpose::timer, timeout_source(node), place.timer, place.about);
+    }
+}
+
+Duration Simulation::draw_timeout(NodeId node, std::uint32_t timer, NodeId about,
+                                  const TimerSpec& spec, std::uint32_t draws) const {
+    const NodeId source = timeout_source(node);
+    return draw_by_policy(spec, timer_stream(Purpose::timer, source, timer, about),
+                          timer_stream(Purpose::timer, source, timer + 128, about), draws,
+                          slots_[node - 1].incarnation, node, clock(node));
+}
+
 void Simulation::handle_restart(NodeId node) {
     Slot& slot = slots_[node - 1];
     last_.view = protocol_->on_restart(cell_of(slot), context(node, slot), emptied_effects(slot));
@@ -202,7 +244,7 @@ bool Simulation::restart(NodeId node, bool lose_disk) {
         return false;
     }
     if (lose_disk) {
-        protocol_->empty_disk(cell_of(slot), options_.get(), node);
+        protocol_->empty_disk(cell_of(slot), options(node), node);
         counts_.disks_lost += protocol_->disk_type().equal(stable_of(slot), cell_of(slot)) ? 0 : 1;
         copy_disk(stable_of(slot), cell_of(slot));
     }

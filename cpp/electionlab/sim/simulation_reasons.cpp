@@ -60,6 +60,11 @@ std::string Simulation::too_few_voters(std::span<const View> views) const {
 
 std::string Simulation::too_few(std::span<const View> views) const {
     if (auto why = protocol_->why_no_leader(options_.get(), views)) {
+        for (const auto& [node, own] : own_options_) {  // its own options may allow a leader
+            if (protocol_->why_no_leader(own.all.get(), views).value_or("").empty()) {
+                return "";
+            }
+        }
         return *std::move(why);
     }
     if (protocol_->configuration(cell(1)) != nullptr) {

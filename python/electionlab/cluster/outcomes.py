@@ -77,6 +77,7 @@ class Node:
         memory: Its volatile state, by field.
         timers_due_ms: Its armed timers and when they expire, in ms since the start.
         log: Its replicated log, or None if the protocol has none.
+        options: The options that were set for this node. They override ``cluster.options``.
     """
 
     node: int
@@ -90,6 +91,7 @@ class Node:
     memory: Any
     timers_due_ms: dict[str, float]
     log: list[LogEntry] | None = dataclasses.field(default=None, repr=False)
+    options: dict[str, Any] = dataclasses.field(default_factory=dict, repr=False)
 
     def __getitem__(self, field: str) -> Any:
         parts = [part for part in (self.disk, self.memory) if isinstance(part, dict)]
