@@ -69,6 +69,8 @@ struct Bounds {
     std::optional<std::int64_t> states{};
     std::optional<double> seconds{};
     std::optional<std::int64_t> memory_bytes{};
+    /// How often a node may raise its epoch because of a timer, or to become a candidate.
+    std::optional<std::int64_t> elections{};
 
     static Bounds from_value(const Value& value);
 };

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include <limits>
 #include <set>
 #include <stdexcept>
 #include <utility>
@@ -100,13 +101,17 @@ std::vector<GivenCommand> read_commands(const Value& given, const Description& p
     for (const Value& item : *list) {
         Reader in(item, "commands");
         GivenCommand command;
-        command.node = static_cast<NodeId>(in.integer("node", 0, 1, actors));
+        const Value& to = in.take("node");
+        const auto* node = to.get_if<std::int64_t>();
+        if (node != nullptr && *node >= 1 && *node <= actors) {
+            command.node = static_cast<NodeId>(*node);
+        } else if (to != Value("leader")) {
+            invalid("commands.node", show(to),
+                    "must be a node from 1 to " + std::to_string(actors) + ", or 'leader'");
+        }
         command.name = in.text("command", "");
         command.fields = in.take("fields");
         in.finish();
-        if (command.node == no_node) {
-            invalid("commands.node", "None", "is missing");
-        }
         if (command.fields.is_null()) {
             command.fields = Value::Dict{};
         }
@@ -114,6 +119,61 @@ std::vector<GivenCommand> read_commands(const Value& given, const Description& p
         commands.push_back(std::move(command));
     }
     return commands;
+}
+
+// Appends the nodes that a value mentions. As in `rename_nodes`, every `NodeId` counts as one.
+void find_nodes(const FieldInfo& field, const Value& value, std::vector<NodeId>& found) {
+    if (field.type == FieldType::record) {
+        for (const FieldInfo& inner : field.fields) {
+            find_nodes(inner, value[inner.name], found);
+        }
+    } else if (field.type == FieldType::optional) {
+        find_nodes(field.fields[0], value, found);
+    } else if (const auto* list = value.get_if<Value::List>()) {
+        for (const Value& item : *list) {
+            find_nodes(field.type == FieldType::list ? field.fields[0] : field, item, found);
+        }
+    } else if (const auto* number = value.get_if<std::int64_t>()) {
+        const bool is_id = field.high == std::numeric_limits<NodeId>::max();
+        if (is_id || field.type == FieldType::node_list) {
+            found.push_back(static_cast<NodeId>(*number));
+        }
+    }
+}
+
+// The nodes that a request singles out, so that they are not interchangeable with the others.
+std::vector<NodeId> pinned_nodes(const RulesRequest& request, const Description& protocol,
+                                 NodeId members) {
+    std::vector<NodeId> pinned{request.initial_leader};
+    for (const GivenCommand& command : request.commands) {
+        pinned.push_back(command.node);
+        for (const KindInfo& kind : protocol.commands) {
+            if (kind.name == command.name) {
+                find_nodes({"", FieldType::record, {}, kind.fields}, command.fields, pinned);
+            }
+        }
+    }
+    std::erase_if(pinned, [&](NodeId node) { return node == no_node || node > members; });
+    return pinned;
+}
+
+// A reduction is only sound if an additional message in flight can never prevent a step.
+void check_reduction(const Request& request) {
+    const auto refuse_if = [&](bool condition, const char* why) {
+        if (condition && request.search.reduction != Reduction::none) {
+            invalid("reduction", show(Value(enum_name(request.search.reduction))), why);
+        }
+    };
+    refuse_if(request.search.order != Order::breadth || request.search.exact,
+              "requires search='breadth' and cannot be combined with exact");
+    refuse_if(request.space.timing.has_value(),
+              "cannot be combined with timing, because messages then cannot wait forever");
+    refuse_if(request.space.network == NetworkKind::fifo,
+              "requires network='multiset' or 'duplicating', because a message on a 'fifo' link "
+              "blocks the messages behind it");
+    refuse_if(request.space.bounds.messages.has_value(),
+              "cannot be combined with bounds.messages, because it keeps as many messages in "
+              "flight as it can; use bounds.copies instead");
 }
 
 // How far each actor's clock goes in a tick: whole nanoseconds, at rates that the simulator has.
@@ -219,6 +279,7 @@ Bounds Bounds::from_value(const Value& value) {
     }
     Reader in(value, "bounds");
     bounds.epoch = bound(in, "epoch", 0);
+    bounds.elections = bound(in, "elections", 0);
     bounds.depth = bound(in, "depth", 0);
     bounds.messages = bound(in, "messages", 0);
     bounds.copies = bound(in, "copies", 1);
@@ -267,6 +328,8 @@ Request Request::from_value(const Value& value, const Description& protocol, Nod
     request.rules.twice = in.boolean("twice", false);
     request.rules.commands = read_commands(in.take("commands"), protocol, actors);
     request.space.commands = request.rules.commands;
+    request.space.pinned = pinned_nodes(request.rules, protocol, members);
+    request.search.reduction = one_of(in, "reduction", Reduction::none);
     request.search.threads = static_cast<int>(in.integer("threads", 1, 1, 256));
     request.search.stop_at_first = in.boolean("stop_at_first", true);
     request.search.order = one_of(in, "search", Order::breadth);
@@ -322,16 +385,18 @@ Request Request::from_value(const Value& value, const Description& protocol, Nod
 
 Report::Report(std::unique_ptr<Rules> rules, Request request)
     : rules_(std::move(rules)), request_(std::move(request)) {
+    check_reduction(request_);
     if (request_.space.symmetry) {
         if (!rules_->symmetric()) {
             invalid("symmetry", "true",
                     "this protocol, with these options, does not treat all nodes alike");
         }
-        if (request_.space.timing || request_.space.budget.partitions != 0 || !request_.space.commands.empty() ||
+        if (request_.space.timing || request_.space.budget.partitions != 0 ||
+            request_.space.budget.cut_from_start ||
             !request_.space.always.empty() || !request_.space.between.empty() ||
             !request_.search.sometimes.empty()) {
             invalid("symmetry", "true",
-                    "cannot be combined with timing, or with partitions, commands or predicates, "
+                    "cannot be combined with timing, or with partitions or predicates, "
                     "which refer to specific nodes");
         }
         if (rules_->members() > 6) {

@@ -98,6 +98,9 @@ void Collector::hit(const CutOff& cut_off) {
     if (cut_off.messages) {
         hit("messages");
     }
+    if (cut_off.elections) {
+        hit("elections");
+    }
     if (cut_off.copies) {
         hit("copies");
     }

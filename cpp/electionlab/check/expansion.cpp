@@ -143,7 +143,8 @@ void Expansion::look_at_node(NodeId node) {
         }
         const std::vector<GivenCommand>& commands = space_.settings_.commands;
         for (std::uint32_t c = 0; c < commands.size(); ++c) {
-            if (commands[c].node == node && !used_.has_given(c)) {
+            const NodeId to = commands[c].node;
+            if ((to == no_node ? local.view.leads() : to == node) && !used_.has_given(c)) {
                 handle({StepKind::command, node, c}, {InputKind::command, c});
             }
         }
@@ -261,6 +262,11 @@ void Expansion::handle_once(Step step, std::uint32_t choice, const Reactions::En
         note_cut(step);
         return;
     }
+    if (known.is_election && !used_.allows_election(*space_.settings_.bounds.elections)) {
+        worker_.cut_off.elections = true;
+        note_cut(step);
+        return;
+    }
     worker_.added.clear();
     worker_.dropped.clear();
     drop(step, reaction);
@@ -269,7 +275,7 @@ void Expansion::handle_once(Step step, std::uint32_t choice, const Reactions::En
         note_cut(step);
         return;
     }
-    Transition transition{step, entry.number, 0, known.broken};
+    Transition transition{step, entry.number, known.is_election, 0, known.broken};
     if (space_.settings_.per_epoch && reaction.claims) {
         const std::uint32_t before = world_[space_.actors_];
         const auto claim = space_.histories_.claim(
@@ -289,8 +295,10 @@ void Expansion::add(const Step& step, const std::uint64_t* more, const std::uint
 }
 
 void Expansion::finish(Transition& transition, const std::uint64_t* delta) {
-    if (adds_up_ && !worker_.takes_no_shortcuts) {
-        transition.fingerprint = fingerprint_after(transition.step, delta);
+    if (!worker_.needs_fingerprints) {
+        transition.fingerprint = 0;
+    } else if (adds_up_ && !worker_.takes_no_shortcuts) {
+        transition.fingerprint = fingerprint_after(transition, delta);
     } else {
         worker_.scratch.clear();
         space_.build(world_, transition, worker_.scratch);
@@ -299,8 +307,9 @@ void Expansion::finish(Transition& transition, const std::uint64_t* delta) {
     out_.push_back(transition);
 }
 
-std::uint64_t Expansion::fingerprint_after(const Step& step, const std::uint64_t* delta) const {
-    const Used then = used_.after(step, budget_);
+std::uint64_t Expansion::fingerprint_after(const Transition& transition,
+                                           const std::uint64_t* delta) const {
+    const Used then = space_.used_after(used_, transition);
     const std::uint64_t also = then == used_ ? 0 : then.hash() - used_.hash();
     std::uint64_t lowest = ~std::uint64_t{0};
     for (std::size_t i = 0; i < worker_.sums.size(); ++i) {

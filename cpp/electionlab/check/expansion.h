@@ -40,7 +40,8 @@ private:
     void add(const Step& step, const std::uint64_t* more = nullptr, const std::uint64_t* less = nullptr);
     // The fingerprint of where it leads, if a node adds `delta`.
     void finish(Transition& transition, const std::uint64_t* delta);
-    [[nodiscard]] std::uint64_t fingerprint_after(const Step& step, const std::uint64_t* delta) const;
+    [[nodiscard]] std::uint64_t fingerprint_after(const Transition& transition,
+                                                  const std::uint64_t* delta) const;
 
     // Notes what of the messages in flight and of those sent is not in flight afterwards.
     void drop(const Step& step, const Reaction& reaction);

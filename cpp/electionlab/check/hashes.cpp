@@ -5,11 +5,14 @@
 
 namespace electionlab::check {
 
-Hashes::Hashes(Rules& rules, bool symmetry) : rules_(rules) {
+Hashes::Hashes(Rules& rules, bool symmetry, const std::vector<NodeId>& pinned) : rules_(rules) {
     std::vector<NodeId> names(rules.actors());
     std::iota(names.begin(), names.end(), NodeId{1});
+    const auto stays = [&](NodeId node) { return names[node - 1] == node; };
     do {
-        names_.push_back(names);
+        if (std::all_of(pinned.begin(), pinned.end(), stays)) {
+            names_.push_back(names);
+        }
     } while (symmetry && std::next_permutation(names.begin(), names.begin() + rules.members()));
 }
 

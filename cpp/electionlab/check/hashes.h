@@ -12,7 +12,7 @@ namespace electionlab::check {
 
 class Hashes {
 public:
-    Hashes(Rules& rules, bool symmetry);
+    Hashes(Rules& rules, bool symmetry, const std::vector<NodeId>& pinned);
 
     /// Of each renaming; the first changes nothing.
     [[nodiscard]] const std::vector<std::vector<NodeId>>& names() const { return names_; }

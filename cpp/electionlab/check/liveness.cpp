@@ -178,7 +178,7 @@ private:
             }
             for (const auto& [was_hit, name] :
                  {std::pair{worker_.cut_off.epoch, "epoch"}, {worker_.cut_off.messages, "messages"},
-                  {worker_.cut_off.copies, "copies"}}) {
+                  {worker_.cut_off.copies, "copies"}, {worker_.cut_off.elections, "elections"}}) {
                 if (was_hit) {
                     hit(name);
                 }

@@ -10,7 +10,7 @@ const Reactions::Entry& Reactions::learn(LocalId local, Input input, Memo& memo)
     const Known& known = all_[number];
     const bool arrives = input.kind == InputKind::deliver;
     const bool plain = (arrives || input.kind == InputKind::fire) && known.reaction.choices == 1 &&
-                       !known.too_far && known.broken == 0 &&
+                       !known.too_far && !known.is_election && known.broken == 0 &&
                        !(asked_.per_epoch && known.reaction.claims);
     const std::uint64_t given = arrives ? rules_.message(input.what).hash : 0;
     if (++memo.count_ * 2 > memo.entries_.size()) {
@@ -52,6 +52,10 @@ std::uint32_t Reactions::work_out(LocalId local, Input input) {
         }
     }
     k.too_far = asked_.most_epoch && rules_.local(r.after).view.epoch > *asked_.most_epoch;
+    const LocalInfo& before = rules_.local(local);
+    const View& after = rules_.local(r.after).view;
+    k.is_election = asked_.elections && before.up && after.epoch > before.view.epoch &&
+                    (input.kind == InputKind::fire || after.role == Role::candidate);
     const std::uint32_t number = all_.add(std::move(k));
     numbers_.emplace(key, number);
     return number;

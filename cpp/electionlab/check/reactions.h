@@ -25,6 +25,7 @@ public:
         std::vector<std::uint32_t> promise_bits;  ///< invariant of each promise; `not_asked`
         bool per_epoch = false;                   ///< who claims to lead
         std::optional<Epoch> most_epoch{};        ///< nodes go no further
+        bool elections = false;                   ///< which reactions start one
     };
     static constexpr std::uint32_t not_asked = ~std::uint32_t{0};
 
@@ -33,6 +34,7 @@ public:
         std::vector<std::uint64_t> delta{};  ///< of the node and what it sends, for each renaming
         std::uint64_t broken = 0;            ///< a bit for each invariant
         bool too_far = false;                ///< beyond the bound on epochs
+        bool is_election = false;            ///< only set if asked for
     };
 
     /// What is asked most of a reaction, in half a line of cache.

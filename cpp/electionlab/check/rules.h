@@ -73,7 +73,7 @@ struct MessageInfo {
 
 /// A command that a client may give once, at any moment.
 struct GivenCommand {
-    NodeId node = no_node;
+    NodeId node = no_node;  ///< `no_node` stands for any node that acts as leader
     std::string name{};
     Value fields{};
 };
@@ -152,7 +152,8 @@ public:
     /// protocols that know. It may then be taken out of flight (see `SpaceSettings::drop_stale`).
     [[nodiscard]] virtual bool is_stale(LocalId receiver, MessageId message) const = 0;
     [[nodiscard]] virtual bool knows_stale() const = 0;
-    /// Whether nodes differ by their names only, so that states may be renamed.
+    /// Whether nodes differ by their names only, so that states may be renamed. The initial leader
+    /// and the nodes that commands mention must keep their names (`SpaceSettings::pinned`).
     [[nodiscard]] virtual bool symmetric() const = 0;
     /// The hash that a state or a message would have if node i were called names[i - 1].
     virtual std::uint64_t renamed_local(LocalId local, std::span<const NodeId> names) = 0;

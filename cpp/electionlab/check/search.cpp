@@ -508,13 +508,17 @@ SearchResult search(Space& space, const SearchSettings& settings) {
         case Order::walks: return search_walks(space, settings);
         case Order::swarm: return search_swarm(space, settings);
     }
+    if (settings.reduction != Reduction::none) {
+        return search_reduced(space, settings);
+    }
     return settings.exact ? search_exactly(space, settings) : search_breadth_first(space, settings);
 }
 
-Path follow(Space& space, const std::vector<Step>& steps) {
+Path follow(Space& space, const std::vector<Step>& steps, World from) {
     Space::Worker worker;
     Path path;
-    path.worlds.push_back(space.initial(worker));
+    path.worlds.push_back(from.empty() ? space.initial(worker)
+                                       : std::vector(from.begin(), from.end()));
     std::vector<Transition> transitions;
     for (const Step& step : steps) {
         transitions.clear();

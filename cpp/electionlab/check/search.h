@@ -31,6 +31,13 @@ enum class Order : std::uint8_t {
     swarm,    ///< many small depth-first searches in random order, each deeper than the last
 };
 
+/// How a breadth-first search avoids states that cannot lead to anything new.
+enum class Reduction : std::uint8_t {
+    none,
+    shortest,  ///< skips covered states, and still finds shortest runs
+    full,      ///< also takes quiet steps at once
+};
+
 struct SearchSettings {
     Order order = Order::breadth;
     /// Breadth first only: whole states are kept and compared, and none is taken for another.
@@ -42,6 +49,11 @@ struct SearchSettings {
     std::vector<Predicate> sometimes{};
     /// Called now and then; false: stop, and return what is known.
     std::function<bool(const Progress&)> progress{};
+    Reduction reduction = Reduction::none;
+    /// Which reactions are independent of all other steps. Tests plant wrong rules here.
+    bool (*is_quiet)(const Rules&, const Reaction&) = [](const Rules&, const Reaction& reaction) {
+        return reaction.after == reaction.before;
+    };
 };
 
 /// A run, from the start: its steps, and the state after each.
@@ -88,12 +100,13 @@ struct SearchResult {
 SearchResult search(Space& space, const SearchSettings& settings);
 
 SearchResult search_breadth_first(Space& space, const SearchSettings& settings);
+SearchResult search_reduced(Space& space, const SearchSettings& settings);
 SearchResult search_exactly(Space& space, const SearchSettings& settings);
 SearchResult search_depth_first(Space& space, const SearchSettings& settings);
 SearchResult search_walks(Space& space, const SearchSettings& settings);
 SearchResult search_swarm(Space& space, const SearchSettings& settings);
 
-/// The worlds along given steps from the start; stops at a step that cannot be taken.
-Path follow(Space& space, const std::vector<Step>& steps);
+/// The worlds along given steps from the start, or from `from`. Stops at an impossible step.
+Path follow(Space& space, const std::vector<Step>& steps, World from = {});
 
 }  // namespace electionlab::check

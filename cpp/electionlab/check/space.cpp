@@ -20,6 +20,12 @@ SpaceSettings complete(SpaceSettings settings, NodeId actors) {
     return settings;
 }
 
+EL_HOT void add_hashes(std::vector<std::uint64_t>& sums, const std::uint64_t* hashes) {
+    for (std::uint64_t& sum : sums) {
+        sum += *hashes++;
+    }
+}
+
 }  // namespace
 
 Space::Space(Rules& rules, SpaceSettings settings)
@@ -29,7 +35,7 @@ Space::Space(Rules& rules, SpaceSettings settings)
       head_(rules.actors() + 3),
       dead_stay_dead_(settings_.budget.restarts == 0 && settings_.budget.lost_disks == 0),
       partitions_(settings_.budget, actors_),
-      hashes_(rules, settings_.symmetry),
+      hashes_(rules, settings_.symmetry, settings_.pinned),
       histories_(hashes_.names()),
       reactions_(rules, hashes_, name_invariants(rules.description(), settings_, invariants_)) {
     per_epoch_bit_ = static_cast<std::size_t>(std::popcount(settings_.promises));
@@ -44,6 +50,7 @@ Reactions::Asked Space::name_invariants(const Description& protocol, const Space
     Reactions::Asked asked;
     asked.per_epoch = settings.per_epoch;
     asked.most_epoch = settings.bounds.epoch;
+    asked.elections = settings.bounds.elections.has_value();
     for (std::size_t i = 0; i < protocol.promises.size(); ++i) {
         const bool is_asked = (settings.promises >> i & 1) != 0;
         asked.promise_bits.push_back(is_asked ? static_cast<std::uint32_t>(names.size())
@@ -75,6 +82,12 @@ Reactions::Asked Space::name_invariants(const Description& protocol, const Space
     if (settings.commands.size() > Used::most_commands) {
         invalid("commands", std::to_string(settings.commands.size()),
                 "must be at most " + std::to_string(Used::most_commands));
+    }
+    const auto left = static_cast<std::int64_t>(Used::most_commands - settings.commands.size());
+    if (settings.bounds.elections > left) {
+        invalid("bounds.elections", std::to_string(*settings.bounds.elections),
+                "plus the number of commands must be at most " +
+                    std::to_string(Used::most_commands));
     }
     return asked;
 }
@@ -139,6 +152,32 @@ bool Space::is_copy_too_many(World in_flight, std::uint32_t item) const {
            std::count(in_flight.begin(), in_flight.end(), item) >= *settings_.bounds.copies;
 }
 
+// Both lists are in the same order, so one must be a subsequence of the other.
+bool Space::has_messages_of(World more, World fewer) const {
+    std::size_t next = head_;
+    for (const MessageId message : items(more)) {
+        next += next < fewer.size() && fewer[next] == message;
+    }
+    return next == fewer.size();
+}
+
+bool Space::gains_nothing(World world, const Transition& transition) const {
+    const Step& step = transition.step;
+    if (!is_handled(step)) {
+        return step.kind == StepKind::lose || step.kind == StepKind::drop_at_down;
+    }
+    const Reaction& r = reactions_[transition.reaction];
+    const World in_flight = items(world);
+    const auto is_redundant = [&](MessageId m) {
+        const bool is_full =
+            settings_.network == NetworkKind::duplicating
+                ? std::find(in_flight.begin(), in_flight.end(), m) != in_flight.end()
+                : is_copy_too_many(in_flight, m);
+        return is_full || !goes_out(m, step.node, r.after, world, used(world));
+    };
+    return r.after == r.before && std::all_of(r.sends.begin(), r.sends.end(), is_redundant);
+}
+
 // By content, as numbers depend on which thread was first; on FIFO links by link, and there in the
 // order of sending.
 void Space::sort_items(std::vector<std::uint32_t>& world, std::size_t begin) const {
@@ -160,6 +199,16 @@ void Space::sort_items(std::vector<std::uint32_t>& world, std::size_t begin) con
 
 // --- fingerprints ---
 
+void Space::sum_up_nodes(World world, std::uint64_t base, std::vector<std::uint64_t>& sums) const {
+    sums.assign(hashes_.size(), base);
+    for (const LocalId id : world.first(actors_)) {
+        add_hashes(sums, hashes_.local(id));
+    }
+    if (world[actors_] != 0) {
+        add_hashes(sums, histories_.hashes(world[actors_]));
+    }
+}
+
 void Space::sum_up(World world, std::vector<std::uint64_t>& sums) const {
     const std::size_t count = hashes_.size();
     if (count == 1 && !deadlines_ && settings_.network != NetworkKind::fifo) {  // most spaces
@@ -173,22 +222,11 @@ void Space::sum_up(World world, std::vector<std::uint64_t>& sums) const {
         sums.assign(1, sum + (world[actors_] != 0 ? *histories_.hashes(world[actors_]) : 0));
         return;
     }
-    sums.assign(count, used(world).hash());
-    const auto add = [&](const std::uint64_t* hashes) {
-        for (std::size_t i = 0; i < count; ++i) {
-            sums[i] += hashes[i];
-        }
-    };
-    for (NodeId node = 1; node <= actors_; ++node) {
-        add(hashes_.local(world[node - 1]));
-    }
-    if (world[actors_] != 0) {
-        add(histories_.hashes(world[actors_]));
-    }
+    sum_up_nodes(world, used(world).hash(), sums);
     const auto in_flight = items(world);
     if (settings_.network != NetworkKind::fifo) {
         for (const std::uint32_t item : in_flight) {
-            add(item_hashes(item));
+            add_hashes(sums, item_hashes(item));
         }
         return;
     }

@@ -65,12 +65,14 @@ struct SpaceSettings {
     std::vector<Predicate> always{};
     std::vector<BetweenPredicate> between{};
     std::vector<GivenCommand> commands{};  ///< each at most once
+    std::vector<NodeId> pinned{};          ///< nodes that symmetry must not rename
 };
 
 /// A step that can be taken in a state, and what it leads to.
 struct Transition {
     Step step{};
     std::uint32_t reaction = 0;  ///< of the steps that a node handles
+    bool is_election = false;    ///< it counts towards `Bounds::elections`
     std::uint64_t fingerprint = 0;
     std::uint64_t broken = 0;    ///< a bit for each invariant that the step itself breaks
 };
@@ -81,6 +83,7 @@ struct CutOff {
     bool epoch = false;
     bool messages = false;
     bool copies = false;
+    bool elections = false;
 };
 
 class Space {
@@ -92,6 +95,7 @@ public:
     public:
         CutOff cut_off;
         bool ignores_epoch_bound = false;
+        bool needs_fingerprints = true;  ///< if false, those of transitions may be missing
         /// Makes every state that a step leads to, and its fingerprint from that: what is known without
         /// is tested against it.
         bool takes_no_shortcuts = false;
@@ -101,6 +105,7 @@ public:
     private:
         friend class Space;
         friend class Expansion;
+        friend class QuietSteps;
         Reactions::Memo memo;
         std::vector<std::uint64_t> sums, own;
         std::vector<const std::uint64_t*> added, dropped;
@@ -115,6 +120,11 @@ public:
     void expand(World world, Worker& worker, std::vector<Transition>& out);
     /// Where a step leads; appends the world to `out`.
     void build(World world, const Transition& transition, std::vector<std::uint32_t>& out);
+    /// Whether every message of `fewer` is in flight in `more`, at least as many times. Like the
+    /// next function, it is only for unordered networks without timing.
+    [[nodiscard]] bool has_messages_of(World more, World fewer) const;
+    /// True only if the step changes no node and no link, and puts nothing new in flight.
+    [[nodiscard]] bool gains_nothing(World world, const Transition& transition) const;
     /// The least epoch of nodes and messages that is not 0; 0: there is none.
     [[nodiscard]] Epoch least_epoch(World world) const;
     /// All epochs that are not 0 are greater by so much.
@@ -165,11 +175,17 @@ public:
 private:
     friend class Expansion;
     friend class Successor;
+    friend class QuietSteps;
+    friend class Covering;
 
     static Reactions::Asked name_invariants(const Description& protocol, const SpaceSettings& settings,
                                             std::vector<std::string>& names);
     [[nodiscard]] Used used(World world) const {
         return Used(world[actors_ + 1] | std::uint64_t{world[actors_ + 2]} << 32);
+    }
+    [[nodiscard]] Used used_after(Used before, const Transition& t) const {
+        const Used then = before.after(t.step, settings_.budget);
+        return t.is_election ? then.after_election() : then;
     }
     void set_used(std::uint32_t* world, Used used) const {
         world[actors_ + 1] = static_cast<std::uint32_t>(used.bits());
@@ -210,6 +226,8 @@ private:
         return hash == 0 ? 1 : hash;
     }
     void sum_up(World world, std::vector<std::uint64_t>& sums) const;
+    /// `base` plus the hashes of the nodes and of who has led, for each renaming.
+    void sum_up_nodes(World world, std::uint64_t base, std::vector<std::uint64_t>& sums) const;
 
     Rules& rules_;
     SpaceSettings settings_;

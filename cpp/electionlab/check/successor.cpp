@@ -33,7 +33,7 @@ void Successor::make() {
     } else if (Space::is_handled(step_)) {
         react(space_.reactions_[transition_.reaction]);
     }
-    space_.set_used(&out_[begin_], space_.used(before_).after(step_, space_.settings_.budget));
+    space_.set_used(&out_[begin_], space_.used_after(space_.used(before_), transition_));
     if (!keeps_order_) {
         space_.sort_items(out_, begin_ + space_.head_);
     }

@@ -2,8 +2,10 @@
 // commands were given, and which links are cut now.
 #pragma once
 
+#include <bit>
 #include <cstddef>
 #include <cstdint>
+#include <initializer_list>
 
 #include "electionlab/check/budget.h"
 #include "electionlab/check/step.h"
@@ -54,6 +56,24 @@ public:
     }
     [[nodiscard]] Used with_partition(std::uint32_t number) const { return with(cut, number + 1); }
 
+    /// Elections share the bits of commands. Each one sets a bit, from the highest downwards.
+    [[nodiscard]] bool allows_election(std::int64_t most) const { return elections() < most; }
+    [[nodiscard]] Used after_election() const {
+        const std::uint64_t highest = std::uint64_t{1} << (most_commands - 1);
+        return with(commands, get(commands) | highest >> elections());
+    }
+
+    /// Whether every fault, command and election that `other` has left is also left here.
+    [[nodiscard]] bool is_within(Used other) const {
+        for (const Place place :
+             {crashes, restarts, reboots, lost_disks, losses, duplicates, pauses, partitions}) {
+            if (get(place) > other.get(place)) {
+                return false;
+            }
+        }
+        return (get(commands) & ~other.get(commands)) == 0;
+    }
+
 private:
     struct Place {
         std::uint8_t shift, bits;
@@ -78,6 +98,10 @@ private:
             case StepKind::partition: return {partitions, budget.partitions};
             default: return {crashes, unlimited};
         }
+    }
+    // May count too many once the bound is reached, because the bits of commands can follow.
+    [[nodiscard]] int elections() const {
+        return std::countl_one(get(commands) << (64 - most_commands));
     }
     static constexpr std::uint64_t mask(Place place) { return (std::uint64_t{1} << place.bits) - 1; }
     [[nodiscard]] std::uint64_t get(Place place) const { return bits_ >> place.shift & mask(place); }

@@ -69,7 +69,10 @@ class Bounds:
     Attributes:
         epoch: Highest epoch (term, ballot or view) that a node may reach. In `check_eventually`, if
             the protocol declares its epoch fields, it counts from the lowest epoch still in use.
-        depth: Maximum number of steps in a run.
+        elections: Maximum number of elections in a run. An election starts when a node raises its
+            epoch because a timer fires, or in order to become a candidate.
+        depth: Maximum number of steps in a run. The "full" reduction does not count the steps that
+            it takes at once.
         messages: Maximum number of messages in flight at once.
         copies: Maximum number of identical messages in flight; further copies are ignored. Without
             this bound, repeated heartbeats produce infinitely many states.
@@ -79,6 +82,7 @@ class Bounds:
     """
 
     epoch: int | None = None
+    elections: int | None = None
     depth: int | None = None
     messages: int | None = None
     copies: int | None = None
@@ -150,10 +154,10 @@ class CheckResult:
         levels: The number of new states at each distance from the start.
         exhausted: Whether every state within the bounds was explored.
         bounds_hit: The bounds that cut the search short: "epoch", "depth", "messages", "copies",
-            "states", "seconds", "memory", "runs" or "time" (`Timing.until_ms`). "clock" means that
-            a handler would behave differently at another clock reading. Without `Timing` all clocks
-            stay at 0, and with it only differences between readings are modelled. "draws" means
-            that a handler makes a random choice that is not explored.
+            "elections", "states", "seconds", "memory", "runs" or "time" (`Timing.until_ms`).
+            "clock" means that a handler would behave differently at another clock reading. Without
+            `Timing` all clocks stay at 0, and with it only differences between readings are
+            modelled. "draws" means that a handler makes a random choice that is not explored.
         interrupted: Whether the search was stopped on request.
         by_signal: Whether Ctrl-C stopped it.
         counterexamples: One run for each violated invariant. A breadth-first search finds a
@@ -398,6 +402,23 @@ def _timing(timing: Timing) -> dict[str, Any]:
     return {**dataclasses.asdict(timing), "rates": rates}
 
 
+class _HiddenMessages:
+    """Replaces `CheckedState.messages` in a reduced search, which skips most sets of messages."""
+
+    def __init__(self, reduction: str) -> None:
+        self._reduction = reduction
+
+    def _refuse(self, *_: object) -> Any:
+        raise ValueError(
+            f"reduction={self._reduction!r}: must be 'none' if a predicate reads state.messages"
+        )
+
+    __iter__ = __len__ = __getitem__ = __eq__ = __hash__ = _refuse
+
+    def hide_from(self, ask: Callable[..., bool]) -> Callable[..., bool]:
+        return lambda *states: ask(*((nodes, self, cut) for nodes, _, cut in states))
+
+
 def _explore(
     protocol: Protocol | UserProtocol,
     request: dict[str, Any],
@@ -407,6 +428,12 @@ def _explore(
     eventually: tuple[str, Predicate] | None = None,
     between: list[tuple[str, Any]] | None = None,
 ) -> _core.CheckReport:
+    if request.get("reduction", "none") != "none":
+        hidden = _HiddenMessages(request["reduction"])
+        always, sometimes, between = (
+            [(name, hidden.hide_from(ask)) for name, ask in named]
+            for named in (always, sometimes, between or [])
+        )
     with told(progress) as tell:
         return _core.CheckReport(
             protocol.engine_name if isinstance(protocol, Protocol) else protocol,
@@ -453,6 +480,7 @@ def check(
     initial_leader: int | None = None,
     symmetry: bool = False,
     drop_stale: bool = False,
+    reduction: str = "none",
     search: str = "breadth",
     exact: bool = False,
     runs: int | None = None,
@@ -487,12 +515,18 @@ def check(
         sometimes: What should be reachable, as named functions of a `CheckedState`. Use it to show
             that a check is not vacuous.
         commands: Commands that clients may issue, such as ``[el.command(1, "Propose", value=7)]``.
-            Each is issued at most once, at any moment.
+            Each is issued at most once, at any moment. A command to ``"leader"`` can go to any node
+            that acts as leader.
         initial_leader: Start as if every node had just heard from this leader.
         symmetry: Merge states that differ only in how the nodes are numbered. The protocol must
-            declare that it treats all nodes alike.
+            declare that it treats all nodes alike. The initial leader and the nodes that commands
+            mention keep their numbers.
         drop_stale: Discard messages that can no longer have an effect. This reaches the same node
             states with a much smaller search. The protocol must declare which messages are stale.
+        reduction: Skip orders of events that cannot lead the nodes to anything new: "none",
+            "shortest" or "full". The verdict stays the same. "full" saves the most, while
+            "shortest" still guarantees a shortest run. Both need a breadth-first search without
+            timing, FIFO links or a bound on messages, and predicates cannot read messages.
         search: The search strategy. "breadth" (breadth-first) finds a shortest run. "depth" is
             depth-first. "walks" tries random runs up to the depth bound, 200 steps by default.
             "swarm" runs small randomised depth-first searches in batches of 16, doubling their
@@ -534,6 +568,7 @@ def check(
     request |= {
         "symmetry": truth("symmetry", symmetry),
         "drop_stale": truth("drop_stale", drop_stale),
+        "reduction": reduction,
         "search": search,
         "exact": truth("exact", exact),
         "runs": (1000 if search == "walks" else 128) if runs is None else runs,

@@ -37,7 +37,8 @@ EXITS = (
     "stopped by Ctrl-C before anything was found."
 )
 _FAULTS = "crashes restarts reboots lost_disks losses duplicates pauses partitions one_way"
-_HOW = "network initial_leader symmetry drop_stale search exact runs seed"
+_BOUNDS = "epoch elections depth messages copies states seconds"
+_HOW = "network initial_leader symmetry drop_stale reduction search exact runs seed"
 
 
 def _timing(
@@ -66,9 +67,7 @@ def _timing(
 def check(
     protocol: ProtocolName,
     faults: Annotated[Budget, taken(Budget, _FAULTS)],
-    bounds: Annotated[
-        Bounds, taken(Bounds, "epoch depth messages copies states seconds", memory="memory_bytes")
-    ],
+    bounds: Annotated[Bounds, taken(Bounds, _BOUNDS, memory="memory_bytes")],
     time: Annotated[
         dict[str, Any],
         taken(_timing, "clock_drift", timing_delay="one_way_delay_ms", tick="tick_ms"),

@@ -8,23 +8,13 @@
 #include "electionlab/catalog/catalog.h"
 
 #include "catch_shim.h"
+#include "check/dice.h"
 #include "story.h"
 
 using namespace electionlab;
 using namespace electionlab::check;
 
 namespace {
-
-class Dice {
-public:
-    explicit Dice(std::uint64_t seed) : stream_(random_stream(seed, 1, Purpose::scenario)) {}
-    std::int64_t up_to(std::int64_t most) { return uniform_integer(stream_.word(index_++), 0, most); }
-    bool one_in(std::int64_t many) { return up_to(many - 1) == 0; }
-
-private:
-    RandomStream stream_;
-    std::uint64_t index_ = 0;
-};
 
 // A check with faults and bounds of all kinds, now and then.
 Value any_request(Dice& dice, bool knows_stale) {
@@ -40,6 +30,9 @@ Value any_request(Dice& dice, bool knows_stale) {
     }
     if (dice.one_in(3)) {
         bounds.emplace_back("messages", 2 + dice.up_to(6));
+    }
+    if (dice.one_in(3)) {
+        bounds.emplace_back("elections", 1 + dice.up_to(2));
     }
     const char* const networks[] = {"multiset", "duplicating", "fifo"};
     const std::int64_t network = dice.up_to(2);
