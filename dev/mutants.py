@@ -77,7 +77,8 @@ def read(protocol: str) -> list[Mutant]:
 def _sources_of(protocol: str) -> list[Path]:
     """Its own file, and the rules that share its name, such as raft_variants_rules.h."""
     names = (f"{protocol}.cpp", f"{protocol}_*.cpp", f"{protocol}_*rules.h")
-    return [path for name in names for path in sorted(SOURCES.glob(name))]
+    paths = [path for name in names for path in sorted(SOURCES.glob(name))]
+    return [path for path in paths if protocol != "raft" or not path.name.startswith("raft_log")]
 
 
 def _find(mutant: Mutant, sources: dict[str, str]) -> None:

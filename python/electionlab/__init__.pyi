@@ -58,6 +58,7 @@ from electionlab.cluster.actions import (
     tick,
     when,
 )
+from electionlab.cluster.answers import answers
 from electionlab.cluster.cluster import Cluster, Leader, Metrics, Node, NoLeader
 from electionlab.cluster.network import (
     Delay,
@@ -136,6 +137,7 @@ __all__ = [
     "__version__",
     "acknowledged",
     "acknowledged_share",
+    "answers",
     "at",
     "at_random",
     "cases",

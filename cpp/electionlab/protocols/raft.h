@@ -5,8 +5,9 @@
 // Modelled:    Terms, three roles, votes made durable before they are answered, heartbeats (empty
 //              AppendEntries), the up-to-date rule by last term and then index, retried requests.
 //              Features beyond Figure 2 (PreVote, CheckQuorum, leases, ...) are off by default and
-//              live in raft_variants.h and raft_variants_rules.h.
-// Left out:    Log replication (a log is just a fixed last term and index), membership change.
+//              live in raft_variants.h and raft_variants_rules.h. The rest is in raft_rules.h.
+// Left out:    Log replication (a log is just a fixed last term and index) and membership changes.
+//              raft_log.h adds them to this same election.
 // Deviations:  None known. Retries (5.1) are off by default: a candidate then just times out.
 // Assumptions: Crash faults, a disk that keeps what was written; safety needs no timing at all,
 //              liveness needs broadcast time << election timeout << time between failures (5.6).
@@ -63,6 +64,7 @@ enum class RaftMutation : std::uint8_t {
     prevote_ignores_lower_term, ///< PreVote's messages of older terms are passed over in silence
     precandidate_keeps_leader,  ///< who asks for PreVotes takes its leader for alive once more
     transfer_keeps_lease,       ///< a leader that hands over keeps its lease
+    prevote_without_log_check,  ///< a node grants a PreVote without comparing logs
 };
 
 struct RaftOptions {
@@ -139,11 +141,8 @@ struct RaftOptions {
 
 enum class RaftTimer : std::uint8_t { election, heartbeat, retry, transfer };
 
-/// Raft's election for clusters of up to `MaxNodes` nodes (it only sizes the set of votes).
-template <std::size_t MaxNodes = 64>
-struct Raft {
-    using Options = RaftOptions;
-
+/// The messages and commands of the election.
+struct RaftMessages {
     // --- messages (Figure 2) ---
     struct VoteRequest {
         Term term = 0;   ///< the candidate's term
@@ -198,9 +197,6 @@ struct Raft {
         std::int64_t round = 0;
         EL_FIELDS(RoundHeartbeatReply, term, round)
     };
-    using Message = std::variant<VoteRequest, VoteReply, Heartbeat, HeartbeatReply, PreVoteRequest,
-                                 PreVoteReply, TimeoutNow, TransferVoteRequest, RoundHeartbeat,
-                                 RoundHeartbeatReply>;
 
     // --- what a client asks of the leader ---
     /// Once a hand-over has begun, another target replaces the first, but gets no more time.
@@ -215,76 +211,36 @@ struct Raft {
     struct Read {
         EL_FIELDS(Read)
     };
-    using Command = std::variant<TransferLeadership, CancelTransfer, Read>;
+};
 
-    // --- state (Figure 2) ---
-    /// Persistent state: written to the disk before any message that depends on it leaves.
-    struct Disk {
-        Term current_term = 0;
-        NodeId voted_for = no_node;  ///< the candidate that got this node's vote in current_term
-        LogEnd last_log;
-        EL_FIELDS(Disk, current_term, voted_for, last_log)
-    };
-    /// Volatile state: gone after a crash.
-    struct Memory {
-        Role role = Role::follower;
-        NodeId leader = no_node;
-        NodeSet<MaxNodes> votes;     ///< candidate: who granted its vote in current_term
-        /// Candidate: who answered at all, for retries. Leader with check_quorum: who answered
-        /// since it last looked.
-        NodeSet<MaxNodes> answered;
-        RaftVariantMemory<MaxNodes> more;  ///< of the variants
-        EL_FIELDS(Memory, role, leader, votes, answered, more)
-    };
-    using State = electionlab::State<Raft>;
-    using Context = electionlab::Context<Options>;
-    using Effects = electionlab::Effects<Message>;
-
-    /// A leader has no election timeout; with check_quorum its election timer is the quorum timeout
-    /// (as in etcd).
+/// The rules of the election, as a part of the protocol P. They ask P about its log and its
+/// members; the end of `Raft` below lists the questions.
+template <class P>
+struct RaftElection : RaftMessages {
+    using State = typename P::State;
+    using Context = typename P::Context;
+    using Message = typename P::Message;
+    using Effects = typename P::Effects;
     using Timer = RaftTimer;
 
-    // --- inputs ---
-    static Disk initial_disk(const Options& options, NodeId node);
-    /// The leader's term is the first that nobody has seen before; all have voted for it.
-    static Disk warm_disk(const Options& options, NodeId node, NodeId leader);
     static void on_start(State& s, const Context& ctx, Effects& effects);
     static void on_restart(State& s, const Context& ctx, Effects& effects);
     static void on_timer(State& s, const Context& ctx, Timer timer, Effects& effects);
     static void on_message(State& s, const Context& ctx, NodeId from, const Message& message,
                            Effects& effects);
-    static void on_command(State& s, const Context& ctx, const Command& command, Effects& effects);
-
-    static View view(const State& s, const Context&) {
-        return {s.memory.role, s.memory.leader, s.disk.current_term};
-    }
-    static About about();
-    /// Terms, but for those of logs, which are given and stay.
-    static constexpr bool is_epoch(std::string_view of, std::string_view field) {
-        return of != "LogEnd" && (field == "current_term" || field == "term" || field == "next_term");
-    }
-    static constexpr std::array<Promise<Raft>, 3> invariants();
-
-    /// Nodes differ by their names only, unless they were given different parts.
-    static bool symmetric(const Options& options) {
-        return options.variants.all_alike() && options.logs.empty() && options.terms.empty() &&
-               !options.has(RaftMutation::answers_counted) &&
-               (options.variants.quorum.kind == Quorum::Kind::majority ||
-                options.variants.quorum.kind == Quorum::Kind::at_least);
-    }
-    /// Answers that can do nothing any more: terms never decrease, and who stands takes a new one.
+    /// Whether the message is an answer that can no longer have an effect.
     static bool is_stale(const State& s, const Context& ctx, const Message& message);
+    static constexpr std::array<Promise<P>, 3> invariants();
 
-    /// Why these live nodes can elect nobody; empty when they can.
-    static std::string why_no_leader(const Options& options, std::span<const View> views);
-
-private:
     static void on(State& s, const Context& ctx, NodeId from, const VoteRequest& m, Effects& effects);
     static void on(State& s, const Context& ctx, NodeId from, const VoteReply& m, Effects& effects);
     static void on(State& s, const Context& ctx, NodeId from, const Heartbeat& m, Effects& effects);
     static void on(State& s, const Context& ctx, NodeId from, const HeartbeatReply& m,
                    Effects& effects);
 
+    /// Follows the sender of a heartbeat, unless its term is stale.
+    static bool accepts_leader(State& s, const Context& ctx, NodeId from, const Heartbeat& m,
+                               Effects& effects);
     static bool grants_vote(State& s, const Context& ctx, NodeId from, const VoteRequest& m,
                             Effects& effects);
     /// `told`: by its leader, which hands over (thesis, 3.10).
@@ -294,13 +250,16 @@ private:
     static void send_heartbeats(State& s, const Context& ctx, Effects& effects);
     static void repeat_vote_requests(State& s, const Context& ctx, Effects& effects);
     /// The election timeout begins, at a node that has one.
-    EL_HOT static void await_leader(const Context& ctx, Effects& effects) {
-        if (times_out(ctx)) {
+    EL_HOT static void await_leader(const State& s, const Context& ctx, Effects& effects) {
+        if (times_out(s, ctx)) {
             effects.set_timer(Timer::election, ctx.options.election_timer());
         }
     }
-    EL_HOT static bool times_out(const Context& ctx) {
-        return ctx.options.variants.all_alike() || ctx.options.variants.times_out(ctx.self) ||
+    /// With priorities, even a node that may not run has a timeout. Its target priority must fall,
+    /// or it would vote for nobody.
+    EL_HOT static bool times_out(const State& s, const Context& ctx) {
+        return P::may_stand(s, ctx, ctx.self) ||
+               (!ctx.options.variants.priorities.empty() && P::gives_votes(ctx)) ||
                ctx.options.has(RaftMutation::removed_server_campaigns);
     }
     /// Nobody is asked again.
@@ -318,7 +277,7 @@ private:
         }
         s.memory.role = Role::follower;
         s.memory.leader = leader;
-        await_leader(ctx, effects);
+        await_leader(s, ctx, effects);
         if (ctx.options.variants.minds_leader()) {
             heard_leader(s, ctx, effects);
         }
@@ -367,12 +326,133 @@ private:
     static void ask_voters(const State& s, const Context& ctx, bool all, Effects& effects);
     EL_COLD static void begin_office(State& s, const Context& ctx, Effects& effects);
     EL_COLD static void leave_office(State& s, Effects& effects);
+    static void step_down(State& s, const Context& ctx, Effects& effects);
     static void review_office(State& s, const Context& ctx, Effects& effects);
     static void confirm(State& s, const Context& ctx, Effects& effects);
     EL_COLD static void send_round(State& s, const Context& ctx, Effects& effects);
     static void close_round(State& s, const Context& ctx, Effects& effects);
 };
 
+/// The election alone, for clusters of up to `MaxNodes` nodes (it only sizes the set of votes).
+template <std::size_t MaxNodes = 64>
+struct Raft : RaftMessages {
+    using Options = RaftOptions;
+    using Election = RaftElection<Raft>;
+    using Message = std::variant<VoteRequest, VoteReply, Heartbeat, HeartbeatReply, PreVoteRequest,
+                                 PreVoteReply, TimeoutNow, TransferVoteRequest, RoundHeartbeat,
+                                 RoundHeartbeatReply>;
+    using Command = std::variant<TransferLeadership, CancelTransfer, Read>;
+
+    // --- state (Figure 2) ---
+    /// Persistent state: written to the disk before any message that depends on it leaves.
+    struct Disk {
+        Term current_term = 0;
+        NodeId voted_for = no_node;  ///< the candidate that got this node's vote in current_term
+        LogEnd last_log;
+        EL_FIELDS(Disk, current_term, voted_for, last_log)
+    };
+    /// Volatile state: gone after a crash.
+    struct Memory {
+        Role role = Role::follower;
+        NodeId leader = no_node;
+        NodeSet<MaxNodes> votes;     ///< candidate: who granted its vote in current_term
+        /// Candidate: who answered at all, for retries. Leader with check_quorum: who answered
+        /// since it last looked.
+        NodeSet<MaxNodes> answered;
+        RaftVariantMemory<MaxNodes> more;  ///< of the variants
+        EL_FIELDS(Memory, role, leader, votes, answered, more)
+    };
+    using State = electionlab::State<Raft>;
+    using Context = electionlab::Context<Options>;
+    using Effects = electionlab::Effects<Message>;
+
+    /// A leader has no election timeout; with check_quorum its election timer is the quorum timeout
+    /// (as in etcd).
+    using Timer = RaftTimer;
+
+    // --- inputs ---
+    static Disk initial_disk(const Options& options, NodeId node);
+    /// The leader's term is the first that nobody has seen before; all have voted for it.
+    static Disk warm_disk(const Options& options, NodeId node, NodeId leader);
+    static void on_start(State& s, const Context& ctx, Effects& effects) {
+        Election::on_start(s, ctx, effects);
+    }
+    static void on_restart(State& s, const Context& ctx, Effects& effects) {
+        Election::on_restart(s, ctx, effects);
+    }
+    static void on_timer(State& s, const Context& ctx, Timer timer, Effects& effects) {
+        Election::on_timer(s, ctx, timer, effects);
+    }
+    static void on_message(State& s, const Context& ctx, NodeId from, const Message& message,
+                           Effects& effects) {
+        Election::on_message(s, ctx, from, message, effects);
+    }
+    static void on_command(State& s, const Context& ctx, const Command& command, Effects& effects) {
+        std::visit([&](const auto& asked) { Election::on(s, ctx, asked, effects); }, command);
+    }
+
+    static View view(const State& s, const Context&) {
+        return {s.memory.role, s.memory.leader, s.disk.current_term};
+    }
+    static About about();
+    /// Terms, but for those of logs, which are given and stay.
+    static constexpr bool is_epoch(std::string_view of, std::string_view field) {
+        return of != "LogEnd" && (field == "current_term" || field == "term" || field == "next_term");
+    }
+    static constexpr std::array<Promise<Raft>, 3> invariants();
+
+    /// Nodes differ by their names only, unless they were given different parts.
+    static bool symmetric(const Options& options) {
+        return options.variants.all_alike() && options.logs.empty() && options.terms.empty() &&
+               !options.has(RaftMutation::answers_counted) &&
+               (options.variants.quorum.kind == Quorum::Kind::majority ||
+                options.variants.quorum.kind == Quorum::Kind::at_least);
+    }
+    static bool is_stale(const State& s, const Context& ctx, const Message& message) {
+        return Election::is_stale(s, ctx, message);
+    }
+
+    /// Why these live nodes can elect nobody; empty when they can.
+    static std::string why_no_leader(const Options& options, std::span<const View> views);
+
+    // --- what the election asks; here, logs and members never change ---
+    static const LogEnd& last_log(const State& s) { return s.disk.last_log; }
+    static bool is_quorum(const State&, const Context& ctx, const NodeSet<MaxNodes>& nodes) {
+        return ctx.options.variants.is_quorum(nodes, ctx.members);
+    }
+    /// The 5 in "has 2 of 5 votes".
+    static NodeId electorate(const State&, const Context& ctx) { return ctx.members; }
+    static bool all_vote(const Context& ctx) { return ctx.options.variants.non_voters.empty(); }
+    /// Whether that node's vote counts.
+    static bool may_vote(const State&, const Context& ctx, NodeId node) {
+        return ctx.options.variants.may_vote(node);
+    }
+    /// Whether this node votes when it is asked to.
+    static bool gives_votes(const Context& ctx) { return ctx.options.variants.may_vote(ctx.self); }
+    EL_HOT static bool may_stand(const State&, const Context& ctx, NodeId node) {
+        return ctx.options.variants.all_alike() || ctx.options.variants.may_stand(node);
+    }
+    /// Whether the leader knows all that is committed.
+    static bool may_read(const State&, const Context&) { return true; }
+    /// The answer to a heartbeat, and whether one of the current term can still matter.
+    using FollowerReply = HeartbeatReply;
+    static bool needs_replies(const State&, const Context& ctx) {
+        return ctx.options.variants.check_quorum;
+    }
+    /// Called just before a new leader's first heartbeat.
+    static void on_elected(State&, const Context&, Effects&) {}
+    /// Called when a leader gives way, before its term and role change.
+    static void on_deposed(State&, Effects&) {}
+    static void broadcast(const State&, const Context&, const auto& heartbeat, Effects& effects) {
+        effects.broadcast(heartbeat);
+    }
+    static void hand_over(const State& s, const Context&, Effects& effects) {
+        effects.send(s.memory.more.transfer_to, TimeoutNow{s.disk.current_term});
+    }
+};
+
+extern template struct RaftElection<Raft<64>>;
+extern template struct RaftElection<Raft<10240>>;
 extern template struct Raft<64>;
 extern template struct Raft<10240>;
 

@@ -6,9 +6,8 @@
 
 namespace electionlab {
 
-namespace {
-
-void check_nodes(const std::vector<NodeId>& ids, NodeId nodes, std::string_view name) {
+void RaftVariants::check_nodes(const std::vector<NodeId>& ids, NodeId nodes,
+                               std::string_view name) {
     for (const NodeId id : ids) {
         if (id < 1 || id > nodes || std::ranges::count(ids, id) > 1) {
             invalid(std::string(name), show(to_value(ids)),
@@ -16,8 +15,6 @@ void check_nodes(const std::vector<NodeId>& ids, NodeId nodes, std::string_view 
         }
     }
 }
-
-}  // namespace
 
 void RaftVariants::validate(NodeId nodes, Duration least_timeout) const {
     const std::string all = std::to_string(nodes);

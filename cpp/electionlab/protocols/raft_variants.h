@@ -8,7 +8,7 @@
 //              "Flexible Paxos", OPODIS 2016 (quorums as a value).
 // Modelled:    All of these, each by itself and together; every one is off by default.
 // Left out:    Bringing the target's log up to date before a transfer (logs are fixed), and the
-//              no-op entry that a leader commits before it serves reads.
+//              no-op entry that a leader commits before it serves reads. raft_log.h has both.
 // Clock:       Leases and withheld votes use the monotonic clock, as current implementations do.
 //              hashicorp/raft once used the wall clock.
 // Deviations:  PreVote follows the thesis, so a node that hears from a leader says no. etcd does
@@ -92,6 +92,7 @@ struct RaftVariants {
     }
     /// Throws `InvalidArgument` naming the option.
     void validate(NodeId nodes, Duration least_timeout) const;
+    static void check_nodes(const std::vector<NodeId>& ids, NodeId nodes, std::string_view name);
     /// Finds out whether they are `plain`, which handlers ask at every event.
     void prepare() { plain = all_alike() && !minds_leader(); }
 
@@ -106,13 +107,11 @@ struct RaftVariants {
         return plain || (non_voters.empty() && witnesses.empty() && priorities.empty());
     }
     [[nodiscard]] EL_COLD bool may_stand(NodeId node) const {
-        return all_alike() ||
-               (may_vote(node) && std::ranges::count(witnesses, node) == 0 && priority(node) > 0);
+        return all_alike() || (may_vote(node) && may_lead(node));
     }
-    /// Whether the node has an election timeout. With priorities, one that may not run does too:
-    /// its target must sink, or it would vote for nobody.
-    [[nodiscard]] EL_COLD bool times_out(NodeId node) const {
-        return may_stand(node) || (!priorities.empty() && may_vote(node));
+    /// Whether the node may run for election, provided that it is a voter.
+    [[nodiscard]] bool may_lead(NodeId node) const {
+        return std::ranges::count(witnesses, node) == 0 && priority(node) > 0;
     }
     [[nodiscard]] std::int64_t priority(NodeId node) const {
         return priorities.empty() ? 1 : priorities[node - 1];

@@ -1,58 +1,25 @@
 // The rules of Raft's variants: the members declared in raft.h that go beyond Figure 2. Only
-// raft.cpp includes this file. See raft_variants.h for sources and deviations.
+// raft_rules.h includes this file. See raft_variants.h for sources and deviations.
 #pragma once
 
 #include <algorithm>
-#include <span>
-#include <string>
 #include <utility>
-#include <variant>
 
 #include "electionlab/protocols/raft.h"
 
 namespace electionlab {
 
-template <std::size_t MaxNodes>
-std::string Raft<MaxNodes>::why_no_leader(const Options& options, std::span<const View> views) {
-    NodeSet<MaxNodes> voters;
-    std::size_t live = 0;
-    bool somebody = false;
-    for (NodeId node = 1; node <= views.size(); ++node) {
-        const Role role = views[node - 1].role;
-        if (role != Role::down && role != Role::paused) {
-            ++live;
-            somebody = somebody || options.variants.may_stand(node);
-            if (options.variants.may_vote(node)) {
-                voters.insert(node);
-            }
-        }
-    }
-    const auto members = static_cast<NodeId>(views.size());
-    const std::string up = std::to_string(live) + (live == 1 ? " node is up" : " nodes are up");
-    if (!options.variants.is_quorum(voters, members)) {
-        const NodeId all = options.variants.voters(members);
-        return "no leader is possible: " + up +
-               (options.variants.quorum.kind != Quorum::Kind::majority
-                    ? ", which is not a quorum"
-                    : (all < members ? ", " + std::to_string(voters.size()) + " with a vote" : "") +
-                          ", and a quorum of " + std::to_string(all) + " needs " +
-                          std::to_string(quorum_size(all)));
-    }
-    return somebody ? ""
-                    : "no leader is possible: " + up + ", and none of them may run for election";
-}
-
 // --- withheld votes (thesis, 4.2.3) ---------------------------------------------------------------
 
-template <std::size_t MaxNodes>
-bool Raft<MaxNodes>::hears_leader(const State& s, const Context& ctx) {
+template <class P>
+bool RaftElection<P>::hears_leader(const State& s, const Context& ctx) {
     return s.memory.role == Role::leader ||
            (s.memory.more.withholds && ctx.clock < s.memory.more.withholds_until);
 }
 
 // A newer term does not end it: a lease may depend on the silence that was promised.
-template <std::size_t MaxNodes>
-void Raft<MaxNodes>::heard_leader(State& s, const Context& ctx, Effects& effects) {
+template <class P>
+void RaftElection<P>::heard_leader(State& s, const Context& ctx, Effects& effects) {
     s.memory.more.withholds = true;
     s.memory.more.withholds_until = ctx.clock + ctx.options.election_timeout.min;
     if (ctx.options.variants.stickiness_by_ticks) {
@@ -66,20 +33,20 @@ void Raft<MaxNodes>::heard_leader(State& s, const Context& ctx, Effects& effects
 }
 
 // Only the election timer counts the node's ticks: it tells when the one before the minimum is.
-template <std::size_t MaxNodes>
-void Raft<MaxNodes>::minimum_is_near(State& s, const Context& ctx, Effects& effects) {
+template <class P>
+void RaftElection<P>::minimum_is_near(State& s, const Context& ctx, Effects& effects) {
     effects.note("has not heard from its leader for an election timeout minus one tick");
     s.memory.more.withholds_until = ctx.clock + ctx.options.tick;
-    if (times_out(ctx)) {
+    if (times_out(s, ctx)) {
         effects.set_timer(Timer::election, ctx.options.rest_timer());
     }
 }
 
-template <std::size_t MaxNodes>
-bool Raft<MaxNodes>::accepts_unequal(const State& s, const Context& ctx, NodeId candidate,
-                                     Effects& effects) {
+template <class P>
+bool RaftElection<P>::accepts_unequal(const State& s, const Context& ctx, NodeId candidate,
+                                      Effects& effects) {
     const RaftVariants& variants = ctx.options.variants;
-    if (!variants.may_vote(ctx.self)) {
+    if (!P::gives_votes(ctx)) {
         effects.note("refuses because it is not a voter");
         return false;
     }
@@ -93,16 +60,16 @@ bool Raft<MaxNodes>::accepts_unequal(const State& s, const Context& ctx, NodeId 
 
 // --- priorities (NuRaft) --------------------------------------------------------------------------
 
-template <std::size_t MaxNodes>
-std::int64_t Raft<MaxNodes>::target_priority(const State& s, const Context& ctx) {
+template <class P>
+std::int64_t RaftElection<P>::target_priority(const State& s, const Context& ctx) {
     return s.memory.more.target_priority > 0 ? s.memory.more.target_priority
                                              : ctx.options.variants.top_priority();
 }
 
 // The first timeout after a leader's silence compares with the highest priority of all; each one
 // after it with a target that is lower by a fifth, and by 10 at least.
-template <std::size_t MaxNodes>
-bool Raft<MaxNodes>::waits_for_better(State& s, const Context& ctx, Effects& effects) {
+template <class P>
+bool RaftElection<P>::waits_for_better(State& s, const Context& ctx, Effects& effects) {
     std::int64_t& target = s.memory.more.target_priority;
     if (target == 0) {
         target = ctx.options.variants.top_priority();
@@ -110,21 +77,21 @@ bool Raft<MaxNodes>::waits_for_better(State& s, const Context& ctx, Effects& eff
         target = std::max<std::int64_t>(1, target - std::max<std::int64_t>(10, target / 5));
     }
     const std::int64_t own = ctx.options.variants.priority(ctx.self);
-    if (own >= target && ctx.options.variants.may_stand(ctx.self)) {
+    if (own >= target && P::may_stand(s, ctx, ctx.self)) {
         return false;
     }
     if (own < target) {
         effects.note("does not run for election because its priority {} is below {}", own, target);
     }
     s.memory.leader = no_node;
-    await_leader(ctx, effects);
+    await_leader(s, ctx, effects);
     return true;
 }
 
 // --- PreVote (thesis, 9.6) ------------------------------------------------------------------------
 
-template <std::size_t MaxNodes>
-void Raft<MaxNodes>::ask_who_would_vote(State& s, const Context& ctx, Effects& effects) {
+template <class P>
+void RaftElection<P>::ask_who_would_vote(State& s, const Context& ctx, Effects& effects) {
     effects.note("has not heard from a leader in time, so it asks who would vote for it");
     if (s.memory.role == Role::candidate) {
         effects.cancel_timer(Timer::retry);
@@ -140,26 +107,26 @@ void Raft<MaxNodes>::ask_who_would_vote(State& s, const Context& ctx, Effects& e
     s.memory.votes.insert(ctx.self);
     s.memory.answered.clear();
     s.memory.answered.insert(ctx.self);
-    if (ctx.options.variants.is_quorum(s.memory.votes, ctx.members)) {
+    if (P::is_quorum(s, ctx, s.memory.votes)) {
         return stand_for_election(s, ctx, effects);
     }
-    await_leader(ctx, effects);
+    await_leader(s, ctx, effects);
     ask_voters(s, ctx, true, effects);
     if (ctx.options.retry_interval.ns > 0) {
         effects.set_timer(Timer::retry, TimerSpec::fixed(ctx.options.retry_interval));
     }
 }
 
-template <std::size_t MaxNodes>
-void Raft<MaxNodes>::stop_asking(State& s, Effects& effects) {
+template <class P>
+void RaftElection<P>::stop_asking(State& s, Effects& effects) {
     s.memory.more.polling = false;
     effects.cancel_timer(Timer::retry);
 }
 
 // Nothing is promised: neither term nor vote changes, and no timer starts anew.
-template <std::size_t MaxNodes>
-void Raft<MaxNodes>::on(State& s, const Context& ctx, NodeId from, const PreVoteRequest& m,
-                        Effects& effects) {
+template <class P>
+void RaftElection<P>::on(State& s, const Context& ctx, NodeId from, const PreVoteRequest& m,
+                         Effects& effects) {
     if (m.next_term < s.disk.current_term &&
         ctx.options.has(RaftMutation::prevote_ignores_lower_term)) {
         return effects.note("ignores a PreVote request for the stale term {}", m.next_term);
@@ -171,7 +138,8 @@ void Raft<MaxNodes>::on(State& s, const Context& ctx, NodeId from, const PreVote
         effects.note("would not vote for node {} because there is still a leader", from);
     } else if (m.next_term < s.disk.current_term || voted_for_another) {
         effects.note("would not vote for node {} in term {}", from, m.next_term);
-    } else if (!ctx.options.up_to_date(m.last_log, s.disk.last_log)) {
+    } else if (!ctx.options.up_to_date(m.last_log, P::last_log(s)) &&
+               !ctx.options.has(RaftMutation::prevote_without_log_check)) {
         effects.note("would not vote for node {}, whose log is behind its own", from);
     } else if (accepts(s, ctx, from, effects)) {
         granted = true;
@@ -180,9 +148,9 @@ void Raft<MaxNodes>::on(State& s, const Context& ctx, NodeId from, const PreVote
     effects.send(from, PreVoteReply{s.disk.current_term, m.next_term, granted});
 }
 
-template <std::size_t MaxNodes>
-void Raft<MaxNodes>::on(State& s, const Context& ctx, NodeId from, const PreVoteReply& m,
-                        Effects& effects) {
+template <class P>
+void RaftElection<P>::on(State& s, const Context& ctx, NodeId from, const PreVoteReply& m,
+                         Effects& effects) {
     if (!s.memory.more.polling || m.next_term != s.disk.current_term + 1) {
         return;
     }
@@ -194,40 +162,40 @@ void Raft<MaxNodes>::on(State& s, const Context& ctx, NodeId from, const PreVote
         return;
     }
     s.memory.votes.insert(from);
-    if (ctx.options.variants.is_quorum(s.memory.votes, ctx.members)) {
+    if (P::is_quorum(s, ctx, s.memory.votes)) {
         effects.note("learns that {} of {} would vote for it, so it runs for election",
-                     static_cast<std::int64_t>(s.memory.votes.size()), ctx.members);
+                     static_cast<std::int64_t>(s.memory.votes.size()), P::electorate(s, ctx));
         stand_for_election(s, ctx, effects);
     }
 }
 
 // The request of the moment, to all voters or to those that have not answered.
-template <std::size_t MaxNodes>
-void Raft<MaxNodes>::ask_voters(const State& s, const Context& ctx, bool all, Effects& effects) {
+template <class P>
+void RaftElection<P>::ask_voters(const State& s, const Context& ctx, bool all, Effects& effects) {
     const auto ask = [&](const auto& request) {
-        if (all && ctx.options.variants.non_voters.empty()) {
+        if (all && P::all_vote(ctx)) {
             return effects.broadcast(request);
         }
         for (NodeId node = 1; node <= ctx.members; ++node) {
-            if (!s.memory.answered.contains(node) && ctx.options.variants.may_vote(node)) {
+            if (!s.memory.answered.contains(node) && P::may_vote(s, ctx, node)) {
                 effects.send(node, request);
             }
         }
     };
     if (s.memory.more.polling) {
-        ask(PreVoteRequest{s.disk.current_term + 1, s.disk.last_log});
+        ask(PreVoteRequest{s.disk.current_term + 1, P::last_log(s)});
     } else if (s.memory.more.transferred) {
-        ask(TransferVoteRequest{s.disk.current_term, s.disk.last_log});
+        ask(TransferVoteRequest{s.disk.current_term, P::last_log(s)});
     } else {
-        ask(VoteRequest{s.disk.current_term, s.disk.last_log});
+        ask(VoteRequest{s.disk.current_term, P::last_log(s)});
     }
 }
 
 // --- the leader in office: CheckQuorum (thesis, 6.2) and leadership transfer (3.10) ---------------
 
-template <std::size_t MaxNodes>
-void Raft<MaxNodes>::begin_office(State& s, const Context& ctx, Effects& effects) {
-    RaftVariantMemory<MaxNodes>& more = s.memory.more;
+template <class P>
+void RaftElection<P>::begin_office(State& s, const Context& ctx, Effects& effects) {
+    auto& more = s.memory.more;
     more.rounds = {};
     more.leased = more.lease_given_up = false;
     if (ctx.options.variants.check_quorum) {
@@ -237,9 +205,10 @@ void Raft<MaxNodes>::begin_office(State& s, const Context& ctx, Effects& effects
     }
 }
 
-template <std::size_t MaxNodes>
-void Raft<MaxNodes>::leave_office(State& s, Effects& effects) {
-    RaftVariantMemory<MaxNodes>& more = s.memory.more;
+template <class P>
+void RaftElection<P>::leave_office(State& s, Effects& effects) {
+    auto& more = s.memory.more;
+    P::on_deposed(s, effects);
     end_transfer(s, effects);
     more.leased = false;
     more.rounds = {};
@@ -251,39 +220,39 @@ void Raft<MaxNodes>::leave_office(State& s, Effects& effects) {
     }
 }
 
-template <std::size_t MaxNodes>
-void Raft<MaxNodes>::heard_follower(State& s, const Context& ctx, NodeId from) {
-    if (s.memory.role == Role::leader && ctx.options.variants.may_vote(from)) {
+template <class P>
+void RaftElection<P>::heard_follower(State& s, const Context& ctx, NodeId from) {
+    if (s.memory.role == Role::leader && P::may_vote(s, ctx, from)) {
         s.memory.answered.insert(from);
     }
 }
 
+// The leader becomes a follower in its own term.
+template <class P>
+void RaftElection<P>::step_down(State& s, const Context& ctx, Effects& effects) {
+    effects.cancel_timer(Timer::heartbeat);
+    leave_office(s, effects);
+    s.memory.role = Role::follower;
+    s.memory.leader = no_node;
+    await_leader(s, ctx, effects);
+}
+
 // A quorum timeout is over.
-template <std::size_t MaxNodes>
-void Raft<MaxNodes>::review_office(State& s, const Context& ctx, Effects& effects) {
-    if (!ctx.options.variants.is_quorum(s.memory.answered, ctx.members)) {
+template <class P>
+void RaftElection<P>::review_office(State& s, const Context& ctx, Effects& effects) {
+    if (!P::is_quorum(s, ctx, s.memory.answered)) {
         effects.note("steps down because no quorum has answered within the quorum timeout");
-        effects.cancel_timer(Timer::heartbeat);
-        leave_office(s, effects);
-        s.memory.role = Role::follower;
-        s.memory.leader = no_node;
-        return await_leader(ctx, effects);
+        return step_down(s, ctx, effects);
     }
     s.memory.answered.clear();
     s.memory.answered.insert(ctx.self);
     effects.set_timer(Timer::election, ctx.options.quorum_timer());
 }
 
-template <std::size_t MaxNodes>
-void Raft<MaxNodes>::on_command(State& s, const Context& ctx, const Command& command,
-                                Effects& effects) {
-    std::visit([&](const auto& asked) { on(s, ctx, asked, effects); }, command);
-}
-
-template <std::size_t MaxNodes>
-void Raft<MaxNodes>::on(State& s, const Context& ctx, const TransferLeadership& asked,
-                        Effects& effects) {
-    RaftVariantMemory<MaxNodes>& more = s.memory.more;
+template <class P>
+void RaftElection<P>::on(State& s, const Context& ctx, const TransferLeadership& asked,
+                         Effects& effects) {
+    auto& more = s.memory.more;
     if (s.memory.role != Role::leader) {
         return effects.note("cannot hand over because it is not the leader");
     }
@@ -291,7 +260,7 @@ void Raft<MaxNodes>::on(State& s, const Context& ctx, const TransferLeadership& 
         return on(s, ctx, CancelTransfer{}, effects);
     }
     if (asked.to < 1 || asked.to > ctx.members ||
-        !ctx.options.variants.may_stand(asked.to)) {
+        !P::may_stand(s, ctx, asked.to)) {
         return effects.note("cannot hand over to node {}", asked.to);
     }
     if (more.transfer_to == asked.to) {
@@ -306,11 +275,11 @@ void Raft<MaxNodes>::on(State& s, const Context& ctx, const TransferLeadership& 
         more.lease_given_up = true;  // for all of this term: the target may be told late
         more.leased = false;
     }
-    effects.send(asked.to, TimeoutNow{s.disk.current_term});
+    P::hand_over(s, ctx, effects);
 }
 
-template <std::size_t MaxNodes>
-void Raft<MaxNodes>::on(State& s, const Context&, const CancelTransfer&, Effects& effects) {
+template <class P>
+void RaftElection<P>::on(State& s, const Context&, const CancelTransfer&, Effects& effects) {
     if (s.memory.more.transfer_to == no_node) {
         return effects.note("has no handover to cancel");
     }
@@ -318,19 +287,19 @@ void Raft<MaxNodes>::on(State& s, const Context&, const CancelTransfer&, Effects
     end_transfer(s, effects);
 }
 
-template <std::size_t MaxNodes>
-void Raft<MaxNodes>::end_transfer(State& s, Effects& effects) {
+template <class P>
+void RaftElection<P>::end_transfer(State& s, Effects& effects) {
     if (s.memory.more.transfer_to != no_node) {
         s.memory.more.transfer_to = no_node;
         effects.cancel_timer(Timer::transfer);
     }
 }
 
-template <std::size_t MaxNodes>
-void Raft<MaxNodes>::on(State& s, const Context& ctx, NodeId from, const TimeoutNow& m,
-                        Effects& effects) {
+template <class P>
+void RaftElection<P>::on(State& s, const Context& ctx, NodeId from, const TimeoutNow& m,
+                         Effects& effects) {
     if (m.term < s.disk.current_term || s.memory.role == Role::leader ||
-        !ctx.options.variants.may_stand(ctx.self)) {
+        !P::may_stand(s, ctx, ctx.self)) {
         return effects.note("does not take over from node {}", from);
     }
     effects.note("runs for election to take over from node {}", from);
@@ -341,19 +310,19 @@ void Raft<MaxNodes>::on(State& s, const Context& ctx, NodeId from, const Timeout
 }
 
 // Neither a leader that is heard nor a priority stands against it: the leader wants it so.
-template <std::size_t MaxNodes>
-void Raft<MaxNodes>::on(State& s, const Context& ctx, NodeId from, const TransferVoteRequest& m,
-                        Effects& effects) {
-    const bool granted = ctx.options.variants.may_vote(ctx.self) &&
+template <class P>
+void RaftElection<P>::on(State& s, const Context& ctx, NodeId from, const TransferVoteRequest& m,
+                         Effects& effects) {
+    const bool granted = P::gives_votes(ctx) &&
                          grants_vote(s, ctx, from, VoteRequest{m.term, m.last_log}, effects);
     effects.send(from, VoteReply{s.disk.current_term, granted});
 }
 
 // --- reads (thesis, 6.4 and 6.4.1) ----------------------------------------------------------------
 
-template <std::size_t MaxNodes>
-void Raft<MaxNodes>::on(State& s, const Context& ctx, const Read&, Effects& effects) {
-    RaftVariantMemory<MaxNodes>& more = s.memory.more;
+template <class P>
+void RaftElection<P>::on(State& s, const Context& ctx, const Read&, Effects& effects) {
+    auto& more = s.memory.more;
     if (s.memory.role != Role::leader || more.transfer_to != no_node) {
         effects.note(s.memory.role == Role::leader
                          ? "refuses the read because it is handing over"
@@ -361,7 +330,7 @@ void Raft<MaxNodes>::on(State& s, const Context& ctx, const Read&, Effects& effe
         ++more.reads.refused;
         return;
     }
-    if (ctx.options.variants.reads == ReadPolicy::unchecked) {
+    if (ctx.options.variants.reads == ReadPolicy::unchecked && P::may_read(s, ctx)) {
         effects.note("answers the read in term {} without checking that it still leads",
                      s.disk.current_term);
         ++more.reads.answered;
@@ -375,9 +344,9 @@ void Raft<MaxNodes>::on(State& s, const Context& ctx, const Read&, Effects& effe
 }
 
 // A round that was sent before the read was asked tells nothing about the moment of the read.
-template <std::size_t MaxNodes>
-void Raft<MaxNodes>::confirm(State& s, const Context& ctx, Effects& effects) {
-    RaftVariantMemory<MaxNodes>& more = s.memory.more;
+template <class P>
+void RaftElection<P>::confirm(State& s, const Context& ctx, Effects& effects) {
+    auto& more = s.memory.more;
     if (more.rounds.open != 0) {
         effects.note("delays the read until the next round of heartbeats");
         ++more.reads.queued;
@@ -388,11 +357,11 @@ void Raft<MaxNodes>::confirm(State& s, const Context& ctx, Effects& effects) {
     send_round(s, ctx, effects);
 }
 
-template <std::size_t MaxNodes>
-void Raft<MaxNodes>::send_round(State& s, const Context& ctx, Effects& effects) {
+template <class P>
+void RaftElection<P>::send_round(State& s, const Context& ctx, Effects& effects) {
     auto& rounds = s.memory.more.rounds;
     ++rounds.sent;
-    effects.broadcast(RoundHeartbeat{s.disk.current_term, rounds.sent});
+    P::broadcast(s, ctx, RoundHeartbeat{s.disk.current_term, rounds.sent}, effects);
     if (rounds.open == 0) {
         rounds.open = rounds.sent;
         rounds.opened = ctx.clock;
@@ -403,10 +372,10 @@ void Raft<MaxNodes>::send_round(State& s, const Context& ctx, Effects& effects) 
 }
 
 // If a quorum has acknowledged the open round, nobody else was elected before it was sent.
-template <std::size_t MaxNodes>
-void Raft<MaxNodes>::close_round(State& s, const Context& ctx, Effects& effects) {
-    RaftVariantMemory<MaxNodes>& more = s.memory.more;
-    if (!ctx.options.variants.is_quorum(more.rounds.acknowledged, ctx.members)) {
+template <class P>
+void RaftElection<P>::close_round(State& s, const Context& ctx, Effects& effects) {
+    auto& more = s.memory.more;
+    if (!P::is_quorum(s, ctx, more.rounds.acknowledged) || !P::may_read(s, ctx)) {
         return;
     }
     more.rounds.open = 0;
@@ -426,9 +395,9 @@ void Raft<MaxNodes>::close_round(State& s, const Context& ctx, Effects& effects)
     }
 }
 
-template <std::size_t MaxNodes>
-void Raft<MaxNodes>::on(State& s, const Context& ctx, NodeId from, const RoundHeartbeat& m,
-                        Effects& effects) {
+template <class P>
+void RaftElection<P>::on(State& s, const Context& ctx, NodeId from, const RoundHeartbeat& m,
+                         Effects& effects) {
     if (m.term < s.disk.current_term) {
         effects.note("rejects a leader with the stale term {}", m.term);
         // The sender may lead again by now, and it numbers the rounds of each term from 1.
@@ -438,12 +407,12 @@ void Raft<MaxNodes>::on(State& s, const Context& ctx, NodeId from, const RoundHe
     effects.send(from, RoundHeartbeatReply{s.disk.current_term, m.round});
 }
 
-template <std::size_t MaxNodes>
-void Raft<MaxNodes>::on(State& s, const Context& ctx, NodeId from, const RoundHeartbeatReply& m,
-                        Effects& effects) {
+template <class P>
+void RaftElection<P>::on(State& s, const Context& ctx, NodeId from, const RoundHeartbeatReply& m,
+                         Effects& effects) {
     auto& rounds = s.memory.more.rounds;
     if (s.memory.role != Role::leader || m.term != s.disk.current_term ||
-        !ctx.options.variants.may_vote(from)) {
+        !P::may_vote(s, ctx, from)) {
         return;
     }
     if (ctx.options.variants.check_quorum) {
