@@ -73,6 +73,7 @@ from electionlab.cluster.network import (
     normal,
     pareto,
 )
+from electionlab.cluster.outcomes import LogEntry
 from electionlab.cluster.presets import Preset, presets
 from electionlab.cluster.protocols import *  # noqa: F403  (one class for each protocol of the engine)
 from electionlab.cluster.quorums import Quorum
@@ -109,6 +110,7 @@ __all__ = [
     "Grade",
     "Leader",
     "Link",
+    "LogEntry",
     "Machine",
     "Matrix",
     "Message",

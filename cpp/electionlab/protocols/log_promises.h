@@ -91,7 +91,9 @@ public:
         if (was_writing) {
             // A leader that is a quorum by itself commits before its write is complete. Its
             // messages wait for the write, so nobody has heard of that commit.
-            witness.committed.truncate(P::log(s).entries.last_index());
+            auto& committed = witness.committed;
+            committed.truncate(committed.last_where(
+                [&](std::int64_t i) { return P::log(s).entries.starts_with(committed, i); }));
         }
         s.memory.witness = std::move(witness);
     }

@@ -6,8 +6,8 @@
 //              47(3), 2015.
 // Modelled:    A distinguished proposer that runs phase 1 once and then phase 2 for each slot;
 //              values found in phase 1 are proposed again, gaps are filled with no-ops; heartbeats;
-//              random or ranked patience; stepping down for a higher ballot; lost requests are
-//              sent again.
+//              random or ranked patience; stepping down for a higher ballot; lost requests and
+//              replies are sent again.
 // Left out:    Clients, snapshots, leases of the leader, membership change.
 // Deviations:  Section 3 leaves failure detection open, so heartbeats and timeouts follow common
 //              practice. A promise reports the whole log, and a new leader proposes all of it
@@ -28,6 +28,7 @@
 
 #include "electionlab/node/protocol.h"
 #include "electionlab/protocols/ballot.h"
+#include "electionlab/protocols/log_promises.h"
 
 namespace electionlab {
 
@@ -136,14 +137,24 @@ struct MultiPaxos {
         Value value;
         EL_FIELDS(Vote, slot, ballot, value)
     };
+    /// A slot without its ballot. Proposing the same value again does not change this entry.
+    struct Entry {
+        bool hole = false;  ///< nothing has been accepted in this slot yet
+        Value value;
+        [[nodiscard]] std::string label() const {
+            return hole ? "" : value ? std::to_string(*value) : "no-op";
+        }
+        EL_FIELDS(Entry, hole, value)
+    };
     /// The acceptor's: written to the disk before any answer leaves.
     struct Disk {
         Ballot promised;
         std::vector<Accepted> accepted;  ///< slot 1 first
-        // No rule reads these two; "one value per slot" does.
+        // Only the safety checks read the remaining fields.
         std::vector<Vote> history;          ///< all that it ever accepted, ordered by slot
         std::vector<std::int64_t> changed;  ///< the slots whose value was replaced, in order
-        EL_FIELDS(Disk, promised, accepted, history, changed)
+        Log<Entry> entries;                 ///< `accepted` without the ballots
+        EL_FIELDS(Disk, promised, accepted, history, changed, entries)
     };
     struct Memory {
         Role role = Role::follower;
@@ -153,7 +164,8 @@ struct MultiPaxos {
         Nodes promises;                  ///< candidate: who promised its ballot
         std::vector<Accepted> reported;  ///< candidate: the highest of each slot in those promises
         std::vector<Nodes> acceptors;    ///< leader: who accepted each slot under its ballot
-        EL_FIELDS(Memory, role, leader, chosen, round_seen, promises, reported, acceptors)
+        Witness<Entry, Ballot> witness;
+        EL_FIELDS(Memory, role, leader, chosen, round_seen, promises, reported, acceptors, witness)
     };
     using State = electionlab::State<MultiPaxos>;
     using Context = electionlab::Context<Options>;
@@ -179,6 +191,14 @@ struct MultiPaxos {
     }
     static constexpr std::array<electionlab::Promise<MultiPaxos>, 2> invariants();
     static std::vector<Property<MultiPaxos>> properties();
+
+    // --- the log, as its promises see it ---
+    using Logs = LogPromises<MultiPaxos>;
+    static LogView<Entry, Ballot> log(const State& s) {
+        return {s.disk.entries, s.disk.promised, s.memory.chosen};
+    }
+    static Epoch term_at(const State& s, std::int64_t slot);
+    static bool logs_match(const State& a, const State& b);
 
 private:
     static void on(State& s, const Context& ctx, NodeId from, const Prepare& m, Effects& effects);

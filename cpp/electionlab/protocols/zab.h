@@ -13,8 +13,8 @@
 //              back-off of repeated notifications, late joiners that find the ensemble, the epoch
 //              agreed on by FOLLOWERINFO, LEADERINFO and ACKEPOCH with both epochs on the disk,
 //              NEWLEADER, ACK, UPTODATE, pings twice a tick, initLimit and syncLimit in ticks.
-// Left out:    The broadcast phase (a node's history is its last zxid, given), observers, changes
-//              of the ensemble, weights.
+//              zab_log.cpp has synchronisation by DIFF, TRUNC or SNAP, and the broadcast phase.
+// Left out:    Compaction, observers, changes of the ensemble, weights.
 // Deviations:  ZooKeeper uses TCP connections, but here a link may lose, duplicate or reorder
 //              individual messages. Each message therefore carries its epoch, a leader resends each
 //              step to a learner that is silent for a tick, and a sender's vote only grows within a
@@ -24,8 +24,8 @@
 //              in a power failure, unless it gets the command CloseConnections just before. A node
 //              that restarts closes its old connections.
 //              A node counts its own vote directly instead of sending itself a message. NEWLEADER
-//              carries the leader's last zxid in place of DIFF, TRUNC or SNAP. The leader counts
-//              its connection timeouts in its own ticks.
+//              includes the DIFF, TRUNC or SNAP, and a follower writes all of it at once. Pings
+//              repeat the commit index. The leader counts its timeouts in its own ticks.
 // Assumptions: Crash faults, a disk that keeps what was written; safety needs no timing at all.
 // Cost:        With all n starting at once, (n-1)(2n-1) to n(n-1)(n+1)/2 notifications; then 7(n-1)
 //              messages of discovery and synchronisation.
@@ -41,6 +41,7 @@
 
 #include "electionlab/node/mutations.h"
 #include "electionlab/node/protocol.h"
+#include "electionlab/protocols/log_promises.h"
 
 namespace electionlab {
 
@@ -143,6 +144,17 @@ struct Zab {
     /// How far a learner has come with its leader, on either side.
     enum class Stage : std::uint8_t { connecting, discovered, synchronised, broadcast, gone };
 
+    /// How a follower gets the leader's history: by appending to its own, by truncating its own
+    /// first, or by replacing it.
+    enum class Sync : std::uint8_t { diff, trunc, snap };
+
+    struct Transaction {
+        Zxid zxid;
+        std::int64_t value = 0;
+        [[nodiscard]] std::string label() const { return std::to_string(value); }
+        EL_FIELDS(Transaction, zxid, value)
+    };
+
     // --- messages of the election ---
     /// "I vote for", or from a node that is not looking: "we have".
     struct Notification {
@@ -174,28 +186,51 @@ struct Zab {
     struct NewLeader {
         Epoch epoch = 0;
         Zxid zxid;
-        EL_FIELDS(NewLeader, epoch, zxid)
+        Sync sync = Sync::diff;
+        std::int64_t keep = 0;                    ///< how many transactions the follower keeps
+        std::vector<Transaction> transactions{};  ///< those that follow them
+        EL_FIELDS(NewLeader, epoch, zxid, sync, keep, transactions)
     };
     struct Ack {
         Epoch epoch = 0;
-        EL_FIELDS(Ack, epoch)
+        std::int64_t held = 0;  ///< the length of the follower's history
+        EL_FIELDS(Ack, epoch, held)
     };
     /// "A quorum has it: begin."
     struct UpToDate {
         Epoch epoch = 0;
-        EL_FIELDS(UpToDate, epoch)
+        std::int64_t committed = 0;
+        EL_FIELDS(UpToDate, epoch, committed)
     };
     /// From a leader, and back.
     struct Ping {
         Epoch epoch = 0;
-        EL_FIELDS(Ping, epoch)
+        std::int64_t committed = 0;
+        EL_FIELDS(Ping, epoch, committed)
     };
     /// The connection is closed, or there is none to be had.
     struct Closed {
         EL_FIELDS(Closed)
     };
+    // --- messages of the broadcast phase ---
+    struct Proposal {
+        Epoch epoch = 0;
+        std::int64_t after = 0;  ///< how many transactions precede these
+        std::vector<Transaction> transactions;
+        EL_FIELDS(Proposal, epoch, after, transactions)
+    };
+    struct AckProposal {
+        Epoch epoch = 0;
+        std::int64_t held = 0;
+        EL_FIELDS(AckProposal, epoch, held)
+    };
+    struct Commit {
+        Epoch epoch = 0;
+        std::int64_t committed = 0;
+        EL_FIELDS(Commit, epoch, committed)
+    };
     using Message = std::variant<Notification, FollowerInfo, LeaderInfo, AckEpoch, NewLeader, Ack,
-                                 UpToDate, Ping, Closed>;
+                                 UpToDate, Ping, Closed, Proposal, AckProposal, Commit>;
 
     // --- commands ---
     /// What the system does for a process that is killed: its connections are closed, and all who
@@ -203,14 +238,20 @@ struct Zab {
     struct CloseConnections {
         EL_FIELDS(CloseConnections)
     };
-    using Command = std::variant<CloseConnections>;
+    /// A client asks the leader to broadcast a value.
+    struct Propose {
+        std::int64_t value = 0;
+        EL_FIELDS(Propose, value)
+    };
+    using Command = std::variant<CloseConnections, Propose>;
 
     // --- state ---
     struct Disk {
         Epoch accepted_epoch = 0;  ///< of the last LEADERINFO that was accepted
         Epoch current_epoch = 0;   ///< of the last NEWLEADER that was accepted
         Zxid last_zxid;
-        EL_FIELDS(Disk, accepted_epoch, current_epoch, last_zxid)
+        Log<Transaction> history{};
+        EL_FIELDS(Disk, accepted_epoch, current_epoch, last_zxid, history)
     };
     struct Ballot {
         NodeId node = no_node;
@@ -258,7 +299,9 @@ struct Zab {
         bool accepted = false;            ///< its ACKEPOCH counts
         bool acknowledged = false;        ///< its ACK counts
         bool waited = false;              ///< a tick has begun since it was last told something
-        EL_FIELDS(Learner, node, stage, deadline, accepted, acknowledged, waited)
+        std::int64_t held = 0;            ///< how many transactions it has acknowledged
+        Zxid zxid{};                      ///< the end of its history before synchronisation
+        EL_FIELDS(Learner, node, stage, deadline, accepted, acknowledged, waited, held, zxid)
     };
     enum class Phase : std::uint8_t { election, discovery, acceptance, synchronisation, broadcast };
     struct Memory {
@@ -281,8 +324,11 @@ struct Zab {
         std::vector<Learner> learners;
         std::int64_t tick = 0;
         bool half = false;
+        std::int64_t committed = 0;     ///< how many transactions it knows to be committed
+        Witness<Transaction> witness;
         EL_FIELDS(Memory, peer, round, proposal, votes, ensemble, finalizing, repeated, decided,
-                  decided_round, epoch, stage, refusals, accepted, phase, learners, tick, half)
+                  decided_round, epoch, stage, refusals, accepted, phase, learners, tick, half,
+                  committed, witness)
     };
     using State = electionlab::State<Zab>;
     using Context = electionlab::Context<Options>;
@@ -306,6 +352,15 @@ struct Zab {
     static constexpr std::array<Promise<Zab>, 3> invariants();
     static std::vector<Property<Zab>> properties();
 
+    // --- the log, as its promises see it ---
+    using Logs = LogPromises<Zab>;
+    static LogView<Transaction> log(const State& s) {
+        return {s.disk.history, s.disk.current_epoch, s.memory.committed};
+    }
+    static Epoch term_at(const State& s, std::int64_t index) {
+        return s.disk.history.at(index).zxid.epoch;
+    }
+
 private:
     static void on(State& s, const Context& ctx, NodeId from, const Notification& m, Effects& effects);
     static void on(State& s, const Context& ctx, NodeId from, const FollowerInfo& m, Effects& effects);
@@ -316,6 +371,10 @@ private:
     static void on(State& s, const Context& ctx, NodeId from, const UpToDate& m, Effects& effects);
     static void on(State& s, const Context& ctx, NodeId from, const Ping& m, Effects& effects);
     static void on(State& s, const Context& ctx, NodeId from, const Closed& m, Effects& effects);
+    static void on(State& s, const Context& ctx, NodeId from, const Proposal& m, Effects& effects);
+    static void on(State& s, const Context& ctx, NodeId from, const AckProposal& m,
+                   Effects& effects);
+    static void on(State& s, const Context& ctx, NodeId from, const Commit& m, Effects& effects);
 
     // FastLeaderElection
     static void look(State& s, const Context& ctx, Effects& effects);
@@ -342,6 +401,12 @@ private:
     static void next_step(const State& s, Learner& l, Effects& effects);
     static void half_tick(State& s, const Context& ctx, Effects& effects);
     static void close_silent(State& s, Effects& effects);
+    // the history (zab_log.cpp)
+    static NewLeader synchronisation(const State& s, const Learner& l);
+    static void synchronise(State& s, const NewLeader& m, Effects& effects);
+    static void propose(State& s, const Context& ctx, std::int64_t value, Effects& effects);
+    static void commit(State& s, const Context& ctx, Effects& effects);
+    static void learn(State& s, std::int64_t committed);
 };
 
 namespace detail {

@@ -234,8 +234,10 @@ TEST_CASE(
     CHECK(node.state.memory.chosen == 1);
     node.receive(3, P::Accept{{2, 3}, 2, 8});
     node.receive(3, P::Heartbeat{{2, 3}, 3, 2});
-    CHECK(node.effects.sends().empty());
+    CHECK(only(node, 3, P::AcceptReply{{2, 3}, 3}));  // the leader still waits for this slot
     CHECK(node.state.memory.chosen == 2);
+    node.receive(3, P::Heartbeat{{2, 3}, 3, 3});
+    CHECK(node.effects.sends().empty());
 
     PaxosNode first = leader();
     first.command(P::Propose{5});
@@ -346,20 +348,16 @@ TEST_CASE("multi_paxos: 'one value per slot' reads what acceptors ever accepted"
     const auto holds = [](const std::vector<State<P>>& states) {
         const std::vector<View> views(states.size());
         const MultiPaxosOptions options;
-        return P::properties()[0].holds(AllNodes<P>(options, {states.data(), sizeof(State<P>)}, views,
-                                                    static_cast<NodeId>(states.size())));
+        return P::properties().back().holds(AllNodes<P>(
+            options, {states.data(), sizeof(State<P>)}, views, static_cast<NodeId>(views.size())));
     };
     const P::Vote one{1, {1, 1}, 71}, other{1, {2, 3}, 99}, again{1, {2, 3}, 71};
     const auto node = [](std::vector<P::Vote> history) {
-        State<P> state;
-        state.disk.history = history;
+        PaxosNode acceptor = member(2);
         for (const P::Vote& vote : history) {
-            state.disk.accepted.resize(1);
-            state.disk.changed = state.disk.changed || (state.disk.accepted[0].ballot.used() &&
-                                                        state.disk.accepted[0].value != vote.value);
-            state.disk.accepted[0] = {vote.ballot, vote.value};
+            acceptor.receive(vote.ballot.node, P::Accept{vote.ballot, vote.slot, vote.value});
         }
-        return state;
+        return acceptor.state;
     };
     CHECK(holds({node({}), node({one}), node({other})}));
     CHECK(holds({node({one}), node({other}), node({other})}));

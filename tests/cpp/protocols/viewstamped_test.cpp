@@ -13,7 +13,7 @@
 using namespace story;
 using V = Viewstamped;
 using Replica = Machine<V>;
-using Log = V::Log;
+using Operations = V::Log;
 using Status = V::Status;
 
 namespace {
@@ -124,21 +124,21 @@ TEST_CASE("viewstamped: a backup takes operations in order and asks for what it 
     CHECK(backup.sets(V::Timer::silence));
     backup.receive(1, V::Prepare{1, 1, 71, 0});
     CHECK(only(backup, 1, V::PrepareOk{1, 1}));
-    CHECK(backup.state.memory.log == Log{71});
+    CHECK(backup.state.memory.log == Operations{71});
     backup.receive(1, V::Prepare{1, 3, 73, 1});
     CHECK(only(backup, 1, V::GetState{1}));
-    CHECK(backup.state.memory.log == Log{71});
+    CHECK(backup.state.memory.log == Operations{71});
     backup.receive(1, V::Commit{1, 1});
     CHECK(backup.state.memory.committed == 1);
     backup.receive(1, V::Commit{1, 3});
     CHECK(only(backup, 1, V::GetState{1}));
     CHECK(backup.state.memory.committed == 1);
     backup.receive(1, V::NewState{1, {71, 72, 73}, 2});
-    CHECK(backup.state.memory.log == Log{71, 72, 73});
+    CHECK(backup.state.memory.log == Operations{71, 72, 73});
     CHECK(backup.state.memory.committed == 2);
     CHECK(only(backup, 1, V::PrepareOk{1, 3}));
     backup.receive(1, V::NewState{1, {71, 72}, 2});  // came late
-    CHECK(backup.state.memory.log == Log{71, 72, 73});
+    CHECK(backup.state.memory.log == Operations{71, 72, 73});
     backup.command(V::Request{9});
     CHECK(backup.effects.sends().empty());
 }
@@ -182,7 +182,7 @@ TEST_CASE("viewstamped: a report goes to the next primary when a majority change
     CHECK(node.effects.sends().empty());
     node.receive(1, V::Prepare{1, 2, 72, 1});  // nobody goes on in the old view
     CHECK(node.effects.sends().empty());
-    CHECK(node.state.memory.log == Log{71});
+    CHECK(node.state.memory.log == Operations{71});
     node.expire(V::Timer::view_change);
     node.receive(4, V::StartViewChange{3});
     node.receive(5, V::StartViewChange{3});
@@ -195,8 +195,10 @@ TEST_CASE("viewstamped: the new primary takes the log of the latest normal view,
     Replica node = changing(4, 5, 4);
     node.receive(1, V::DoViewChange{4, {1, 2, 3, 4}, 1, 4});
     const bool longest_first = GENERATE(true, false);
-    node.receive(2, V::DoViewChange{4, longest_first ? Log{1, 2, 5} : Log{1, 2}, 3, 1});
-    node.receive(3, V::DoViewChange{4, longest_first ? Log{1, 2} : Log{1, 2, 5}, 3, 2});
+    node.receive(2,
+                 V::DoViewChange{4, longest_first ? Operations{1, 2, 5} : Operations{1, 2}, 3, 1});
+    node.receive(3,
+                 V::DoViewChange{4, longest_first ? Operations{1, 2} : Operations{1, 2, 5}, 3, 2});
     CHECK(node.state.memory.status == Status::view_change);  // its own report is missing
     node.receive(2, V::StartViewChange{4});
     const auto started = node.sent<V::StartView>();
@@ -208,7 +210,7 @@ TEST_CASE("viewstamped: the new primary takes the log of the latest normal view,
     CHECK(node.cancels(V::Timer::view_change));
     node.receive(5, V::DoViewChange{4, {1, 2, 3, 4, 5, 6}, 3, 6});  // came late
     CHECK(node.effects.sends().empty());
-    CHECK(node.state.memory.log == Log{1, 2, 5});
+    CHECK(node.state.memory.log == Operations{1, 2, 5});
 }
 
 TEST_CASE("viewstamped: a view needs reports of a majority, duplicates count once",
@@ -232,11 +234,11 @@ TEST_CASE("viewstamped: a backup takes the log of the new view and answers for w
     node.receive(2, V::StartViewChange{2});
     node.receive(2, V::StartView{2, {71}, 0});
     CHECK(node.view() == View{Role::follower, 2, 2});
-    CHECK(node.state.memory.log == Log{71});
+    CHECK(node.state.memory.log == Operations{71});
     CHECK(only(node, 2, V::PrepareOk{2, 1}));
     CHECK(node.sets(V::Timer::silence));
     node.receive(2, V::StartView{2, {}, 0});  // a copy
-    CHECK(node.state.memory.log == Log{71});
+    CHECK(node.state.memory.log == Operations{71});
     node.receive(1, V::StartView{1, {5}, 0});
     CHECK(node.view().epoch == 2);
     node.receive(1, V::Commit{1, 0});  // the old primary keeps nobody quiet
@@ -251,10 +253,10 @@ TEST_CASE(
     node.receive(2, V::Commit{2, 0});
     CHECK(only(node, 2, V::GetState{2}));
     CHECK(node.view().leads());
-    CHECK(node.state.memory.log == Log{71});
+    CHECK(node.state.memory.log == Operations{71});
     node.receive(2, V::NewState{2, {81, 82}, 1});
     CHECK(node.view() == View{Role::follower, 2, 2});
-    CHECK(node.state.memory.log == Log{81, 82});
+    CHECK(node.state.memory.log == Operations{81, 82});
     CHECK(node.cancels(V::Timer::heartbeat));
 
     Replica other = changing(3, 3, 2);
@@ -360,7 +362,7 @@ TEST_CASE(
     CHECK(node.state.memory.status == Status::recovering);
     node.receive(2, V::RecoveryResponse{2, 1, {71, 72}, 1});
     CHECK(node.view() == View{Role::follower, 2, 2});
-    CHECK(node.state.memory.log == Log{71, 72});
+    CHECK(node.state.memory.log == Operations{71, 72});
     CHECK(node.state.memory.committed == 1);
     CHECK(node.cancels(V::Timer::recovery));
     CHECK(node.sets(V::Timer::silence));
@@ -559,18 +561,19 @@ TEST_CASE("viewstamped: its properties see a lost operation and a changed one",
         return V::properties()[which].holds(
             AllNodes<V>(options, {states.data(), sizeof(State<V>)}, views, 3));
     };
-    const auto node = [](Epoch view, Log log, std::int64_t committed) {
+    const auto node = [](Epoch view, Operations log, std::int64_t committed) {
         State<V> state;
         state.memory.view = state.memory.last_normal = view;
         state.memory.log = std::move(log);
         state.memory.committed = committed;
         return state;
     };
-    CHECK(holds(0, {node(1, {7, 8}, 2), node(1, {7}, 1), node(2, {7, 9}, 1)}));
-    CHECK_FALSE(holds(0, {node(1, {7, 8}, 2), node(1, {7}, 1), node(2, {7, 9}, 2)}));
-    CHECK(holds(1, {node(1, {7, 8}, 1), node(2, {7, 9}, 1), node(1, {7}, 1)}));
-    CHECK_FALSE(holds(1, {node(1, {7, 8}, 2), node(2, {7, 9}, 1), node(1, {7}, 1)}));
-    CHECK(holds(1, {node(1, {7}, 1), node(2, {7, 9}, 2), node(2, {7, 9}, 2)}));  // an old primary
+    constexpr std::size_t completeness = 2, safety = 3;
+    CHECK(holds(safety, {node(1, {7, 8}, 2), node(1, {7}, 1), node(2, {7, 9}, 1)}));
+    CHECK_FALSE(holds(safety, {node(1, {7, 8}, 2), node(1, {7}, 1), node(2, {7, 9}, 2)}));
+    CHECK(holds(completeness, {node(1, {7, 8}, 1), node(2, {7, 9}, 1), node(1, {7}, 1)}));
+    CHECK_FALSE(holds(completeness, {node(1, {7, 8}, 2), node(2, {7, 9}, 1), node(1, {7}, 1)}));
+    CHECK(holds(completeness, {node(1, {7}, 1), node(2, {7, 9}, 2), node(2, {7, 9}, 2)}));  // stale
 }
 
 // --- clusters ------------------------------------------------------------------------------------

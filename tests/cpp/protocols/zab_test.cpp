@@ -203,7 +203,11 @@ TEST_CASE("zab: an unheard vote is repeated at intervals that double up to a lim
         CHECK(armed_ms(node, Zab::Timer::notification) == next);
     }
     node.receive(1, Told{vote_for(1), 1, Peer::looking});
-    CHECK(armed_ms(node, Zab::Timer::notification) == 400);  // the interval stays as long as it is
+    CHECK(node.effects.timers().empty());  // at the limit, a vote does not postpone the repetition
+    Node early = looking(2);
+    early.expire(Zab::Timer::notification);
+    early.receive(1, Told{vote_for(1), 1, Peer::looking});
+    CHECK(armed_ms(early, Zab::Timer::notification) == 80);
 }
 
 TEST_CASE("zab: an older vote of a sender does not replace its newer one", "[zab][fle]") {
@@ -383,6 +387,101 @@ TEST_CASE("zab: a follower that is refused tries again, and then looks again", "
     node.receive(3, Zab::Closed{});
     CHECK(node.state.memory.peer == Peer::looking);
     CHECK(node.state.memory.round == 2);
+}
+
+// --- the history ---
+
+TEST_CASE("zab: a follower's last zxid decides between DIFF, TRUNC and SNAP", "[zab][safety]") {
+    const Log<Zab::Transaction> history{{{1, 1}, 71}, {{1, 2}, 72}, {{3, 1}, 73}};
+    const auto check = [&](const Log<Zab::Transaction>& own, Zab::Sync sync, std::int64_t keep) {
+        Node leader = chosen(), follower = following();
+        leader.state.disk = {3, 3, history.back().zxid, history};
+        follower.state.disk = {3, 3, own.empty() ? Zxid{} : own.back().zxid, own};
+        leader.receive(1, Zab::FollowerInfo{3});
+        leader.receive(2, Zab::FollowerInfo{3});
+        follower.receive(3, Zab::LeaderInfo{4});
+        leader.receive(1, follower.sent<Zab::AckEpoch>().at(0).second);
+        leader.receive(2, Zab::AckEpoch{4, true, 0, {}});
+        const Zab::NewLeader sent = leader.sent<Zab::NewLeader>().at(0).second;
+        CHECK(sent == Zab::NewLeader{4, {3, 1}, sync, keep, history.after(keep)});
+        follower.receive(3, sent);
+        CHECK(follower.state.disk == leader.state.disk);
+        leader.receive(1, Zab::Ack{4, 3});
+        CHECK(leader.state.memory.committed == 0);
+        leader.receive(2, Zab::Ack{4, 3});
+        follower.receive(3, leader.sent<Zab::UpToDate>().at(0).second);
+        CHECK(follower.state.memory.committed == 3);
+    };
+    check({}, Zab::Sync::diff, 0);
+    check(history.prefix(1), Zab::Sync::diff, 1);
+    check(history, Zab::Sync::diff, 3);
+    check({{{1, 1}, 71}, {{1, 2}, 72}, {{1, 3}, 99}}, Zab::Sync::trunc, 2);
+    check({{{1, 1}, 71}, {{2, 1}, 99}}, Zab::Sync::snap, 0);
+}
+
+TEST_CASE("zab: a delayed NEWLEADER does not remove acknowledged transactions", "[zab][safety]") {
+    Node node = following();
+    const Zab::Disk disk{1, 1, {1, 1}, {{{1, 1}, 71}}};
+    node.state.disk = disk;
+    node.receive(3, Zab::LeaderInfo{1});
+    node.receive(3, Zab::NewLeader{1, {}});
+    CHECK(node.state.disk == disk);
+}
+
+TEST_CASE("zab: a follower writes its epoch's proposals in order", "[zab][safety]") {
+    Node node = following();
+    const Zab::Transaction first{{2, 1}, 71}, second{{2, 2}, 72};
+    node.receive(3, Zab::LeaderInfo{2});
+    node.receive(3, Zab::Proposal{2, 0, {first}});  // before synchronisation
+    CHECK(node.state.disk.history.empty());
+    node.receive(3, Zab::NewLeader{2, {}});
+    node.receive(3, Zab::UpToDate{2});
+    node.receive(3, Zab::Proposal{1, 0, {{{1, 1}, 99}}});
+    node.receive(3, Zab::Proposal{2, 1, {second}});
+    CHECK(node.state.disk.history.empty());
+    node.receive(3, Zab::Proposal{2, 0, {first}});
+    CHECK(node.effects.persists());
+    node.receive(3, Zab::Commit{2, 2});
+    CHECK(node.state.memory.committed == 1);
+    node.receive(3, Zab::Proposal{2, 0, {first, second}});
+    CHECK(node.sent<Zab::AckProposal>().at(0).second.held == 2);
+    node.receive(3, Zab::Ping{2, 2});
+    CHECK(node.state.memory.committed == 2);
+}
+
+TEST_CASE("zab: a proposal is resent until it is acknowledged, and a quorum commits it",
+          "[zab][safety]") {
+    Node node = chosen();
+    for (const auto& step : std::vector<Zab::Message>{
+             Zab::FollowerInfo{0}, Zab::AckEpoch{1, true, 0, {}}, Zab::Ack{1}, Zab::Ack{1}}) {
+        node.receive(1, step);
+        node.receive(2, step);
+    }
+    node.command(Zab::Propose{71});
+    CHECK(node.effects.persists());
+    CHECK(node.sent<Zab::Proposal>().size() == 2);
+    node.receive(1, Zab::AckProposal{1, 1});
+    node.receive(1, Zab::AckProposal{1, 1});
+    CHECK(node.state.memory.committed == 0);
+    node.expire(Zab::Timer::tick);
+    CHECK(node.sent<Zab::Proposal>().at(0).first == 2);
+    node.receive(2, Zab::AckProposal{1, 1});
+    CHECK(node.state.memory.committed == 1);
+    CHECK(node.sent<Zab::Commit>().size() == 2);
+}
+
+TEST_CASE("zab: a handler that truncates a leader's history breaks leader_append_only", "[zab]") {
+    const ZabOptions options;
+    const Zab::Context context(options, {.self = 1, .members = 1});
+    for (const Peer peer : {Peer::leading, Peer::following}) {
+        Zab::State state{{1, 1, {1, 1}, {{{1, 1}, 71}}}, {}};
+        state.memory.peer = peer;
+        state.memory.phase = Zab::Phase::broadcast;
+        Zab::Logs::watch(state, context, [&] { state.disk.history.truncate(0); });
+        const View view = Zab::view(state, context);
+        const AllNodes<Zab> all(options, {&state, sizeof(state)}, {&view, 1}, 1);
+        CHECK(Zab::properties().front().holds(all) == (peer == Peer::following));
+    }
 }
 
 // --- whole clusters ---

@@ -105,7 +105,7 @@ function placesOf({ members, actors, positions }, radius) {
 // ("ask"), a yes, a no, or the news who leads ("lead").
 const SAYS = {
     yes: ["Promise", "Accepted", "AcceptReply", "PrepareOk", "AckEpoch", "DoViewChange", "Reply",
-        "WriteReply",
+        "WriteReply", "AckProposal",
         "LeaseGrantReply", "RangeReply", "GetReply", "Connected", "Ready"],
     no: ["Ok", "Nack", "Halt", "Missing", "Expired", "ConnectionClosed", "Closed", "Accusation"],
     lead: ["Coordinator", "Elected", "NewCoordinator", "NewLeader", "LeaderInfo", "UpToDate",
