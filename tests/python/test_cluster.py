@@ -431,6 +431,7 @@ ACTIONS = [
     el.isolate([1, 2, "leader"]),
     el.tick("leader", 30),
     el.set_timer(1, "election", 5),
+    el.set_options(2, pre_vote=True),
     el.set_state(2, current_term=3, voted_for=1),
     el.start(3, after_ms=5),
     el.command(1, "Write"),

@@ -71,6 +71,7 @@ DONE: dict[str, Callable[[el.Cluster], Any]] = {
     "tick of a follower": lambda c: c.tick("follower", 400),
     "set_timer": lambda c: c.set_timer(2, "election", 3),
     "set_state": lambda c: c.set_state("follower", current_term=5, voted_for=1),
+    "set_options": lambda c: c.set_options("leader", heartbeat_interval_ms=20),
     "isolate": lambda c: c.isolate("leader"),
     "partition": lambda c: c.partition("leader", [1, 2, 3]),
     "cut": lambda c: c.cut("leader", [1, 2, 3]),

@@ -20,7 +20,7 @@ from electionlab.checker.runs import CheckedState, Run, in_steps, in_words
 from electionlab.cluster.actions import Action
 from electionlab.cluster.checks import meant, truth, whole_number
 from electionlab.cluster.progress import Told, told
-from electionlab.cluster.protocols import Protocol
+from electionlab.cluster.protocols import OptionsByNode, Protocol, options_by_node
 from electionlab.cluster.user_protocol import UserProtocol
 
 
@@ -352,6 +352,7 @@ def _run(
     rates = dict(timing["rates"] or ())
     network = request["network"]
     run = Run(name, protocol, steps, states, network, leader, tick, clocks_show_ms, rates)
+    run.options = request["options"]
     if request["faults"]["cut_from_start"]:
         run.cut = request["faults"]["partition_family"][0]
     return run
@@ -365,6 +366,7 @@ def _request(
     network: str,
     commands: Iterable[Action],
     initial_leader: int | None,
+    options: OptionsByNode | None,
 ) -> dict[str, Any]:
     """Builds the part of the request that all kinds of check share."""
     if not isinstance(protocol, (Protocol, UserProtocol)):
@@ -392,6 +394,7 @@ def _request(
         "timing": None if timing is None else _timing(timing),
         "initial_leader": initial_leader or 0,
         "commands": _commands(commands),
+        "options": options_by_node(options),
     }
 
 
@@ -478,6 +481,7 @@ def check(
     sometimes: Mapping[str, Predicate] | Iterable[Predicate] | None = None,
     commands: Iterable[Action] = (),
     initial_leader: int | None = None,
+    options: OptionsByNode | None = None,
     symmetry: bool = False,
     drop_stale: bool = False,
     reduction: str = "none",
@@ -518,6 +522,7 @@ def check(
             Each is issued at most once, at any moment. A command to ``"leader"`` can go to any node
             that acts as leader.
         initial_leader: Start as if every node had just heard from this leader.
+        options: Overrides the protocol's options for some nodes, as for `Cluster`.
         symmetry: Merge states that differ only in how the nodes are numbered. The protocol must
             declare that it treats all nodes alike. The initial leader and the nodes that commands
             mention keep their numbers.
@@ -564,7 +569,7 @@ def check(
     names = None if invariants is None else [i for i in invariants if isinstance(i, str)]
     functions = [i for i in invariants or () if not isinstance(i, str)]
     cores = os.cpu_count() or 1
-    request = _request(protocol, faults, bounds, timing, network, commands, initial_leader)
+    request = _request(protocol, faults, bounds, timing, network, commands, initial_leader, options)
     request |= {
         "symmetry": truth("symmetry", symmetry),
         "drop_stale": truth("drop_stale", drop_stale),
@@ -708,6 +713,7 @@ def check_eventually(
     network: str = "multiset",
     commands: Iterable[Action] = (),
     initial_leader: int | None = None,
+    options: OptionsByNode | None = None,
     progress: bool | Told | None = None,
 ) -> EventualResult:
     """Checks whether every fair run eventually reaches a goal.
@@ -732,6 +738,7 @@ def check_eventually(
         network: The order of delivery, as for `check`.
         commands: Commands that clients may issue, as for `check`.
         initial_leader: Start as if every node had just heard from this leader.
+        options: Overrides the protocol's options for some nodes, as for `Cluster`.
         progress: As for `check`.
 
     Raises:
@@ -741,7 +748,7 @@ def check_eventually(
     """
     if not callable(goal):
         raise ValueError(f"goal={goal!r}: must be a function of a CheckedState")
-    request = _request(protocol, faults, bounds, timing, network, commands, initial_leader)
+    request = _request(protocol, faults, bounds, timing, network, commands, initial_leader, options)
     request["invariants"] = []
     name = getattr(goal, "__name__", "the goal")
     report = _explore(protocol, request, [], [], progress, (name, _asked(goal)))
@@ -764,7 +771,7 @@ def state_graph(
         invariants: As for `check`. States and steps that violate one are marked.
         limit: The maximum number of states, from 1 to 100,000.
         **options: As for `check`: faults, bounds, timing, network, between, commands,
-            initial_leader, symmetry.
+            initial_leader, options, symmetry.
 
     Raises:
         ValueError: An argument is unknown or out of range; the message names it.
@@ -772,7 +779,7 @@ def state_graph(
     """
     most = whole_number("limit", limit, 1, 100_000)
     allowed = ("faults", "bounds", "timing", "network", "between", "commands", "initial_leader",
-               "symmetry")  # fmt: skip
+               "options", "symmetry")  # fmt: skip
     for name in options:
         if name not in allowed:
             raise ValueError(f"{name}={options[name]!r}: {meant(name, allowed)}")

@@ -178,6 +178,7 @@ class Run(ReplayedRun):
         steps: One dict per step, with step ("deliver", "fire", "crash", ...), node and details.
         states: The initial state, followed by the state after each step.
         cut: The groups of the partition that exists from the start, or None.
+        options: The options that single nodes have in place of the protocol's.
     """
 
     def __init__(
@@ -197,6 +198,7 @@ class Run(ReplayedRun):
         self._clocks_show_ms = clocks_show_ms
         self._rates = dict(rates or {})
         self.cut: list[list[int]] | None = None
+        self.options: dict[str, Any] = {}
         self._protocol = protocol
         self._network = network
         self._initial_leader = initial_leader
@@ -215,6 +217,7 @@ class Run(ReplayedRun):
             network=Network(one_way_delay_ms=NEVER_MS),
             machine=machine(1.0),
             machines={node: machine(rate) for node, rate in self._rates.items()},
+            options=self.options,
             initial_leader=self._initial_leader,
             one_leader_at_a_time=self.name == "one_leader_at_a_time",
             seed=_seed_that_draws(self.steps),

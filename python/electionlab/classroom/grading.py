@@ -28,7 +28,8 @@ from electionlab.cluster.protocols import AT_WORK, PROTOCOLS, make_protocol
 #: What repairs: these actions are free, all others count as faults.
 REPAIRS = ("restart", "resume", "mend", "heal")
 _WAITING = ("at", "when", "at_random")  # the action inside counts, when it happens
-_FORGERIES = ("set_state", "send")  # always forbidden, because they can produce any outcome
+#: Always forbidden, because they can produce any outcome.
+_FORGERIES = ("set_state", "send", "set_options")
 #: What a student may choose in the configuration of a cluster; actions are counted as faults.
 _CHOSEN = ("seed", "initial_leader", "actions", "one_leader_at_a_time")
 _MACHINES = ("every_node", "nodes", "write_mode")
@@ -252,6 +253,8 @@ class Task:
         done = repr((recipe["config"], recipe.get("journal")))
         if forged := [name for name in _FORGERIES if f"'action': '{name}'" in done]:
             rules.append(Criterion("forbidden", False, f"{', '.join(forged)} is never allowed"))
+        if recipe["config"].get("options"):
+            rules.append(Criterion("forbidden", False, "options for one node are never allowed"))
         if seed is not None:
             found = recipe["config"].get("seed")
             rules.append(Criterion("seed", found == seed, f"{found!r}; it must be {seed}"))
@@ -318,7 +321,9 @@ class Task:
                 )
             )
         config, plain = cluster.config, Cluster(cluster.protocol, seed=0, record=False).config
-        changed = [name for name in config if name not in _CHOSEN and config[name] != plain[name]]
+        changed = [
+            name for name in config if name not in _CHOSEN and config[name] != plain.get(name)
+        ]
         for what, free, names in (
             ("network", self.own_network, [n for n in changed if n not in _MACHINES]),
             ("machines", self.own_machines, [n for n in changed if n in _MACHINES]),

@@ -17,6 +17,7 @@ from electionlab import _core
 from electionlab._core import PendingEvent
 from electionlab.cluster.checks import whole_number
 from electionlab.cluster.network import DELAY_KINDS, Delay, DelayLike, Link, exponential, plain
+from electionlab.cluster.protocols import given_options
 
 #: A node by number; or "leader", "follower", "random", "trigger" (of a condition), or the name of a
 #: service, such as "lease manager".
@@ -81,6 +82,8 @@ def _shown_action(action: Mapping[str, Any]) -> str:
         parts = [repr(given["message"]), *_shown_ends(action), *_shown_fields(given["fields"])]
     elif kind == "set_state":
         parts = [repr(given["node"]), *_shown_fields(given["fields"])]
+    elif kind == "set_options":
+        parts = [repr(given["node"]), *_shown_fields(given["options"])]
     elif kind == "command":
         said = _shown_fields(given.get("fields", {}))
         parts = [repr(given["node"]), repr(given["command"]), *said]
@@ -399,6 +402,20 @@ def set_state(node: NodeLike, /, **fields: Any) -> Action:
         fields: The new values, named as in the ``disk`` and ``memory`` of ``Cluster.node``.
     """
     return Action({"action": "set_state", "node": node, "fields": plain(fields)})
+
+
+def set_options(node: NodeLike, /, **options: Any) -> Action:
+    """Changes some of the protocol's options at one node: ``set_options(2, pre_vote=True)``.
+
+    The node uses them from its next event on, and keeps them across crashes. Running timers keep
+    their deadlines. Times and a few switches can change at any moment, and most other options only
+    while the node is down. Options that describe the whole cluster cannot change.
+
+    Args:
+        node: The node to change.
+        options: The new values, named as in the protocol's constructor.
+    """
+    return Action({"action": "set_options", "node": node, "options": plain(given_options(options))})
 
 
 def fire(

@@ -17,7 +17,13 @@ from electionlab.cluster.checks import end_of_span, milliseconds, truth, whole_n
 from electionlab.cluster.interventions import Interventions
 from electionlab.cluster.network import Machine, Network, Resource, plain
 from electionlab.cluster.outcomes import Leader, LogEntry, Metrics, Node, NoLeader
-from electionlab.cluster.protocols import PROTOCOLS, Protocol, make_protocol
+from electionlab.cluster.protocols import (
+    PROTOCOLS,
+    OptionsByNode,
+    Protocol,
+    make_protocol,
+    options_by_node,
+)
 from electionlab.cluster.renamed import property_now, warn
 from electionlab.cluster.trace import Trace
 from electionlab.cluster.user_protocol import UserProtocol, by_field
@@ -63,6 +69,7 @@ def make_config(
     network: Network | None = None,
     machine: Machine | None = None,
     machines: Mapping[Any, Machine] | None = None,
+    options: OptionsByNode | None = None,
     write_mode: str = "blocking",
     initial_leader: int | None = None,
     actions: Iterable[Action] = (),
@@ -85,6 +92,8 @@ def make_config(
     config["nodes"] = [
         {"node": node, "config": plain(value)} for node, value in (machines or {}).items()
     ]
+    if by_node := options_by_node(options):
+        config["options"] = by_node
     config["write_mode"] = write_mode
     config["initial_leader"] = initial_leader
     if isinstance(actions, (Mapping, str)) or not isinstance(actions, Iterable):
@@ -108,6 +117,8 @@ class Cluster(Interventions, _core.Cluster):
         network: The links. By default they have one-way delays of 5 to 10 ms and no faults.
         machine: The disk, clock and processing settings of every node.
         machines: Overrides ``machine`` for some nodes, by node number or service name.
+        options: Overrides the protocol's options for some nodes, such as
+            ``{2: {"pre_vote": True}}``. `set_options` changes them later.
         write_mode: What a node does during a durable write. With "blocking" it handles no events.
             With "pipelined" it handles events but holds back its outgoing messages.
         initial_leader: Start as if every node had just heard from this leader (a warm start). By
@@ -139,6 +150,7 @@ class Cluster(Interventions, _core.Cluster):
         network: Network | None = None,
         machine: Machine | None = None,
         machines: Mapping[Any, Machine] | None = None,
+        options: OptionsByNode | None = None,
         write_mode: str = "blocking",
         initial_leader: int | None = None,
         actions: Iterable[Action] = (),
@@ -151,6 +163,7 @@ class Cluster(Interventions, _core.Cluster):
             network=network,
             machine=machine,
             machines=machines,
+            options=options,
             write_mode=write_mode,
             initial_leader=initial_leader,
             actions=actions,

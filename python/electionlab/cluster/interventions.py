@@ -56,6 +56,7 @@ class Interventions:
     set_clock = _done(actions.set_clock)
     set_disk = _done(actions.set_disk)
     set_link = _done(actions.set_link)
+    set_options = _done(actions.set_options)
     set_state = _done(actions.set_state)
     set_timer = _done(actions.set_timer)
     slow = _done(actions.slow)

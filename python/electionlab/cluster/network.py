@@ -149,6 +149,8 @@ class Resource:
         work_ms: The time from the start of a job to its write. Must be above 0.
         jobs: The total number of jobs per member, or 0 for no limit. With a limit, a member asks to
             take over only once. The checker needs a limit in order to finish.
+        keeps_working: Whether a member keeps working after it has lost the leadership, until the
+            resource refuses one of its writes.
 
     Raises:
         ValueError: A value is invalid; the message names it.
@@ -158,6 +160,7 @@ class Resource:
     work_interval_ms: float = 20.0
     work_ms: float = 5.0
     jobs: int = 0
+    keeps_working: bool = False
 
     def __post_init__(self) -> None:
         for name, value in vars(self).items():
@@ -262,6 +265,9 @@ class Machine:
         monotonic_clock: True by default. If False, protocol rules that compare times read the wall
             clock, which can jump. Go programs did this before version 1.9 (2017). Timers always use
             the monotonic clock.
+        timeout_seed: Nodes with the same number, from 1 to 10^9, draw the same sequence of random
+            timeouts, like programs that forget to seed their generator. The sequence still depends
+            on the seed of the run. By default every node has its own.
 
     Raises:
         ValueError: A value is out of range; the message names it.
@@ -274,6 +280,7 @@ class Machine:
     clock_offset_ms: float | None = None
     clock_drift_ppm: float | tuple[float, float] | None = None
     monotonic_clock: bool | None = None
+    timeout_seed: int | None = None
 
     def __post_init__(self) -> None:
         _core.check_machine(plain(self))

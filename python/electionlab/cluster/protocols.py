@@ -9,6 +9,7 @@ from __future__ import annotations
 import inspect
 import os
 import warnings
+from collections.abc import Mapping
 from typing import Any, ClassVar
 
 from electionlab import _core
@@ -46,7 +47,7 @@ class Protocol:
         if self.library:  # the class may have been sent to another process
             loaded_class(self.engine_name, self.library)
         self.nodes = whole_number("nodes", nodes, 1, self.about.get("max_nodes"))
-        given = {k: _given(v) for k, v in options.items()}
+        given = given_options(options)
         self.options: dict[str, Any] = _core.check_options(self.engine_name, self.nodes, given)
         for warning in _core.option_warnings(self.engine_name, self.nodes, self.options):
             warnings.warn(warning, stacklevel=outside())
@@ -93,6 +94,25 @@ def _given(option: Any) -> Any:
     if isinstance(option, (set, frozenset)):
         return sorted(option, key=repr)
     return option.spec if isinstance(option, Quorum) else option
+
+
+#: Options that single nodes have in place of the protocol's, by node number or service name.
+OptionsByNode = Mapping[Any, Mapping[str, Any]]
+
+
+def given_options(options: Mapping[str, Any]) -> dict[str, Any]:
+    """Converts options to the form that the engine reads."""
+    return {name: _given(value) for name, value in options.items()}
+
+
+def options_by_node(options: OptionsByNode | None) -> dict[str, Any]:
+    """Converts the argument ``options`` of a cluster, a sweep or a check for the engine."""
+    options = {} if options is None else options
+    if not isinstance(options, Mapping) or not all(
+        isinstance(own, Mapping) for own in options.values()
+    ):
+        raise ValueError(f"options={options!r}: must be a dict {{node: {{option: value}}}}")
+    return {str(node): given_options(own) for node, own in options.items()}
 
 
 def _shown(value: Any) -> str:

@@ -26,12 +26,13 @@ from __future__ import annotations
 import copy
 import copyreg
 import dataclasses
+import inspect
 import math
 from collections.abc import Mapping
 from typing import Any
 
 from electionlab import _core
-from electionlab.cluster.checks import milliseconds, no_such, whole_number
+from electionlab.cluster.checks import meant, milliseconds, no_such, whole_number
 
 _ROLES = {name: index for index, name in enumerate(_core.roles)}
 
@@ -351,6 +352,23 @@ class UserProtocol:
         raise NotImplementedError
 
     # --- what the engine calls ---
+
+    def _replaced(self, changes: Mapping[str, Any]) -> UserProtocol:
+        """Calls the constructor again with some arguments changed. Attributes supply the rest."""
+        known = inspect.signature(type(self)).parameters
+        for name in changes:
+            if name not in known:
+                raise ValueError(f"{name}: {meant(name, known, f'{type(self).__name__} takes')}")
+        kept = {name: getattr(self, name) for name in known if hasattr(self, name)}
+        return type(self)(**{**kept, **changes})
+
+    def _for_node(self, options: Mapping[str, Any]) -> UserProtocol:
+        """The object whose handlers run at a node that has these options of its own."""
+        own = self._replaced(options)
+        for name in ("nodes", "services", "messages", "timers", "peer_timers", "commands"):
+            if getattr(own, name) != getattr(self, name):
+                raise ValueError(f"options={options!r}: must not change the cluster's {name}")
+        return own
 
     def _kind(self, name: str) -> int:
         if name not in self.messages:

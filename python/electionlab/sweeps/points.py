@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import dataclasses
 import hashlib
-import inspect
 import json
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any
@@ -18,7 +17,7 @@ from electionlab import _core
 from electionlab.cluster.checks import meant, whole_number
 from electionlab.cluster.cluster import Cluster, make_config
 from electionlab.cluster.network import Delay, Link, Machine, Network, plain
-from electionlab.cluster.protocols import Protocol, make_protocol
+from electionlab.cluster.protocols import OptionsByNode, Protocol, make_protocol, options_by_node
 from electionlab.cluster.renamed import warn
 from electionlab.cluster.user_protocol import UserProtocol
 from electionlab.cluster.user_protocol import plain as plain_state
@@ -150,6 +149,7 @@ class Base:
     network: Network
     machine: Machine
     faults: Any
+    options: OptionsByNode | None = None
 
     def __post_init__(self) -> None:
         kinds: dict[str, tuple[Any, str]] = {
@@ -190,7 +190,8 @@ def _protocol(base: Base, values: Mapping[str, Any], options: dict[str, Any]) ->
         if name not in known:
             raise ValueError(
                 f"{name}: {meant(name, known, 'must be an option, one of')}; or nodes, protocol, "
-                "network.NAME, machine.NAME, experiment.NAME, faults.NAME and config.NAME"
+                "network.NAME, machine.NAME, experiment.NAME, options.NODE.NAME, faults.NAME and "
+                "config.NAME"
             )
     defaults = {o["name"]: o["default"] for o in about["options"]}
     own = {k: v for k, v in kept.items() if v != defaults[k]}
@@ -203,14 +204,7 @@ def _user_protocol(
 ) -> UserProtocol:
     """A protocol written in Python, made anew where its constructor's arguments are swept."""
     changes = {**options, **({"nodes": values["nodes"]} if "nodes" in values else {})}
-    if not changes:
-        return given
-    known = inspect.signature(type(given)).parameters
-    for name in changes:
-        if name not in known:
-            raise ValueError(f"{name}: {meant(name, known, f'{type(given).__name__} takes')}")
-    kept = {name: getattr(given, name) for name in known if hasattr(given, name)}
-    return type(given)(**{**kept, **changes})
+    return given._replaced(changes) if changes else given
 
 
 def _with_fields(name: str, value: Any, changes: Mapping[str, Any]) -> Any:
@@ -222,6 +216,17 @@ def _with_fields(name: str, value: Any, changes: Mapping[str, Any]) -> Any:
         return dataclasses.replace(value, **changes)
     except ValueError as error:
         raise _renamed(error, f"{name}.") from None
+
+
+def _node_options(options: OptionsByNode | None, changes: Mapping[str, Any]) -> OptionsByNode:
+    """The options of single nodes, including those that are swept as "options.NODE.NAME"."""
+    by_node = options_by_node(options)
+    for path, value in changes.items():
+        node, _, name = path.partition(".")
+        if not name:
+            raise ValueError(f"options.{path}: must have the form options.NODE.NAME")
+        by_node.setdefault(node, {})[name] = value
+    return by_node
 
 
 def _actions(faults: Any, parameters: Mapping[str, Any]) -> list[Any]:
@@ -242,7 +247,7 @@ def _actions(faults: Any, parameters: Mapping[str, Any]) -> list[Any]:
     return list(faults)
 
 
-_PREFIXES = ("network", "machine", "experiment", "faults", "config")
+_PREFIXES = ("network", "machine", "experiment", "faults", "config", "options")
 
 
 def _point_work(base: Base, values: Mapping[str, Any]) -> tuple[Work, dict[str, Any]]:
@@ -257,7 +262,7 @@ def _point_work(base: Base, values: Mapping[str, Any]) -> tuple[Work, dict[str, 
             prefix, name = "experiment", f"experiment{dot}{rest}"
         if dot and prefix in under and rest:
             under[prefix][rest] = value
-        elif name in ("network", "machine", "experiment", "faults"):
+        elif name in ("network", "machine", "experiment", "faults", "options"):
             whole[name] = value
         elif name not in ("nodes", "protocol"):
             options[name] = value
@@ -276,6 +281,7 @@ def _point_work(base: Base, values: Mapping[str, Any]) -> tuple[Work, dict[str, 
     config = make_config(
         network=_with_fields("network", base.network, under["network"]),
         machine=_with_fields("machine", base.machine, under["machine"]),
+        options=_node_options(base.options, under["options"]),
         initial_leader=experiment.initial_leader(protocol),
         actions=_actions(base.faults, under["faults"]),
         seed=0,

@@ -60,9 +60,9 @@ def _is_pair(values: Any) -> bool:
 def _may_be_range(name: str) -> bool:
     """Whether a pair of numbers can be one value of what has this name."""
     holder, _, field = name.rpartition(".")
-    if not holder:
+    if not holder or holder.startswith("options."):
         options = (option for cls in PROTOCOLS.values() for option in cls.about["options"])
-        return any(o["name"] == name and o["type"] == "range_ms" for o in options)
+        return any(o["name"] == field and o["type"] == "range_ms" for o in options)
     kinds = {"network": (Network,), "machine": (Machine,), "experiment": EXPERIMENTS}
     fields = (f for kind in kinds.get(holder, ()) for f in dataclasses.fields(kind))
     return any(f.name == field and re.search("tuple|DelayLike", str(f.type)) for f in fields)

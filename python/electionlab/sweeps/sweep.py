@@ -21,7 +21,7 @@ from electionlab._core import __version__
 from electionlab.cluster.checks import above_zero, no_such, path_of, truth, whole_number
 from electionlab.cluster.network import Machine, Network
 from electionlab.cluster.progress import Counted, counted, ctrl_c
-from electionlab.cluster.protocols import Protocol
+from electionlab.cluster.protocols import OptionsByNode, Protocol
 from electionlab.cluster.renamed import renamed_arguments
 from electionlab.cluster.user_protocol import UserProtocol
 from electionlab.sweeps import experiments
@@ -79,6 +79,7 @@ def sweep(
     experiment: Experiment | None = None,
     network: Network | None = None,
     machine: Machine | None = None,
+    options: OptionsByNode | None = None,
     faults: Any = (),
     trials: int = 1000,
     first_trial: int = 0,
@@ -103,12 +104,13 @@ def sweep(
         over: The parameters to vary. A dict of lists means every combination. A list of dicts gives
             the points directly; see `grid`, `zipped` and `latin_hypercube`. A name can be a
             protocol option, "nodes", "protocol", "network.NAME", "machine.NAME", "experiment.NAME",
-            "faults.NAME" or "config.NAME". By default there is a single point.
+            "options.NODE.NAME", "faults.NAME" or "config.NAME". By default there is one point.
         experiment: What happens in a trial; see `electionlab.experiments`. The default is a leader
             crash if the protocol has a heartbeat interval and replaces crashed leaders, and a cold
             start otherwise.
         network: The links. By default they have one-way delays of 5 to 10 ms and no faults.
         machine: The disk, clock and processing settings of every node.
+        options: Overrides the protocol's options for some nodes, as for `Cluster`.
         faults: Actions to apply at the start of each trial, such as ``el.at_random``. You can also
             pass a function that returns them, and sweep its parameters as "faults.NAME".
         trials: The number of trials per point, at least 1. With ``until``, it is the minimum.
@@ -155,6 +157,7 @@ def sweep(
         Network() if network is None else network,
         Machine() if machine is None else machine,
         faults,
+        options,
     )
     kept = _measures(base, measures, until)
     points = make_points(base, over or [{}], seed, common_random_numbers=common)

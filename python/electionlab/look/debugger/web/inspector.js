@@ -32,8 +32,8 @@ class Inspector extends Pane {
                 if (!Object.keys(value).length && path.includes(".")) found.set(path, "");
             } else found.set(path, value);
         };
-        const { role, leader, disk, memory, timers } = node;
-        walk({ role, leader, epoch: numberOf(node), disk, memory, timers }, "");
+        const { role, leader, disk, memory, timers, options = {} } = node;
+        walk({ role, leader, epoch: numberOf(node), disk, memory, timers, options }, "");
         return found;
     }
 
@@ -80,7 +80,7 @@ class Inspector extends Pane {
                 const text = head === "disk" && node.unsaved.length
                     ? `disk (not yet durable: ${node.unsaved.join(", ")})`
                     : { disk: "disk (survives a crash)", memory: "memory (lost in a crash)",
-                    timers: "timers" }[head];
+                    timers: "timers", options: "options of this node" }[head];
                 rows.push(make("tr", { class: "el-part" }, make("th", { colspan: 2, text })));
             }
             const name = rest.join(".") || (head === "epoch" ? this.about.epoch_word : head);

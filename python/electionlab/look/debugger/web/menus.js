@@ -115,6 +115,7 @@ class Menus extends Pane {
     steppingRows(node) {
         const row = (action, hints, who = { node }) => this.row(action, hints, (typed) =>
             this.page.act({ action, ...who, ...typed,
+                ...(hints.options && { options: typedFields(typed.options ?? "") }),
                 ...(hints.fields && { fields: typedFields(typed.fields ?? "") }) }));
         const unstarted = Object.values(this.state.snapshot.pending)
             .some((p) => p.kind === "start" && p.node === node);
@@ -122,6 +123,7 @@ class Menus extends Pane {
             row("tick", { for_ms: "for_ms" }),
             row("set_timer", { timer: "timer", after_ms: "after_ms", about: "about" }),
             row("set_state", { fields: "field=value …" }),
+            row("set_options", { options: "option=value …" }),
             row("send", { message: "message", receiver: "receiver", fields: "field=value …" },
                 { sender: node }),
         ];
