@@ -78,6 +78,8 @@ struct RaftOptions {
     RaftVariants variants;
     Mutations<RaftMutation> mutations;
 
+    static constexpr std::array live{"pre_vote", "priority_takeover"};
+
     template <class Self, class Visit>
     static void describe(Self& self, Visit&& option) {
         option("election_timeout_ms", self.election_timeout,
@@ -251,8 +253,15 @@ struct RaftElection : RaftMessages {
     static void repeat_vote_requests(State& s, const Context& ctx, Effects& effects);
     /// The election timeout begins, at a node that has one.
     EL_HOT static void await_leader(const State& s, const Context& ctx, Effects& effects) {
-        if (times_out(s, ctx)) {
+        if (ctx.options.variants.plain && times_out(s, ctx)) {
             effects.set_timer(Timer::election, ctx.options.election_timer());
+        } else if (times_out(s, ctx)) {
+            effects.set_timer(Timer::election, grown_timer(s, ctx));
+        }
+    }
+    EL_HOT static void end_heartbeats(const Context& ctx, Effects& effects) {
+        if (!ctx.options.variants.failure_detector) {  // which shares the timer
+            effects.cancel_timer(Timer::heartbeat);
         }
     }
     /// With priorities, even a node that may not run has a timeout. Its target priority must fall,
@@ -271,12 +280,13 @@ struct RaftElection : RaftMessages {
     /// A leader of this term is heard. (Here because it is inlined at every heartbeat.)
     EL_HOT static void follow(State& s, const Context& ctx, NodeId leader, Effects& effects) {
         if (s.memory.role != Role::follower) {  // a candidate gives way to the winner of its term
-            effects.cancel_timer(Timer::heartbeat);
+            end_heartbeats(ctx, effects);
             end_retries(ctx, effects);
             leave_office(s, effects);
         }
         s.memory.role = Role::follower;
         s.memory.leader = leader;
+        s.memory.more.timeouts = 0;
         await_leader(s, ctx, effects);
         if (ctx.options.variants.minds_leader()) {
             heard_leader(s, ctx, effects);
@@ -319,6 +329,7 @@ struct RaftElection : RaftMessages {
         }
     }
     EL_COLD static void heard_follower(State& s, const Context& ctx, NodeId from);
+    EL_COLD static void heard_reply(State& s, const Context& ctx, NodeId from, Term term, Effects&);
     static bool waits_for_better(State& s, const Context& ctx, Effects& effects);
     static std::int64_t target_priority(const State& s, const Context& ctx);
     static void ask_who_would_vote(State& s, const Context& ctx, Effects& effects);
@@ -331,6 +342,16 @@ struct RaftElection : RaftMessages {
     static void confirm(State& s, const Context& ctx, Effects& effects);
     EL_COLD static void send_round(State& s, const Context& ctx, Effects& effects);
     static void close_round(State& s, const Context& ctx, Effects& effects);
+
+    // --- what real systems have added: raft_systems_rules.h ---
+    EL_COLD static void count_timeout(State& s, const Context& ctx);
+    EL_COLD static TimerSpec grown_timer(const State& s, const Context& ctx);
+    static void yield_to_better(State& s, const Context& ctx, NodeId follower, Effects& effects);
+    static void start_detector(const Context& ctx, Effects& effects);
+    EL_COLD static void show_alive(State& s, const Context& ctx, Effects& effects);
+    static void heard_process(State& s, const Context& ctx, NodeId from, Effects& effects);
+    static void doubt_leader(State& s, const Context& ctx, NodeId candidate);
+    static WriteRules write_rules(const RaftVariants& variants);
 };
 
 /// The election alone, for clusters of up to `MaxNodes` nodes (it only sizes the set of votes).
@@ -395,6 +416,9 @@ struct Raft : RaftMessages {
         return {s.memory.role, s.memory.leader, s.disk.current_term};
     }
     static About about();
+    static WriteRules write_rules(const Options& options) {
+        return Election::write_rules(options.variants);
+    }
     /// Terms, but for those of logs, which are given and stay.
     static constexpr bool is_epoch(std::string_view of, std::string_view field) {
         return of != "LogEnd" && (field == "current_term" || field == "term" || field == "next_term");
@@ -437,8 +461,12 @@ struct Raft : RaftMessages {
     /// The answer to a heartbeat, and whether one of the current term can still matter.
     using FollowerReply = HeartbeatReply;
     static bool needs_replies(const State&, const Context& ctx) {
-        return ctx.options.variants.check_quorum;
+        return ctx.options.variants.minds_replies();
     }
+    /// Whether a follower's log is complete enough for a handover.
+    static bool has_caught_up(const State& s, const Context& ctx, NodeId follower);
+    /// The messages that `heartbeats_wait_for_disk` refers to.
+    static std::uint64_t heartbeat_kinds();
     /// Called just before a new leader's first heartbeat.
     static void on_elected(State&, const Context&, Effects&) {}
     /// Called when a leader gives way, before its term and role change.

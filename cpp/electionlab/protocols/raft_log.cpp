@@ -74,8 +74,10 @@ auto RaftLog::empty_disk(const Options& options, NodeId) -> Disk {
     return disk;
 }
 
-WriteRules RaftLog::write_rules(const Options&) {
-    return {.timers_after_write = std::uint64_t{1} << static_cast<unsigned>(Timer::written)};
+WriteRules RaftLog::write_rules(const Options& options) {
+    WriteRules rules = Election::write_rules(options.variants);
+    rules.timers_after_write |= std::uint64_t{1} << static_cast<unsigned>(Timer::written);
+    return rules;
 }
 
 // --- inputs --------------------------------------------------------------------------------------
@@ -143,6 +145,7 @@ void RaftLog::forget_election(State& s, const Context& ctx) {
 void RaftLog::on_start(State& s, const Context& ctx, Effects& effects) {
     if (!configuration(s).has_member(ctx.self)) {
         effects.note("waits to be added to the cluster");
+        Election::start_detector(ctx, effects);
         return Election::await_leader(s, ctx, effects);
     }
     Election::on_start(s, ctx, effects);
@@ -163,6 +166,7 @@ void RaftLog::on_start(State& s, const Context& ctx, Effects& effects) {
 // cannot safely take part under its old identity, so another node must replace it (thesis, 3.8).
 void RaftLog::on_restart(State& s, const Context& ctx, Effects& effects) {
     if (is_lost(s.disk)) {
+        Election::start_detector(ctx, effects);  // the process runs, although Raft does not
         return effects.note("has lost its disk, so it stays silent and must be replaced");
     }
     s.memory.commit_index = std::max(s.disk.snapshot_index, s.disk.committed_configuration);
@@ -186,6 +190,17 @@ void RaftLog::on_message(State& s, const Context& ctx, NodeId from, const Messag
         return effects.note("ignores node {} because it has lost its own disk", from);
     }
     handle(s, ctx, effects, [&] { Election::on_message(s, ctx, from, message, effects); });
+}
+
+void RaftLog::on(State& s, const Context& ctx, NodeId from, const VersionedPreVoteRequest& m,
+                 Effects& effects) {
+    const auto& accepted = ctx.options.accepted_versions;
+    if (accepted.empty() || std::ranges::count(accepted, m.version) > 0) {
+        return Election::on(s, ctx, from, m.request, effects);
+    }
+    Election::doubt_leader(s, ctx, from);
+    effects.note("would not vote for node {}, which runs version {}", from, m.version);
+    effects.send(from, PreVoteReply{s.disk.current_term, m.request.next_term, false});
 }
 
 void RaftLog::on_command(State& s, const Context& ctx, const Command& command, Effects& effects) {

@@ -78,9 +78,15 @@ struct RaftLog : RaftMessages {
         std::vector<NodeId> successors;  ///< the most up-to-date first
         EL_FIELDS(Resignation, term, successors)
     };
+    /// The PreVote of a node that has a `version`, as in RabbitMQ's Ra.
+    struct VersionedPreVoteRequest {
+        PreVoteRequest request;
+        std::int64_t version = 0;
+        EL_FIELDS(VersionedPreVoteRequest, request, version)
+    };
     using Message = std::variant<VoteRequest, VoteReply, AppendEntries, AppendReply, PreVoteRequest,
                                  PreVoteReply, TimeoutNow, TransferVoteRequest, InstallSnapshot,
-                                 Resignation, Heartbeat, HeartbeatReply>;
+                                 Resignation, Heartbeat, HeartbeatReply, VersionedPreVoteRequest>;
 
     // --- commands ---
     struct Propose {
@@ -212,6 +218,13 @@ struct RaftLog : RaftMessages {
     }
     using FollowerReply = AppendReply;
     static bool needs_replies(const State& s, const Context&) { return leads(s); }
+    static bool has_caught_up(const State& s, const Context& ctx, NodeId follower) {
+        return s.memory.progress[follower - 1].match_index > 0 &&
+               fits_one_message(s, ctx, follower);
+    }
+    static std::uint64_t heartbeat_kinds() {
+        return WriteRules::kinds<Message, Heartbeat, HeartbeatReply>();
+    }
     static void on_elected(State& s, const Context& ctx, Effects& effects);
     static void on_deposed(State& s, Effects& effects);
     static void broadcast(const State& s, const Context& ctx, const Heartbeat& m, Effects& effects);
@@ -223,6 +236,7 @@ struct RaftLog : RaftMessages {
     static void on(State&, const Context&, NodeId from, const AppendReply& m, Effects&);
     static void on(State&, const Context&, NodeId from, const InstallSnapshot& m, Effects&);
     static void on(State&, const Context&, NodeId from, const Resignation& m, Effects&);
+    static void on(State&, const Context&, NodeId from, const VersionedPreVoteRequest& m, Effects&);
     static void on(State& s, const Context& ctx, const Propose& asked, Effects& effects);
     static void on(State& s, const Context& ctx, const TakeSnapshot& asked, Effects& effects);
     static void on(State& s, const Context& ctx, const AddVoter& asked, Effects& effects);

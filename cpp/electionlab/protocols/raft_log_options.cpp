@@ -33,6 +33,9 @@ void RaftLogOptions::validate(NodeId nodes) const {
     if (max_entries < 1) {
         invalid("max_entries", std::to_string(max_entries), "must be at least 1");
     }
+    if (version > 0 && !variants.pre_vote) {
+        invalid("version", std::to_string(version), "needs pre_vote=True");
+    }
     check_entry_terms(entry_terms, nodes);
     RaftVariants::check_nodes(voters, nodes, "voters");
     RaftVariants::check_nodes(learners, nodes, "non_voters");

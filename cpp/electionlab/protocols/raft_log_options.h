@@ -35,6 +35,7 @@ enum class RaftLogMutation : std::uint8_t {
     stale_snapshot_installed,       ///< any snapshot replaces the follower's whole log
     lost_disk_votes,                ///< a node that lost its disk rejoins under its old identity
     transfer_without_catch_up,      ///< the target of a handover runs with an incomplete log
+    rejected_heartbeat_ignored,     ///< a leader ignores a rejection unless it has entries to send
 };
 
 /// The election's mutations followed by the log's, so that one option can name both.
@@ -53,8 +54,12 @@ struct RaftLogOptions : RaftOptions {
     std::int64_t max_entries = 64;
     std::int64_t snapshot_threshold = 0;
     Duration successor_backoff = ms(20);
+    std::int64_t version = 0;
+    std::vector<std::int64_t> accepted_versions;
     Mutations<AnyRaftMutation> all_mutations;
     Configuration first_members;  ///< set by `prepare`
+
+    static constexpr std::array live{"pre_vote", "priority_takeover", "accepted_versions"};
 
     template <class Self, class Visit>
     static void describe(Self& self, Visit&& option) {
@@ -79,6 +84,11 @@ struct RaftLogOptions : RaftOptions {
         option("successor_backoff_ms", self.successor_backoff,
                "How long the second successor of a resigning leader waits before it runs for "
                "election. The wait doubles for each further successor.");
+        option("version", self.version,
+               "The version of the node's software, which its PreVote requests carry; 0 for none.");
+        option("accepted_versions", self.accepted_versions,
+               "A node refuses the PreVote of a node with any other version. If empty, it accepts "
+               "all versions.");
         option("mutations", self.all_mutations, "Names of the bugs to inject; see docs/museum.md.");
     }
     /// Throws `InvalidArgument` naming the option.

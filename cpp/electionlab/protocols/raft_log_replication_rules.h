@@ -73,6 +73,9 @@ bool RaftLog::fits_one_message(const State& s, const Context& ctx, NodeId to) {
 void RaftLog::broadcast(const State& s, const Context& ctx, const RoundHeartbeat& m,
                         Effects& effects) {
     followers(s, ctx).for_each([&](NodeId node) { send_entries(s, ctx, node, effects, m.round); });
+    if (!ctx.options.variants.heartbeats_wait_for_disk) {  // entries always wait
+        followers(s, ctx).for_each([&](NodeId node) { effects.send(node, Heartbeat{m.term}); });
+    }
 }
 
 void RaftLog::broadcast(const State& s, const Context& ctx, const Heartbeat& m, Effects& effects) {
@@ -182,6 +185,10 @@ void RaftLog::on(State& s, const Context& ctx, NodeId from, const AppendReply& m
 
 void RaftLog::back_up(State& s, const Context& ctx, NodeId from, Index hint, Effects& effects) {
     Progress& progress = s.memory.progress[from - 1];
+    if (progress.match_index == s.disk.log.last_index() &&
+        ctx.options.has(Bug::rejected_heartbeat_ignored)) {
+        return;
+    }
     if (hint < progress.match_index && ctx.options.has(Bug::lost_disk_votes)) {
         progress.match_index = 0;
     }

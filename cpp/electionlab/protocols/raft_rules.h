@@ -6,6 +6,7 @@
 #include <variant>
 
 #include "electionlab/protocols/raft.h"
+#include "electionlab/protocols/raft_systems_rules.h"
 #include "electionlab/protocols/raft_variants_rules.h"
 
 namespace electionlab {
@@ -14,6 +15,7 @@ namespace electionlab {
 // the first heartbeat of a leader.
 template <class P>
 void RaftElection<P>::on_start(State& s, const Context& ctx, Effects& effects) {
+    start_detector(ctx, effects);
     if (ctx.initial_leader != no_node) {
         s.memory.leader = ctx.initial_leader;
         effects.persist();
@@ -32,6 +34,7 @@ void RaftElection<P>::on_start(State& s, const Context& ctx, Effects& effects) {
 
 template <class P>
 void RaftElection<P>::on_restart(State& s, const Context& ctx, Effects& effects) {
+    start_detector(ctx, effects);
     if (ctx.options.has(RaftMutation::vote_not_persisted)) {
         s.disk.voted_for = no_node;
     }
@@ -54,12 +57,19 @@ void RaftElection<P>::on_timer(State& s, const Context& ctx, Timer timer, Effect
             if (!ctx.options.variants.priorities.empty() && waits_for_better(s, ctx, effects)) {
                 return;
             }
+            if (ctx.options.variants.backoff_limit.ns > 0) {
+                count_timeout(s, ctx);
+            }
             if (ctx.options.variants.pre_vote) {
                 return ask_who_would_vote(s, ctx, effects);
             }
             effects.note("has not heard from a leader in time, so it runs for election");
             return stand_for_election(s, ctx, effects);
-        case Timer::heartbeat: return send_heartbeats(s, ctx, effects);
+        case Timer::heartbeat:
+            if (ctx.options.variants.failure_detector) {
+                return show_alive(s, ctx, effects);
+            }
+            return send_heartbeats(s, ctx, effects);
         case Timer::retry: return repeat_vote_requests(s, ctx, effects);
         case Timer::transfer:
             effects.note("aborts the handover to node {} because it is taking too long",
@@ -79,7 +89,7 @@ void RaftElection<P>::on_message(State& s, const Context& ctx, NodeId from, cons
                     hears_leader(s, ctx)) {
                     effects.note("ignores the request from node {} because there is still a leader",
                                  from);
-                    return;
+                    return doubt_leader(s, ctx, from);
                 }
             }
             if constexpr (requires { m.term; }) {
@@ -198,9 +208,9 @@ bool RaftElection<P>::accepts_leader(State& s, const Context& ctx, NodeId from, 
 // A newer term in the answer has already made a stale leader step down.
 template <class P>
 void RaftElection<P>::on(State& s, const Context& ctx, NodeId from, const HeartbeatReply& m,
-                         Effects&) {
-    if (ctx.options.variants.check_quorum && m.term == s.disk.current_term) {
-        heard_follower(s, ctx, from);
+                         Effects& effects) {
+    if (ctx.options.variants.minds_replies()) {
+        heard_reply(s, ctx, from, m.term, effects);
     }
 }
 
@@ -247,7 +257,7 @@ template <class P>
 void RaftElection<P>::adopt_term(State& s, const Context& ctx, Term term, Effects& effects) {
     effects.note("adopts the newer term {}", term);
     if (s.memory.role == Role::leader) {  // leaders have no election timer running
-        effects.cancel_timer(Timer::heartbeat);
+        end_heartbeats(ctx, effects);
         await_leader(s, ctx, effects);
         leave_office(s, effects);
     } else if (s.memory.role == Role::candidate) {

@@ -33,6 +33,9 @@ void RaftVariants::validate(NodeId nodes, Duration least_timeout) const {
         invalid("priorities", show(to_value(priorities)),
                 "must be empty or have one from 0 to 1000000000 for each of the " + all + " nodes");
     }
+    if (priority_takeover && priorities.empty()) {
+        invalid("priority_takeover", "True", "needs priorities");
+    }
     check_nodes(non_voters, nodes, "non_voters");
     check_nodes(witnesses, nodes, "witnesses");
     for (const NodeId node : witnesses) {

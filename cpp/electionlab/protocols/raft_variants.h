@@ -52,8 +52,17 @@ struct RaftVariants {
     std::vector<NodeId> non_voters;
     std::vector<NodeId> witnesses;
     Quorum quorum;
-    /// Known to be: all nodes are alike, and nothing depends on when a leader was heard.
+    Duration backoff_limit{};
+    bool priority_takeover = false;
+    bool failure_detector = false;
+    bool heartbeats_wait_for_disk = true;
+    bool vote_requests_wait_for_disk = true;
+    bool election_timer_waits_for_disk = false;
+    /// Known to be: all nodes are alike, timeouts do not grow, and nothing depends on when a leader
+    /// was heard.
     bool plain = false;
+    /// Known to be: no rule uses the answers to heartbeats, apart from their terms.
+    bool ignores_replies = false;
 
     template <class Self, class Visit>
     static void describe(Self& self, Visit&& option) {
@@ -89,12 +98,35 @@ struct RaftVariants {
         option("quorum", self.quorum,
                "Which sets of votes elect a leader. Any two must share a voter, unless the quorum "
                "is marked 'unsafe'.");
+        option("backoff_limit_ms", self.backoff_limit,
+               "After each failed election, a node doubles the maximum of its election timeout, up "
+               "to this limit. With 0, the timeout never grows.");
+        option("priority_takeover", self.priority_takeover,
+               "A leader hands over to a follower that has a higher priority and has caught up.");
+        option("failure_detector", self.failure_detector,
+               "Every process tells all others at each heartbeat interval that it is alive, even "
+               "while it writes. They count this like a heartbeat or an answer to one.");
+        option("heartbeats_wait_for_disk", self.heartbeats_wait_for_disk,
+               "Whether a slow write delays heartbeats, as in etcd. If not, nodes send and answer "
+               "them while they write, as in hashicorp/raft.");
+        option("vote_requests_wait_for_disk", self.vote_requests_wait_for_disk,
+               "Whether a candidate writes its own vote before it asks for others. If not, it asks "
+               "first, but handles the answers only after the write.");
+        option("election_timer_waits_for_disk", self.election_timer_waits_for_disk,
+               "Whether the election timer starts only after the node has written its vote or its "
+               "new entries.");
     }
     /// Throws `InvalidArgument` naming the option.
     void validate(NodeId nodes, Duration least_timeout) const;
     static void check_nodes(const std::vector<NodeId>& ids, NodeId nodes, std::string_view name);
     /// Finds out whether they are `plain`, which handlers ask at every event.
-    void prepare() { plain = all_alike() && !minds_leader(); }
+    void prepare() {
+        plain = all_alike() && !minds_leader() && backoff_limit.ns == 0;
+        ignores_replies = !minds_replies();
+    }
+    [[nodiscard]] bool minds_replies() const {
+        return !ignores_replies && (check_quorum || priority_takeover || failure_detector);
+    }
 
     [[nodiscard]] NodeId voters(NodeId members) const {
         return members - static_cast<NodeId>(non_voters.size());
@@ -158,6 +190,7 @@ struct RaftVariantMemory {
     bool polling = false;             ///< PreVote: asks who would vote for it
     bool transferred = false;         ///< candidate: its leader told it to run
     bool withholds = false;           ///< it has heard a leader, see withholds_until
+    std::uint8_t timeouts = 0;        ///< with backoff_limit: since it last knew a leader
     Instant withholds_until;          ///< on the own clock: no vote before; never: not known yet
     std::int64_t target_priority = 0; ///< 0: the highest of all, a leader has been heard
     NodeId transfer_to = no_node;     ///< leader: whom it hands over to
@@ -166,8 +199,8 @@ struct RaftVariantMemory {
     bool leased = false;              ///< leader: lease_until means something
     Rounds rounds;
     Reads reads;
-    EL_FIELDS(RaftVariantMemory, polling, transferred, withholds, withholds_until, target_priority,
-              transfer_to, lease_given_up, lease_until, leased, rounds, reads)
+    EL_FIELDS(RaftVariantMemory, polling, transferred, withholds, timeouts, withholds_until,
+              target_priority, transfer_to, lease_given_up, lease_until, leased, rounds, reads)
 };
 
 }  // namespace electionlab

@@ -131,6 +131,7 @@ void RaftElection<P>::on(State& s, const Context& ctx, NodeId from, const PreVot
         ctx.options.has(RaftMutation::prevote_ignores_lower_term)) {
         return effects.note("ignores a PreVote request for the stale term {}", m.next_term);
     }
+    doubt_leader(s, ctx, from);
     bool granted = false;
     const bool voted_for_another = m.next_term == s.disk.current_term &&
                                    s.disk.voted_for != no_node && s.disk.voted_for != from;
@@ -153,6 +154,9 @@ void RaftElection<P>::on(State& s, const Context& ctx, NodeId from, const PreVot
                          Effects& effects) {
     if (!s.memory.more.polling || m.next_term != s.disk.current_term + 1) {
         return;
+    }
+    if (!ctx.options.variants.pre_vote) {  // it was switched off while the node was asking
+        return stop_asking(s, effects);
     }
     if (m.term < s.disk.current_term && ctx.options.has(RaftMutation::prevote_ignores_lower_term)) {
         return effects.note("ignores an answer from the stale term {}", m.term);
@@ -183,7 +187,13 @@ void RaftElection<P>::ask_voters(const State& s, const Context& ctx, bool all, E
         }
     };
     if (s.memory.more.polling) {
-        ask(PreVoteRequest{s.disk.current_term + 1, P::last_log(s)});
+        const PreVoteRequest request{s.disk.current_term + 1, P::last_log(s)};
+        if constexpr (requires { typename P::VersionedPreVoteRequest; }) {
+            if (ctx.options.version > 0) {
+                return ask(typename P::VersionedPreVoteRequest{request, ctx.options.version});
+            }
+        }
+        ask(request);
     } else if (s.memory.more.transferred) {
         ask(TransferVoteRequest{s.disk.current_term, P::last_log(s)});
     } else {
@@ -198,6 +208,7 @@ void RaftElection<P>::begin_office(State& s, const Context& ctx, Effects& effect
     auto& more = s.memory.more;
     more.rounds = {};
     more.leased = more.lease_given_up = false;
+    more.timeouts = 0;
     if (ctx.options.variants.check_quorum) {
         s.memory.answered.clear();
         s.memory.answered.insert(ctx.self);
@@ -227,10 +238,27 @@ void RaftElection<P>::heard_follower(State& s, const Context& ctx, NodeId from) 
     }
 }
 
+template <class P>
+void RaftElection<P>::heard_reply(State& s, const Context& ctx, NodeId from, Term term,
+                                  Effects& effects) {
+    if (term == 0 && ctx.options.variants.failure_detector) {
+        return heard_process(s, ctx, from, effects);
+    }
+    if (term != s.disk.current_term) {
+        return;
+    }
+    if (ctx.options.variants.check_quorum) {
+        heard_follower(s, ctx, from);
+    }
+    if (ctx.options.variants.priority_takeover) {
+        yield_to_better(s, ctx, from, effects);
+    }
+}
+
 // The leader becomes a follower in its own term.
 template <class P>
 void RaftElection<P>::step_down(State& s, const Context& ctx, Effects& effects) {
-    effects.cancel_timer(Timer::heartbeat);
+    end_heartbeats(ctx, effects);
     leave_office(s, effects);
     s.memory.role = Role::follower;
     s.memory.leader = no_node;
@@ -415,9 +443,7 @@ void RaftElection<P>::on(State& s, const Context& ctx, NodeId from, const RoundH
         !P::may_vote(s, ctx, from)) {
         return;
     }
-    if (ctx.options.variants.check_quorum) {
-        heard_follower(s, ctx, from);
-    }
+    heard_reply(s, ctx, from, m.term, effects);
     if (rounds.open != 0 && m.round >= rounds.open) {
         rounds.acknowledged.insert(from);
         close_round(s, ctx, effects);
