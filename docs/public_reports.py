@@ -24,8 +24,9 @@ class Case:
 
     Attributes:
         told: A template for the result. Its fields are the keys of `Cluster.metrics` and
-            `Cluster.resource`, `failover_ms` (from the first loss of a leader to the next leader)
-            and `leader` (who leads at the end). A name stands for the median of all runs, and with
+            `Cluster.resource`, `failover_ms` (from the first loss of a leader to the next leader),
+            `leader` (who leads at the end), `epoch` (the highest) and `committed` (how many values
+            every live member has committed). A name stands for the median of all runs, and with
             `most_` before it for the largest.
         settings: The variants to compare, by their label on the page. Each is the arguments of
             `Cluster`, or only the protocol. The first is what was reported and has no name.
@@ -72,10 +73,14 @@ class Case:
 
 def _figures(cluster: el.Cluster) -> dict[str, float]:
     failovers = cluster.metrics["failovers"]
+    live = [node for node in cluster.nodes if node.role != "down"]
+    values = [sum(e.committed and e.label.isdigit() for e in node.log or ()) for node in live]
     found = {
         **cluster.metrics,
         **(cluster.resource or {}),
         "leader": cluster.leader or 0,
+        "epoch": max((node.epoch for node in live), default=0),
+        "committed": min(values, default=0),
         "failover_ms": failovers[0]["until_elected_ms"] if failovers else 0.0,
     }
     return {
@@ -133,6 +138,17 @@ def timeouts(low: float, high: float, nodes: int = 3, **options: Any) -> el.Raft
     return el.Raft(nodes, election_timeout_ms=(low, high), **options)
 
 
+def writes(count: int, every_ms: float = 1000) -> list[el.Action]:
+    """Values that a client proposes to the leader, starting at 500 ms."""
+    return [at(500 + every_ms * k, el.command("leader", "Propose", value=k)) for k in range(count)]
+
+
+def restarted(node: int, at_ms: float, **options: Any) -> list[el.Action]:
+    """Restarts a node with other options."""
+    steps = (el.crash(node), el.set_options(node, **options), el.restart(node))
+    return [at(at_ms, step) for step in steps]
+
+
 CASES = {
     # No leader, or a late one
     "moby#25275": Case(
@@ -158,6 +174,11 @@ CASES = {
         {"": timeouts(200, 200, 2), "random timeouts": el.Raft(2)},
         cluster=NOBODY,
     ),
+    "canonical/raft#197": Case(
+        "first leader: {first_leader_ms}",
+        {"": {"machine": el.Machine(timeout_seed=1)}, "with different seeds": {}},
+        cluster={**NOBODY, "protocol": el.Raft(3)},
+    ),
     "redis#4334": Case(
         "next leader: {failover_ms}, at most {most_failover_ms}",
         {"": timeouts(500, 530, 17), "timeouts spread over a second": timeouts(500, 1500, 17)},
@@ -166,9 +187,24 @@ CASES = {
     ),
     "rethinkdb#6038": Case(
         "first leader: {first_leader_ms}, at most {most_first_leader_ms}",
-        {"": el.Raft(3), "timeouts four times as long": timeouts(600, 1200)},
+        {
+            "": el.Raft(3),
+            "timeouts four times as long": timeouts(600, 1200),
+            "`backoff_limit_ms` 5000": el.Raft(3, backoff_limit_ms=5000),
+        },
         run_ms=600_000,
         cluster={**NOBODY, "machine": el.Machine(write_delay_ms=(100, 250))},
+    ),
+    "rethinkdb#5279": Case(
+        "first leader: {first_leader_ms}, at most {most_first_leader_ms}",
+        {
+            "": el.Raft(3),
+            "if vote requests leave during the write": el.Raft(
+                3, vote_requests_wait_for_disk=False
+            ),
+        },
+        run_ms=120_000,
+        cluster={**NOBODY, "machine": el.Machine(write_delay_ms=(120, 140))},
     ),
     "elasticsearch#98185": Case(
         "agreement: {recovery_ms}",
@@ -197,6 +233,16 @@ CASES = {
         {"": el.Raft(3, logs=OLD), "`pre_vote`": el.Raft(3, logs=OLD, pre_vote=True)},
         [at(200, el.crash(1))],
         runs=101,
+        cluster=HASTY,
+    ),
+    "ClickHouse#121252": Case(
+        "highest term after one crash: {epoch}, at most {most_epoch}",
+        {
+            "": el.RaftLog(3, pre_vote=True, mutations=["prevote_without_log_check"]),
+            "if PreVote compares logs": el.RaftLog(3, pre_vote=True),
+        },
+        [el.cut(1, 3), *writes(5, 50), at(1000, el.crash(1))],
+        run_ms=4000,
         cluster=HASTY,
     ),
     "hashicorp/raft#609": Case(
@@ -310,14 +356,32 @@ CASES = {
     "etcd#7617": Case(
         "changes of leader in 10 s: {leader_changes}",
         {
-            "": el.MultiPaxos(5),
-            "timeouts ten times as long": el.MultiPaxos(5, failure_timeout_ms=(1500, 3000)),
+            "": el.RaftLog(5),
+            "timeouts ten times as long": el.RaftLog(5, election_timeout_ms=(1500, 3000)),
+            "if heartbeats do not wait": el.RaftLog(5, heartbeats_wait_for_disk=False),
         },
-        [
-            at(200, el.set_disk(1, 400.0)),
-            *(at(500 + 1000 * k, el.command("leader", "Propose", value=k)) for k in range(10)),
-        ],
+        [at(200, el.set_disk(1, 400.0)), *writes(10)],
         run_ms=10_200,
+    ),
+    "ratis#130": Case(
+        "leaderships: {leaderships}, at most {most_leaderships}",
+        {
+            "": el.Raft(3),
+            "if the timer starts after the write": el.Raft(3, election_timer_waits_for_disk=True),
+        },
+        [el.crash(3), at(1, el.fire(1, "election"))],
+        run_ms=5000,
+        cluster={
+            **NOBODY,
+            "machines": {2: el.Machine(write_delay_ms=220)},
+            "options": {1: {"election_timeout_ms": (300, 400)}},
+        },
+    ),
+    "yugabyte-db#254": Case(
+        "changes of leader: {leader_changes}",
+        {"": el.RaftLog(3), "`failure_detector`": el.RaftLog(3, failure_detector=True)},
+        [at(200, el.set_disk(1, 1000.0)), *writes(1)],
+        run_ms=3000,
     ),
     "consul#916": Case(
         "changes of leader in a minute: {leader_changes}",
@@ -357,6 +421,24 @@ CASES = {
         },
         [at(1000, el.cut([2, 3], 1))],
     ),
+    "hashicorp/raft#503": Case(
+        "of 10 values, {committed} are committed",
+        {
+            "": el.RaftLog(3, **CHECKED, heartbeats_wait_for_disk=False),
+            "if heartbeats wait for the disk": el.RaftLog(3, **CHECKED),
+        },
+        [at(200, el.set_disk(1, 1e9)), *writes(10), at(10_000, el.crash(1))],
+        run_ms=11_000,
+    ),
+    "scylladb#15167": Case(
+        "{leader} leads",
+        {
+            "": el.RaftLog(2, **CHECKED, failure_detector=True),
+            "with Raft's own heartbeats": el.RaftLog(2, **CHECKED),
+        },
+        [at(1000, el.crash(2)), at(1010, el.restart(2, lose_disk=True))],
+        run_ms=5000,
+    ),
     "nats-server#7038": Case(
         "{leader} leads",
         {
@@ -389,6 +471,7 @@ CASES = {
             "after a transfer": {
                 "actions": [at(20_000, el.command("leader", "TransferLeadership", to=1))]
             },
+            "`priority_takeover`": el.Raft(3, priorities=[100, 80, 60], priority_takeover=True),
         },
         [el.crash(1, restart_after_ms=5000)],
         cluster={**NOBODY, "protocol": el.Raft(3, priorities=[100, 80, 60])},
@@ -407,6 +490,112 @@ CASES = {
         {"": el.Kubernetes(2), "`release_on_cancel`": el.Kubernetes(2, release_on_cancel=True)},
         [at(20_000, el.command(1, "Cancel"))],
         run_ms=60_000,
+    ),
+    # Changing the members
+    "consul#15940": Case(
+        "next leader: {failover_ms}",
+        {
+            "": {"actions": [at(1500, el.command(1, "RemoveMember", member=2))]},
+            "if it is not removed": {},
+        },
+        [at(1000, el.crash(2)), at(2000, el.crash(1)), at(2000, el.restart(2))],
+        cluster={"protocol": el.RaftLog(3)},
+    ),
+    "moby#34384": Case(
+        "no leader for {no_leader_ms}",
+        {
+            "": {},
+            "if it hands over first": {
+                "actions": [at(900, el.command(1, "TransferLeadership", to=2))]
+            },
+        },
+        [at(1000, el.command("leader", "RemoveMember", member=1))],
+        run_ms=3000,
+        cluster={"protocol": el.RaftLog(2)},
+    ),
+    "etcd-io/raft#83": Case(
+        "{leader} leads",
+        {"": el.RaftLog(3, mutations=["removed_leader_stays"]), "if it steps down": el.RaftLog(3)},
+        [at(1000, el.command(1, "RemoveMember", member=1))],
+        run_ms=5000,
+    ),
+    "redis#2989": Case(
+        "no leader for {no_leader_ms}",
+        {
+            "": {"actions": [at(1000, el.crash(2))]},
+            "one at a time": {"actions": [at(3000, el.crash(2))]},
+        },
+        [at(1000, el.crash(1)), at(2000, el.command("leader", "ChangeVoters", voters=[2, 3, 4]))],
+        cluster={"protocol": el.RaftLog(6, non_voters=[4, 5, 6])},
+    ),
+    "braft#292": Case(
+        "the follower has {committed} values",
+        {
+            "": {},
+            "after a fourth write": {"actions": [at(4000, el.command(1, "Propose", value=3))]},
+            "if the leader reads the rejection": el.RaftLog(3, mutations=["lost_disk_votes"]),
+        },
+        [*writes(3, 50), at(1000, el.crash(3)), at(1100, el.restart(3, lose_disk=True))],
+        run_ms=5000,
+        cluster={
+            "protocol": el.RaftLog(3, mutations=["lost_disk_votes", "rejected_heartbeat_ignored"])
+        },
+    ),
+    # Members that differ
+    "etcd#8501": Case(
+        "next leader: {failover_ms}",
+        {
+            "": el.RaftLog(3, mutations=["prevote_ignores_lower_term"]),
+            "if stale PreVotes are answered": el.RaftLog(3),
+        },
+        [
+            *restarted(2, 200, pre_vote=True),
+            at(400, el.isolate(3)),
+            *writes(1),
+            *restarted(3, 2000, pre_vote=True),
+            at(2000, el.crash(1)),
+            at(2020, el.heal()),
+        ],
+    ),
+    "ra#256": Case(
+        "next leader: {failover_ms}",
+        {
+            "": {"options": {3: {"version": 1, "accepted_versions": [1]}}},
+            "if the old member accepts version 2": {"options": {3: {"version": 1}}},
+        },
+        [at(1000, el.crash(1))],
+        cluster={"protocol": el.RaftLog(3, pre_vote=True, version=2, accepted_versions=[2])},
+    ),
+    "ClickHouse#100051": Case(
+        "{leader} leads",
+        {"": {"options": {4: {"election_timeout_ms": (600, 800)}}}, "with equal timeouts": {}},
+        [at(1000, el.pause(1, resume_after_ms=800))],
+        run_ms=5000,
+        cluster={"protocol": timeouts(1000, 2000, 4)},
+    ),
+    "vault#14153": Case(
+        "leaderships: {leaderships}",
+        {
+            "": {},
+            "with a longer timeout at first": {
+                "actions": [
+                    at(2000, el.set_options(3, election_timeout_ms=(3000, 6000))),
+                    at(6000, el.set_options(3, election_timeout_ms=(150, 300))),
+                ]
+            },
+        },
+        [*LATE_HEARTBEATS, at(1000, el.crash(3, restart_after_ms=2000))],
+        cluster={"protocol": el.Raft(3)},
+    ),
+    "kubernetes#47671": Case(
+        "two leaders for {split_brain_ms}",
+        {
+            "": {"options": {2: {"lease_duration_ms": 10_000, "renew_deadline_ms": 7000}}},
+            "with equal durations": {},
+        },
+        [at(5000, el.isolate(1))],
+        run_ms=60_000,
+        cluster={"protocol": el.Kubernetes(2, lease_duration_ms=30_000, renew_deadline_ms=20_000)},
     ),
     # Two leaders
     "kafka#14428": Case(
@@ -434,6 +623,17 @@ CASES = {
         },
         [at(6000, el.cut(1, 3, both_ways=True))],
         cluster={"protocol": el.Etcd(2, session_ttl_ms=5000)},
+    ),
+    "kthena#1793": Case(
+        "writes of the old holder that were accepted: {stale}",
+        {
+            "": {"resource": el.Resource(fencing="none", keeps_working=True)},
+            "if it stops": {"resource": el.Resource(fencing="none")},
+            "with a fencing token": {"resource": el.Resource(keeps_working=True)},
+        },
+        [at(1000, el.cut(1, 3, both_ways=True))],
+        run_ms=30_000,
+        cluster={"protocol": el.Kubernetes(2)},
     ),
     "etcd#22387": Case(
         "two leaders for at most {most_split_brain_ms}",

@@ -126,6 +126,10 @@ def test_rules_are_kept() -> None:
     slow_disk.partition([1, 2], [3, 4, 5])
     slow_disk.run(until=1000)
     assert missing(task.judge(slow_disk)) == ["machines"]
+    own = el.Cluster(el.Raft(5), seed=1, options={2: {"mutations": ["double_vote"]}})
+    changed = _split()
+    changed.set_options(2, heartbeat_interval_ms=20)
+    assert all("forbidden" in missing(task.judge(run)) for run in (own, changed))
     healed = _split()
     healed.heal()  # repairs are free
     assert task.judge(healed).passed

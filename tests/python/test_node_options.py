@@ -32,7 +32,7 @@ def test_changes_add_up_survive_a_crash_and_can_be_undone(tmp_path: Path) -> Non
     assert cluster.run_until_leader().node == 3
     assert cluster.node(3).timers_due_ms["heartbeat"] == pytest.approx(cluster.now + 7)
     cluster.trace.save(tmp_path / "run.jsonl")
-    loaded = el.load_trace(tmp_path / "run.jsonl").replay()
+    loaded = el.Trace.load(tmp_path / "run.jsonl").replay()
     for copy in (loaded, pickle.loads(pickle.dumps(cluster)), cluster.fork()):
         assert copy.fingerprint == cluster.fingerprint
     cluster.seek(events)
@@ -82,8 +82,8 @@ def test_every_option_works_node_by_node_or_is_refused(name: str) -> None:
         ({"pre_vote": True}, r"options=.*must be a dict \{node: \{option: value\}\}"),
         ({4: {}}, "options.node=4: must be a node from 1 to 3"),
         ({True: {}}, "options.node=True: must be a node"),
-        ({2: {"prevote": True}}, r"options\[2\].*did you mean 'pre_vote'"),
-        ({2: {"tick_ms": 0}}, r"options\[2\].tick_ms=0: must be above 0"),
+        ({2: {"prevote": True}}, r"options\[2\].*did you mean pre_vote"),
+        ({2: {"tick_ms": 0}}, r"options\[2\].tick_ms=0.0: must be above 0"),
         ({2: {"witnesses": [1]}}, r"options\[2\].witnesses=\[1\]: describes the whole cluster"),
     ],
 )
@@ -133,13 +133,13 @@ def test_a_sweep_varies_them_and_each_trial_starts_afresh() -> None:
         faults=[el.at(10, el.set_options(2, election_timeout_ms=20))],
         trials=3,
     )
-    assert list(result.to_frame()["elected_ms"]) == [50] * 3 + [90] * 3
+    assert list(result.column("elected_ms")) == [50] * 3 + [90] * 3
 
 
 def test_the_checker_explores_them_and_its_run_replays() -> None:
     buggy = {2: {"mutations": ["double_vote"]}}
     result = el.check(el.Raft(3), options=buggy, bounds=el.Bounds(epoch=1))
-    assert [v["node"] for v in result.violation.trace.replay().violations] == [2]
+    assert [v["node"] for v in result.counterexample.trace.replay().violations] == [2]
     with pytest.raises(ValueError, match="does not treat all nodes alike"):
         el.check(el.Raft(3), options=buggy, symmetry=True)
 
@@ -176,7 +176,7 @@ def test_nodes_with_one_timeout_seed_draw_alike(policy: str) -> None:
     other = {3: el.Machine(timeout_seed=2)}
     assert el.Cluster(raft, machine=same, machines=other, seed=1).run_until_leader(5000)
     trials = el.sweep(raft, experiment=el.experiments.cold_start(), machine=same, trials=3)
-    assert trials.to_frame()["censored"].all()
+    assert trials.column("censored").all()
 
 
 def test_a_worker_that_does_not_stop_needs_fencing() -> None:

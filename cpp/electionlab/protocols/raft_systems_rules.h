@@ -1,5 +1,5 @@
 // Rules that real systems have added to Raft's election. Only raft_rules.h includes this file.
-// docs/protocols/raft_systems.md names the report behind each of them.
+// docs/protocols/raft_variants.md names the report behind each of them.
 #pragma once
 
 #include <algorithm>

@@ -102,7 +102,8 @@ def acknowledged(trace: Trace, *, within_ms: float = 300.0) -> pd.DataFrame:
             continue
         if node not in epochs:
             epochs[node], heard[node] = epoch, {node: end}
-        if columns["kind"][row] == deliver:
+        # An answer with term 0 comes from the failure detector, and not from Raft.
+        if columns["kind"][row] == deliver and trace.message(int(row)) != {"term": 0}:
             heard[node][int(columns["peer"][row])] = now
         since = heard_by_quorum(heard[node])
         if since is None:
