@@ -687,5 +687,9 @@ class Cluster(Interventions, _core.Cluster):
         """Draws the nodes in a ring, with roles, votes and messages; see `electionlab.look`."""
         return above.look.plot_cluster(self, ax=ax, **options)
 
+    def plot_logs(self, *, ax: Axes | None = None, **options: Any) -> Axes:
+        """Draws the members' logs as rows of coloured cells; see `electionlab.look.plot_logs`."""
+        return above.look.plot_logs(self, ax=ax, **options)
+
 
 __all__: Sequence[str] = ["Cluster", "Leader", "Metrics", "NoLeader", "Node", "make_config"]

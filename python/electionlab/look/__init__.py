@@ -8,6 +8,7 @@ computed from the data. To replace it, call ``ax.set_title(text, loc="left")``.
 from electionlab.cluster.calls import explain_calls
 from electionlab.look.animation import animation_svg
 from electionlab.look.distributions import plot_ecdf
+from electionlab.look.logs import plot_logs
 from electionlab.look.notebook import cluster_html, trace_html
 from electionlab.look.ring import plot_cluster
 from electionlab.look.roles import plot_roles
@@ -19,6 +20,7 @@ __all__ = [
     "cluster_html",
     "plot_cluster",
     "plot_ecdf",
+    "plot_logs",
     "plot_roles",
     "plot_space_time",
     "svg",

@@ -221,7 +221,7 @@ def draw_marks(ax: Axes, lanes: Lanes) -> list[Entry]:
     return [style.mark_entry(kind) for kind in style.MARKS if kind in places]
 
 
-def _points(ax: Axes, at_ms: float) -> float:
+def points_of(ax: Axes, at_ms: float) -> float:
     """Returns the horizontal position of a time on the page, in points."""
     return float(ax.transData.transform((at_ms, 0.0))[0]) / ax.figure.dpi * 72.0
 
@@ -247,7 +247,7 @@ def zoom_on_elections(ax: Axes, lanes: Lanes, margin_ms: float) -> float:
     ax.set_xscale("function", functions=scale)
     ticks: list[float] = []
     for at in (lanes.start_ms, *edges, lanes.end_ms):
-        if not ticks or _points(ax, at) - _points(ax, ticks[-1]) > 30:
+        if not ticks or points_of(ax, at) - points_of(ax, ticks[-1]) > 30:
             ticks.append(at)
     ax.set_xticks(ticks, [style.digits(at) for at in ticks])
     for left, right in zip(edges[::2], edges[1::2], strict=True):
@@ -262,12 +262,12 @@ def draw_epochs(ax: Axes, lanes: Lanes, *, above: float) -> list[Entry]:
     drawn = False
     marked: dict[int, list[float]] = {}
     for mark in history.marks(lanes.trace) if above == 0.0 else ():
-        marked.setdefault(mark.node, []).append(_points(ax, mark.at_ms))
+        marked.setdefault(mark.node, []).append(points_of(ax, mark.at_ms))
     for node, at, epoch in reversed(history.epoch_changes(lanes.trace)):
         if node not in lanes or not lanes.shows(at):
             continue
         text = str(epoch) if abs(epoch) < 10**7 else f"{epoch:.2g}"
-        x = _points(ax, at)
+        x = points_of(ax, at)
         start = x + 2.5
         for place in marked.get(node, ()):  # move past the marks that would cover the number
             if start - 8 < place < start + 12:
@@ -348,7 +348,7 @@ def _label_cut(
     free_from: float,
 ) -> float:
     """Writes above the lanes what was cut, if there is room; returns where there is room next."""
-    left, right, end = (_points(ax, at) for at in (*seen, lanes.end_ms))
+    left, right, end = (points_of(ax, at) for at in (*seen, lanes.end_ms))
     text = history.describe_cut(span.links, lanes.trace.nodes)
     for choice in (text, text.split(" ")[0]):
         width = 0.52 * (style.FONT_SIZE - 0.5) * len(choice)

@@ -18,6 +18,7 @@ from electionlab.cluster.trace import Trace
 from electionlab.look import lanes as parts
 from electionlab.look import sizes, style
 from electionlab.look.lanes import Entry, Lanes
+from electionlab.look.logs import draw_logs
 from electionlab.look.sizes import Size
 
 Labels = Literal["auto", "all", "none"]
@@ -38,6 +39,7 @@ def plot_space_time(
     labels: Labels = "auto",
     late_after_ms: float | None = None,
     zoom: bool = False,
+    logs: bool = True,
     title: str | None = None,
     legend: bool = True,
     size: Size | None = None,
@@ -64,6 +66,7 @@ def plot_space_time(
         late_after_ms: Messages that take longer count as late. The default is three interquartile
             ranges above the third quartile of the delays in this trace.
         zoom: Whether to stretch the time axis during elections, so that they fill the picture.
+        logs: Whether to draw the replicated logs, if there are any; see `plot_logs`.
         title: The title. By default, a sentence that sums up the run.
         legend: Whether to add a legend at the right.
 
@@ -88,6 +91,7 @@ def plot_space_time(
     ax = parts.new_axes(ax, lanes, _lane_in(len(lanes.nodes)))
     parts.draw_axes(ax, lanes)
     notes = _zoom(ax, lanes, seen) if zoom else []
+    cells = draw_logs(ax, lanes) if logs else []
     entries = parts.draw_bars(ax, lanes)
     entries += _draw_messages(ax, lanes, seen[:max_messages], late)
     entries += parts.draw_marks(ax, lanes)
@@ -101,7 +105,7 @@ def plot_space_time(
         _write_names(ax, lanes, seen[:max_messages])
     parts.write_headline(ax, lanes, *notes, title=title)
     if legend:
-        style.show_legend(ax, entries)
+        style.show_legend(ax, entries + cells)
     return ax
 
 
@@ -266,6 +270,8 @@ def _write_names(ax: Axes, lanes: Lanes, seen: Sequence[Flight]) -> None:
     lines_y = ax.transData.transform(np.column_stack([np.zeros(len(middles)), middles]))[:, 1]
     answers = [c.get_offsets() for c in ax.collections if str(c.get_gid()).startswith("answer")]
     taken = ax.transData.transform(np.vstack([np.empty((0, 2)), *answers]))
+    cells = [p for p in ax.patches if str(p.get_gid()).startswith("change")]
+    taken = np.vstack([taken, *(cell.get_window_extent().corners() for cell in cells)])
     for number, f in enumerate(seen):
         start, end = starts[number], tips[number]
         length = float(np.hypot(*(end - start)))

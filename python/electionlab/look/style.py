@@ -33,6 +33,10 @@ from electionlab.look.fitting import BELOW, EDGE_IN, Picture
 BLACK, GREY, LIGHT = "#000000", "#767676", "#DDDDDD"
 VERMILLION, YELLOW = "#D55E00", "#F0E442"
 HIGHLIGHT = "#FFF9E0"
+#: The colours of log entries, by term modulo their number. White text is readable on all of them.
+TERMS = ("#555555", "#117A6B", "#C04A00", "#332288", "#AA3377", "#6B6B00", "#0072B2", "#7A3E1D")
+#: Marks an artist beside the axes that the legend must leave room for.
+MARGIN = "margin"
 FONT_SIZE = 8.0
 LEGEND_WIDTH_IN = 2.2
 RIGHT_IN = 0.12  # beside the drawing, where the legend stands below it
@@ -278,11 +282,13 @@ def show_legend(ax: Axes, entries: Sequence[tuple[Artist, str]]) -> Legend | Non
 
 def _legend(ax: Axes, entries: Sequence[tuple[Artist, str]], columns: int) -> Legend:
     """With so many columns below the axes; with none, at their right."""
+    taken = [patch.get_window_extent().x1 for patch in ax.patches if patch.get_gid() == MARGIN]
+    right = (max([ax.bbox.x1, *taken]) - ax.bbox.x0) / ax.bbox.width
     legend = ax.legend(
         [handle for handle, _ in entries],
         [str(number) for number in range(len(entries))],
         loc="upper left",
-        bbox_to_anchor=(0.0, 0.0) if columns else (1.0, 1.0),
+        bbox_to_anchor=(0.0, 0.0) if columns else (right, 1.0),
         borderaxespad=0.4,
         fontsize=FONT_SIZE,
         frameon=False,

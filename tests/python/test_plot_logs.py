@@ -1,0 +1,85 @@
+"""Logs as rows of cells: on their own, in space-time diagrams and in the debugger."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+from matplotlib.colors import to_hex
+from matplotlib.figure import Figure
+from matplotlib.patches import BoxStyle
+
+import electionlab as el
+from electionlab.look.style import TERMS
+
+
+def axes() -> Any:
+    return Figure(figsize=(10, 4)).add_subplot()
+
+
+def cells(ax: Any, prefix: str = "log-") -> dict[str, Any]:
+    return {p.get_gid(): p for p in ax.patches if str(p.get_gid()).startswith(prefix)}
+
+
+def started(protocol: Any, **options: Any) -> el.Cluster:
+    cluster = el.Cluster(protocol, seed=1, initial_leader=1, **options)
+    cluster.run(until=40)
+    return cluster
+
+
+def assert_shows(ax: Any, cluster: el.Cluster) -> None:
+    expected = {}
+    for node, log in cluster.logs.items():
+        for entry in log:
+            colour = TERMS[entry.term % len(TERMS)].lower()
+            expected[f"log-{node}-{entry.index}"] = colour, colour if entry.committed else "#ffffff"
+    assert expected
+    assert {k: (to_hex(p.get_ec()), to_hex(p.get_fc())) for k, p in cells(ax).items()} == expected
+
+
+@pytest.mark.parametrize("protocol", [el.RaftLog, el.Zab, el.MultiPaxos, el.Viewstamped])
+def test_colour_is_the_term_and_solid_is_committed(protocol: Any) -> None:
+    cluster = started(protocol(3))
+    command = cluster.protocol.about["commands"][0]
+    fields = {field["name"]: 7 for field in command["fields"]}
+    cluster.command(1, command["name"], **fields)
+    cluster.run(until=80)
+    earlier = cluster.fork()
+    cluster.run(until=81)
+    cluster.isolate(1)
+    cluster.command(1, command["name"], **fields)
+    cluster.run(until=90)
+    assert [entry.committed for entry in cluster.logs[1][-2:]] == [True, False]
+    assert_shows(cluster.plot_logs(ax=axes()), cluster)
+    assert_shows(cluster.trace.plot(ax=axes()), cluster)
+    ax = cluster.trace.plot(ax=axes(), end_ms=80)
+    assert_shows(ax, earlier)
+    assert cells(ax, f"change-2-{len(earlier.logs[2])}")
+    assert not cells(cluster.trace.plot(ax=axes(), logs=False))
+
+
+def test_long_logs_keep_their_ends_and_their_first_difference() -> None:
+    logs = [[1] * 100 + [2] * 200, [1] * 150, [1] * 20]
+    ax = started(el.RaftLog(3, logs=logs), actions=[el.isolate(1)]).plot_logs(ax=axes())
+    assert {"log-1-101", "log-2-101", "log-1-301", "log-2-150", "log-3-20"} <= set(cells(ax))
+    assert all(cell.get_window_extent().x1 <= ax.bbox.x1 for cell in cells(ax).values())
+    assert ax.get_title(loc="left").startswith("The logs first differ at index 101;")
+
+
+@pytest.mark.parametrize("resource", [None, el.Resource()])
+def test_configurations_snapshots_and_learners_are_marked(resource: Any) -> None:
+    cluster = started(el.RaftLog(4, voters=[1, 2]), resource=resource)
+    cluster.command(2, "TakeSnapshot")
+    cluster.command(1, "AddLearner", member=3)
+    cluster.run_for(100)
+    ax = cluster.plot_logs(ax=axes())
+    drawn = cells(ax)
+    assert [name for name in drawn if name.endswith("snapshot")] == ["log-2-snapshot"]
+    assert isinstance(drawn["log-1-1"].get_boxstyle(), BoxStyle.Square)
+    assert isinstance(drawn["log-1-2"].get_boxstyle(), BoxStyle.Round)
+    assert {"voter in {1,2}", "learner", "not a member"} <= {text.get_text() for text in ax.texts}
+
+
+def test_a_protocol_without_a_log_is_refused() -> None:
+    with pytest.raises(ValueError, match="protocol='raft': must have a log"):
+        started(el.Raft(3)).plot_logs()
