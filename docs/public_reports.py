@@ -126,6 +126,7 @@ OLD = [(1, 9), (1, 9), (1, 2)]
 SHORT_OUTAGE = el.crash(3, restart_after_ms=20_000)
 #: The leader does not contact node 3 until four seconds after node 3 crashes.
 LATE_HEARTBEATS = [at(1000, el.cut(1, 3)), at(5000, el.mend(1, 3))]
+SHORT_LEASE: Options = {"lease_duration_ms": 10_000, "renew_deadline_ms": 7000}
 OPENSHIFT: Options = {
     "lease_duration_ms": 137_000,
     "renew_deadline_ms": 107_000,
@@ -590,8 +591,8 @@ CASES = {
     "kubernetes#47671": Case(
         "two leaders for {split_brain_ms}",
         {
-            "": {"options": {2: {"lease_duration_ms": 10_000, "renew_deadline_ms": 7000}}},
-            "with equal durations": {},
+            "": {"options": {2: {**SHORT_LEASE, "mutations": ["own_lease_duration"]}}},
+            "if it uses the leader's duration": {"options": {2: SHORT_LEASE}},
         },
         [at(5000, el.isolate(1))],
         run_ms=60_000,

@@ -38,6 +38,7 @@ enum class KubernetesMutation : std::uint8_t {
     no_stop_callback,       ///< a leader that misses its deadline goes on trying, and acting
     wall_clock_lease,       ///< trusts the time that the holder wrote, by the holder's clock
     retry_longer_than_ttl,  ///< renew_deadline_ms may exceed lease_duration_ms
+    own_lease_duration,     ///< a candidate applies its own lease_duration_ms, not the holder's
 };
 
 struct KubernetesOptions {

@@ -241,8 +241,8 @@ struct RaftElection : RaftMessages {
                    Effects& effects);
 
     /// Follows the sender of a heartbeat, unless its term is stale.
-    static bool accepts_leader(State& s, const Context& ctx, NodeId from, const Heartbeat& m,
-                               Effects& effects);
+    EL_HOT static bool accepts_leader(State& s, const Context& ctx, NodeId from, const Heartbeat& m,
+                                      Effects& effects);
     static bool grants_vote(State& s, const Context& ctx, NodeId from, const VoteRequest& m,
                             Effects& effects);
     /// `told`: by its leader, which hands over (thesis, 3.10).
@@ -320,7 +320,7 @@ struct RaftElection : RaftMessages {
                                         Effects& effects);
     EL_COLD static bool hears_leader(const State& s, const Context& ctx);
     EL_COLD static void heard_leader(State& s, const Context& ctx, Effects& effects);
-    static void minimum_is_near(State& s, const Context& ctx, Effects& effects);
+    EL_COLD static void minimum_is_near(State& s, const Context& ctx, Effects& effects);
     /// For `stickiness_by_ticks`: who knows no leader withholds nothing.
     static void forget_leader(State& s, const Context& ctx) {
         if (ctx.options.variants.stickiness_by_ticks) {
@@ -330,15 +330,15 @@ struct RaftElection : RaftMessages {
     }
     EL_COLD static void heard_follower(State& s, const Context& ctx, NodeId from);
     EL_COLD static void heard_reply(State& s, const Context& ctx, NodeId from, Term term, Effects&);
-    static bool waits_for_better(State& s, const Context& ctx, Effects& effects);
+    EL_COLD static bool waits_for_better(State& s, const Context& ctx, Effects& effects);
     static std::int64_t target_priority(const State& s, const Context& ctx);
-    static void ask_who_would_vote(State& s, const Context& ctx, Effects& effects);
+    EL_COLD static void ask_who_would_vote(State& s, const Context& ctx, Effects& effects);
     EL_COLD static void stop_asking(State& s, Effects& effects);
     static void ask_voters(const State& s, const Context& ctx, bool all, Effects& effects);
     EL_COLD static void begin_office(State& s, const Context& ctx, Effects& effects);
     EL_COLD static void leave_office(State& s, Effects& effects);
     static void step_down(State& s, const Context& ctx, Effects& effects);
-    static void review_office(State& s, const Context& ctx, Effects& effects);
+    EL_COLD static void review_office(State& s, const Context& ctx, Effects& effects);
     static void confirm(State& s, const Context& ctx, Effects& effects);
     EL_COLD static void send_round(State& s, const Context& ctx, Effects& effects);
     static void close_round(State& s, const Context& ctx, Effects& effects);

@@ -111,7 +111,7 @@ void Monitor::judge_agreement(std::span<const View> views, Instant now) {
     const bool agreed_before = agreed_;
     agreed_ = named != no_node && acting_.size() == 1 && known_[named].believers == live_ &&
               begun_ == members_;
-    if (!configuration_.empty()) [[unlikely]] {
+    if (configuration_.voters.words()[0] != 0) [[unlikely]] {  // `empty` would call memcmp
         judge_configuration(views);
     }
     if (!majority_ && !agreed_) {
