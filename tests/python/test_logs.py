@@ -17,13 +17,15 @@ PROMISES = [
     "state_machine_safety",
     "no_committed_entry_lost",
 ]
-NAMES = ["multi_paxos", "viewstamped", "zab"]
+NAMES = ["multi_paxos", "raft_log", "viewstamped", "zab"]
 each_protocol = pytest.mark.parametrize("name", NAMES)
 with_and_without_work = pytest.mark.parametrize("work", [False, True], ids=["alone", "at work"])
 
 
 def protocol(name: str, nodes: int = 3, work: bool = False) -> Any:
-    made = el.make_protocol(name, nodes, {})
+    # By default, a Raft node that has lost its disk stays out of the cluster.
+    options = {"mutations": ["lost_disk_votes"]} if name == "raft_log" else {}
+    made = el.make_protocol(name, nodes, options)
     return made.at_work(el.Resource(fencing="none", jobs=1)) if work else made
 
 
@@ -96,7 +98,7 @@ def test_a_leader_that_reuses_an_index_breaks_log_matching(name: str, work: bool
 
 @with_and_without_work
 def test_a_leader_that_overwrites_an_entry_is_noticed(work: bool) -> None:
-    """No input can make Zab's leader do this, so zab_test.cpp plants a faulty handler instead."""
+    """For Raft and Zab, log_test.cpp plants a faulty handler instead."""
     paxos, viewstamped = after_a_commit("multi_paxos", work), after_a_commit("viewstamped", work)
     paxos.set_state(1, acceptors=[])
     paxos.command(1, "Propose", value=99)
@@ -147,6 +149,17 @@ def test_a_commit_that_waits_for_the_disk_may_be_lost(name: str) -> None:
     cluster.crash(1)
     assert "71" not in [entry.label for entry in cluster.logs[1]]
     assert not cluster.violations
+
+
+def test_an_entry_in_a_snapshot_is_still_checked() -> None:
+    cluster = after_a_commit("raft_log")
+    cluster.command(1, "TakeSnapshot")
+    cluster.crash(2)
+    cluster.crash(1)
+    assert cluster.logs[1][-1].snapshot
+    assert not cluster.violations
+    cluster.set_state(3, log=[{"term": 2, "value": 99}], commit_index=1)
+    assert "state_machine_safety" in broken(cluster)
 
 
 def test_multi_paxos_repeats_lost_replies() -> None:

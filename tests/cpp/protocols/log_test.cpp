@@ -3,6 +3,9 @@
 #include <array>
 #include <vector>
 
+#include "electionlab/protocols/raft_log.h"
+#include "electionlab/protocols/zab.h"
+
 #include "catch_shim.h"
 
 using namespace electionlab;
@@ -28,9 +31,33 @@ struct Bare {
     }
     static View view(const State<Bare>& s, int) { return s.memory.view; }
 };
+static_assert(check_fields<Bare::Entry>());
 using BarePromises = LogPromises<Bare>;
 
+/// Whether `leader_append_only` holds after a faulty handler has emptied the node's log.
+template <class P>
+bool may_truncate(State<P> state, auto P::Disk::*log) {
+    const typename P::Options options;
+    const typename P::Context context(options, {.self = 1, .members = 1});
+    (state.disk.*log).push_back({});
+    P::Logs::watch(state, context, [&] { (state.disk.*log).truncate(0); });
+    const View view = P::view(state, context);
+    return P::properties().front().holds({options, {&state, sizeof(state)}, {&view, 1}, 1});
+}
+
 }  // namespace
+
+TEST_CASE("log: in Raft and Zab, a follower may truncate its log but a leader may not", "[log]") {
+    State<RaftLog> raft{};
+    CHECK(may_truncate(raft, &RaftLog::Disk::log));
+    raft.memory.role = Role::leader;
+    CHECK_FALSE(may_truncate(raft, &RaftLog::Disk::log));
+    State<Zab> zab{};
+    CHECK(may_truncate(zab, &Zab::Disk::history));
+    zab.memory.peer = Zab::Peer::leading;
+    zab.memory.phase = Zab::Phase::broadcast;
+    CHECK_FALSE(may_truncate(zab, &Zab::Disk::history));
+}
 
 TEST_CASE("log: it behaves like a vector, and its copies never change", "[log]") {
     const RandomStream stream{7};

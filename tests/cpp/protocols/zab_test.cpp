@@ -470,20 +470,6 @@ TEST_CASE("zab: a proposal is resent until it is acknowledged, and a quorum comm
     CHECK(node.sent<Zab::Commit>().size() == 2);
 }
 
-TEST_CASE("zab: a handler that truncates a leader's history breaks leader_append_only", "[zab]") {
-    const ZabOptions options;
-    const Zab::Context context(options, {.self = 1, .members = 1});
-    for (const Peer peer : {Peer::leading, Peer::following}) {
-        Zab::State state{{1, 1, {1, 1}, {{{1, 1}, 71}}}, {}};
-        state.memory.peer = peer;
-        state.memory.phase = Zab::Phase::broadcast;
-        Zab::Logs::watch(state, context, [&] { state.disk.history.truncate(0); });
-        const View view = Zab::view(state, context);
-        const AllNodes<Zab> all(options, {&state, sizeof(state)}, {&view, 1}, 1);
-        CHECK(Zab::properties().front().holds(all) == (peer == Peer::following));
-    }
-}
-
 // --- whole clusters ---
 
 TEST_CASE("zab: a node that comes late follows the ensemble that is there", "[zab][liveness]") {
