@@ -1,4 +1,4 @@
-"""Logs as rows of cells: on their own, in space-time diagrams and in the debugger."""
+"""Logs as rows of cells, on their own and in space-time diagrams."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ def assert_shows(ax: Any, cluster: el.Cluster) -> None:
 @pytest.mark.parametrize("protocol", [el.RaftLog, el.Zab, el.MultiPaxos, el.Viewstamped])
 def test_colour_is_the_term_and_solid_is_committed(protocol: Any) -> None:
     cluster = started(protocol(3))
-    command = cluster.protocol.about["commands"][0]
+    command = next(c for c in cluster.protocol.about["commands"] if c["fields"])
     fields = {field["name"]: 7 for field in command["fields"]}
     cluster.command(1, command["name"], **fields)
     cluster.run(until=80)

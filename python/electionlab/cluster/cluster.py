@@ -667,7 +667,7 @@ class Cluster(Interventions, _core.Cluster):
             positions: Where to draw the nodes, as ``{node: (x, y)}`` with x to the right and y up.
                 By default they form a ring.
             height: The widget's height in pixels, from 300 to 4000. The default is 500 for the
-                simple view and 860 for the full view.
+                simple view (660 with logs) and 860 for the full view.
             bookmarks: Captions and their event numbers, such as ``{"Node 5 leads.": 12}``. The
                 simple view plays them as a story. In the full view, click one to jump to it.
             view: The view that opens first.

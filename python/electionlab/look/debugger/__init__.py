@@ -35,7 +35,8 @@ def show(
     Args:
         cluster: The first branch.
         positions: Where to draw the nodes. By default they form a ring.
-        height: In pixels, 300 to 4000. By default 500 for the simple view and 860 for the full one.
+        height: In pixels, 300 to 4000. By default 500 for the simple view (660 with logs) and 860
+            for the full one.
         by_hand: If true, nothing happens on its own after the end of the run.
         bookmarks: Event numbers by name. The simple view shows the names as a story.
         view: The view to open, "simple" or "full".
@@ -46,7 +47,7 @@ def show(
     """
     session = Session(cluster, positions=positions, by_hand=by_hand, bookmarks=bookmarks)
     checked_view(view)
-    heights = {"simple": 500, "full": 860}
+    heights = {"simple": 500 if cluster.node(1).log is None else 660, "full": 860}
     if height is not None:
         heights = dict.fromkeys(heights, whole_number("height", height, 300, 4000))
     from electionlab.look.debugger.widget import Debugger

@@ -16,18 +16,18 @@ from typing import Any, Literal, cast, get_args
 
 from electionlab import _core
 from electionlab.cluster.trace import Trace
-from electionlab.look.style import ROLES, kind_styles
+from electionlab.look.style import ROLES, TERMS, kind_styles
 
 FOLDER = Path(__file__).parent / "web"
 #: Built by ``nox -s wasm``.
 ENGINE = FOLDER / "engine.wasm.gz"
 #: These files are joined, in this order, into the page's JavaScript module.
 SCRIPTS = (
-    "elements", "sources", "film", "sentences", "simple_ring", "simple",
+    "elements", "sources", "cells", "film", "sentences", "simple_ring", "simple",
     "signs", "ring", "space_time", "log", "inspector", "service", "beside", "menus", "page",
     "frame", "engine", "saved",
 )  # fmt: skip
-STYLES = ("simple", "full")
+STYLES = ("simple", "full", "cells")
 View = Literal["simple", "full"]
 
 
@@ -81,13 +81,14 @@ def name_of(trace: Trace) -> str:
 
 
 def look_of(messages: Sequence[str]) -> dict[str, Any]:
-    """The colours of roles and message kinds, which are the same as in the plots."""
+    """The colours of roles, terms and message kinds, which are the same as in the plots."""
     return {
         "messages": [
             {"name": name, "colour": look.colour, "routine": look.marker in ("o", "d")}
             for name, look in zip(messages, kind_styles(messages), strict=True)
         ],
         "roles": {name: {"colour": s.colour, "text": s.text} for name, s in ROLES.items()},
+        "terms": list(TERMS),
     }
 
 

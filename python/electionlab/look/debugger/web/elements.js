@@ -102,7 +102,7 @@ function placesOf({ members, actors, positions }, radius) {
 }
 
 // What a message says, by which it is drawn: a heartbeat and its answer ("beat", "ack"), a question
-// ("ask"), a yes, a no, or the news who leads ("lead").
+// ("ask"), a yes, a no, new log entries, or the news who leads ("lead").
 const SAYS = {
     yes: ["Promise", "Accepted", "AcceptReply", "PrepareOk", "AckEpoch", "DoViewChange", "Reply",
         "WriteReply", "AckProposal",
@@ -110,6 +110,7 @@ const SAYS = {
     no: ["Ok", "Nack", "Halt", "Missing", "Expired", "ConnectionClosed", "Closed", "Accusation"],
     lead: ["Coordinator", "Elected", "NewCoordinator", "NewLeader", "LeaderInfo", "UpToDate",
     "StartView", "Chosen"],
+    entries: ["InstallSnapshot"],
     beat: ["Heartbeat", "RoundHeartbeat", "Ping", "Alive", "Commit", "LeaseKeepAlive"],
     ack: ["HeartbeatReply", "RoundHeartbeatReply", "Pong", "Ack", "LeaseKeepAliveReply"],
 };
@@ -121,6 +122,8 @@ const answerIn = (fields) => ["granted", "accepted", "yes", "ok", "written", "su
     .map((name) => fields?.[name]).find((value) => typeof value === "boolean");
 
 function saying({ message_kind: kind, fields, node }) {
+    if (kind === "AppendEntries" && fields?.entries) return fields.entries[0] ? "entries" : "beat";
+    if (kind === "AppendReply" && fields?.index >= 0) return fields.success ? "ack" : "no";
     const answer = answerIn(fields);
     if (answer !== undefined) return answer ? "yes" : "no";
     if (kind === "Answer" && fields?.holder !== undefined) return fields.holder === node ? "yes"

@@ -130,7 +130,9 @@ class Film {
             soonest = due;
             left = clip((due - t) / this.waits.get(timer), 0, 1);
         }
-        const seated = n <= members && (quorum > 0 || node.votes !== null);
+        const configuration = configurationOf(node), voters = votersOf(configuration, this.about);
+        const seated = n <= members && (quorum > 0 || node.votes !== null) &&
+            !isJoint(configuration);
         let yes = 0, no = 0;
         if (seated && role === "candidate") {
             yes = node.votes?.count ?? 1;
@@ -143,9 +145,10 @@ class Film {
             const beats = [...new Set(this.beats[n].filter((at) => at <= t))];
             const from = beats[beats.length - 3] ?? -Infinity;
             const behind = this.heard[n].filter((x) => x.at > from && x.at <= t && x.says !== "no");
-            yes = new Set([n, ...behind.map((x) => x.from)]).size;
+            yes = voters.filter((k) => k === n || behind.some((x) => x.from === k)).length;
         }
-        return { role, since, left, yes, no, seated: yes > 0, node, for: node.votes?.for ?? n };
+        return { role, since, left, yes, no, seated: yes > 0, node, for: node.votes?.for ?? n,
+            voters: voters.length, standing: standingOf(n, state) };
     }
 
     // Messages as {key, from, to, says, share of the way, faded}.
@@ -192,7 +195,7 @@ class Film {
     // Nothing is being decided: one node leads, and all that are alive follow it.
     settled(state) {
         const live = Object.values(state.nodes).slice(0, this.about.members)
-            .filter((x) => x.role !== "down");
+            .filter((x, i) => x.role !== "down" && standingOf(i + 1, state) === "voter");
         const leads = live.filter((x) => x.role === "leader").length;
         const starting = Object.values(state.pending)
             .some((p) => p.kind === "start" && p.at <= state.now);

@@ -26,6 +26,8 @@ class Inspector extends Pane {
     flat(node) {
         const found = new Map();
         const walk = (value, path) => {
+            // Only the checks of a log's promises use the witness. It is no part of the protocol.
+            if (node.log && path.endsWith(".witness")) return;
             if (value && typeof value === "object" && !Array.isArray(value)) {
                 for (const [key, inner] of Object.entries(value)) walk(inner,
                     path ? `${path}.${key}` : key);
@@ -99,7 +101,9 @@ class Inspector extends Pane {
             rows.push(make("tr", { class: "el-changed" }, make("td", { text: path }),
                 make("td", { text: "removed" })));
         }
-        const { quorum } = this.about, head = node.votes ? make("p", { class: "el-votes",
+        const members = configurationOf(node);
+        const quorum = members ? quorumOf(members, this.about) : this.about.quorum;
+        const head = node.votes ? make("p", { class: "el-votes",
             text: votesOf(node, n, this.about) + (quorum ? `; a majority is ${quorum}` : "") })
             : null;
         clear(this.fields, head, make("table", { class: "el-fields" }, ...rows));

@@ -27,7 +27,8 @@ class Page {
         this.service = new Service(this);
         this.beside = new Beside(this);
         this.menus = new Menus(this);
-        this.build();
+        this.cells = new LogCells(this.about, this.source.readOnly ? null : (a) => this.act(a));
+        this.build(Boolean(reply.snapshot.nodes[1].log));
         this.take(reply);
         this.watchSize = new ResizeObserver(() => {
             this.diagram.render();
@@ -192,7 +193,7 @@ class Page {
             onclick: action, ...attributes });
     }
 
-    build() {
+    build(hasLogs) {
         const live = !this.source.readOnly;
         const b = (...args) => this.button(...args);
         this.bar = {
@@ -271,13 +272,14 @@ class Page {
         this.title = make("div", { class: "el-title" });
         const { ring, diagram, inspector } = this;
         const panes = make("div", { class: "el-panes" },
-            make("div", { class: "el-pane" }, this.title, ring.svg, ring.legend, this.service.held),
+            make("div", { class: "el-pane" }, this.title, ring.svg, ring.legend,
+                hasLogs ? this.cells.root : null, this.service.held),
             this.beside.pane,
             make("div", { class: "el-pane el-time-pane" },
                 make("h3", { text: "Space-time diagram" },
                     b("−", "zoom out", () => diagram.zoom(2)),
                     b("+", "zoom in", () => diagram.zoom(0.5))),
-                diagram.plot, make("h3", { text: "Log" }), this.log.list),
+                diagram.plot, make("h3", { text: "Event log" }), this.log.list),
             make("div", { class: "el-side" },
                 make("div", { class: "el-pane" },
                     make("div", { class: "el-head" }, inspector.title, inspector.picker),
@@ -418,6 +420,7 @@ class Page {
         this.renderBar();
         this.ring.render();
         this.ring.renderLegend();
+        this.cells.render(this.state.snapshot);
         this.service.render();
         this.beside.render();
         this.diagram.render();
@@ -470,7 +473,7 @@ class Page {
         const leaders = Object.entries(snapshot.nodes).filter(([, n]) => n.role === "leader");
         const names = leaders.map(([n]) => n);
         const quorum = this.about.quorum
-            ? `, quorum ${this.about.quorum} of ${this.about.members}` : "";
+            ? `, quorum ${quorumOf(newestConfiguration(snapshot), this.about)}` : "";
         const who = names.length > 1 ? `split brain: nodes ${names.join(", ")} act as leader`
             : names.length ? `node ${names[0]} leads` : "no leader";
         const broken = snapshot.broken ? ` · violations: ${snapshot.broken}` : "";

@@ -230,7 +230,7 @@ class Ring extends Pane {
         const big = r > 8, service = this.about.kinds[n - 1] !== "member";
         const chosen = active && this.page.inspector.selected === n;
         const few = this.about.members <= 9; // with more, words would overlap
-        const lines = [];
+        const standing = standingOf(n, snapshot), lines = standing === "voter" ? [] : [standing];
         if (service) {
             lines.push(this.about.kinds[n - 1]);
             for (const { title, rows } of holdings(node, now)) {
@@ -281,6 +281,7 @@ class Ring extends Pane {
         const move = `translate(${place.x} ${place.y})`;
         label.setAttribute("transform", move);
         return [label, draw("g", { transform: move, "data-key": `node ${n}`,
+            "data-standing": standing,
             class: "el-node", ...(active ? { "data-node": n, role: "button", tabindex: 0,
                 "aria-label": title } : {}) },
             draw("title", { text: title }),
@@ -394,6 +395,7 @@ const startsSoon = (snapshot, n) => snapshot.nodes[n].role === "down" &&
 // A crashed node has the number that is on its disk.
 const numberOf = (node) => (node.role === "down" ? node.disk?.current_term ?? 0 : node.epoch);
 
-// One way to count votes, everywhere: those that a node has, of all nodes.
-const votesOf = ({ votes }, n, { members }) =>
-    `${votes.count} of ${members} votes${votes.for === n ? "" : ` for ${votes.for}`}`;
+// One way to count votes, everywhere: those that a node has, of all voters.
+const votesOf = (node, n, about) =>
+    `${node.votes.count} of ${votersOf(configurationOf(node), about).length} votes` +
+    (node.votes.for === n ? "" : ` for ${node.votes.for}`);

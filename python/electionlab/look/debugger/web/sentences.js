@@ -12,6 +12,7 @@ const nodesOf = (list) => (list.length === 1 ? `node ${list[0]}`
 // The rule of each protocol, told before anything has happened.
 const RULES = {
     raft: "Each node waits for a random time, its timeout. Its ring shows how much is left.",
+    raft_log: "The leader copies its log to the others. An entry turns solid once committed.",
     bully: "The rule of Bully: the live node with the highest number leads.",
     ring: "A list travels around the ring. The highest number on it will lead.",
     le_lann: "Every number travels around the ring once. The node with the highest number leads.",
@@ -47,7 +48,6 @@ class Told {
     constructor(about) {
         this.about = about;
         this.n = about.members;
-        this.need = Math.floor(this.n / 2) + 1;
         this.down = new Set();
         this.leader = 0;
         this.lastLeader = 0;
@@ -61,7 +61,13 @@ class Told {
         return text;
     }
     get up() {
-        return this.n - this.down.size;
+        return this.voters.filter((n) => !this.down.has(n)).length;
+    }
+    get voters() {
+        return votersOf(this.configuration, this.about);
+    }
+    get need() {
+        return Math.floor(this.voters.length / 2) + 1;
     }
 }
 
@@ -172,7 +178,16 @@ function reasons(run) {
     };
 }
 
-const TELLERS = { raft, bully, lease };
+// The nodes' own reasons. Those about a client's request are told every time.
+function raftLog(run) {
+    const other = reasons(run);
+    return (row) => {
+        const isRequest = row.kind === "note" && /the (value|change)|configuration/.test(row.text);
+        return isRequest ? `Node ${row.node} ${row.text}.` : other(row);
+    };
+}
+
+const TELLERS = { raft, raft_log: raftLog, bully, lease };
 
 // --- what is done to the nodes and the network ---------------------------------------------------
 
@@ -184,9 +199,11 @@ function deed(run, row, film) {
         if (node > run.n) return `${who} crashes, so nobody can become leader.`;
         if (node === run.lastLeader &&
             run.leader === 0) return `Node ${node} crashes. The others do not know it yet.`;
+        if (!run.voters.includes(node)) return `Node ${node} crashes. It was not a voter.`;
+        if (isJoint(run.configuration)) return `Node ${node} crashes while the voters change.`;
         if (majority && run.up < run.need) {
-            return `Node ${node} crashes. Only ${count(run.up)} of ${count(run.n)} nodes are ` +
-                `left, which is not a majority.`;
+            return `Node ${node} crashes. Only ${count(run.up)} of ${count(run.voters.length)} ` +
+                `${run.configuration ? "voters" : "nodes"} are left, which is not a majority.`;
         }
         if (majority) return `Node ${node} crashes. ${left}, so ` +
             `${run.leader ? "the leader stays" : "they can elect a leader"}.`;
@@ -233,6 +250,7 @@ function sentencesOf(film) {
     let agreed = film.settled(states[0]);
     rows.forEach((row, i) => {
         const at = row.time_ns / 1e6, free = row.step > freeFrom;
+        if (row.action) run.configuration = newestConfiguration(states[row.step - first]);
         if (row.kind === "action" && row.action === "crash" &&
             row.node <= run.n) run.down.add(row.node);
         if (row.kind === "action" && row.action === "restart") run.down.delete(row.node);
@@ -260,7 +278,8 @@ function sentencesOf(film) {
         if (calm && !agreed && free) {
             const after = run.lostAt === null ? ""
                 : `, ${Math.round(at - run.lostAt)} ms after the crash`;
-            say(at, `Every live node follows node ${run.leader}${after}.`);
+            const who = newestConfiguration(state) ? "voter" : "node";
+            say(at, `Every live ${who} follows node ${run.leader}${after}.`);
             if (film.ahead) later(at,
                 run.once("calm",
                 "Nothing changes now until something breaks. Click a node to crash it."));

@@ -87,7 +87,8 @@ class SimpleView {
 
     onKey(event) {
         const { target, key } = event;
-        if (target.matches("input") || event.ctrlKey || event.metaKey || event.altKey) return;
+        if (target.matches("input, select, .el-cells-table")) return;
+        if (event.ctrlKey || event.metaKey || event.altKey) return;
         if (key === " " && target.matches("button, [role=button]")) return;
         const does = { ArrowLeft: () => this.sentence(-1), ArrowRight: () => this.sentence(1),
             n: () => this.next(),
@@ -126,6 +127,9 @@ class SimpleView {
         if (this.turn !== turn || this.closed || !this.film.states.length) return;
         this.axis = 0;
         this.ring.build();
+        this.cells?.root.remove();
+        this.cells = new LogCells(this.about, this.source.readOnly ? null : (a) => this.act(a));
+        if (reply.snapshot.nodes[1].log) this.ring.svg.after(this.cells.root);
         const shown = Math.max(wanted, this.film.from);
         this.seconds = this.film.film(shown);
         this.play(moment === undefined && !this.quiet);
@@ -233,13 +237,16 @@ class SimpleView {
     // --- breaking it -----------------------------------------------------------------------------
 
     // A click crashes a node, and a second one starts it again: at the moment shown, and not later.
-    async strike(node) {
+    strike(node) {
+        const { role } = this.film.nodeAt(node, this.t);
+        this.act({ action: role === "down" || role === "absent" ? "restart" : "crash", node });
+    }
+
+    async act(action) {
         if (this.source.readOnly || this.acting) return;
-        const { film, t } = this, { event } = film.stateAt(t), { role } = film.nodeAt(node, t);
-        const action = role === "down" || role === "absent" ? "restart" : "crash";
+        const { film, t } = this, { event } = film.stateAt(t);
         const before = { event, t, bookmarks: film.bookmarks, freeFrom: film.freeFrom };
-        const done = await this.change({ do: "act", event, at_ms: t, actions: [{ action, node }] },
-            before);
+        const done = await this.change({ do: "act", event, at_ms: t, actions: [action] }, before);
         if (!done) return;
         this.undone.push(before);
         this.play(true);
@@ -290,6 +297,7 @@ class SimpleView {
         if (this.main.textContent !== words) this.main.textContent = words;
         this.main.classList.toggle("el-ready", this.sentenceNow() >= film.sentences.length - 1);
         this.ring.draw(t, seconds);
+        this.cells.render(film.stateAt(t));
         // The time line hides the future, and leaves room for the run to continue.
         if (film.complete) this.axis = film.length;
         else if (!(this.axis > 1.1 * seconds)) this.axis = Math.max(30, 1.6 * seconds);

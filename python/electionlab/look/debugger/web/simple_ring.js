@@ -6,6 +6,7 @@ const NODE = { body: 32, votes: 37, timer: 39, outer: 46, label: 65, above: -53,
 // A message's sign. Its shape and its mark say the same as its colour.
 const SIGNS = {
     beat: { r: 5 }, ack: { r: 2.6 }, ask: { r: 10, letter: "?" },
+    entries: { side: 20, letter: "+" },
     yes: { r: 11, mark: "M-5 0l3.5 4 6.5-7.5" },
     no: { side: 20, mark: "M-4.5-4.5l9 9m0-9l-9 9" },
     lead: { r: 11, mark: "M-5.5 3.5v-6l3 3 2.5-5 2.5 5 3-3v6z" }, // a crown
@@ -74,8 +75,7 @@ class SimpleRing {
             ? draw("rect", { class: "el-body", x: -50, y: -26, width: 100, height: 52, rx: 8 })
             : draw("circle", { class: "el-body", r: NODE.body });
         parts.seats = service || members > 15 ? [] : Array.from({ length: members },
-            (_, k) => draw("path",
-            { d: arc(NODE.votes, (k + 0.04) / members, (k + 0.96) / members) }));
+            () => draw("path", {}));
         parts.name = draw("text", { class: "el-name", y: 10, text: service ? "" : n });
         parts.term = draw("text", { class: "el-term", y: 19 });
         parts.badge = draw("path", { class: "el-badge" });
@@ -144,20 +144,20 @@ class SimpleRing {
 
     drawNode(parts, { x, y }, t, s) {
         const { about, film } = this.view, { n, service } = parts, state = film.nodeAt(n, t),
-            { node, seated, yes, no, left } = state;
+            { node, seated, yes, no, left, voters, standing } = state;
         // Bully: a higher node has answered, so this one will not lead.
         const givesWay = state.role === "candidate" && !seated &&
             film.heard[n].some((x) => x.says === "no" && x.at >= state.since && x.at <= t);
-        const role = givesWay ? "follower" : state.role, of = `of ${about.members}`,
+        const role = givesWay ? "follower" : state.role, of = `of ${voters}`,
             lends = family(about) === "lease";
         const label = {
-            follower: givesWay ? "gives way" : "", down: "crashed", absent: "not started",
-                paused: "frozen",
+            follower: givesWay ? "gives way" : standing === "voter" ? "" : standing,
+            down: "crashed", absent: "not started", paused: "frozen",
             candidate: seated
             ? (state.for === n
             ? `${yes} ${of} ${/paxos/.test(about.protocol) ? "promises" : "votes"}`
                 : `votes for ${state.for}`) : family(about) === "bully" ? "asks" : "candidate",
-            leader: seated && 2 * yes <= about.members ? `only ${yes} ${of}` : "leader",
+            leader: seated && 2 * yes <= voters ? `only ${yes} ${of}` : "leader",
             service: about.kinds[n - 1] === "lease manager"
             ? (node.leader && left > 0 ? `lent to ${node.leader}` : "free") : "",
         }[role];
@@ -170,6 +170,7 @@ class SimpleRing {
             !(lends && role === "follower") && !service;
         const verb = role === "down" || role === "absent" ? "restart it" : "crash it";
         put(parts.g, { class: `el-node el-is-${role}${seated ? "" : " el-plain"}`,
+            "data-standing": standing,
             transform: `translate(${x.toFixed(2)} ${y.toFixed(2)}) scale(${this.scale.toFixed(3)})`,
             "aria-label": `${service ? about.kinds[n - 1] : `Node ${n}`}, ` +
             `${label || role}${number ? `, ${number}` : ""}: ${verb}` }, []);
@@ -189,9 +190,11 @@ class SimpleRing {
             ? `M-48 31h${96 * left}` : "");
         parts.badge.setAttribute("d",
             { down: "M20-30l12 12m0-12l-12 12", paused: "M22-31v14m9-14v14" }[role] ?? "");
-        parts.seats.forEach((seat, k) => seat.setAttribute("class",
-            seated ? `el-seat ${k < yes ? "el-yes" : k >= about.members - no ? "el-no" : ""}`
-            : "el-unseated"));
+        parts.seats.forEach((seat, k) => put(seat, {
+            d: arc(NODE.votes, (k + 0.04) / voters, (k + 0.96) / voters),
+            class: seated && k < voters
+                ? `el-seat ${k < yes ? "el-yes" : k >= voters - no ? "el-no" : ""}` : "el-unseated",
+        }, []));
     }
 
     // Cut links that do not part the network: each one dashed and crossed.
@@ -249,7 +252,7 @@ class SimpleRing {
             const { x, y } = places[read.node], behind = film.nodeAt(read.node, t);
             this.nodes[read.node - 1].label.textContent = ""; // the answer takes its place
             const says = read.says === "ask" && behind.seated &&
-                2 * behind.yes <= this.view.about.members ? "no" : read.says;
+                2 * behind.yes <= behind.voters ? "no" : read.says;
             put(pill, { transform: `translate(${x.toFixed(2)} ` +
                 `${(y + (this.nodes[read.node - 1].above ? -62 : 61) * this.scale).toFixed(2)}) ` +
                 `scale(${this.scale.toFixed(3)})` }, []);

@@ -1,0 +1,128 @@
+// Replicated logs as rows of coloured cells, with the controls that add to them. Both views use it.
+
+const NEWEST_CELLS = 8, MOST_CELLS = 40;
+// The command that gives a node each standing.
+const STANDINGS = { voter: "AddVoter", learner: "AddLearner", "not a member": "RemoveMember" };
+
+// A node's latest configuration, or undefined if the protocol's members are fixed.
+const configurationOf = ({ disk }) => (disk.election ?? disk).configurations?.at?.(-1)?.members;
+
+// The configuration in the newest log, which is normally the leader's.
+function newestConfiguration({ nodes }) {
+    const term = (node) => node.log.at(-1)?.term ?? 0;
+    const [newest] = Object.values(nodes).filter((node) => node.log && configurationOf(node))
+        .sort((a, b) => term(b) - term(a) || b.log.length - a.log.length);
+    return newest && configurationOf(newest);
+}
+
+const isJoint = (configuration) => configuration?.old_voters.length > 0;
+
+const votersOf = (configuration, { members }) => (configuration
+    ? [...new Set([...configuration.old_voters, ...configuration.voters])]
+    : Array.from({ length: members }, (_, i) => i + 1));
+
+function standingOf(n, snapshot) {
+    const configuration = snapshot.nodes[n].log && newestConfiguration(snapshot);
+    if (!configuration || votersOf(configuration, {}).includes(n)) return "voter";
+    return configuration.learners.includes(n) ? "learner" : "not a member";
+}
+
+// Such as "2 of 3", or "2 of 3 and 3 of 5" in a joint configuration.
+function quorumOf(configuration, { quorum, members }) {
+    if (!configuration) return `${quorum} of ${members}`;
+    return [configuration.old_voters, configuration.voters].filter(({ length }) => length)
+        .map(({ length }) => `${(length >> 1) + 1} of ${length}`).join(" and ");
+}
+
+const isConfiguration = (entry) => entry.label.startsWith("{");
+
+// The newest indexes and those at which a log changes its look. A gap that begins at i is -i.
+function shownIndexes(logs) {
+    const last = Math.max(...logs.map((log) => log.length)), kept = [];
+    const look = (i) => String(logs.map(({ [i - 1]: e }) =>
+        e && [e.term, e.committed, e.snapshot, isConfiguration(e)]));
+    for (let i = last; i > 0 && kept.length < MOST_CELLS; i--) {
+        const isEdge = look(i) !== look(i - 1) || look(i) !== look(i + 1);
+        if (i > last - NEWEST_CELLS || isEdge) kept.unshift(i);
+    }
+    return kept.flatMap((i, k) => {
+        const next = (kept[k - 1] ?? 0) + 1;
+        return i > next ? [-next, i] : [i];
+    });
+}
+
+class LogCells {
+    // `act` performs an action at the moment on screen. It is null in a replay.
+    constructor(about, act) {
+        this.about = about;
+        this.act = act;
+        this.value = 100;
+        const proposal = about.commands.find(({ name }) => /^(Propose|Request)$/.test(name));
+        this.propose = make("button", { type: "button", text: "Propose a value",
+            hidden: !act || !proposal,
+            onclick: () => this.command(proposal.name, { [proposal.fields[0]]: ++this.value }) });
+        this.head = make("tr", {}, make("th", { text: "log index" }));
+        this.rows = Array.from({ length: about.members }, (_, i) => this.buildRow(i + 1));
+        this.table = make("div", { class: "el-cells-table", tabindex: 0, role: "group",
+            "aria-label": "The nodes' logs" },
+            make("table", {}, this.head, ...this.rows.map(({ row }) => row)));
+        this.key = make("span", {});
+        this.root = make("div", { class: "el-cells", hidden: true }, this.table,
+            make("div", { class: "el-cells-key" }, this.propose, this.key));
+    }
+
+    buildRow(n) {
+        const item = { n, name: make("span", { text: `node ${n}` }) };
+        item.picker = make("select", { "aria-label": `membership of node ${n}`, onchange: () => {
+            this.command(STANDINGS[item.picker.value], { member: n });
+            item.picker.value = item.standing; // until the leader has made the change
+        } }, ...Object.keys(STANDINGS).map((text) => make("option", { text })));
+        item.row = make("tr", { "data-log": n },
+            make("th", { scope: "row" }, item.name, item.picker));
+        return item;
+    }
+
+    command(command, fields) {
+        this.act({ action: "command", node: "leader", command, fields });
+    }
+
+    render(snapshot) {
+        if (snapshot.nodes === this.nodes || !snapshot.nodes[1].log) return;
+        this.nodes = snapshot.nodes;
+        const nodes = this.rows.map(({ n }) => snapshot.nodes[n]);
+        const logs = nodes.map((node) => node.log ?? []), indexes = shownIndexes(logs);
+        const fixed = !newestConfiguration(snapshot);
+        this.root.hidden = false;
+        this.table.hidden = this.key.hidden = fixed && !indexes.length;
+        this.propose.disabled = !this.act || !nodes.some((node) => node.role === "leader");
+        const fill = (row, cells) => { // the header stays, because its picker may be open
+            while (row.cells.length > 1) row.deleteCell(1);
+            row.append(...cells);
+        };
+        fill(this.head, indexes.map((i) => make("td", { text: i > 0 ? i : "" })));
+        this.rows.forEach((item, k) => {
+            const standing = standingOf(item.n, snapshot);
+            if (standing !== item.standing) item.picker.value = item.standing = standing;
+            Object.assign(item.picker, { hidden: fixed, disabled: this.propose.disabled });
+            item.name.className = `el-log-of-${nodes[k].role}`;
+            fill(item.row, indexes.map((i) => this.cell(logs[k][Math.abs(i) - 1], i < 0)));
+        });
+        const any = (test) => logs.some((log) => log.some(test));
+        this.key.textContent = [`colour: ${this.about.epoch_word}`, "solid: committed",
+            any(isConfiguration) && "rounded: {voters}+{learners}",
+            any((e) => e.snapshot) && "grey band: snapshot"].filter(Boolean).join(" · ");
+    }
+
+    cell(entry, isGap) {
+        const cell = make("td", { class: entry?.snapshot ? "el-snapshot" : null });
+        if (entry && isGap) cell.append("…");
+        if (isGap || !entry?.label) return cell;
+        const { terms, epoch_word: word } = this.about, { index, term, label, committed } = entry;
+        const box = make("div", { class: "el-cell", "data-committed": committed,
+            "data-configuration": isConfiguration(entry),
+            title: `entry ${index}, ${word} ${term}: ${label}${committed ? ", committed" : ""}` },
+            make("b", { text: term }), label);
+        box.style.setProperty("--el-term", terms[term % terms.length]);
+        return put(cell, {}, [box]);
+    }
+}
