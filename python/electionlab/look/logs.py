@@ -198,7 +198,7 @@ def _draw_row(
 ) -> None:
     """Draws a log to the right of the origin of `place`."""
     common: dict[str, Any] = {"transform": place, "clip_on": False, "zorder": 3.5}
-    text: dict[str, Any] = {"ha": "center", "va": "center_baseline", **common}
+    text: dict[str, Any] = {"ha": "center", "va": "center_baseline", "in_layout": False, **common}
     small, gap = height == _SMALL, height / 20
     shown = [(i, log[abs(i) - 1], *at) for i, at in columns.items() if abs(i) <= len(log)]
     if not log:
