@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import pickle
+import random
 from pathlib import Path
 from typing import Any
 
@@ -190,3 +191,26 @@ def test_a_worker_that_does_not_stop_needs_fencing() -> None:
     assert writes(fencing="none") == (0, 0)
     assert writes(fencing="none", keeps_working=True)[0] > 100
     assert writes(fencing="token", keeps_working=True) == (0, 1)
+
+
+SWITCHES = (
+    "pre_vote", "check_quorum", "priority_takeover", "failure_detector",
+    "heartbeats_wait_for_disk", "vote_requests_wait_for_disk", "election_timer_waits_for_disk",
+)  # fmt: skip
+
+
+@pytest.mark.parametrize("name", ["raft", "raft_log"])
+def test_raft_stays_safe_and_recovers_with_any_mix_of_options(name: str) -> None:
+    faults = [el.crash("random"), el.partition()]
+    faults += [el.set_options("random", pre_vote=on) for on in (False, True)]
+    faults += [el.command("leader", "Propose", value=1)] * (name == "raft_log")
+    storm = [el.at_random(f, every_ms=400, repair_after_ms=(1, 400), until_ms=5000) for f in faults]
+    raft = el.PROTOCOLS[name](3, priorities=[1, 2, 3], backoff_limit_ms=1000)
+    for seed in range(60):
+        coin = random.Random(seed)
+        mix = {node: {switch: coin.random() < 0.5 for switch in SWITCHES} for node in (1, 2, 3)}
+        machine = el.Machine(write_delay_ms=(0, 40))
+        cluster = el.Cluster(raft, options=mix, machine=machine, actions=storm, seed=seed)
+        cluster.run(until=12_000)
+        assert cluster.agreed, seed
+        assert not cluster.violations, seed

@@ -30,6 +30,7 @@ __all__ = [
     "Paxos",
     "Peterson",
     "Raft",
+    "RaftLog",
     "Ring",
     "Swim",
     "Viewstamped",
@@ -55,6 +56,9 @@ class Protocol:
     __hash__: ClassVar[None]  # type: ignore[assignment]
     def at_work(self, resource: Resource) -> Protocol: ...
 
+OptionsByNode = Mapping[Any, Mapping[str, Any]]
+def given_options(options: Mapping[str, Any]) -> dict[str, Any]: ...
+def options_by_node(options: OptionsByNode | None) -> dict[str, Any]: ...
 def epoch_word(protocol: str) -> str: ...
 def make_protocol(
     name: str, nodes: int, options: dict[str, Any] | None = None
@@ -89,7 +93,13 @@ class Raft(Protocol):
         non_voters: Nodes that follow the leader but neither vote nor run for election (learners). Default ().
         witnesses: Nodes that vote but never run for election. Default ().
         quorum: Which sets of votes elect a leader. Any two must share a voter, unless the quorum is marked 'unsafe'. Default 'majority'.
-        mutations: Names of the bugs to inject; see docs/museum.md. Of 'double_vote', 'vote_not_persisted', 'candidacy_not_persisted', 'vote_cleared_by_leader', 'vote_cleared_on_step_down', 'no_log_check', 'length_only_log_check', 'longer_and_later_log_check', 'answers_counted', 'stale_grants_counted', 'two_term_variables', 'removed_server_campaigns', 'prevote_ignores_lower_term', 'precandidate_keeps_leader', 'transfer_keeps_lease'. Default ().
+        backoff_limit_ms: After each failed election, a node doubles the maximum of its election timeout, up to this limit. With 0, the timeout never grows. Default 0.
+        priority_takeover: A leader hands over to a follower that has a higher priority and has caught up. Default False.
+        failure_detector: Every process tells all others at each heartbeat interval that it is alive, even while it writes. They count this like a heartbeat or an answer to one. Default False.
+        heartbeats_wait_for_disk: Whether a slow write delays heartbeats, as in etcd. If not, nodes send and answer them while they write, as in hashicorp/raft. Default True.
+        vote_requests_wait_for_disk: Whether a candidate writes its own vote before it asks for others. If not, it asks first, but handles the answers only after the write. Default True.
+        election_timer_waits_for_disk: Whether the election timer starts only after the node has written its vote or its new entries. Default False.
+        mutations: Names of the bugs to inject; see docs/museum.md. Of 'double_vote', 'vote_not_persisted', 'candidacy_not_persisted', 'vote_cleared_by_leader', 'vote_cleared_on_step_down', 'no_log_check', 'length_only_log_check', 'longer_and_later_log_check', 'answers_counted', 'stale_grants_counted', 'two_term_variables', 'removed_server_campaigns', 'prevote_ignores_lower_term', 'precandidate_keeps_leader', 'transfer_keeps_lease', 'prevote_without_log_check'. Default ().
 
     Raises:
         ValueError: An option is unknown or out of range; the message names it.
@@ -119,6 +129,12 @@ class Raft(Protocol):
         non_voters: Sequence[Any] = (),
         witnesses: Sequence[Any] = (),
         quorum: str | Mapping[str, Any] | Quorum = 'majority',
+        backoff_limit_ms: float = 0.0,
+        priority_takeover: bool = False,
+        failure_detector: bool = False,
+        heartbeats_wait_for_disk: bool = True,
+        vote_requests_wait_for_disk: bool = True,
+        election_timer_waits_for_disk: bool = False,
         mutations: Collection[str] = (),
     ) -> None: ...
 
@@ -628,7 +644,7 @@ class Kubernetes(Protocol):
         request_timeout_ms: How long a request to the API server may take; above 0. Default 5000.
         release_on_cancel: Whether a leader that stops clears the record, so that its successor does not have to wait. Default False.
         stable_identity: Whether a restarted process keeps its identity, as it does if the identity is just the pod's name. Default False.
-        mutations: Names of the bugs to inject; see docs/museum.md. Of 'no_stop_callback', 'wall_clock_lease', 'retry_longer_than_ttl'. Default ().
+        mutations: Names of the bugs to inject; see docs/museum.md. Of 'no_stop_callback', 'wall_clock_lease', 'retry_longer_than_ttl', 'own_lease_duration'. Default ().
 
     Raises:
         ValueError: An option is unknown or out of range; the message names it.
@@ -790,6 +806,90 @@ class Viewstamped(Protocol):
         view_change_timeout_ms: float = 100.0,
         recovery_retry_ms: float = 50.0,
         durable_view: bool = False,
+    ) -> None: ...
+
+class RaftLog(Protocol):
+    """Raft with its log, membership changes and snapshots.
+
+    Needs: crash faults, durable votes and entries; timing matters only for liveness.
+    Cost: 2(n-1) messages per attempt, and 2(n-1) per entry.
+    Weaknesses: needs a majority; an isolated node inflates terms (see pre_vote).
+
+    Args:
+        nodes: The number of members, from 1 to 64.
+        election_timeout_ms: Range of the election timeout, including both ends. Should exceed the heartbeat interval. Default (150, 300).
+        heartbeat_interval_ms: Time between a leader's heartbeats; above 0. Default 50.
+        timeout_policy: How a timeout is drawn from its range: each time the timer is set (the paper), once per start, at each tick past the minimum, as a whole number of ticks (etcd), or each time and rounded to whole ticks (LogCabin). One of 'redrawn', 'drawn_once', 'redrawn_each_tick', 'quantised', 'rounded'. Default 'redrawn'.
+        tick_ms: Length of a tick for the policies with ticks; above 0. Default 1.
+        retry_interval_ms: How often a candidate resends its request to nodes that have not answered. With 0, it never does. Default 0.
+        terms: Each node's initial term, starting with node 1. It must be at least the last term in the node's log, which is also the default. Default ().
+        pre_vote: Whether a node asks who would vote for it before it raises its term. A node that still hears from a leader says no (thesis, 9.6). Default False.
+        check_quorum: A leader steps down when no quorum has answered its heartbeats for a quorum timeout (6.2). Default False.
+        quorum_timeout_ms: How often a leader with check_quorum checks who has answered, and how long a handover may take. With 0, the minimum of election_timeout_ms is used. Default 0.
+        leader_stickiness: A node ignores vote requests while it leads, and for the minimum of election_timeout_ms after it last heard from the leader (4.2.3). Default False.
+        stickiness_by_ticks: For the policy 'quantised': a node counts its own ticks, rather than elapsed time, to decide how long to withhold votes and PreVotes. It withholds them only while it knows a leader, as in etcd. Default False.
+        reads: How a leader answers the command Read: after a confirming round of heartbeats, under a lease (votes are then withheld as with leader_stickiness), or unchecked. One of 'confirmed', 'lease', 'unchecked'. Default 'confirmed'.
+        clock_drift_bound_ppm: The assumed bound on clock drift, in parts per million; 0 to 999999. Leases are shortened accordingly. Default 0.
+        priorities: Each node's priority, starting with node 1; all equal if empty. A node below the target priority neither runs for election nor gets votes. The target falls while there is no leader. A node with priority 0 never runs. Default ().
+        witnesses: Nodes that vote but never run for election. Default ().
+        quorum: Which sets of votes elect a leader. Any two must share a voter, unless the quorum is marked 'unsafe'. Default 'majority'.
+        backoff_limit_ms: After each failed election, a node doubles the maximum of its election timeout, up to this limit. With 0, the timeout never grows. Default 0.
+        priority_takeover: A leader hands over to a follower that has a higher priority and has caught up. Default False.
+        failure_detector: Every process tells all others at each heartbeat interval that it is alive, even while it writes. They count this like a heartbeat or an answer to one. Default False.
+        heartbeats_wait_for_disk: Whether a slow write delays heartbeats, as in etcd. If not, nodes send and answer them while they write, as in hashicorp/raft. Default True.
+        vote_requests_wait_for_disk: Whether a candidate writes its own vote before it asks for others. If not, it asks first, but handles the answers only after the write. Default True.
+        election_timer_waits_for_disk: Whether the election timer starts only after the node has written its vote or its new entries. Default False.
+        logs: Each node's initial log as the terms of its entries, starting with node 1. Each entry's value is its index. By default, all logs are empty. Default ().
+        voters: The initial voters. By default, these are all nodes except the non_voters. A node in neither list waits until it is added. Default ().
+        non_voters: The initial learners, which receive the log but do not count towards a quorum. Default ().
+        max_entries: The maximum number of entries in one message; at least 1. Default 64.
+        snapshot_threshold: A node takes a snapshot when it has applied this many entries since the last one. With 0, it only does so on the command TakeSnapshot. Default 0.
+        successor_backoff_ms: How long the second successor of a resigning leader waits before it runs for election. The wait doubles for each further successor. Default 20.
+        version: The version of the node's software, which its PreVote requests carry; 0 for none. Default 0.
+        accepted_versions: A node refuses the PreVote of a node with any other version. If empty, it accepts all versions. Default ().
+        mutations: Names of the bugs to inject; see docs/museum.md. Of 'double_vote', 'vote_not_persisted', 'candidacy_not_persisted', 'vote_cleared_by_leader', 'vote_cleared_on_step_down', 'no_log_check', 'length_only_log_check', 'longer_and_later_log_check', 'answers_counted', 'stale_grants_counted', 'two_term_variables', 'removed_server_campaigns', 'prevote_ignores_lower_term', 'precandidate_keeps_leader', 'transfer_keeps_lease', 'prevote_without_log_check', 'commit_old_terms', 'no_noop', 'read_before_noop', 'no_consistency_check', 'truncate_on_stale_append', 'commit_beyond_new_entries', 'stale_append_reply_counted', 'match_from_log_length', 'entries_not_persisted', 'change_before_noop', 'overlapping_changes', 'no_joint_consensus', 'configuration_on_apply', 'configuration_not_rolled_back', 'learner_counted', 'no_catch_up', 'removed_leader_stays', 'removed_member_not_told', 'snapshot_forgets_members', 'install_ignores_members', 'stale_snapshot_installed', 'lost_disk_votes', 'transfer_without_catch_up', 'rejected_heartbeat_ignored'. Default ().
+
+    Raises:
+        ValueError: An option is unknown or out of range; the message names it.
+
+    Source: Ongaro and Ousterhout 2014, sections 5 to 8; Ongaro's thesis, chapters 3 and 4.
+    """
+
+    def __init__(
+        self,
+        nodes: int,
+        *,
+        election_timeout_ms: float | tuple[float, float] = (150.0, 300.0),
+        heartbeat_interval_ms: float = 50.0,
+        timeout_policy: str = 'redrawn',
+        tick_ms: float = 1.0,
+        retry_interval_ms: float = 0.0,
+        terms: Sequence[Any] = (),
+        pre_vote: bool = False,
+        check_quorum: bool = False,
+        quorum_timeout_ms: float = 0.0,
+        leader_stickiness: bool = False,
+        stickiness_by_ticks: bool = False,
+        reads: str = 'confirmed',
+        clock_drift_bound_ppm: int = 0,
+        priorities: Sequence[Any] = (),
+        witnesses: Sequence[Any] = (),
+        quorum: str | Mapping[str, Any] | Quorum = 'majority',
+        backoff_limit_ms: float = 0.0,
+        priority_takeover: bool = False,
+        failure_detector: bool = False,
+        heartbeats_wait_for_disk: bool = True,
+        vote_requests_wait_for_disk: bool = True,
+        election_timer_waits_for_disk: bool = False,
+        logs: Sequence[Any] = (),
+        voters: Sequence[Any] = (),
+        non_voters: Sequence[Any] = (),
+        max_entries: int = 64,
+        snapshot_threshold: int = 0,
+        successor_backoff_ms: float = 20.0,
+        version: int = 0,
+        accepted_versions: Sequence[Any] = (),
+        mutations: Collection[str] = (),
     ) -> None: ...
 
 class Heartbeat(Protocol):
