@@ -456,6 +456,15 @@ def test_a_worse_vote_cannot_silence_the_best_one() -> None:
     assert cluster.agreed
 
 
+@pytest.mark.parametrize("detector", ["fixed", "phi"])
+def test_early_heartbeats_are_not_followed_by_silence(detector: str) -> None:
+    cluster = el.Cluster(el.Heartbeat(3, detector=detector), seed=1, initial_leader=1)
+    cluster.run(until=1000)
+    for _ in range(20):
+        cluster.fire(1, "beat")
+    assert not cluster.run(lambda c: not c.agreed, within_ms=2000)
+
+
 # --- shrinking ------------------------------------------------------------------------------------
 
 
