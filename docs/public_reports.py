@@ -10,95 +10,14 @@ with five managers: 163 ms
 
 from __future__ import annotations
 
-import dataclasses
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from typing import Any
+
+from report_case import LATE_HEARTBEATS, Case, timeouts, writes
+from reports_on_members import MEMBER_CASES
 
 import electionlab as el
 from electionlab import at
-
-
-@dataclasses.dataclass(frozen=True)
-class Case:
-    """The runs that reproduce a report.
-
-    Attributes:
-        told: A template for the result. Its fields are the keys of `Cluster.metrics` and
-            `Cluster.resource`, `failover_ms` (from the first loss of a leader to the next leader),
-            `leader` (who leads at the end), `epoch` (the highest) and `committed` (how many values
-            every live member has committed). A name stands for the median of all runs, and with
-            `most_` before it for the largest.
-        settings: The variants to compare, by their label on the page. Each is the arguments of
-            `Cluster`, or only the protocol. The first is what was reported and has no name.
-        actions: The actions that all variants share.
-        run_ms: How long a run lasts.
-        runs: The number of runs per setting, which must be odd. Seeds start at 0.
-        cluster: More arguments of `Cluster` that all share.
-    """
-
-    told: str
-    settings: Mapping[str, Any]
-    actions: Sequence[el.Action] = ()
-    run_ms: float = 21_000.0
-    runs: int = 21
-    cluster: Mapping[str, Any] = dataclasses.field(default_factory=dict)
-
-    def run(self, setting: str = "", seed: int = 0, *, record: bool = True) -> el.Cluster:
-        """Runs one setting to the end and returns the cluster."""
-        own = self.settings[setting]
-        own = dict(own) if isinstance(own, Mapping) else {"protocol": own}
-        actions = [*self.actions, *own.pop("actions", ())]
-        given = {"initial_leader": 1, **self.cluster, **own}
-        cluster = el.Cluster(**given, actions=actions, seed=seed, record=record)
-        cluster.run(until=self.run_ms)
-        return cluster
-
-    def measured(self) -> str:
-        """Returns one line of results per setting, as shown on the page."""
-        figures_only = self.told[self.told.index("{") : self.told.rindex("}") + 1]
-        return "\n".join(
-            f"{name}: {self._tell(figures_only, name)}" if name else self._tell(self.told, name)
-            for name in self.settings
-        )
-
-    def _tell(self, text: str, setting: str) -> str:
-        found = [_figures(self.run(setting, seed, record=False)) for seed in range(self.runs)]
-        values = {}
-        for name in found[0]:
-            column = sorted(figures[name] for figures in found)
-            values[name] = _short(name, column[len(column) // 2])
-            values[f"most_{name}"] = _short(name, column[-1])
-        return text.format(**values)
-
-
-def _figures(cluster: el.Cluster) -> dict[str, float]:
-    failovers = cluster.metrics["failovers"]
-    live = [node for node in cluster.nodes if node.role != "down"]
-    values = [sum(e.committed and e.label.isdigit() for e in node.log or ()) for node in live]
-    found = {
-        **cluster.metrics,
-        **(cluster.resource or {}),
-        "leader": cluster.leader or 0,
-        "epoch": max((node.epoch for node in live), default=0),
-        "committed": min(values, default=0),
-        "failover_ms": failovers[0]["until_elected_ms"] if failovers else 0.0,
-    }
-    return {
-        name: float("inf") if value is None else value
-        for name, value in found.items()
-        if not isinstance(value, (dict, list, str))
-    }
-
-
-def _short(name: str, value: float) -> str:
-    if name == "leader":
-        return f"node {value:g}" if value else "nobody"
-    if not name.endswith("_ms"):
-        return f"{value:g}"
-    if value == float("inf"):
-        return "never"
-    return f"{value:.0f} ms" if value < 1000 else f"{value / 1000:.3g} s"
-
 
 # --- the cases, in the order of the page ----------------------------------------------------------
 
@@ -124,30 +43,11 @@ BEHIND = [(1, 5), (1, 4), (1, 5)]
 OLD = [(1, 9), (1, 9), (1, 2)]
 #: Kubernetes' API server, the actor after two members.
 SHORT_OUTAGE = el.crash(3, restart_after_ms=20_000)
-#: The leader does not contact node 3 until four seconds after node 3 crashes.
-LATE_HEARTBEATS = [at(1000, el.cut(1, 3)), at(5000, el.mend(1, 3))]
-SHORT_LEASE: Options = {"lease_duration_ms": 10_000, "renew_deadline_ms": 7000}
 OPENSHIFT: Options = {
     "lease_duration_ms": 137_000,
     "renew_deadline_ms": 107_000,
     "retry_period_ms": 26_000,
 }
-
-
-def timeouts(low: float, high: float, nodes: int = 3, **options: Any) -> el.Raft:
-    """Raft with other election timeouts, ms."""
-    return el.Raft(nodes, election_timeout_ms=(low, high), **options)
-
-
-def writes(count: int, every_ms: float = 1000) -> list[el.Action]:
-    """Values that a client proposes to the leader, starting at 500 ms."""
-    return [at(500 + every_ms * k, el.command("leader", "Propose", value=k)) for k in range(count)]
-
-
-def restarted(node: int, at_ms: float, **options: Any) -> list[el.Action]:
-    """Restarts a node with other options."""
-    steps = (el.crash(node), el.set_options(node, **options), el.restart(node))
-    return [at(at_ms, step) for step in steps]
 
 
 CASES = {
@@ -492,112 +392,7 @@ CASES = {
         [at(20_000, el.command(1, "Cancel"))],
         run_ms=60_000,
     ),
-    # Changing the members
-    "consul#15940": Case(
-        "next leader: {failover_ms}",
-        {
-            "": {"actions": [at(1500, el.command(1, "RemoveMember", member=2))]},
-            "if it is not removed": {},
-        },
-        [at(1000, el.crash(2)), at(2000, el.crash(1)), at(2000, el.restart(2))],
-        cluster={"protocol": el.RaftLog(3)},
-    ),
-    "moby#34384": Case(
-        "no leader for {no_leader_ms}",
-        {
-            "": {},
-            "if it hands over first": {
-                "actions": [at(900, el.command(1, "TransferLeadership", to=2))]
-            },
-        },
-        [at(1000, el.command("leader", "RemoveMember", member=1))],
-        run_ms=3000,
-        cluster={"protocol": el.RaftLog(2)},
-    ),
-    "etcd-io/raft#83": Case(
-        "{leader} leads",
-        {"": el.RaftLog(3, mutations=["removed_leader_stays"]), "if it steps down": el.RaftLog(3)},
-        [at(1000, el.command(1, "RemoveMember", member=1))],
-        run_ms=5000,
-    ),
-    "redis#2989": Case(
-        "no leader for {no_leader_ms}",
-        {
-            "": {"actions": [at(1000, el.crash(2))]},
-            "one at a time": {"actions": [at(3000, el.crash(2))]},
-        },
-        [at(1000, el.crash(1)), at(2000, el.command("leader", "ChangeVoters", voters=[2, 3, 4]))],
-        cluster={"protocol": el.RaftLog(6, non_voters=[4, 5, 6])},
-    ),
-    "braft#292": Case(
-        "the follower has {committed} values",
-        {
-            "": {},
-            "after a fourth write": {"actions": [at(4000, el.command(1, "Propose", value=3))]},
-            "if the leader reads the rejection": el.RaftLog(3, mutations=["lost_disk_votes"]),
-        },
-        [*writes(3, 50), at(1000, el.crash(3)), at(1100, el.restart(3, lose_disk=True))],
-        run_ms=5000,
-        cluster={
-            "protocol": el.RaftLog(3, mutations=["lost_disk_votes", "rejected_heartbeat_ignored"])
-        },
-    ),
-    # Members that differ
-    "etcd#8501": Case(
-        "next leader: {failover_ms}",
-        {
-            "": el.RaftLog(3, mutations=["prevote_ignores_lower_term"]),
-            "if stale PreVotes are answered": el.RaftLog(3),
-        },
-        [
-            *restarted(2, 200, pre_vote=True),
-            at(400, el.isolate(3)),
-            *writes(1),
-            *restarted(3, 2000, pre_vote=True),
-            at(2000, el.crash(1)),
-            at(2020, el.heal()),
-        ],
-    ),
-    "ra#256": Case(
-        "next leader: {failover_ms}",
-        {
-            "": {"options": {3: {"version": 1, "accepted_versions": [1]}}},
-            "if the old member accepts version 2": {"options": {3: {"version": 1}}},
-        },
-        [at(1000, el.crash(1))],
-        cluster={"protocol": el.RaftLog(3, pre_vote=True, version=2, accepted_versions=[2])},
-    ),
-    "ClickHouse#100051": Case(
-        "{leader} leads",
-        {"": {"options": {4: {"election_timeout_ms": (600, 800)}}}, "with equal timeouts": {}},
-        [at(1000, el.pause(1, resume_after_ms=800))],
-        run_ms=5000,
-        cluster={"protocol": timeouts(1000, 2000, 4)},
-    ),
-    "vault#14153": Case(
-        "leaderships: {leaderships}",
-        {
-            "": {},
-            "with a longer timeout at first": {
-                "actions": [
-                    at(2000, el.set_options(3, election_timeout_ms=(3000, 6000))),
-                    at(6000, el.set_options(3, election_timeout_ms=(150, 300))),
-                ]
-            },
-        },
-        [*LATE_HEARTBEATS, at(1000, el.crash(3, restart_after_ms=2000))],
-        cluster={"protocol": el.Raft(3)},
-    ),
-    "kubernetes#47671": Case(
-        "two leaders for {split_brain_ms}",
-        {
-            "": {"options": {2: {**SHORT_LEASE, "mutations": ["own_lease_duration"]}}},
-            "if it uses the leader's duration": {"options": {2: SHORT_LEASE}},
-        },
-        [at(5000, el.isolate(1))],
-        run_ms=60_000,
-        cluster={"protocol": el.Kubernetes(2, lease_duration_ms=30_000, renew_deadline_ms=20_000)},
-    ),
+    **MEMBER_CASES,
     # Two leaders
     "kafka#14428": Case(
         "two leaders for {split_brain_ms} of a minute",

@@ -82,32 +82,31 @@ void RaftElection<P>::on_timer(State& s, const Context& ctx, Timer timer, Effect
 template <class P>
 void RaftElection<P>::on_message(State& s, const Context& ctx, NodeId from, const Message& message,
                                  Effects& effects) {
-    std::visit(
-        [&]<class Kind>(const Kind& m) {
-            if constexpr (std::same_as<Kind, VoteRequest>) {  // thesis, 4.2.3
-                if (m.term > s.disk.current_term && ctx.options.variants.withholds_votes() &&
-                    hears_leader(s, ctx)) {
-                    effects.note("ignores the request from node {} because there is still a leader",
-                                 from);
-                    return doubt_leader(s, ctx, from);
-                }
+    const auto receive = [&]<class Kind>(const Kind& m) {
+        if constexpr (std::same_as<Kind, VoteRequest>) {  // thesis, 4.2.3
+            if (m.term > s.disk.current_term && ctx.options.variants.withholds_votes() &&
+                hears_leader(s, ctx)) {
+                effects.note("ignores the request from node {} because there is still a leader",
+                             from);
+                return doubt_leader(s, ctx, from);
             }
-            if constexpr (requires { m.term; }) {
-                bool newer = m.term > s.disk.current_term;
-                if constexpr (std::same_as<Kind, PreVoteReply>) {
-                    newer = newer && !m.granted;  // a node that says yes wants it to run
-                }
-                if (newer) {
-                    adopt_term(s, ctx, m.term, effects);
-                }
+        }
+        if constexpr (requires { m.term; }) {
+            bool newer = m.term > s.disk.current_term;
+            if constexpr (std::same_as<Kind, PreVoteReply>) {
+                newer = newer && !m.granted;  // a node that says yes wants it to run
             }
-            if constexpr (requires { P::on(s, ctx, from, m, effects); }) {
-                P::on(s, ctx, from, m, effects);  // a message about the log
-            } else {
-                on(s, ctx, from, m, effects);
+            if (newer) {
+                adopt_term(s, ctx, m.term, effects);
             }
-        },
-        message);
+        }
+        if constexpr (requires { P::on(s, ctx, from, m, effects); }) {
+            P::on(s, ctx, from, m, effects);  // a message about the log
+        } else {
+            on(s, ctx, from, m, effects);
+        }
+    };
+    std::visit(receive, message);
 }
 
 // RequestVote, receiver (Figure 2, 5.2, 5.4.1).

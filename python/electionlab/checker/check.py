@@ -583,14 +583,9 @@ def check(
         "stop_at_first": truth("stop_at_first", stop_at_first),
         "invariants": names,
     }
-    report = _explore(
-        protocol,
-        request,
-        _named("invariants", functions),
-        _named("sometimes", sometimes),
-        progress,
-        between=_named("between", between, "two CheckedStates"),
-    )
+    always, wanted = _named("invariants", functions), _named("sometimes", sometimes)
+    of_steps = _named("between", between, "two CheckedStates")
+    report = _explore(protocol, request, always, wanted, progress, between=of_steps)
     result = CheckResult(protocol, report, request)
     _raise(report.result()["failure"], result)
     return result

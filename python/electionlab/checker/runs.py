@@ -195,8 +195,7 @@ class Run(ReplayedRun):
     ) -> None:
         super().__init__(name, steps)
         self.states = states
-        self._clocks_show_ms = clocks_show_ms
-        self._rates = dict(rates or {})
+        self._clocks_show_ms, self._rates = clocks_show_ms, dict(rates or {})
         self.cut: list[list[int]] | None = None
         self.options: dict[str, Any] = {}
         self._protocol = protocol

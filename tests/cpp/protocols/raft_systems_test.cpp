@@ -144,7 +144,8 @@ TEST_CASE("raft: early vote requests save time, but nobody leads before its writ
     const char* protocol = GENERATE(as<const char*>{}, "raft", "raft_log");
     const char* mode = GENERATE(as<const char*>{}, "blocking", "pipelined");
     const bool wait = GENERATE(true, false);
-    Story s = led(protocol, Dict{{"vote_requests_wait_for_disk", wait}}, Dict{{"write_mode", mode}});
+    Story s =
+        led(protocol, Dict{{"vote_requests_wait_for_disk", wait}}, Dict{{"write_mode", mode}});
     s.crash(1);
     set_disk(s, 2, 40);
     s.fire(2, "election");
