@@ -12,6 +12,7 @@ from electionlab.museum import Exhibit
 ROOT = Path(__file__).resolve().parents[1]
 PAGE = ROOT / "docs/museum.md"
 PICTURES = ROOT / "docs/pictures/museum"
+MAX_BYTES = 60_000
 
 INTRODUCTION = """\
 # The museum of election bugs
@@ -45,11 +46,21 @@ The repaired protocol behaves differently at step 3:
 you can continue by hand. `shown.beside().cluster()` returns the repaired cluster after the same
 steps. Each picture shows the failing run above the repaired one, and a yellow band marks the step
 at which they diverge.
+
+The exhibits about logs and membership use `el.RaftLog`, and most of them violate
+[a promise of the log](protocols/logs.md). Their pictures show each log as a row of cells, in which
+the number is the entry's term and a solid cell is committed. To keep the searches small, many of
+them cut some links or let only some nodes run for election. Each run is the shortest one under its
+search settings, and the repaired protocol is checked only under those settings.
+`python bench/membership_bug.py` searches for [the membership bug of 2015](#change-before-noop)
+without these restrictions. It finds a run of 13 steps in about 12 CPU seconds.
 """
 
 GROUPS = {
     "A": "Failures of real systems",
     "B": "More failures of real systems",
+    "log": "Failures of the replicated log",
+    "membership": "Failures of membership changes and snapshots",
     "textbook": "Textbook mistakes",
 }
 
@@ -153,7 +164,8 @@ def _asked(exhibit: Exhibit) -> list[str]:
     if exhibit.network != "multiset":
         said.append(f"`network={exhibit.network!r}`")
     for command in exhibit.commands:
-        said.append(f"`{command['command']}` at node {command['node']}")
+        fields = ", ".join(f"{name}={value}" for name, value in command["fields"].items())
+        said.append(f"`{command['command']}({fields})` at node {command['node']}")
     if exhibit.initial_leader is not None:
         said.append(f"node {exhibit.initial_leader} leads at the start")
     return said
@@ -171,8 +183,11 @@ def draw(name: str) -> None:
     path = PICTURES / f"{name}.png"
     save(museum.run(name).plot()[0], path, dpi=100.0)
     with Image.open(path) as picture:
-        few = picture.convert("RGB").quantize(240, dither=Image.Dither.NONE)
-    few.save(path, optimize=True)
+        full = picture.convert("RGB")
+    for colours, method in ((240, Image.Quantize.MEDIANCUT), (64, Image.Quantize.FASTOCTREE)):
+        full.quantize(colours, method, dither=Image.Dither.NONE).save(path, optimize=True)
+        if path.stat().st_size < MAX_BYTES:
+            break
     print(f"{path.relative_to(ROOT)}: {path.stat().st_size:,} bytes")
 
 

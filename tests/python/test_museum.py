@@ -66,6 +66,7 @@ def test_with_the_flag_it_breaks_in_as_many_steps_as_it_says(name: str) -> None:
     result = shown(name).broken
     assert result.violated, result
     assert length_of(result) == exhibit.length
+    assert isinstance(result, el.EventualResult) or result.shortest
 
 
 @EVERY
@@ -129,7 +130,7 @@ def test_what_is_told_of_it(name: str) -> None:
     exhibit = museum.EXHIBITS[name]
     assert exhibit.name == name
     assert exhibit.sources
-    assert exhibit.group in ("A", "B", "textbook")
+    assert exhibit.group in ("A", "B", "log", "membership", "textbook")
     if exhibit.flag not in repr(exhibit.broken):  # it is a default
         option = exhibit.flag.split("=")[0]
         assert f"{option}=" in repr(exhibit.repaired)

@@ -14,11 +14,12 @@ from electionlab.cluster.calls import explain_calls
 from electionlab.cluster.checks import Named
 from electionlab.museum import classics as classics
 from electionlab.museum import raft as raft
+from electionlab.museum import raft_log as raft_log
 from electionlab.museum import services as services
 from electionlab.museum.exhibit import Beside, Exhibit, Shown
 from electionlab.museum.textbook import TEXTBOOK, Mistake
 
-_GROUPS = ("A", "B", "textbook")
+_GROUPS = ("A", "B", "log", "membership", "textbook")
 
 
 class Exhibits(Named[Exhibit]):
@@ -32,8 +33,10 @@ def _collect(*families: Sequence[Exhibit]) -> Exhibits:
     return Exhibits({exhibit.name: exhibit for exhibit in every})
 
 
-#: Every exhibit by name: group A first, then group B, then the mistakes of textbooks.
-EXHIBITS: Exhibits = _collect(raft.EXHIBITS, services.EXHIBITS, classics.EXHIBITS)
+#: Every exhibit by name, ordered by group.
+EXHIBITS: Exhibits = _collect(
+    raft.EXHIBITS, raft_log.EXHIBITS, services.EXHIBITS, classics.EXHIBITS
+)
 
 
 def names() -> list[str]:

@@ -44,7 +44,8 @@ class Exhibit:
     Attributes:
         name: Its key in `electionlab.museum.EXHIBITS`.
         title: One sentence that says what goes wrong.
-        group: "A", "B", or "textbook" for mistakes that are taught.
+        group: "A" or "B" for elections in real systems, "log" or "membership" for the rest of Raft,
+            or "textbook" for mistakes that are taught.
         story: What happened, and why.
         sources: URLs, or citations with author, year and section.
         flag: The name of the mutation, or the option that is the mistake.
@@ -62,6 +63,8 @@ class Exhibit:
         initial_leader: The node that leads at the start, if any.
         symmetry: Whether to merge states that differ only in the numbering of the nodes.
         drop_stale: Whether to discard messages that can no longer have an effect.
+        reduce: Whether to use partial-order reduction: "shortest" for the broken protocol, and
+            "full" for any other.
         length: The number of steps in the shortest failing run. For an infinite run, the number of
             steps before its cycle and the number in it.
         fix: One sentence that says what the repaired protocol does instead.
@@ -89,6 +92,7 @@ class Exhibit:
     initial_leader: int | None = None
     symmetry: bool = False
     drop_stale: bool = False
+    reduce: bool = False
     fix: str = ""
     hides: str = ""
     hidden: Protocol | UserProtocol | None = None
@@ -116,6 +120,8 @@ class Exhibit:
         if self.eventually:
             return check_eventually(protocol, goal, **asked)
         less: dict[str, Any] = {"symmetry": self.symmetry, "drop_stale": self.drop_stale}
+        if self.reduce:
+            less["reduction"] = "shortest" if protocol == self.broken else "full"
         if self.between:
             return check(protocol, [], between=[goal], **asked, **less)
         return check(protocol, [goal], **asked, **less)

@@ -69,8 +69,8 @@ def _waiting(node: Mapping[str, Any]) -> int:
 
 _ONE_TERM = Bounds(epoch=1, copies=1)
 #: Messages in a tick; a leader sends twice in the shortest election timeout.
-_IN_TIME = Timing(tick_ms=10, one_way_delay_ms=10)
-_COARSE: dict[str, Any] = {"election_timeout_ms": (40, 50), "heartbeat_interval_ms": 20}
+IN_TIME = Timing(tick_ms=10, one_way_delay_ms=10)
+COARSE: dict[str, Any] = {"election_timeout_ms": (40, 50), "heartbeat_interval_ms": 20}
 
 
 # --- votes and quorums ----------------------------------------------------------------------------
@@ -322,7 +322,7 @@ _WATCHED: dict[str, Any] = {
     "quorum_timeout_ms": 30,
 }
 
-_office = functools.partial(exhibit, timing=_IN_TIME, initial_leader=1, bounds=Bounds(epoch=2))
+_office = functools.partial(exhibit, timing=IN_TIME, initial_leader=1, bounds=Bounds(epoch=2))
 _OFFICE = (
     _office(
         """
@@ -339,8 +339,8 @@ _OFFICE = (
         Fix: With PreVote, the isolated node does not increment its term
         """,
         flag="pre_vote=False",
-        broken=Raft(3, **_COARSE),
-        repaired=Raft(3, **_COARSE, pre_vote=True),
+        broken=Raft(3, **COARSE),
+        repaired=Raft(3, **COARSE, pre_vote=True),
         breaks=node_1_leads,
         faults=_ISOLATED,
         length=13,
@@ -363,8 +363,8 @@ _OFFICE = (
         Fix: With PreVote, the follower does not increment its term
         """,
         flag="pre_vote=False",
-        broken=Raft(3, **_COARSE),
-        repaired=Raft(3, **_COARSE, pre_vote=True),
+        broken=Raft(3, **COARSE),
+        repaired=Raft(3, **COARSE, pre_vote=True),
         breaks=node_1_leads_while_the_link_is_cut,
         faults=_BAD_LINK,
         length=15,
@@ -383,7 +383,7 @@ _OFFICE = (
 
         Fix: A server without a vote never runs for election
         """,
-        repaired=Raft(4, **_COARSE, non_voters=[4]),
+        repaired=Raft(4, **COARSE, non_voters=[4]),
         breaks=node_1_leads,
         faults=Budget(partitions=1, partition_family=[[{1, 2, 3}, {4}]]),
         length=15,
@@ -437,27 +437,27 @@ _OFFICE = (
 
 _ALL_AT_ONCE: dict[str, Any] = {"election_timeout_ms": 40, "heartbeat_interval_ms": 20}
 _BEHIND_IN_TERM: dict[str, Any] = {
-    **_COARSE,
+    **COARSE,
     "pre_vote": True,
     "logs": [(1, 3), (1, 2), (1, 1)],
     "terms": [3, 3, 1],
 }
 _CRASH = Budget(crashes=1, restarts=0)
 _AHEAD_OF_LONGER: dict[str, Any] = {
-    **_COARSE,
+    **COARSE,
     "pre_vote": True,
     "logs": [(1, 5), (1, 4), (2, 3)],
     "terms": [2, 2, 2],
 }
 _SOON_REPLACED: dict[str, Any] = {
-    **_COARSE,
+    **COARSE,
     "pre_vote": True,
     "check_quorum": True,
     "quorum_timeout_ms": 10,
     "logs": [(1, 3), (1, 2), (1, 1)],
 }
 
-_nobody = functools.partial(exhibit, breaks=a_node_leads, eventually=True, timing=_IN_TIME)
+_nobody = functools.partial(exhibit, breaks=a_node_leads, eventually=True, timing=IN_TIME)
 _NOBODY = (
     _nobody(
         """
@@ -546,7 +546,7 @@ _NOBODY = (
 
 # --- reads ----------------------------------------------------------------------------------------
 
-_LEASED: dict[str, Any] = {**_COARSE, "reads": "lease"}
+_LEASED: dict[str, Any] = {**COARSE, "reads": "lease"}
 #: Whole ticks of 20 ms on clocks at 0.8 and 1.2: a heartbeat 1, a timeout 2.
 _ON_CLOCKS: dict[str, Any] = {
     "election_timeout_ms": 48,
@@ -598,7 +598,7 @@ _READS = (
         repaired=Raft(3, **_LEASED),
         commands=(_READ, command(1, "TransferLeadership", to=2)),
         faults=Budget(partitions=1, partition_family=[[{1}, {2}]]),
-        timing=_IN_TIME,
+        timing=IN_TIME,
         bounds=Bounds(epoch=2, depth=17),
         length=17,
     ),
