@@ -37,9 +37,16 @@ Instant Simulation::write(NodeId node) {
         row(RowKind::write, node);
         return now_;
     }
-    const auto stream = random_stream(key_, node, Purpose::disk);
-    const Instant done = std::max(now_, slot.disk_ready) + delay.draw(stream.word(slot.writes++));
-    slot.disk_ready = done;
+    // Group commit: if the node's last write is still queued behind another, this one joins it.
+    bool joins = false;
+    for (std::size_t i = 0; i < writes_.size() && !joins; ++i) {
+        joins = writes_[i].node == node && writes_[i].done < slot.disk_ready;
+    }
+    if (!joins) {
+        const auto stream = random_stream(key_, node, Purpose::disk);
+        slot.disk_ready = std::max(now_, slot.disk_ready) + delay.draw(stream.word(slot.writes++));
+    }
+    const Instant done = slot.disk_ready;
     if (write_blocks(node)) {
         slot.busy_until = std::max(slot.busy_until, done);
     }
