@@ -317,3 +317,33 @@ def test_what_is_refused() -> None:
     result = CliRunner().invoke(app, ["calibrate", "consul"])
     assert result.exit_code == 2
     assert "consul" in result.output
+
+
+def test_a_leader_with_a_stalled_disk_is_replaced(tmp_path: Path) -> None:
+    def writes() -> bool:
+        try:
+            return bool(gateway.call("kv/put", {"key": "YQ==", "value": "Yg=="}))
+        except ConnectionError:
+            return False
+
+    with el.real.EtcdCluster(
+        3, heartbeat_ms=40, election_ms=400, write_delay_ms=0, partitions=False
+    ) as cluster:
+        old = cluster.wait_leader()
+        gateway = Gateway([cluster.endpoints[old.node - 1]], timeout_s=1)
+        cluster.set_disk(old.node, 600_000)
+        assert not writes()
+        assert cluster.wait_leader(after_epoch=old.epoch).node != old.node
+        cluster.set_disk(old.node, 0)
+        until(writes, "the member works again")
+        supervisors = [child for pid in descendants()[1:] for child in children_of(pid)]
+        assert len(supervisors) == 3
+    until(lambda: not any(map(runs, supervisors)), "the supervisors end with their servers")
+    assert_keeps_to_the_schema(cluster.trace, tmp_path / "stall.jsonl")
+
+
+def test_a_disk_can_be_slowed_only_if_it_has_a_delay() -> None:
+    with pytest.raises(ValueError, match="write_delay_ms=-1"):
+        el.real.EtcdCluster(write_delay_ms=-1)
+    with small(1) as cluster, pytest.raises(ValueError, match="write_delay_ms=None"):
+        cluster.set_disk(1, 5)

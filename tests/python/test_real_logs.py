@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from electionlab.real.ensemble import wall_ns
+from electionlab.real.sights import wall_ns
 
 
 @pytest.mark.parametrize(

@@ -8,9 +8,10 @@ from electionlab.real.calibration import Calibration, Formula, Measured
 from electionlab.real.calibrations import calibrate
 from electionlab.real.children import ServerError
 from electionlab.real.contest import Contest, Storage, Write
-from electionlab.real.ensemble import RealCluster, RealLeader
+from electionlab.real.ensemble import RealCluster
 from electionlab.real.etcd import EtcdCluster
 from electionlab.real.install import NotInstalledError
+from electionlab.real.sights import RealLeader
 from electionlab.real.zookeeper import ZooKeeperEnsemble
 
 __all__ = [

@@ -4,22 +4,24 @@ from __future__ import annotations
 
 import contextlib
 import dataclasses
-import datetime
 import signal
+import sys
 import threading
 import time
 from abc import ABC, abstractmethod
 from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING, Any
 
-from electionlab.cluster.checks import whole_number
+from electionlab.cluster.checks import milliseconds, whole_number
 from electionlab.cluster.observed import ObservedTrace, Recorder
 from electionlab.cluster.outside import last_words, new_lines
-from electionlab.real import servers
+from electionlab.real import disk, servers
 from electionlab.real.children import Children, ServerError, free_ports
 from electionlab.real.links import ProxiedLinks, Way
+from electionlab.real.sights import RealLeader, Sight
 
 if TYPE_CHECKING:
+    from pathlib import Path
     from types import TracebackType
 
     from typing_extensions import Self
@@ -27,47 +29,6 @@ if TYPE_CHECKING:
 _ASK_EVERY_S = 0.02
 #: How often members that were not started here are asked for their role.
 _WATCH_EVERY_S = 0.05
-
-
-@dataclasses.dataclass(frozen=True)
-class RealLeader:
-    """The leader of a real cluster.
-
-    Attributes:
-        node: Its number, from 1.
-        epoch: Its term (etcd) or epoch (ZooKeeper).
-        at_ms: When it began to lead, in ms since the cluster's start, according to its log.
-    """
-
-    node: int
-    epoch: int
-    at_ms: float
-
-
-@dataclasses.dataclass(frozen=True)
-class Sight:
-    """A line of a member's log that tells its role.
-
-    Attributes:
-        wall_ns: When, by the machine's clock.
-        role: "follower", "candidate" or "leader".
-        leader: Whom it follows; 0: nobody known.
-        epoch: Its term or epoch.
-    """
-
-    wall_ns: int
-    role: str
-    leader: int
-    epoch: int
-
-
-def wall_ns(text: str) -> int:
-    """A log's time, such as 2026-11-21T18:00:01.123Z or 2026-12-18T10:36:11.693-0500."""
-    # Not fromisoformat, which wants a colon in the time zone before Python 3.11.
-    fraction = ".%f" if "." in text else ""
-    at = datetime.datetime.strptime(text, f"%Y-%m-%dT%H:%M:%S{fraction}%z")
-    since = at - datetime.datetime(1970, 1, 1, tzinfo=datetime.timezone.utc)
-    return (since // datetime.timedelta(microseconds=1)) * 1000
 
 
 def wall_and_mono_ns() -> tuple[int, int]:
@@ -93,9 +54,15 @@ class RealCluster(ABC):
     protocol = ""
     #: The time limit for starting all members.
     start_within_s = 60.0
+    #: A slow disk affects only the files whose names end like this.
+    _slowed_suffix = ""
 
     def __init__(
-        self, nodes: int, partitions: bool, endpoints: Sequence[str] | None = None
+        self,
+        nodes: int,
+        partitions: bool,
+        endpoints: Sequence[str] | None = None,
+        write_delay_ms: float | None = None,
     ) -> None:
         if endpoints is not None:
             check_endpoints(endpoints)
@@ -105,6 +72,8 @@ class RealCluster(ABC):
         self.exists = endpoints is not None
         self.endpoints: list[str] = list(endpoints or ())
         self.system: dict[str, Any] = {} if self.exists else {"machine": servers.machine()}
+        if write_delay_ms is not None and not self.exists:
+            self.system["write_delay_ms"] = milliseconds("write_delay_ms", write_delay_ms)
         self._running = False
         self._leaving = threading.Event()
         self._watching: list[threading.Thread] = []
@@ -259,7 +228,13 @@ class RealCluster(ABC):
         return self._children
 
     def _launch(self, node: int) -> None:
-        pid = self.children.start(_name(node), self._argv(node))
+        argv, delay = self._argv(node), self._delay_file(node)
+        if "write_delay_ms" in self.system:
+            if not delay.exists():  # a restart does not repair the disk
+                disk.set_delay(delay, self.system["write_delay_ms"])
+            script = [sys.executable, "-I", "-S", disk.__file__]
+            argv = [*script, str(delay), self._slowed_suffix, *argv]
+        pid = self.children.start(_name(node), argv)
         if self._links is not None:
             self._links.tell({"pids": {pid: node}})
 
@@ -340,6 +315,28 @@ class RealCluster(ABC):
         node = whole_number("node", node, 1, self.nodes)
         self._note("resume", self.children.signal(_name(node), signal.SIGCONT), node=node)
         self._paused.discard(node)
+
+    def set_disk(self, node: int | str, write_delay_ms: float) -> int:
+        """Sets how long a member's syncs take, including any that it is already waiting for.
+
+        A very long delay stalls the disk, and a short one ends the stall.
+
+        Returns:
+            The member's number.
+
+        Raises:
+            ValueError: An argument is invalid, or the cluster has no ``write_delay_ms``.
+        """
+        node, delay_ms = self._chosen(node), milliseconds("write_delay_ms", write_delay_ms)
+        path = self._delay_file(node)
+        if not path.exists():
+            raise ValueError("write_delay_ms=None: set_disk needs a cluster with 0 or more")
+        disk.set_delay(path, delay_ms)
+        self._note("set_disk", node=node, fields={"write_delay_ms": delay_ms})
+        return node
+
+    def _delay_file(self, node: int) -> Path:
+        return self.children.folder / f"{_name(node)}.delay"
 
     def partition(self, *groups: Iterable[int]) -> None:
         """Silently blocks all traffic between the groups.
@@ -457,9 +454,12 @@ class RealCluster(ABC):
                     if not away:
                         recorder.view(at, node, *last, epoch)
                     continue
-                away = {"crash": "down", "pause": "paused"}.get(event["action"], "")
-                recorder.add(at, "action", node=node, action=event["action"])
-                if event["action"] == "restart":
+                action = event["action"]
+                recorder.add(at, "action", node=node, action=action, fields=event.get("fields"))
+                if action == "set_disk":
+                    continue
+                away = {"crash": "down", "pause": "paused"}.get(action, "")
+                if action == "restart":
                     last = ("follower", 0)
                 role, leader = (away, 0) if away else last
                 recorder.view(at, node, role, leader, epoch)

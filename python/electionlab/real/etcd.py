@@ -10,8 +10,9 @@ from typing import Any
 from electionlab.cluster.checks import whole_number
 from electionlab.real import servers
 from electionlab.real.children import ServerError
-from electionlab.real.ensemble import RealCluster, Sight, wall_ns
+from electionlab.real.ensemble import RealCluster
 from electionlab.real.etcd_gateway import Gateway, GatewayError
+from electionlab.real.sights import Sight, wall_ns
 
 _ROLE = re.compile(r"^([0-9a-f]+) became (follower|pre-candidate|candidate|leader) at term (\d+)")
 _ELECTED = re.compile(r"^raft\.node: ([0-9a-f]+) (?:elected|changed leader from [0-9a-f]+ to|"
@@ -28,6 +29,8 @@ class EtcdCluster(RealCluster):
         pre_vote: etcd's --pre-vote.
         durable: Whether members sync their writes to disk. If false, elections do not depend on
             disk speed, and data still survives a process crash, though not a power failure.
+        write_delay_ms: If given, each sync of the write-ahead log is replaced by a wait of this
+            length, which `set_disk` can change. It overrides ``durable`` and needs Linux.
         partitions: Whether links between members go through proxies, so that they can be cut. This
             adds a few tenths of a millisecond to each message.
         program: The path of the etcd program. By default `electionlab.real.servers.etcd` finds it.
@@ -41,6 +44,7 @@ class EtcdCluster(RealCluster):
     """
 
     protocol = "etcd"
+    _slowed_suffix = ".wal"
 
     def __init__(
         self,
@@ -50,11 +54,12 @@ class EtcdCluster(RealCluster):
         election_ms: int = 1000,
         pre_vote: bool = True,
         durable: bool = False,
+        write_delay_ms: float | None = None,
         partitions: bool = True,
         program: str | None = None,
         endpoints: Sequence[str] | None = None,
     ) -> None:
-        super().__init__(nodes, partitions, endpoints)
+        super().__init__(nodes, partitions, endpoints, write_delay_ms)
         self._ids: dict[str, int] = {}
         self._gateways: dict[int, Gateway] = {}
         if self.exists:
@@ -66,13 +71,14 @@ class EtcdCluster(RealCluster):
         self.server = servers.etcd(program)
         # Older ones always wait for the disk.
         can = [int(n) for n in re.findall(r"\d+", self.server.version)[:2]] >= [3, 5]
-        self._fast = ("--unsafe-no-fsync",) if can and not self.durable else ()
+        syncs = self.durable or write_delay_ms is not None
+        self._fast = ("--unsafe-no-fsync",) if can and not syncs else ()
         self.system |= {
             "server": f"etcd {self.server.version}",
             "heartbeat_ms": self.heartbeat_ms,
             "election_ms": self.election_ms,
             "pre_vote": self.pre_vote,
-            "durable": not self._fast,
+            "durable": not self._fast and write_delay_ms is None,
             "partitions": self._partitions,
         }
 

@@ -9,7 +9,8 @@ from collections.abc import Sequence
 from electionlab.cluster.checks import whole_number
 from electionlab.cluster.outside import new_lines
 from electionlab.real import servers
-from electionlab.real.ensemble import RealCluster, Sight, wall_ns
+from electionlab.real.ensemble import RealCluster
+from electionlab.real.sights import Sight, wall_ns
 from electionlab.real.zookeeper_guards import connect
 
 _LOGBACK = """<configuration>
@@ -37,6 +38,8 @@ class ZooKeeperEnsemble(RealCluster):
         init_limit: ZooKeeper's initLimit, in ticks.
         sync_limit: ZooKeeper's syncLimit, in ticks.
         durable: Whether members wait for the disk (ZooKeeper's forceSync).
+        write_delay_ms: If given, each sync is replaced by a wait of this length, which `set_disk`
+            can change. It overrides ``durable`` and needs Linux.
         partitions: Whether links between members go through proxies, so that they can be cut.
         folder: The folder of ZooKeeper's jars. By default `electionlab.real.servers.zookeeper`
             finds it.
@@ -59,17 +62,19 @@ class ZooKeeperEnsemble(RealCluster):
         init_limit: int = 10,
         sync_limit: int = 5,
         durable: bool = False,
+        write_delay_ms: float | None = None,
         partitions: bool = True,
         folder: str | None = None,
         endpoints: Sequence[str] | None = None,
     ) -> None:
-        super().__init__(nodes, partitions, endpoints)
+        super().__init__(nodes, partitions, endpoints, write_delay_ms)
         if self.exists:
             return
         self.tick_ms = whole_number("tick_ms", tick_ms, 10, 60_000)
         self.init_limit = whole_number("init_limit", init_limit, 1, 1000)
         self.sync_limit = whole_number("sync_limit", sync_limit, 1, 1000)
-        self.durable = bool(durable)
+        self.durable = bool(durable) and write_delay_ms is None
+        self._syncs = self.durable or write_delay_ms is not None
         self.server = servers.zookeeper(folder)
         self.system |= {
             "server": f"ZooKeeper {self.server.version}",
@@ -122,7 +127,7 @@ class ZooKeeperEnsemble(RealCluster):
             (data / "myid").write_text(f"{node}\n", encoding="utf-8")
             settings = {
                 "tickTime": self.tick_ms, "initLimit": self.init_limit,
-                "syncLimit": self.sync_limit, "forceSync": "yes" if self.durable else "no",
+                "syncLimit": self.sync_limit, "forceSync": "yes" if self._syncs else "no",
                 "dataDir": data, "clientPort": client[node - 1], "maxClientCnxns": 0,
                 "clientPortAddress": "127.0.0.1", "admin.enableServer": "false",
                 "4lw.commands.whitelist": "srvr,ruok",

@@ -1,0 +1,116 @@
+"""Runs a program on a disk that can be slowed down or stalled, without any privileges.
+
+    python disk.py DELAY_FILE SUFFIX PROGRAM [ARGUMENT ...]
+
+The script installs a seccomp filter and then becomes the program, which keeps its process id. The
+filter hands every fsync and fdatasync to a forked supervisor (see seccomp_unotify(2)). If the
+file's name ends with SUFFIX, the supervisor waits for the milliseconds in DELAY_FILE. It then
+reports success without syncing, so the speed of the real disk does not matter.
+
+Unlike LD_PRELOAD, this also works for Go programs, which bypass the C library. It needs Linux 5.0
+on x86-64 or ARM64, and it imports only the standard library.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import ctypes
+import os
+import select
+import signal
+import struct
+import sys
+import time
+from pathlib import Path
+
+#: By processor: its AUDIT_ARCH, and the system call numbers of seccomp, fsync and fdatasync.
+_CALLS = {"x86_64": (0xC000003E, 317, 74, 75), "aarch64": (0xC00000B7, 277, 82, 83)}
+_PR_SET_NO_NEW_PRIVS, _SET_MODE_FILTER, _NEW_LISTENER = 38, 1, 8
+_LOAD, _JUMP_IF_EQUAL, _RETURN = 0x20, 0x15, 0x06
+_ALLOW, _NOTIFY = 0x7FFF0000, 0x7FC00000
+_RECEIVE, _SEND = 0xC0502100, 0xC0182101
+#: The parts of struct seccomp_notif that matter here: its id, the thread and the first argument.
+_NOTIFICATION = struct.Struct("=QI20xQ40x")
+#: How soon a sync that is already waiting notices a new delay.
+_POLL_S = 0.02
+
+
+def set_delay(path: Path, delay_ms: float) -> None:
+    """Replaces a delay file atomically. The delay also applies to syncs that are waiting."""
+    draft = path.with_suffix(".new")
+    draft.write_text(str(delay_ms))
+    draft.replace(path)
+
+
+def _intercept_syncs() -> int:
+    """Installs the filter in this process, and returns the descriptor for its notifications."""
+    system = os.uname()
+    if system.sysname != "Linux" or system.machine not in _CALLS:
+        sys.exit(f"write_delay_ms needs Linux on {' or '.join(_CALLS)}")
+    architecture, seccomp, fsync, fdatasync = _CALLS[system.machine]
+    program = [  # operation, lines to skip if true and if false, operand
+        (_LOAD, 0, 0, 4),
+        (_JUMP_IF_EQUAL, 0, 3, architecture),
+        (_LOAD, 0, 0, 0),
+        (_JUMP_IF_EQUAL, 2, 0, fsync),
+        (_JUMP_IF_EQUAL, 1, 0, fdatasync),
+        (_RETURN, 0, 0, _ALLOW),
+        (_RETURN, 0, 0, _NOTIFY),
+    ]
+    code = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *line) for line in program))
+    header = struct.pack("HP", len(program), ctypes.addressof(code))
+    libc = ctypes.CDLL(None, use_errno=True)
+    libc.prctl(*map(ctypes.c_long, (_PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0)))
+    listener = libc.syscall(*map(ctypes.c_long, (seccomp, _SET_MODE_FILTER, _NEW_LISTENER)), header)
+    if listener < 0:
+        sys.exit(f"write_delay_ms needs seccomp notifications: {os.strerror(ctypes.get_errno())}")
+    return int(listener)
+
+
+def _supervise(listener: int, lifeline: int, delay_file: Path, suffix: str) -> None:
+    """Answers syncs until the program exits, which closes the other end of the lifeline."""
+    import fcntl
+
+    def finish(call: int) -> None:
+        with contextlib.suppress(FileNotFoundError):  # a signal has interrupted the call
+            fcntl.ioctl(listener, _SEND, struct.pack("=Q16x", call))
+
+    waiting: list[tuple[float, int]] = []
+    while True:
+        timeout = None
+        if waiting:
+            left = waiting[0][0] + float(delay_file.read_text()) / 1e3 - time.monotonic()
+            if left <= 0:
+                finish(waiting.pop(0)[1])
+                continue
+            timeout = min(left, _POLL_S)
+        ready, _, _ = select.select([listener, lifeline], [], [], timeout)
+        if lifeline in ready:
+            return
+        if ready:
+            notification = bytearray(_NOTIFICATION.size)
+            with contextlib.suppress(FileNotFoundError):
+                fcntl.ioctl(listener, _RECEIVE, notification)
+                call, thread, descriptor = _NOTIFICATION.unpack(notification)
+                if os.path.realpath(f"/proc/{thread}/fd/{descriptor}").endswith(suffix):
+                    waiting.append((time.monotonic(), call))
+                else:
+                    finish(call)
+
+
+def main() -> None:
+    """Forks the supervisor and becomes the program."""
+    delay_file, suffix, *argv = sys.argv[1:]
+    listener = _intercept_syncs()
+    lifeline, held = os.pipe()
+    if os.fork() == 0:
+        os.close(held)
+        _supervise(listener, lifeline, Path(delay_file), suffix)
+        return
+    os.set_inheritable(held, True)
+    signal.signal(signal.SIGPIPE, signal.SIG_DFL)  # Python ignores it, and exec would keep that
+    os.execvp(argv[0], argv)
+
+
+if __name__ == "__main__":
+    main()
