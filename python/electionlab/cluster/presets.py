@@ -7,8 +7,10 @@ import re
 from collections.abc import Mapping
 from typing import Any
 
-from electionlab.cluster.checks import Named
+from electionlab.cluster.checks import Named, truth
 from electionlab.cluster.protocols import PROTOCOLS, Protocol, make_protocol
+
+_WITH_LOG = {"raft": "raft_log", "zab": "zab"}
 
 
 @dataclasses.dataclass(frozen=True, kw_only=True)
@@ -21,6 +23,7 @@ class Preset:
         options: Options of the protocol that differ from its defaults.
         source: Where the numbers are documented.
         differs: How the real system differs from the model with these options.
+        log_options: Further options for ``make(log=True)``.
     """
 
     system: str
@@ -28,22 +31,30 @@ class Preset:
     options: Mapping[str, Any]
     source: str
     differs: str = ""
+    log_options: Mapping[str, Any] = dataclasses.field(default_factory=dict)
 
     @property
     def available(self) -> bool:
         """Whether the catalogue has the protocol."""
         return self.protocol in PROTOCOLS
 
-    def make(self, nodes: int, **options: Any) -> Protocol:
+    def make(self, nodes: int, *, log: bool = False, **options: Any) -> Protocol:
         """Creates the protocol with the preset's options.
 
         Args:
             nodes: The number of members.
+            log: Whether to replicate a log, which turns `Raft` into `RaftLog`. Zab always has one.
             options: Options that add to or override the preset's.
 
         Raises:
-            ValueError: The catalogue does not have the protocol, or an option is invalid.
+            ValueError: The catalogue does not have the protocol, the protocol has no log, or an
+                option is invalid.
         """
+        if truth("log", log):
+            if self.protocol not in _WITH_LOG:
+                raise ValueError(f"log=True: must be False, because {self.protocol} has no log")
+            options = {**self.options, **self.log_options, **options}
+            return make_protocol(_WITH_LOG[self.protocol], nodes, options)
         return make_protocol(self.protocol, nodes, {**self.options, **options})
 
 
@@ -76,7 +87,7 @@ presets: Mapping[str, Preset] = _Presets(
             options={"election_timeout_ms": (150, 300), "heartbeat_interval_ms": 75},
             source="Ongaro and Ousterhout, USENIX ATC 2014: section 9.3 recommends 150 to 300 ms, "
             "and measures with heartbeats at half of the minimum, 75 ms",
-            differs="logs are fixed at the start and do not grow",
+            differs="logs are fixed at the start and do not grow, unless you pass log=True",
         ),
         "etcd": Preset(
             system="etcd 3.5 and later",
@@ -98,7 +109,8 @@ presets: Mapping[str, Preset] = _Presets(
             "ReadOnlySafe",
             differs="a voting follower refuses a PreVote only if CheckQuorum is on, as it always "
             "is in etcd; a leader's CheckQuorum timeout is T of its own ticks; a follower draws "
-            "its timeout once per term, and keeps it while asking for PreVotes",
+            "its timeout once per term, and keeps it while asking for PreVotes; with a log, "
+            "etcd's leader sends entries while it writes them, but the model's writes them first",
         ),
         "hashicorp_raft": Preset(
             system="hashicorp/raft 1.7 (Consul, Nomad, Vault)",
@@ -117,6 +129,8 @@ presets: Mapping[str, Preset] = _Presets(
             differs="heartbeat intervals are drawn from [100, 200) ms (T/10), but are 150 ms in "
             "the model; followers check at random intervals instead of using a timer; Consul "
             "multiplies all these times by its raft_multiplier, 5 by default",
+            # Each follower gets its heartbeats from a goroutine that never touches the disk.
+            log_options={"heartbeats_wait_for_disk": False},
         ),
         "kafka_kraft": Preset(
             system="Apache Kafka 4 controllers (KRaft)",
