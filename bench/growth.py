@@ -60,7 +60,7 @@ LARGE = 300
 
 #: Who is drawn in one panel, in this order; the docs group them alike.
 FAMILIES = {
-    "majorities": ("raft", "viewstamped", "multi_paxos", "zab", "paxos"),
+    "majorities": ("raft", "raft_log", "viewstamped", "multi_paxos", "zab", "paxos"),
     "numbers": ("bully", "garcia_molina", "invitation", "ring"),
     "leases and services": ("lease", "etcd", "kubernetes", "zk_recipe", "zk_lock"),
     "detectors": ("heartbeat", "swim", "omega"),

@@ -327,6 +327,7 @@ LATE = {
     "multi_paxos": {"heartbeat_interval_ms": 150},
     "omega": {"heartbeat_interval_ms": 150},
     "raft": {"heartbeat_interval_ms": 150},
+    "raft_log": {"heartbeat_interval_ms": 150},
     "ring": {"heartbeat_interval_ms": 200},
     "swim": {"ping_timeout_ms": 200},
     "viewstamped": {"heartbeat_interval_ms": 200},

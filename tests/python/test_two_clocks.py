@@ -20,6 +20,7 @@ CLOCKS = dict(
 )
 #: Those whose rules compare times, with all that makes them do so.
 READERS: dict[str, list[el.Protocol]] = {
+    "raft_log": [el.RaftLog(3, reads="lease", leader_stickiness=True)],
     "raft": [el.Raft(3, reads="lease", leader_stickiness=True)],
     "lease": [el.Lease(3)],
     "heartbeat": [el.Heartbeat(3, detector="nfd_e")],

@@ -125,6 +125,7 @@ class Promised(NamedTuple):
 
 PROMISED: dict[str, Promised] = {
     "raft": Promised(_raft),
+    "raft_log": Promised(_raft),
     "bully": Promised(_bully, ()),
     "ring": Promised(_ring, ()),
     "garcia_molina": Promised(

@@ -30,6 +30,7 @@ _COMPARABLE: dict[str, Callable[[float], dict[str, Any]]] = {
     "garcia_molina": lambda t: {"coordinator_timeout_ms": t, "check_interval_ms": t / 3},
     "invitation": lambda t: {"coordinator_timeout_ms": t, "check_interval_ms": t / 3},
     "multi_paxos": lambda t: {"failure_timeout_ms": (t, 2 * t), "heartbeat_interval_ms": t / 3},
+    "raft_log": lambda t: {"election_timeout_ms": (t, 2 * t), "heartbeat_interval_ms": t / 3},
     "viewstamped": lambda t: {"primary_timeout_ms": t, "heartbeat_interval_ms": t / 3},
     "zab": lambda t: {"tick_time_ms": t / 5, "sync_limit": 5},
     "lease": lambda t: {

@@ -41,6 +41,12 @@ SUBJECTS: dict[str, Subject] = {
     "raft, as in the paper": Subject(el.Raft),
     "raft, PreVote and CheckQuorum": Subject(_with(el.Raft, pre_vote=True, check_quorum=True)),
     "raft, leases": Subject(_with(el.Raft, reads="lease", leader_stickiness=True)),
+    "raft_log, PreVote and CheckQuorum": Subject(
+        _with(el.RaftLog, pre_vote=True, check_quorum=True)
+    ),
+    "raft_log, leases and snapshots": Subject(
+        _with(el.RaftLog, pre_vote=True, reads="lease", snapshot_threshold=5, max_entries=2)
+    ),
     "multi_paxos": Subject(el.MultiPaxos),
     "viewstamped": Subject(el.Viewstamped),
     "zab": Subject(el.Zab),

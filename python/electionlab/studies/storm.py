@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import random
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
 from electionlab.cluster import actions
@@ -34,7 +34,9 @@ class _Draw:
         # Deleting the lease resets its count of transitions; see docs/protocols/kubernetes.md.
         self.commands = [c for c in about.get("commands", ()) if c["name"] != "DeleteLease"]
         timers = about.get("timers", getattr(protocol, "timers", ()))
-        self.timers = [name for name in timers if name not in about.get("peer_timers", ())]
+        # If Raft's timer "written" fired early, the disk would be lying about a write.
+        exempt = {"written", *about.get("peer_timers", ())}
+        self.timers = [name for name in timers if name not in exempt]
         #: The longest gap between two faults of this storm [ms].
         self.pace_ms = self.random.choice((60, 200, 600, 2000))
 
@@ -52,6 +54,9 @@ class _Draw:
     def someone(self) -> int | str:
         """Draws a node's number or "leader"."""
         return "leader" if self.random.random() < 0.3 else self.node()
+
+    def some(self) -> list[int]:
+        return self.random.sample(self.actors, self.random.randint(1, len(self.actors)))
 
     def two(self) -> tuple[int, int]:
         one, other = self.random.sample(self.actors, 2)
@@ -133,10 +138,21 @@ def _early_timer(draw: _Draw) -> Made:
     return actions.fire(draw.node(), draw.random.choice(draw.timers)), None
 
 
-def _command(draw: _Draw) -> Made:
+def _command(draw: _Draw, node: str | None = None) -> Made:
     command = draw.random.choice(draw.commands)
-    fields = {field["name"]: draw.node() for field in command["fields"]}
-    return actions.command(draw.someone(), command["name"], **fields), None
+    fields = {
+        field["name"]: draw.some() if field["type"] == "nodes" else draw.node()
+        for field in command["fields"]
+    }
+    return actions.command(node or draw.someone(), command["name"], **fields), None
+
+
+def _clients(draw: _Draw, end_ms: float) -> Iterator[tuple[float, Action]]:
+    """Keeps the leader busy, so that faults hit a log that is changing."""
+    now = 0.0
+    while (now := now + draw.span(1, 400)) < end_ms:
+        proposal = actions.command("leader", "Propose", value=round(now))
+        yield now, proposal if draw.random.random() < 0.5 else _command(draw, "leader")[0]
 
 
 #: Every kind of fault, by name.
@@ -212,6 +228,8 @@ def storm(
         last, _ = KINDS[draw.random.choice(chosen)](draw)
         lasting = {name: last[name] for name in last if not name.endswith("_after_ms")}
         found.append((end_ms - draw.span(1, 3000), Action(lasting)))
+    if protocol.name == "raft_log" and "command" in kinds:
+        found += _clients(draw, end_ms)
     found.sort(key=lambda entry: entry[0], reverse=True)
     return [actions.at(round(at, 3), action) for at, action in found if at < end_ms]
 

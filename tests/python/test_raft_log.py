@@ -1,0 +1,98 @@
+"""Raft with its log, as Python sees it. Its rules are tested in tests/cpp/protocols."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+
+import electionlab as el
+
+
+def warm(nodes: int, **options: Any) -> el.Cluster:
+    cluster = el.Cluster(el.RaftLog(nodes, **options), seed=1, initial_leader=1)
+    cluster.run(until=1)
+    return cluster
+
+
+def outcomes(cluster: el.Cluster) -> list[str]:
+    return list(el.answers(cluster.trace).outcome)
+
+
+@pytest.mark.parametrize(
+    ("then", "expected"),
+    [
+        (el.heal(), ["applied"] * 3),
+        (el.pause(1), ["pending"] * 3),
+        (el.crash(1), ["unknown"] * 3),
+        (el.command(1, "Resign"), ["unknown", "unknown", "not leader"]),
+    ],
+)
+def test_every_request_has_an_outcome(then: el.Action, expected: list[str]) -> None:
+    cluster = warm(3)
+    for node in (2, 1):
+        cluster.command(node, "Propose", value=-7)
+        cluster.command(node, "AddLearner", member=3)
+        cluster.command(node, "Read")
+    cluster.command(1, "RemoveMember", member=2)
+    cluster.act(then)
+    cluster.run_for(100)
+    assert outcomes(cluster) == [*["not leader"] * 3, *expected, "refused"]
+    assert el.answers(cluster.trace).loc[3, ["value", "entry"]].tolist() == [-7, 2]
+
+
+def test_answers_need_a_run_with_a_log() -> None:
+    assert outcomes(warm(1)) == []
+    with pytest.raises(ValueError, match="must be 'raft_log'"):
+        el.answers(el.Cluster(el.Raft(3), seed=1).trace)
+
+
+def test_a_new_change_replaces_one_that_waits_for_a_dead_learner() -> None:
+    cluster = warm(3, voters=[1])
+    cluster.crash(2)
+    for member in (2, 3):
+        cluster.command(1, "AddVoter", member=member)
+        cluster.run_for(200)
+    assert outcomes(cluster) == ["refused", "applied"]
+    assert cluster.node(3).log[-1].label == "{1,3}+{2}"
+    cluster.crash(1)
+    assert "node 3 needs a majority of the voters" in str(cluster.run_until_leader(1000))
+
+
+def test_a_spare_node_replaces_one_that_lost_its_disk() -> None:
+    cluster = warm(4, voters=[1, 2, 3])
+    cluster.act(el.crash(3, restart_after_ms=1, lose_disk=True))
+    cluster.run_for(500)
+    assert not cluster.run_until_leader(100, agreed=True)
+    cluster.command(1, "ChangeVoters", voters=[1, 2, 4])
+    assert cluster.run_until_leader(500, agreed=True)
+    assert cluster.violations == []
+
+
+@pytest.mark.parametrize("reads", ["confirmed", "lease", "unchecked"])
+def test_a_read_sees_every_value_that_was_applied_before_it(reads: str) -> None:
+    cluster = warm(3, reads=reads)
+    cluster.run_for(100)
+    cluster.partition([1], [2, 3])
+    for value in range(40):
+        for node in (1, 2, 3):
+            cluster.command(node, "Propose", value=value)
+            cluster.command(node, "Read")
+        cluster.run_for(20)
+    done = el.answers(cluster.trace).query("outcome == 'applied'")
+    pairs = done[done.request == "read"].merge(done[done.request == "value"], how="cross")
+    later = pairs[pairs.asked_ms_x > pairs.answered_ms_y]
+    assert len(later) > 100
+    assert (later.entry_x < later.entry_y).any() == (reads == "unchecked")
+
+
+def test_symmetry_and_stale_messages_shrink_the_search() -> None:
+    def states(**options: Any) -> int:
+        bounds = el.Bounds(epoch=1, depth=9, copies=1)
+        result = el.check(el.RaftLog(3), bounds=bounds, threads=1, **options)
+        assert not result.violated
+        return int(result.states)
+
+    plain = states()
+    assert plain / 6 <= states(symmetry=True) < plain / 5.5
+    assert states(drop_stale=True, debug=True) < plain
