@@ -175,7 +175,8 @@ Configuration RaftLog::next_configuration(const State& s, const Context& ctx) {
 bool RaftLog::advance_change(State& s, const Context& ctx, Effects& effects) {
     // The correction of 2015. Until the leader commits in its own term, a rival configuration
     // from an earlier term could still win an election.
-    const bool is_established = has_committed_in_term(s) || ctx.options.has(Bug::change_before_noop);
+    const bool is_established =
+        has_committed_in_term(s) || ctx.options.has(Bug::change_before_noop);
     if (!is_established || is_changing(s, ctx)) {
         return false;
     }
@@ -252,7 +253,8 @@ void RaftLog::on(State& s, const Context& ctx, const Resign&, Effects& effects) 
     };
     followers(s, ctx).for_each([&](NodeId node) {
         if (may_vote(s, ctx, node) && may_stand(s, ctx, node)) {
-            const auto place = std::upper_bound(successors.begin(), successors.end(), node, is_ahead);
+            const auto place =
+                std::upper_bound(successors.begin(), successors.end(), node, is_ahead);
             successors.insert(place, node);
         }
     });
@@ -273,8 +275,9 @@ void RaftLog::on(State& s, const Context& ctx, NodeId from, const Resignation& m
     s.memory.more.withholds_until = {};
     effects.cancel_timer(RaftTimer::election);
     Election::await_leader(s, ctx, effects);
+    const Duration limit = ctx.options.election_timeout.min;
     Duration wait{};
-    for (std::size_t i = 0; i < m.successors.size() && wait < ctx.options.election_timeout.min; ++i) {
+    for (std::size_t i = 0; i < m.successors.size() && wait < limit; ++i) {
         if (m.successors[i] == ctx.self && may_stand(s, ctx, ctx.self)) {
             effects.note("is successor number {} of node {}", static_cast<Index>(i + 1), from);
             effects.set_timer(RaftTimer::election, TimerSpec::fixed(wait));

@@ -171,7 +171,8 @@ void RaftLog::on(State& s, const Context& ctx, NodeId from, const AppendReply& m
     if (index <= s.memory.progress[from - 1].match_index) {
         return;
     }
-    const bool all_sent = fits_one_message(s, ctx, from);
+    const bool all_sent = fits_one_message(s, ctx, from) &&
+                          s.memory.progress[from - 1].next_index > s.disk.snapshot_index;
     s.memory.progress[from - 1] = {index + 1, index};
     // Entries leave only after they are written, so the leader's own disk has them too.
     Index& written = s.memory.progress[ctx.self - 1].match_index;
@@ -270,8 +271,8 @@ void RaftLog::answer(const State& s, Index last, const char* text, Effects& effe
 
 // The next leader may commit the open entries or overwrite them.
 void RaftLog::on_deposed(State& s, Effects& effects) {
-    answer(s, s.disk.log.last_index(), "answers that the value {} in entry {} may or may not commit",
-           effects);
+    answer(s, s.disk.log.last_index(),
+           "answers that the value {} in entry {} may or may not commit", effects);
     if (!s.memory.change.members.empty()) {
         effects.note("answers that the change may or may not commit");
     }

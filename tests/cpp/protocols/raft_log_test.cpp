@@ -33,6 +33,10 @@ struct Logged : Story {
     void change(NodeId node, const char* name, int member, double wait_ms = 0) {
         ask(node, name, R"({"member": )" + std::to_string(member) + "}", wait_ms);
     }
+    void regroup(const Value& sides) {
+        act("heal");
+        partition(sides);
+    }
     /// Ends at the moment at which the votes arrive.
     void run(NodeId node) {
         fire(node, "election");
@@ -175,11 +179,11 @@ TEST_CASE("raft_log: Figure 8: a majority does not commit an old entry", "[raft_
     const bool bug = GENERATE(false, true);
     Logged s(5, with_bug(bug, "commit_old_terms",
                          R"(, "max_entries": 1, "logs": [[1,2], [1,2], [1], [1], [1,3]])"));
-    s.partition(groups({{1, 2, 3}, {4, 5}}));
+    s.regroup(groups({{1, 2, 3}, {4, 5}}));
     s.until(21);  // (c): nodes 1 to 3 have entry 2
     CHECK(s.log(3, "term") == "1 2");
     CHECK(s.committed(1) == (bug ? 2 : 0));
-    s.partition(groups({{1, 2}, {3, 4, 5}}));
+    s.regroup(groups({{1, 2}, {3, 4, 5}}));
     s.run(5);
     s.for_ms(100);  // (d)
     CHECK(s.log(3, "term") == "1 3 5");
@@ -277,12 +281,12 @@ TEST_CASE("raft_log: a joint configuration needs both majorities", "[raft_log][s
 TEST_CASE("raft_log: a change waits for the no-op (the bug of 2015)", "[raft_log][safety]") {
     const bool bug = GENERATE(false, true);
     Logged s(4, with_bug(bug, "change_before_noop"));
-    s.partition(groups({{1}, {2, 3, 4}}));
+    s.regroup(groups({{1}, {2, 3, 4}}));
     s.change(1, "RemoveMember", 2);
     s.run(2);
-    s.partition(groups({{1}, {2, 3}, {4}}));
+    s.regroup(groups({{1}, {2, 3}, {4}}));
     s.change(2, "RemoveMember", 1, 20);
-    s.partition(groups({{1, 4}, {2, 3}}));
+    s.regroup(groups({{1, 4}, {2, 3}}));
     s.for_ms(60);
     s.run(1);
     CHECK(s.role(1) == Role::leader);
@@ -296,7 +300,7 @@ TEST_CASE("raft_log: one configuration at a time", "[raft_log][safety][4.1]") {
                                       "install_ignores_members");
     CAPTURE(name);
     Logged s(5, with_bug(bug, name));
-    s.partition(groups({{1}, {2, 3, 4, 5}}));
+    s.regroup(groups({{1}, {2, 3, 4, 5}}));
     s.change(1, "RemoveMember", 5);
     s.change(1, "RemoveMember", 4);
     s.run(2);
@@ -304,7 +308,7 @@ TEST_CASE("raft_log: one configuration at a time", "[raft_log][safety][4.1]") {
     s.for_ms(100);
     s.crash(1);
     s.ask(2, "ChangeVoters", R"({"voters": [1, 2, 3]})", 100);
-    s.ask(2, "TakeSnapshot");
+    s.ask(2, "TakeSnapshot", "{}", 10);
     s.restart(1);
     s.for_ms(100);
     CHECK(s.broke("one_configuration_at_a_time") == bug);
@@ -357,7 +361,7 @@ TEST_CASE("raft_log: a snapshot brings a follower up to date", "[raft_log][7]") 
     s.propose(1, 20);
     s.propose(1, 20);
     s.restart(3);
-    s.for_ms(120);
+    s.until(130);  // one heartbeat starts it all
     CHECK(s.sent("InstallSnapshot") == 1);
     CHECK(s.log(3) == "no-op {1,2,3}+{4} 7 7");
     s.crash(3);
@@ -420,6 +424,7 @@ TEST_CASE("raft_log: impossible options are refused by name", "[raft_log][errors
 
 TEST_CASE("raft_log: golden runs", "[raft_log][golden]") {
     const Value careful = Dict{{"pre_vote", true}, {"check_quorum", true}, {"reads", "lease"}};
-    golden::check_runs("raft_log", {{"raft_log_plain", "raft_log", 5, small_steps, turmoil(1), 4000},
-                                    {"raft_log_careful", "raft_log", 5, careful, turmoil(2), 4000}});
+    golden::check_runs("raft_log",
+                       {{"raft_log_plain", "raft_log", 5, small_steps, turmoil(1), 4000},
+                        {"raft_log_careful", "raft_log", 5, careful, turmoil(2), 4000}});
 }
