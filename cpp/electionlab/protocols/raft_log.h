@@ -217,7 +217,9 @@ struct RaftLog : RaftMessages {
         return has_committed_in_term(s) || ctx.options.has(Bug::read_before_noop);
     }
     using FollowerReply = AppendReply;
-    static bool needs_replies(const State& s, const Context&) { return leads(s); }
+    static bool needs_replies(const State& s, const Context&) {
+        return s.memory.role != Role::follower;
+    }
     static bool has_caught_up(const State& s, const Context& ctx, NodeId follower) {
         return s.memory.progress[follower - 1].match_index > 0 &&
                fits_one_message(s, ctx, follower);
