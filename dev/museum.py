@@ -39,7 +39,7 @@ print(shown.beside())
 6 True False
 The repaired protocol behaves differently at step 3:
   broken: grants its vote in term 1 to node 2
-  repaired: refuses because its vote in term 1 went to node 3
+  repaired: refuses because its vote in term 1 went to node 1
 ```
 
 `shown.run` is the failing run. `shown.run.cluster(step=3)` returns a cluster at that step, which
