@@ -38,7 +38,7 @@ def test_every_request_has_an_outcome(then: el.Action, expected: list[str]) -> N
     cluster.act(then)
     cluster.run_for(100)
     assert outcomes(cluster) == [*["not leader"] * 3, *expected, "refused"]
-    assert el.answers(cluster.trace).loc[3, ["value", "entry"]].tolist() == [-7, 2]
+    assert el.answers(cluster.trace)[["value", "entry"]].iloc[3].tolist() == [-7, 2]
 
 
 def test_answers_need_a_run_with_a_log() -> None:
@@ -54,7 +54,7 @@ def test_a_new_change_replaces_one_that_waits_for_a_dead_learner() -> None:
         cluster.command(1, "AddVoter", member=member)
         cluster.run_for(200)
     assert outcomes(cluster) == ["refused", "applied"]
-    assert cluster.node(3).log[-1].label == "{1,3}+{2}"
+    assert (cluster.node(3).log or [])[-1].label == "{1,3}+{2}"
     cluster.crash(1)
     assert "node 3 needs a majority of the voters" in str(cluster.run_until_leader(1000))
 
