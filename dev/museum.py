@@ -53,7 +53,7 @@ the number is the entry's term and a solid cell is committed. To keep the search
 them cut some links or let only some nodes run for election. Each run is the shortest one under its
 search settings, and the repaired protocol is checked only under those settings.
 `python bench/membership_bug.py` searches for [the membership bug of 2015](#change-before-noop)
-without these restrictions. It finds a run of 13 steps in about 12 CPU seconds.
+without these restrictions. It finds the bug in about 10 CPU seconds.
 """
 
 GROUPS = {
