@@ -151,7 +151,7 @@ def test_what_does_not_apply_is_refused(asked: dict[str, Any], says: str) -> Non
 
 def test_a_predicate_cannot_read_the_messages() -> None:
     with pytest.raises(el.CheckError, match="must be 'none' if a predicate reads"):
-        el.check(el.Raft(3), lambda state: not state.messages, bounds=ONE_TERM, reduction="full")
+        el.check(el.Raft(3), [lambda state: not state.messages], bounds=ONE_TERM, reduction="full")
 
 
 def test_the_command_line_offers_it() -> None:

@@ -209,5 +209,5 @@ def test_both_searches_find_the_same_states_and_transitions(name: str) -> None:
         reached.add(tuple(zip(logs, rest, strict=True)))
         return True
 
-    assert el.check(raft, records, reduction="full", **asked).states < len(states)
+    assert el.check(raft, [records], reduction="full", **asked).states < len(states)
     assert reached == {tuple((n.log, (n.term, n.role, n.commit)) for n in s.nodes) for s in states}

@@ -224,9 +224,11 @@ TEST_CASE("reduction: random protocols reach the same node states and get the sa
         REQUIRE(explore_model(seed, {.threads = 3, .reduction = Reduction::full}).nodes ==
                 plain.nodes);
     }
-    CHECK(violated >= models / 10);
-    CHECK(compared - violated >= models / 10);
-    CHECK(reduced_states * 2 < plain_states);
+    if (!story::slow_build) {  // ten models are too few for statistics
+        CHECK(violated >= models / 10);
+        CHECK(compared - violated >= models / 10);
+        CHECK(reduced_states * 2 < plain_states);
+    }
 }
 
 // A step that leaves the role and the epoch unchanged is invisible to both invariants. It is still
