@@ -47,10 +47,10 @@ struct FieldInfo {
 };
 
 template <HasFields T>
-std::vector<FieldInfo> field_infos();
+EL_SMALL std::vector<FieldInfo> field_infos();
 
 template <class T>
-FieldInfo field_info(std::string_view name) {
+EL_SMALL FieldInfo field_info(std::string_view name) {
     static_assert(check_field<T>());
     FieldInfo info{std::string(name)};
     if constexpr (HasFields<T>) {
@@ -92,7 +92,7 @@ FieldInfo field_info(std::string_view name) {
 }
 
 template <HasFields T>
-std::vector<FieldInfo> field_infos() {
+EL_SMALL std::vector<FieldInfo> field_infos() {
     std::vector<FieldInfo> infos;
     const T sample{};
     T::for_each_field(sample, [&](std::string_view name, const auto& field) {

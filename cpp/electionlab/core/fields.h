@@ -27,6 +27,7 @@
 #include "electionlab/core/enums.h"
 #include "electionlab/core/id_list.h"
 #include "electionlab/core/ids.h"
+#include "electionlab/core/inlining.h"
 #include "electionlab/core/node_set.h"
 #include "electionlab/core/random.h"
 #include "electionlab/core/time.h"
@@ -253,10 +254,7 @@ Value to_value(const T& value) {
 /// Reads a field that `check_value` has let pass; what is not given keeps its default.
 /// (Not inlined: GCC 12 would warn of the inside of an empty `std::optional`.)
 template <class T>
-#if defined(__GNUC__)
-[[gnu::noinline]]
-#endif
-void from_value(const Value& value, T& field) {
+EL_SMALL void from_value(const Value& value, T& field) {
     if constexpr (HasFields<T>) {
         T::for_each_field(field, [&](std::string_view name, auto& inner) {
             if (const Value* given = value.find(name)) {

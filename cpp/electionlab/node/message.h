@@ -53,7 +53,7 @@ struct MessageTraits<std::variant<Kinds...>> {
 };
 
 template <class... Kinds>
-std::vector<KindInfo> message_kinds(std::type_identity<std::variant<Kinds...>>) {
+EL_SMALL std::vector<KindInfo> message_kinds(std::type_identity<std::variant<Kinds...>>) {
     return {KindInfo{std::string(Kinds::type_name), field_infos<Kinds>()}...};
 }
 

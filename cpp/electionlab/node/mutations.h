@@ -29,7 +29,7 @@ public:
     [[nodiscard]] bool empty() const { return bits_ == 0; }
 
     /// A list of names; `InvalidArgument` names what is unknown.
-    static Mutations from_value(const Value& value, std::string_view name) {
+    EL_SMALL static Mutations from_value(const Value& value, std::string_view name) {
         const auto* list = value.get_if<Value::List>();
         if (list == nullptr) {
             invalid(std::string(name), show(value), "must be a set of names");

@@ -85,7 +85,7 @@ Value option_value(const T& option) {
 }
 
 template <class T>
-void read_option(T& option, const Value& value, std::string_view name) {
+EL_SMALL void read_option(T& option, const Value& value, std::string_view name) {
     if constexpr (std::same_as<T, DurationRange>) {
         option = range_from_ms(value, name);
     } else if constexpr (std::same_as<T, Duration>) {
@@ -170,7 +170,7 @@ OptionScope option_scope(const OptionInfo& option) {
 
 /// The options as a dictionary of Python-style names and units.
 template <class Options>
-Value options_to_value(const Options& options) {
+EL_SMALL Value options_to_value(const Options& options) {
     Value::Dict dict;
     Options::describe(options, [&](std::string_view name, const auto& option, std::string_view) {
         dict.emplace_back(std::string(name), detail::option_value(option));
@@ -210,7 +210,7 @@ std::vector<std::string> late_heartbeats(Duration interval, std::string_view nam
 /// Reads a dictionary over the defaults; `InvalidArgument` for a bad or unknown entry. The caller
 /// then calls `validate`.
 template <class Options>
-Options options_from_value(const Value& value) {
+EL_SMALL Options options_from_value(const Value& value) {
     Options options;
     Reader in(value, "");
     Options::describe(options, [&](std::string_view name, auto& option, std::string_view) {
@@ -224,7 +224,7 @@ Options options_from_value(const Value& value) {
 }
 
 template <class Options>
-std::vector<OptionInfo> option_infos() {
+EL_SMALL std::vector<OptionInfo> option_infos() {
     std::vector<OptionInfo> infos;
     const Options defaults;
     Options::describe(defaults, [&](std::string_view name, const auto& option, std::string_view doc) {

@@ -136,7 +136,7 @@ public:
     View view(const void* state, const ContextBase& context) const override {
         return P::view(of(state), in(context));
     }
-    void make_message(void* message, std::size_t kind, const Value& fields) const override {
+    EL_SMALL void make_message(void* message, std::size_t kind, const Value& fields) const override {
         *static_cast<Message*>(message) =
             CommandTraits<Message>::make(describe().messages[kind].name, fields);
     }
