@@ -29,10 +29,14 @@ class NotInstalledError(RuntimeError):
     """A real server is not installed; the message says how to install it."""
 
 
+def cache_folder() -> Path:
+    """Where downloaded and compiled servers are kept."""
+    return Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "electionlab")
+
+
 def zookeeper_folder() -> Path:
     """Where ZooKeeper's jars are put."""
-    cache = os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache"
-    return Path(cache, "electionlab", f"zookeeper-{ZOOKEEPER_VERSION}")
+    return cache_folder() / f"zookeeper-{ZOOKEEPER_VERSION}"
 
 
 def zookeeper() -> Path:
