@@ -281,11 +281,12 @@ def _logs() -> list[bytes]:
         {"ts": at, "msg": "1f became candidate at term 3", "logger": "raft"},
         {"ts": at, "msg": "raft.node: 1f elected leader 1f at term 3", "logger": "raft"},
     ]
+    start = "2026-11-21 18:00:01,123 [myid:] - INFO  [main:o.a.z.s.q."
     zookeeper = [
-        f"{at} QuorumPeer LOOKING",
-        f"{at} Learner Set the current epoch to 3",
-        f"{at} Learner connected to leader, using address: /127.0.0.1:2888",
-        f"{at} QuorumPeer Peer state changed: leading - broadcast",
+        f"{start}QuorumPeer@1] - LOOKING",
+        f"{start}Learner@1] - Set the current epoch to 3",
+        f"{start}Learner@1] - connected to leader, using address: /127.0.0.1:2888",
+        f"{start}QuorumPeer@1] - Peer state changed: leading - broadcast",
     ]
     return [
         "".join(json.dumps(line) + "\n" for line in etcd).encode(),

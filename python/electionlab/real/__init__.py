@@ -10,6 +10,7 @@ from electionlab.real.children import ServerError
 from electionlab.real.contest import Contest, Storage, Write
 from electionlab.real.ensemble import RealCluster
 from electionlab.real.etcd import EtcdCluster
+from electionlab.real.hashicorp import HashicorpCluster
 from electionlab.real.install import NotInstalledError
 from electionlab.real.sights import RealLeader
 from electionlab.real.zookeeper import ZooKeeperEnsemble
@@ -19,6 +20,7 @@ __all__ = [
     "Contest",
     "EtcdCluster",
     "Formula",
+    "HashicorpCluster",
     "Measured",
     "NotInstalledError",
     "ObservedTrace",

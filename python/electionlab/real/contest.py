@@ -18,8 +18,9 @@ from electionlab.cluster.observed import ObservedTrace, Recorder
 from electionlab.cluster.outside import new_lines, parse_json
 from electionlab.real import servers
 from electionlab.real.children import Children, ServerError, free_ports
-from electionlab.real.ensemble import RealCluster, check_endpoints
+from electionlab.real.ensemble import RealCluster
 from electionlab.real.links import ProxiedLinks
+from electionlab.real.servers import check_endpoints
 
 if TYPE_CHECKING:
     from types import TracebackType

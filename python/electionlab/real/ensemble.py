@@ -65,7 +65,7 @@ class RealCluster(ABC):
         write_delay_ms: float | None = None,
     ) -> None:
         if endpoints is not None:
-            check_endpoints(endpoints)
+            servers.check_endpoints(endpoints)
             nodes, partitions = len(endpoints), False
         self.nodes = whole_number("nodes", nodes, 1, 9)
         self._partitions = bool(partitions) and self.nodes > 1
@@ -109,8 +109,8 @@ class RealCluster(ABC):
         """What a line of a member's log tells of its role; None: nothing, all is as before."""
 
     @abstractmethod
-    def _look(self, node: int) -> tuple[str, int, int]:
-        """A member's role, leader and epoch by its own word; raises OSError if it does not answer.
+    def status(self, node: int) -> tuple[str, int, int]:
+        """Asks a member for its role, leader and epoch. Raises OSError if it does not answer.
 
         It also notes the server's version in `system`.
         """
@@ -163,7 +163,7 @@ class RealCluster(ABC):
     def _look_until(self, node: int, deadline: float) -> None:
         while True:
             try:
-                self._look(node)
+                self.status(node)
                 return
             except OSError as error:
                 if time.monotonic() > deadline:
@@ -176,7 +176,7 @@ class RealCluster(ABC):
         while not self._leaving.wait(_WATCH_EVERY_S):
             role, leader, epoch = "down", 0, sights[-1].epoch if sights else 0
             with contextlib.suppress(OSError):
-                role, leader, epoch = self._look(node)
+                role, leader, epoch = self.status(node)
             leader = max(0, leader)
             sight = Sight(time.time_ns(), role, leader, epoch)
             if not sights or dataclasses.astuple(sights[-1])[1:] != (role, leader, epoch):
@@ -236,7 +236,7 @@ class RealCluster(ABC):
             argv = [*script, str(delay), self._slowed_suffix, *argv]
         pid = self.children.start(_name(node), argv)
         if self._links is not None:
-            self._links.tell({"pids": {pid: node}})
+            self._links.tell({"pids": {pid: node}, "open": node})
 
     def wait_ready(self, nodes: Iterable[int], within_s: float = 60.0) -> None:
         """Waits until these members serve clients.
@@ -286,7 +286,17 @@ class RealCluster(ABC):
             ServerError: It is down already.
         """
         node = self._chosen(node)
-        when = self.children.kill(_name(node))
+        return self._gone(node, self.children.kill(_name(node)))
+
+    def terminate(self, node: int | str = "leader") -> int:
+        """Like `crash`, but sends SIGTERM first and gives the member 3 s to shut down."""
+        node = self._chosen(node)
+        self.children.stop(_name(node))
+        return self._gone(node)
+
+    def _gone(self, node: int, when: dict[str, int] | None = None) -> int:
+        if self._links is not None:
+            self._links.tell({"close": node})
         self._down.add(node)
         self._paused.discard(node)
         self._note("crash", when, node=node)
@@ -367,6 +377,10 @@ class RealCluster(ABC):
         ways: set[Way] = {(a, b), (b, a)} if both_ways else {(a, b)}
         self._need_links().set_cut(self._need_links().cut | ways)
         self._note("cut", fields={"from": [a], "to": [b], "both_ways": both_ways})
+
+    def set_jitter(self, jitter_ms: float) -> None:
+        """Makes every link hold each batch of data for a random time of up to ``jitter_ms``."""
+        self._need_links().tell({"jitter_s": milliseconds("jitter_ms", jitter_ms) / 1e3})
 
     def heal(self) -> None:
         """Restores every link, and resets the connections that were blocked."""
@@ -468,27 +482,6 @@ class RealCluster(ABC):
                 at = h["wall_ns"] - self._began_wall_ns
                 recorder.add(at, "action", action=h["action"], fields=h.get("fields"))
         return recorder.trace(time.time_ns() - self._began_wall_ns)
-
-
-def check_endpoints(endpoints: Sequence[str]) -> None:
-    """Checks that ``endpoints`` is a list of addresses.
-
-    Raises:
-        ValueError: It is a string, is empty, or one of them is not "host:port".
-    """
-    if isinstance(endpoints, str) or not endpoints:
-        raise ValueError(f"endpoints={endpoints!r}: must be a list of 'host:port', not empty")
-    for endpoint in endpoints:
-        if "@" in str(endpoint):
-            raise ValueError(
-                "endpoints=...: must hold no credentials; they come from files and the environment"
-            )
-        port = str(endpoint).rpartition(":")[2]
-        if not port.isdigit() or not 0 < int(port) < 65536:
-            raise ValueError(
-                f"endpoints={list(endpoints)!r}: each must be 'host:port', 'https://host:port' "
-                "(etcd) or 'tls://host:port' (ZooKeeper)"
-            )
 
 
 def _name(node: int) -> str:

@@ -11,7 +11,7 @@ from electionlab.cluster.checks import whole_number
 from electionlab.real import servers
 from electionlab.real.children import ServerError
 from electionlab.real.ensemble import RealCluster
-from electionlab.real.etcd_gateway import Gateway, GatewayError
+from electionlab.real.etcd_gateway import Gateway, GatewayError, to_json
 from electionlab.real.sights import Sight, wall_ns
 
 _ROLE = re.compile(r"^([0-9a-f]+) became (follower|pre-candidate|candidate|leader) at term (\d+)")
@@ -44,6 +44,8 @@ class EtcdCluster(RealCluster):
     """
 
     protocol = "etcd"
+    #: etcd 3.4 also has "capnslog", its plain text format, which `leader` and `trace` cannot read.
+    logger = "zap"
     _slowed_suffix = ".wal"
 
     def __init__(
@@ -121,7 +123,7 @@ class EtcdCluster(RealCluster):
             self.server.program,
             "--name", f"member{node}",
             "--data-dir", str(folder),
-            "--logger", "zap",
+            "--logger", self.logger,
             "--log-outputs", "stderr",
             "--log-level", "info",
             "--listen-client-urls", url(self._client[node - 1]),
@@ -140,11 +142,12 @@ class EtcdCluster(RealCluster):
     def is_ready(self, node: int) -> bool:
         """Whether a member knows a leader."""
         try:
-            return self._look(node)[1] != 0
+            return self.status(node)[1] != 0
         except GatewayError:
             return False
 
-    def _look(self, node: int) -> tuple[str, int, int]:
+    def status(self, node: int) -> tuple[str, int, int]:
+        """Asks a member for its role, leader and term."""
         gateway = self._gateways.setdefault(node, Gateway([self.endpoints[node - 1]], timeout_s=2))
         status = gateway.call("maintenance/status", {})
         own, leads = int(status["header"]["member_id"]), int(status.get("leader", 0))
@@ -155,6 +158,16 @@ class EtcdCluster(RealCluster):
         # The leader is unknown if its endpoint was not given.
         leader = self._ids.get(f"{leads:x}", -1 if leads else 0)
         return role, leader, int(status.get("raftTerm", 0))
+
+    def write(self, node: int) -> None:
+        """Writes one small value through a member. Raises OSError if that fails."""
+        self._gateways[node].call("kv/put", {"key": to_json("/electionlab/write")})
+
+    def transfer(self, leader: int, to: int) -> None:
+        """Asks the leader to hand over to another member. Raises OSError if that fails."""
+        target = next(int(name, 16) for name, node in self._ids.items() if node == to)
+        request = {"targetID": str(target)}
+        self._gateways[leader].call("maintenance/transfer-leadership", request, timeout_s=10)
 
     def _sight(self, node: int, line: str, before: Sight) -> Sight | None:
         if "raft" not in line:

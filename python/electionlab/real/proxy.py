@@ -12,6 +12,7 @@ import asyncio
 import contextlib
 import json
 import os
+import random
 import re
 import socket
 import struct
@@ -20,6 +21,30 @@ from pathlib import Path
 from typing import Any
 
 _CHUNK = 1 << 16
+_NETLINK_SOCK_DIAG, _SOCK_DIAG_BY_FAMILY = 4, 20
+
+
+def _inode(port: int, to_port: int) -> str:
+    """The inode of the socket that connects one loopback port to another, or "" if none does."""
+    # Ask for this one socket if the kernel allows it (see sock_diag(7)). Reading the whole table
+    # is so slow that members who keep redialling would delay all other traffic.
+    with (
+        contextlib.suppress(OSError, AttributeError),
+        socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, _NETLINK_SOCK_DIAG) as kernel,
+    ):
+        host = socket.inet_aton("127.0.0.1")
+        request = struct.pack("=BBxxi", socket.AF_INET, socket.IPPROTO_TCP, -1)
+        request += struct.pack("!HH16s16s4xq", port, to_port, host, host, -1)
+        kernel.send(struct.pack("=IHH8x", 16 + len(request), _SOCK_DIAG_BY_FAMILY, 1) + request)
+        kind, inode = struct.unpack_from("=4xH78xI", kernel.recv(_CHUNK).ljust(88))
+        if kind == _SOCK_DIAG_BY_FAMILY:
+            return str(inode)
+    ends = rf"0100007F:{port:04X} \w+:{to_port:04X}(?: +\S+){{6}} +([1-9]\d*)"
+    for table in ("/proc/net/tcp", "/proc/net/tcp6"):
+        with contextlib.suppress(OSError):
+            if match := re.search(ends, Path(table).read_text()):
+                return match[1]
+    return ""
 
 
 class Connection:
@@ -43,7 +68,10 @@ class Connection:
 class Proxy:
     """All links of a cluster."""
 
-    def __init__(self) -> None:
+    def __init__(self, listen: list[dict[str, Any]]) -> None:
+        self.listen = listen
+        self.servers: dict[int, asyncio.Server] = {}  # by port
+        self.jitter_s = 0.0
         self.cut: set[tuple[int, int]] = set()
         self.pids: dict[int, int] = {}  # process -> member
         self.changed = asyncio.Event()
@@ -53,16 +81,9 @@ class Proxy:
         """Whether bytes may not go from sender to receiver."""
         return (sender, receiver) in self.cut
 
-    def who_dialled(self, port: int) -> int:
+    def who_dialled(self, port: int, to_port: int) -> int:
         """The member whose process holds the other end of a connection; 0 when nobody known."""
-        here = f"0100007F:{port:04X}"
-        inode = ""
-        for table in ("/proc/net/tcp", "/proc/net/tcp6"):
-            with contextlib.suppress(OSError):
-                for line in Path(table).read_text().splitlines()[1:]:
-                    columns = line.split()
-                    if columns[1].endswith(here) and columns[9] != "0":
-                        inode = columns[9]
+        inode = _inode(port, to_port)
         for pid, member in self.pids.items():
             with contextlib.suppress(OSError):
                 for entry in os.scandir(f"/proc/{pid}/fd"):
@@ -76,7 +97,8 @@ class Proxy:
         """Forwards one port to `target`. Identifies the caller unless `dialler` is given."""
 
         async def handle(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-            dialler = ends.get("dialler") or self.who_dialled(writer.get_extra_info("peername")[1])
+            port = writer.get_extra_info("peername")[1]
+            dialler = ends.get("dialler") or self.who_dialled(port, ends["listen"])
             link = Connection(dialler, ends["target"])
             link.writers.append(writer)
             self.connections.add(link)
@@ -99,7 +121,18 @@ class Proxy:
                 for end in link.writers:
                     end.close()
 
-        await asyncio.start_server(handle, "127.0.0.1", ends["listen"])
+        self.servers[ends["listen"]] = await asyncio.start_server(
+            handle, "127.0.0.1", ends["listen"]
+        )
+
+    async def switch_ports(self, command: dict[str, Any]) -> None:
+        """Closes or reopens a member's ports, so that a dead member refuses connections."""
+        for ends in self.listen:
+            if ends["listen"] in self.servers:
+                if ends["target"] == command.get("close"):
+                    self.servers.pop(ends["listen"]).close()
+            elif ends["target"] == command.get("open"):
+                await self.serve(ends)
 
     async def wait(self, link: Connection, sender: int, receiver: int) -> None:
         """Waits until bytes may go from sender to receiver."""
@@ -117,6 +150,8 @@ class Proxy:
     ) -> None:
         """Carries bytes one way until the sender closes; then tells the receiver so."""
         while data := await reader.read(_CHUNK):
+            if self.jitter_s:
+                await asyncio.sleep(random.uniform(0, self.jitter_s))
             await self.wait(link, sender, receiver)
             writer.write(data)
             await writer.drain()
@@ -125,7 +160,8 @@ class Proxy:
             writer.write_eof()
 
     def obey(self, command: dict[str, Any]) -> None:
-        """Takes the processes' numbers, or the links that are cut from now on."""
+        """Takes the processes' numbers, the jitter, or the links that are cut from now on."""
+        self.jitter_s = command.get("jitter_s", self.jitter_s)
         self.pids.update({int(pid): member for pid, member in command.get("pids", {}).items()})
         if "cut" not in command:
             return
@@ -143,7 +179,9 @@ class Proxy:
 
         async def handle(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
             while line := await reader.readline():
-                self.obey(json.loads(line))
+                command = json.loads(line)
+                self.obey(command)
+                await self.switch_ports(command)
                 writer.write(b"{}\n")
                 await writer.drain()
             writer.close()
@@ -155,7 +193,7 @@ class Proxy:
 async def run(path: str) -> None:
     """Serves what the file says."""
     plan = json.loads(Path(path).read_text(encoding="utf-8"))
-    proxy = Proxy()
+    proxy = Proxy(plan["listen"])
     for ends in plan["listen"]:
         await proxy.serve(ends)
     await proxy.commands(plan["socket"])

@@ -10,6 +10,7 @@ import platform
 import re
 import shutil
 import subprocess
+from collections.abc import Sequence
 from pathlib import Path
 
 from electionlab.real import zookeeper_guards
@@ -134,6 +135,27 @@ def _java_version(java: str) -> str:
 def machine() -> str:
     """What the servers run on, for records: system, processor kind and count."""
     return f"{platform.system()} {platform.machine()}, {os.cpu_count()} processors"
+
+
+def check_endpoints(endpoints: Sequence[str]) -> None:
+    """Checks that ``endpoints`` is a list of addresses.
+
+    Raises:
+        ValueError: It is a string, is empty, or one of them is not "host:port".
+    """
+    if isinstance(endpoints, str) or not endpoints:
+        raise ValueError(f"endpoints={endpoints!r}: must be a list of 'host:port', not empty")
+    for endpoint in endpoints:
+        if "@" in str(endpoint):
+            raise ValueError(
+                "endpoints=...: must hold no credentials; they come from files and the environment"
+            )
+        port = str(endpoint).rpartition(":")[2]
+        if not port.isdigit() or not 0 < int(port) < 65536:
+            raise ValueError(
+                f"endpoints={list(endpoints)!r}: each must be 'host:port', 'https://host:port' "
+                "(etcd) or 'tls://host:port' (ZooKeeper)"
+            )
 
 
 def need_kazoo() -> None:

@@ -13,17 +13,22 @@ from electionlab.real.ensemble import RealCluster
 from electionlab.real.sights import Sight, wall_ns
 from electionlab.real.zookeeper_guards import connect
 
+#: The pattern is ZooKeeper's default.
 _LOGBACK = """<configuration>
   <appender name="out" class="ch.qos.logback.core.ConsoleAppender"><encoder>
-    <pattern>%d{"yyyy-MM-dd'T'HH:mm:ss.SSS'Z'", UTC} %c{0} %m%n</pattern>
+    <pattern>%d{ISO8601} [myid:%X{myid}] - %-5p [%t:%C{1}@%L] - %m%n</pattern>
   </encoder></appender>
   <root level="INFO"><appender-ref ref="out"/></root>
 </configuration>
 """
-_SAID = re.compile(r"^(\d{4}-\d\d-\d\dT[\d:.]+)Z (\w+) (.*)")
-_EXPIRES = re.compile(r"^(\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:[.]\d+)?)Z .*Expiring session")
+_SAID = re.compile(r"^(\d{4}-\d\d-\d\d [\d:,]+) .*?[.:]([\w$]+)@\d+\] - (.*)")
+_EXPIRES = re.compile(r"^(\d{4}-\d\d-\d\d \d\d:\d\d:\d\d,\d{3}) .*Expiring session")
 _EPOCH = re.compile(r"Set the current epoch to (\d+)|setting last processed zxid: 0x([0-9a-f]+)")
 _CONNECTED = re.compile(r"connected to leader, using address: \S*:(\d+)")
+
+
+def _utc_ns(stamp: str) -> int:
+    return wall_ns(stamp.replace(" ", "T").replace(",", ".") + "Z")
 
 
 class ZooKeeperEnsemble(RealCluster):
@@ -105,7 +110,7 @@ class ZooKeeperEnsemble(RealCluster):
                 lines, end = new_lines(self.children.log(f"member{node}"), read)
                 for line in lines:
                     match = _EXPIRES.match(line.decode(errors="replace"))
-                    if match is not None and (at := wall_ns(match[1] + "Z") - ahead) > after_ns:
+                    if match is not None and (at := _utc_ns(match[1]) - ahead) > after_ns:
                         found.append(at)
         return min(found, default=None)
 
@@ -150,18 +155,19 @@ class ZooKeeperEnsemble(RealCluster):
         return [
             self.server.java, "-Xmx128m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1",
             "-XX:-UsePerfData", f"-Dlogback.configurationFile={folder / 'logback.xml'}",
-            f"-Djava.io.tmpdir={folder}", "-cp", self.server.classpath,
+            f"-Djava.io.tmpdir={folder}", "-Duser.timezone=UTC", "-cp", self.server.classpath,
             "org.apache.zookeeper.server.quorum.QuorumPeerMain", str(folder / f"member{node}.cfg"),
         ]  # fmt: skip
 
     def is_ready(self, node: int) -> bool:
         """Whether a member answers clients."""
         try:
-            return self._look(node)[0] != "candidate"
+            return self.status(node)[0] != "candidate"
         except OSError:
             return False
 
-    def _look(self, node: int) -> tuple[str, int, int]:
+    def status(self, node: int) -> tuple[str, int, int]:
+        """Asks a member for its role and epoch. A follower does not name its leader."""
         with connect(self.endpoints[node - 1], 2.0) as link:
             link.sendall(b"srvr")
             with link.makefile("rb") as answer:
@@ -181,7 +187,7 @@ class ZooKeeperEnsemble(RealCluster):
         match = _SAID.match(line)
         if match is None:
             return None
-        at, who, what = wall_ns(match[1] + "Z"), match[2], match[3]
+        at, who, what = _utc_ns(match[1]), match[2], match[3]
         role, leader, epoch = before.role, before.leader, before.epoch
         if self.nodes == 1:  # standalone: no peers, no elections, no epochs
             return Sight(at, "leader", 1, 0) if "binding to port" in what else None

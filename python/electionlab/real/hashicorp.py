@@ -1,0 +1,130 @@
+"""A real cluster of hashicorp/raft, the library inside Consul, Nomad and Vault."""
+
+from __future__ import annotations
+
+import json
+import re
+import socket
+from collections.abc import Sequence
+
+from electionlab.cluster.checks import whole_number
+from electionlab.real import golang
+from electionlab.real.ensemble import RealCluster
+from electionlab.real.sights import Sight, wall_ns
+
+_SOURCE = golang.PROGRAMS / "hashicorp"
+_ROLES = {
+    "entering follower state": "follower",
+    "entering candidate state": "candidate",
+    "election won": "leader",
+}
+
+
+class HashicorpCluster(RealCluster):
+    """Servers built on hashicorp/raft and BoltDB, on loopback. See `RealCluster` for the methods.
+
+    The first use compiles the server, which needs the extra "go". Followers do not log their term
+    or their leader, so in the `trace` each member keeps the last term that it won.
+
+    Args:
+        nodes: The number of members, from 1 to 9.
+        election_ms: The heartbeat timeout and the election timeout. The leader's lease is half as
+            long. Consul uses 1000 ms times its raft_multiplier.
+        pre_vote: Whether members hold a pre-vote before each election.
+        json_logs: Whether members log in JSON instead of text.
+        write_delay_ms: If given, each sync is replaced by a wait of this length, which `set_disk`
+            can change. It needs Linux.
+        partitions: Whether links between members go through proxies, so that they can be cut.
+
+    Raises:
+        ValueError: An argument is out of range.
+        NotInstalledError: Go is not installed, or it could not build the server.
+    """
+
+    protocol = "raft"
+
+    def __init__(
+        self,
+        nodes: int = 3,
+        *,
+        election_ms: int = 1000,
+        pre_vote: bool = True,
+        json_logs: bool = False,
+        write_delay_ms: float | None = None,
+        partitions: bool = True,
+    ) -> None:
+        super().__init__(nodes, partitions, None, write_delay_ms)
+        self.election_ms = whole_number("election_ms", election_ms, 10, 60_000)
+        self.pre_vote, self.json_logs = bool(pre_vote), bool(json_logs)
+        self._program = golang.build(_SOURCE)
+        version = re.findall(r"hashicorp/raft v(\S+)", (_SOURCE / "go.mod").read_text())[0]
+        self.system |= {
+            "server": f"hashicorp/raft {version}",
+            "election_ms": self.election_ms,
+            "pre_vote": self.pre_vote,
+            "json_logs": self.json_logs,
+            "partitions": self._partitions,
+        }
+
+    def _ports_each(self) -> int:
+        return 3
+
+    def _prepare(self) -> Sequence[dict[str, int]]:
+        n = self.nodes
+        self._client, self._peer, proxies = (self._ports[i * n : (i + 1) * n] for i in range(3))
+        self._advertised = proxies if self._partitions else self._peer
+        self.endpoints = [f"127.0.0.1:{port}" for port in self._client]
+        self.system["addresses"] = " ".join(f"127.0.0.1:{port}" for port in self._advertised)
+        return [
+            {"listen": proxies[i], "port": self._peer[i], "target": i + 1, "dialler": 0}
+            for i in range(n)
+        ]
+
+    def _argv(self, node: int) -> Sequence[str]:
+        folder = self.children.folder / f"data{node}"
+        folder.mkdir(mode=0o700, exist_ok=True)
+        return [
+            str(self._program), f"-name=member{node}", f"-data={folder}",
+            f"-listen=127.0.0.1:{self._peer[node - 1]}", f"-clients={self.endpoints[node - 1]}",
+            f"-timeout={self.election_ms}ms", f"-pre-vote={self.pre_vote}",
+            f"-json={self.json_logs}",
+            *(f"member{i + 1}=127.0.0.1:{port}" for i, port in enumerate(self._advertised)),
+        ]  # fmt: skip
+
+    def _ask(self, node: int, command: str, timeout_s: float = 2.0) -> list[str]:
+        with socket.create_connection(("127.0.0.1", self._client[node - 1]), timeout_s) as link:
+            link.sendall(f"{command}\n".encode())
+            with link.makefile(encoding="utf-8") as lines:
+                answer = lines.readline(1000).strip()
+        if not answer or answer.startswith("error"):
+            raise ConnectionError(f"member {node}: {answer or 'no answer'}")
+        return answer.split()
+
+    def status(self, node: int) -> tuple[str, int, int]:
+        """Asks a member for its role, leader and term."""
+        role, term, *leader = self._ask(node, "status")
+        return role.lower(), int(leader[0].removeprefix("member")) if leader else 0, int(term)
+
+    def is_ready(self, node: int) -> bool:
+        """Whether a member knows a leader."""
+        try:
+            return self.status(node)[1] != 0
+        except OSError:
+            return False
+
+    def write(self, node: int) -> None:
+        """Commits one small entry. Raises OSError if that fails or the member is not the leader."""
+        self._ask(node, "write")
+
+    def transfer(self, leader: int, to: int) -> None:
+        """Asks the leader to hand over to another member. Raises OSError if that fails."""
+        self._ask(leader, f"transfer member{to}", 10)
+
+    def _sight(self, node: int, line: str, before: Sight) -> Sight | None:
+        role = next((role for words, role in _ROLES.items() if words in line), None)
+        if role is None:
+            return None
+        at = wall_ns(json.loads(line)["@timestamp"] if self.json_logs else line.split()[0])
+        if role == "leader" and (term := re.search(r'term(?:=|":)(\d+)', line)):
+            return Sight(at, role, node, int(term[1]))
+        return Sight(at, role, 0, before.epoch)
