@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from electionlab.real.sights import wall_ns
+from electionlab.real.logs.formats import ETCD
 
 
 @pytest.mark.parametrize(
@@ -17,4 +17,5 @@ from electionlab.real.sights import wall_ns
     ],
 )
 def test_one_moment_in_several_zones(text: str) -> None:
-    assert wall_ns(text) == 1_797_608_171_693_000_000
+    (event,) = ETCD.events(f'{{"ts":"{text}","msg":"1f became follower at term 3"}}')
+    assert event.wall_ns == 1_797_608_171_693_000_000

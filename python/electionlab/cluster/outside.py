@@ -7,6 +7,7 @@ it here, and every name or text from one is shown through `shown`.
 from __future__ import annotations
 
 import codecs
+import contextlib
 import errno
 import gzip
 import io
@@ -14,10 +15,11 @@ import json
 import math
 import os
 import stat
+import sys
 import time
 import unicodedata
 import zlib
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import Any, TypeVar, cast
 
 from electionlab import _core
@@ -44,6 +46,7 @@ _KINDS = {
 }  # fmt: skip
 #: Members of a gzip file; each takes some time, even an empty one.
 _MOST_MEMBERS = 10_000
+_BLOCK = 1 << 20
 
 
 class OutsideError(ValueError):
@@ -120,6 +123,38 @@ def new_lines(path: str | os.PathLike[str], read: int) -> tuple[list[bytes], int
     if not end and len(data) == MOST_TEXT:
         end = len(data)
     return data[:end].split(b"\n")[:-1], read + end
+
+
+def log_blocks(path: str | os.PathLike[str]) -> Iterator[bytes]:
+    """A log of any size as blocks of whole lines, unpacked if it is a gzip file.
+
+    The path "-" is the standard input. A line of several megabytes is broken into pieces.
+
+    Raises:
+        OutsideError: It is not a regular file, or the rest of a gzip file is damaged.
+        OSError: It cannot be read.
+    """
+    with contextlib.ExitStack() as stack:
+        file: Any = sys.stdin.buffer
+        if os.fspath(path) != "-":
+            refuse_others(os.stat(path), path)
+            file = stack.enter_context(open(path, "rb"))
+        if not hasattr(file, "peek"):
+            file = io.BufferedReader(file)
+        if file.peek(2)[:2] == b"\x1f\x8b":
+            file = stack.enter_context(gzip.GzipFile(fileobj=file))
+        pending = bytearray()
+        try:
+            while data := file.read1(_BLOCK):
+                pending += data
+                if len(pending) >= _BLOCK:
+                    end = pending.rfind(b"\n") + 1 or len(pending)
+                    yield bytes(pending[:end]).removesuffix(b"\n") + b"\n"
+                    del pending[:end]
+        except (EOFError, gzip.BadGzipFile, zlib.error):
+            yield bytes(pending[: pending.rfind(b"\n") + 1])
+            raise OutsideError("the gzip file is truncated or damaged") from None
+        yield bytes(pending) + b"\n"
 
 
 def last_words(path: str | os.PathLike[str], most: int = 1500) -> str:

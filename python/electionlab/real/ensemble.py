@@ -18,6 +18,7 @@ from electionlab.cluster.outside import last_words, new_lines
 from electionlab.real import disk, servers
 from electionlab.real.children import Children, ServerError, free_ports
 from electionlab.real.links import ProxiedLinks, Way
+from electionlab.real.logs.events import Event, Format
 from electionlab.real.sights import RealLeader, Sight
 
 if TYPE_CHECKING:
@@ -51,6 +52,7 @@ class RealCluster(ABC):
         system: Server, versions, settings and machine, as recorded in traces.
     """
 
+    _format: Format
     protocol = ""
     #: The time limit for starting all members.
     start_within_s = 60.0
@@ -105,8 +107,8 @@ class RealCluster(ABC):
         """Whether a member serves clients: it leads, or follows a leader."""
 
     @abstractmethod
-    def _sight(self, node: int, line: str, before: Sight) -> Sight | None:
-        """What a line of a member's log tells of its role; None: nothing, all is as before."""
+    def _sight(self, node: int, event: Event, before: Sight) -> Sight | None:
+        """A member's view after an event in its log, or None if the view is unchanged."""
 
     @abstractmethod
     def status(self, node: int) -> tuple[str, int, int]:
@@ -406,13 +408,10 @@ class RealCluster(ABC):
         read, sights = self._read.get(node, (0, []))
         lines, read = new_lines(self.children.log(_name(node)), read)
         for line in lines:
-            before = sights[-1] if sights else Sight(0, "follower", 0, 0)
-            try:
-                sight = self._sight(node, line.decode(errors="replace").strip(), before)
-            except (ValueError, KeyError, TypeError, AttributeError):
-                continue  # it only looks like a line that tells something
-            if sight is not None and sight.epoch < 2**63:
-                sights.append(sight)
+            for event in self._format.events(line.decode(errors="replace")):
+                before = sights[-1] if sights else Sight(0, "follower", 0, 0)
+                if sight := self._sight(node, event, before):
+                    sights.append(sight)
         self._read[node] = (read, sights)
         return sights
 

@@ -2,21 +2,17 @@
 
 from __future__ import annotations
 
-import json
 import re
 from collections.abc import Sequence
-from typing import Any
 
 from electionlab.cluster.checks import whole_number
 from electionlab.real import servers
 from electionlab.real.children import ServerError
 from electionlab.real.ensemble import RealCluster
 from electionlab.real.etcd_gateway import Gateway, GatewayError, to_json
-from electionlab.real.sights import Sight, wall_ns
-
-_ROLE = re.compile(r"^([0-9a-f]+) became (follower|pre-candidate|candidate|leader) at term (\d+)")
-_ELECTED = re.compile(r"^raft\.node: ([0-9a-f]+) (?:elected|changed leader from [0-9a-f]+ to|"
-                      r"lost) (?:leader )?([0-9a-f]+) at term (\d+)")  # fmt: skip
+from electionlab.real.logs.events import Event
+from electionlab.real.logs.formats import ETCD
+from electionlab.real.sights import Sight, sight_of
 
 
 class EtcdCluster(RealCluster):
@@ -44,8 +40,9 @@ class EtcdCluster(RealCluster):
     """
 
     protocol = "etcd"
-    #: etcd 3.4 also has "capnslog", its plain text format, which `leader` and `trace` cannot read.
+    #: etcd 3.4 also has "capnslog", a plain text format with times in whole seconds.
     logger = "zap"
+    _format = ETCD
     _slowed_suffix = ".wal"
 
     def __init__(
@@ -169,19 +166,5 @@ class EtcdCluster(RealCluster):
         request = {"targetID": str(target)}
         self._gateways[leader].call("maintenance/transfer-leadership", request, timeout_s=10)
 
-    def _sight(self, node: int, line: str, before: Sight) -> Sight | None:
-        if "raft" not in line:
-            return None
-        try:
-            entry: dict[str, Any] = json.loads(line)
-        except ValueError:
-            return None
-        said = str(entry.get("msg", ""))
-        if match := _ROLE.match(said):
-            role = {"pre-candidate": "candidate"}.get(match[2], match[2])
-            leader = node if role == "leader" else 0
-            return Sight(wall_ns(entry["ts"]), role, leader, int(match[3]))
-        if (match := _ELECTED.match(said)) and before.role != "leader":
-            leader = 0 if "lost leader" in said else self._ids.get(match[2], 0)
-            return Sight(wall_ns(entry["ts"]), before.role, leader, int(match[3]))
-        return None
+    def _sight(self, node: int, event: Event, before: Sight) -> Sight | None:
+        return sight_of(event, before, node, self._ids.get(event.peer, 0))

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import re
 import socket
 from collections.abc import Sequence
@@ -10,21 +9,18 @@ from collections.abc import Sequence
 from electionlab.cluster.checks import whole_number
 from electionlab.real import golang
 from electionlab.real.ensemble import RealCluster
-from electionlab.real.sights import Sight, wall_ns
+from electionlab.real.logs.events import Event
+from electionlab.real.logs.formats import HASHICORP
+from electionlab.real.sights import Sight, sight_of
 
 _SOURCE = golang.PROGRAMS / "hashicorp"
-_ROLES = {
-    "entering follower state": "follower",
-    "entering candidate state": "candidate",
-    "election won": "leader",
-}
 
 
 class HashicorpCluster(RealCluster):
     """Servers built on hashicorp/raft and BoltDB, on loopback. See `RealCluster` for the methods.
 
     The first use compiles the server, which needs the extra "go". Followers do not log their term
-    or their leader, so in the `trace` each member keeps the last term that it won.
+    or their leader, so in the `trace` each member keeps the last term that it ran in.
 
     Args:
         nodes: The number of members, from 1 to 9.
@@ -42,6 +38,7 @@ class HashicorpCluster(RealCluster):
     """
 
     protocol = "raft"
+    _format = HASHICORP
 
     def __init__(
         self,
@@ -120,11 +117,5 @@ class HashicorpCluster(RealCluster):
         """Asks the leader to hand over to another member. Raises OSError if that fails."""
         self._ask(leader, f"transfer member{to}", 10)
 
-    def _sight(self, node: int, line: str, before: Sight) -> Sight | None:
-        role = next((role for words, role in _ROLES.items() if words in line), None)
-        if role is None:
-            return None
-        at = wall_ns(json.loads(line)["@timestamp"] if self.json_logs else line.split()[0])
-        if role == "leader" and (term := re.search(r'term(?:=|":)(\d+)', line)):
-            return Sight(at, role, node, int(term[1]))
-        return Sight(at, role, 0, before.epoch)
+    def _sight(self, node: int, event: Event, before: Sight) -> Sight | None:
+        return sight_of(event, before, node, 0)

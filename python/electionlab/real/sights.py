@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import dataclasses
-import datetime
+
+from electionlab.real.logs.events import Event
 
 
 @dataclasses.dataclass(frozen=True)
@@ -38,10 +39,18 @@ class Sight:
     epoch: int
 
 
-def wall_ns(text: str) -> int:
-    """A log's time, such as 2026-11-21T18:00:01.123Z or 2026-12-18T10:36:11.693-0500."""
-    # Not fromisoformat, which wants a colon in the time zone before Python 3.11.
-    fraction = ".%f" if "." in text else ""
-    at = datetime.datetime.strptime(text, f"%Y-%m-%dT%H:%M:%S{fraction}%z")
-    since = at - datetime.datetime(1970, 1, 1, tzinfo=datetime.timezone.utc)
-    return (since // datetime.timedelta(microseconds=1)) * 1000
+def sight_of(event: Event, before: Sight, node: int, peer: int) -> Sight | None:
+    """A member's view after an event in its log, or None if the event says nothing about it.
+
+    ``node`` is the member's number, and ``peer`` that of the event's peer, or 0.
+    """
+    role, leader = before.role, before.leader
+    if event.kind in ("follower", "candidate", "leader"):
+        role, leader = event.kind, node if event.kind == "leader" else peer
+    elif event.kind == "lost" and role != "leader":
+        leader = 0
+    elif event.kind in ("follows", "connected") and role != "leader":
+        leader = peer or leader
+    elif event.kind not in ("won", "epoch"):
+        return None
+    return Sight(event.wall_ns, role, leader, event.term or before.epoch)

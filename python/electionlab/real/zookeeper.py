@@ -10,7 +10,9 @@ from electionlab.cluster.checks import whole_number
 from electionlab.cluster.outside import new_lines
 from electionlab.real import servers
 from electionlab.real.ensemble import RealCluster
-from electionlab.real.sights import Sight, wall_ns
+from electionlab.real.logs.events import Event
+from electionlab.real.logs.formats import ZOOKEEPER
+from electionlab.real.sights import Sight, sight_of
 from electionlab.real.zookeeper_guards import connect
 
 #: The pattern is ZooKeeper's default.
@@ -21,14 +23,6 @@ _LOGBACK = """<configuration>
   <root level="INFO"><appender-ref ref="out"/></root>
 </configuration>
 """
-_SAID = re.compile(r"^(\d{4}-\d\d-\d\d [\d:,]+) .*?[.:]([\w$]+)@\d+\] - (.*)")
-_EXPIRES = re.compile(r"^(\d{4}-\d\d-\d\d \d\d:\d\d:\d\d,\d{3}) .*Expiring session")
-_EPOCH = re.compile(r"Set the current epoch to (\d+)|setting last processed zxid: 0x([0-9a-f]+)")
-_CONNECTED = re.compile(r"connected to leader, using address: \S*:(\d+)")
-
-
-def _utc_ns(stamp: str) -> int:
-    return wall_ns(stamp.replace(" ", "T").replace(",", ".") + "Z")
 
 
 class ZooKeeperEnsemble(RealCluster):
@@ -58,6 +52,7 @@ class ZooKeeperEnsemble(RealCluster):
     """
 
     protocol = "zookeeper"
+    _format = ZOOKEEPER
 
     def __init__(
         self,
@@ -109,9 +104,9 @@ class ZooKeeperEnsemble(RealCluster):
                 read = end
                 lines, end = new_lines(self.children.log(f"member{node}"), read)
                 for line in lines:
-                    match = _EXPIRES.match(line.decode(errors="replace"))
-                    if match is not None and (at := _utc_ns(match[1]) - ahead) > after_ns:
-                        found.append(at)
+                    for event in ZOOKEEPER.events(line.decode(errors="replace")):
+                        if event.kind == "expires" and (at := event.wall_ns - ahead) > after_ns:
+                            found.append(at)
         return min(found, default=None)
 
     def _ports_each(self) -> int:
@@ -183,23 +178,8 @@ class ZooKeeperEnsemble(RealCluster):
         epoch = int(found.get("Zxid", "0x0"), 16) >> 32
         return role, node if role == "leader" else 0, epoch
 
-    def _sight(self, node: int, line: str, before: Sight) -> Sight | None:
-        match = _SAID.match(line)
-        if match is None:
-            return None
-        at, who, what = _utc_ns(match[1]), match[2], match[3]
-        role, leader, epoch = before.role, before.leader, before.epoch
+    def _sight(self, node: int, event: Event, before: Sight) -> Sight | None:
         if self.nodes == 1:  # standalone: no peers, no elections, no epochs
-            return Sight(at, "leader", 1, 0) if "binding to port" in what else None
-        if who == "QuorumPeer" and what == "LOOKING":
-            return Sight(at, "candidate", 0, epoch)
-        if match := _EPOCH.search(what):
-            new = int(match[1]) if match[1] else int(match[2], 16) >> 32
-            return Sight(at, role, leader, new)
-        if match := _CONNECTED.search(what):
-            return Sight(at, role, self._quorum.get(int(match[1]), 0), epoch)
-        states = {
-            "Peer state changed: leading - broadcast": ("leader", node),
-            "Peer state changed: following": ("follower", leader),
-        }
-        return Sight(at, *states[what], epoch) if what in states else None
+            return Sight(event.wall_ns, "leader", 1, 0) if event.kind == "listens" else None
+        port = re.search(r":([0-9]{1,5})$", event.detail)
+        return sight_of(event, before, node, self._quorum.get(int(port[1]), 0) if port else 0)

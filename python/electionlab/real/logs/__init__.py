@@ -1,0 +1,1 @@
+"""Reads the logs of etcd, hashicorp/raft and ZooKeeper, and turns their lines into events."""

@@ -1,0 +1,133 @@
+"""Splits a log line into its time, its message and whatever a log collector put in front."""
+
+from __future__ import annotations
+
+import dataclasses
+import datetime
+import functools
+import json
+import re
+from typing import Any
+
+_MONTHS = "Jan|Feb|Mar|Apr|May|Jun|Jul|Aug|Sep|Oct|Nov|Dec"
+_STAMP = re.compile(
+    rf"(?P<day>2\d\d\d[-/]\d\d[-/]\d\d|(?:{_MONTHS}) [ \d]?\d)[T ](?P<clock>\d\d:\d\d:\d\d)"
+    r"(?:[.,](?P<fraction>\d{1,9}))?(?P<zone>Z| UTC| ?[-+]\d\d:?\d\d)?",
+    re.ASCII,
+)
+_COLOUR = re.compile(r"\x1b\[[\d;]*m")
+_NOT_A_SOURCE = re.compile(r"\bstd(?:out|err) [FP]\b|\braft$|^(?:Mon|Tue|Wed|Thu|Fri|Sat|Sun) ")
+_PROGRAM = re.compile(r" \S+ [^\s\[]+\[\d+\]:")
+_FIELD = re.compile(r'[ {]"?([\w-]+)(?:=|": ?)(?:"((?:[^"\\]|\\.)*)"|([^\s,]*))')
+_SECONDS = {"h": 3600, "m": 60, "s": 1, "ms": 1e-3, "µs": 1e-6, "us": 1e-6, "ns": 1e-9, "": 1e-9}
+#: Time zones differ by multiples of this many seconds.
+ZONE_STEP = 900
+
+
+@dataclasses.dataclass(slots=True)
+class Line:
+    """A log line without its wrapping.
+
+    Attributes:
+        at: Seconds since 1970. A time without a zone is taken as UTC.
+        coarse: Whether the time has only whole seconds.
+        zoned: Whether the time zone is known.
+        source: The host, pod or container that a log collector named, if any.
+        message: The text after the time, or the message of a JSON line.
+        fields: The fields of a JSON line.
+    """
+
+    at: float
+    coarse: bool
+    zoned: bool
+    source: str
+    message: str
+    fields: dict[str, Any] | None = None
+
+    def field(self, names: str) -> str:
+        """The value of the first of these space-separated fields that the line has, or ""."""
+        if self.fields is None:
+            self.fields = {key: a or b for key, a, b in _FIELD.findall(self.message)}
+        return next((str(self.fields[key]) for key in names.split() if self.fields.get(key)), "")
+
+
+def duration(text: str) -> float:
+    """A duration as Go prints it, such as 1m2.5s, in seconds. A bare number is nanoseconds."""
+    parts = re.findall(r"(\d{1,15}(?:\.\d+)?) ?([mµun]?s|[hm]|)", text[:40])
+    return min(float(sum(float(number) * _SECONDS[unit] for number, unit in parts)), 1e7)
+
+
+def split(text: str, keyword: str, year: int) -> Line | None:
+    """Takes a line apart. Returns None if it is damaged, or if its message lacks the keyword.
+
+    Servers quote what clients send them, so a keyword inside quotes does not count. ``year`` is for
+    syslog's times, which have none.
+    """
+    try:
+        text = _COLOUR.sub("", text).rstrip()
+        brace = text.find('{"', 0, text.find(keyword))
+        if brace < 0:
+            return _plain(text, keyword, year)
+        return _structured(text[:brace], json.loads(text[brace:]), keyword, year)
+    except (ValueError, TypeError, OverflowError, OSError, RecursionError):
+        return None
+
+
+def _structured(front: str, fields: dict[str, Any], keyword: str, year: int) -> Line | None:
+    if "log" in fields:  # docker's json-file driver
+        return split(f"{front}{fields.get('time', '')} {fields['log']}", keyword, year)
+    if "MESSAGE" in fields:  # journalctl -o json
+        when = _iso(int(fields.get("__REALTIME_TIMESTAMP", 0)) / 1e6)
+        source = f"{fields.get('_HOSTNAME', 'host')} unit[{fields.get('_PID', 0)}]:"
+        return split(f"{when} {source} {fields['MESSAGE']}", keyword, year)
+    message = str(fields.get("msg") or fields.get("@message") or fields.get("message"))
+    time = fields.get("ts") or fields.get("@timestamp") or fields.get("timestamp", "")
+    stamp = _STAMP.match(time if isinstance(time, str) else _iso(time))
+    if not stamp or keyword not in message:
+        return None
+    at = _seconds(stamp, year)
+    return Line(at, not stamp["fraction"], bool(stamp["zone"]), _source(front), message, fields)
+
+
+def _plain(text: str, keyword: str, year: int) -> Line | None:
+    end = text.index(keyword)
+    stamps = list(_STAMP.finditer(text, 0, end))
+    if not stamps or '"' in text[:end]:
+        return None
+    outer, own = stamps[0], stamps[-1]
+    program = _PROGRAM.match(text, own.end())  # the journal's time may be the only one
+    source = _source(text[: program.end() if program else own.start()])
+    at = _seconds(own, year)
+    line = Line(at, not own["fraction"], bool(own["zone"]), source, text[own.end() :])
+    if outer is not own:  # the collector's time may have the zone or the digits that are missing
+        ahead = _seconds(outer, year) - at
+        zone = round(ahead / ZONE_STEP) * ZONE_STEP
+        if abs(ahead - zone) < 60 and abs(zone) <= 14 * 3600:
+            if outer["zone"] and not line.zoned:
+                line.at, line.zoned = at + zone, True
+            if line.coarse and 0 < ahead - zone < 1.1:
+                line.at, line.coarse = line.at + ahead - zone, False
+    return line
+
+
+def _source(front: str) -> str:
+    return front and " ".join(_NOT_A_SOURCE.sub("", _STAMP.sub("", front)).split()).strip("[|: ")
+
+
+def _iso(seconds: float) -> str:
+    at = datetime.datetime.fromtimestamp(seconds, datetime.timezone.utc)
+    return at.isoformat(timespec="microseconds")
+
+
+def _seconds(stamp: re.Match[str], year: int) -> float:
+    day, clock, fraction, zone = stamp.groups("")
+    since = int(clock[:2]) * 3600 + int(clock[3:5]) * 60 + float(f"{clock[6:]}.{fraction}")
+    return _midnight(day, zone.strip(), year) + since
+
+
+@functools.lru_cache(maxsize=64)
+def _midnight(day: str, zone: str, year: int) -> float:
+    if day[0].isalpha():
+        day = f"{year}-{_MONTHS.index(day[:3]) // 4 + 1}-{int(day[3:])}"
+    zone = "Z" if zone in ("", "UTC") else zone
+    return datetime.datetime.strptime(f"{day.replace('/', '-')} {zone}", "%Y-%m-%d %z").timestamp()
