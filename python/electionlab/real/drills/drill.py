@@ -236,7 +236,7 @@ def _client(cluster: Cluster) -> Iterator[Callable[[int], object]]:
 
 def capture(
     cluster: Cluster, faults: Iterable[str], folder: Path, seed: int, healthy_s: float = 0
-) -> None:
+) -> Drill:
     """Starts a cluster, leaves it alone for ``healthy_s``, injects the faults and saves the result.
 
     Raises:
@@ -253,3 +253,4 @@ def capture(
                 drill.inject(fault)
         finally:
             drill.save(folder)
+    return drill

@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import Any
 
 from electionlab.real.drills.drill import Cluster, capture
+from electionlab.real.drills.score import CAUSES
 from electionlab.real.etcd import EtcdCluster
 from electionlab.real.hashicorp import HashicorpCluster
 from electionlab.real.zookeeper import ZooKeeperEnsemble
@@ -16,15 +17,11 @@ SYSTEMS: dict[str, type[Cluster]] = {
     "hashicorp": HashicorpCluster,
     "zookeeper": ZooKeeperEnsemble,
 }
-FAULTS = (
-    "kill", "stop", "pause", "disk", "transfer", "isolate", "cut_outgoing", "cut_incoming",
-    "cut_follower", "rejoin", "kill_majority", "pause_majority", "jitter", "short_timeout",
-)  # fmt: skip
 
 
 def faults_for(system: str, seed: int) -> list[str]:
     """Every fault that applies to a system, in random order."""
-    faults = random.Random(f"{system} {seed}").sample(FAULTS, len(FAULTS))
+    faults = random.Random(f"{system} {seed}").sample(list(CAUSES), len(CAUSES))
     if system == "zookeeper":
         return [fault for fault in faults if fault not in ("transfer", "short_timeout")]
     return sorted(faults, key=lambda fault: fault == "short_timeout")  # it is never repaired
@@ -44,9 +41,11 @@ def cluster_for(system: str, seed: int) -> Cluster:
     return cluster
 
 
-def break_cluster(system: str, seed: int, folder: Path) -> None:
-    """Injects every fault once into a new cluster."""
-    capture(cluster_for(system, seed), faults_for(system, seed), folder / f"{system}-{seed}", seed)
+def break_cluster(system: str, seed: int, folder: Path) -> int:
+    """Injects every fault once into a new cluster, and returns how many changed the leader."""
+    folder /= f"{system}-{seed}"
+    drill = capture(cluster_for(system, seed), faults_for(system, seed), folder, seed)
+    return sum(fault["term_after"] > fault["term_before"] for fault in drill.faults)
 
 
 def watch_healthy(system: str, minutes: float, folder: Path) -> None:

@@ -1,0 +1,141 @@
+"""Compares the entries of an audit with the recorded truth."""
+
+from __future__ import annotations
+
+import collections
+import dataclasses
+import json
+import math
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from pathlib import Path
+from typing import Any
+
+from electionlab.real.sights import wall_ns
+
+Record = Mapping[str, Any]
+
+#: The true cause of a leader change that follows each fault.
+CAUSES = {
+    "kill": "killed",
+    "stop": "stopped",
+    "pause": "paused",
+    "disk": "disk",
+    "transfer": "transferred",
+    "isolate": "isolated",
+    "cut_outgoing": "oneway",
+    "cut_incoming": "oneway",
+    "cut_follower": "disrupted",
+    "rejoin": "disrupted",
+    "kill_majority": "quorum",
+    "pause_majority": "quorum",
+    "jitter": "timeout",
+    "short_timeout": "timeout",
+}
+#: The faults that a system's logs cannot always identify, so that "unknown" is a right answer.
+CANNOT_TELL: dict[str, tuple[str, ...]] = {
+    "etcd": (),
+    "hashicorp": (),
+    "zookeeper": ("kill", "stop"),
+}
+#: The verdicts on faults that cost a cluster its leader. Only the first two count as correct.
+JUDGED = ("right", "unknown", "missed", "wrong")
+VERDICTS = (*JUDGED, "invented", "harmless", "unprovoked")
+#: A member may tell a client that it leads shortly before it writes that to its log.
+_SLACK_S = 0.5
+
+
+@dataclasses.dataclass(frozen=True)
+class Finding:
+    """The verdict on one fault, or on a leader change that no fault explains."""
+
+    system: str
+    fault: str
+    verdict: str
+    detail: str = ""
+
+
+def _names(truth: Record, member: int) -> list[str]:
+    """What an audit may call a member."""
+    addresses = truth["settings"].get("addresses", "").split()
+    return [str(member), f"member{member}", f"server.{member}", *addresses[member - 1 : member]]
+
+
+def _wrong_facts(truth: Record, fault: Record, entries: Sequence[Record]) -> bool:
+    """Whether an entry has the wrong old leader, new leader or time."""
+    leaders = {leader["term"]: leader for leader in truth["leaders"]}
+    for entry in entries:
+        if leader := leaders.get(entry["term"]):
+            in_time = (
+                fault["began"] - 0.001 <= wall_ns(entry["at"]) / 1e9 <= leader["seen"] + _SLACK_S
+            )
+            if not in_time or entry["to"] not in _names(truth, leader["member"]):
+                return True
+    return bool(entries) and entries[0]["from"] not in _names(truth, fault["leader"])
+
+
+def _verdict(truth: Record, fault: Record, terms: set[int], entries: Sequence[Record]) -> str:
+    """Judges all entries for one fault, given the terms in which a new leader was seen."""
+    if not terms and not entries:
+        return "harmless"
+    allowed = (CAUSES[fault["fault"]], "unknown")
+    for number, entry in enumerate(entries):
+        # A member that returns after the repair may depose the new leader.
+        returned = number > 0 and entry["term"] > fault.get("term_at_repair", math.inf)
+        if entry["cause"] not in allowed and not (returned and entry["cause"] == "disrupted"):
+            return "wrong"
+    if terms - {entry["term"] for entry in entries}:
+        return "missed"
+    if _wrong_facts(truth, fault, entries):
+        return "wrong"
+    if entries[0]["cause"] != "unknown":
+        return "right"
+    return "unknown" if fault["fault"] in CANNOT_TELL[truth["system"]] else "missed"
+
+
+def judge(truth: Record, changes: Sequence[Record]) -> Iterator[Finding]:
+    """Judges the entries of an audit, as in its JSON output, by the contents of a truth.json."""
+    system = truth["system"]
+    first, *later = (leader["term"] for leader in truth["leaders"])
+    seen = set(later)
+    reported: dict[int, Record] = {}
+    for entry in changes:
+        if entry["term"] in reported or entry["term"] <= (1 if system == "zookeeper" else 2):
+            yield Finding(system, "none", "invented", _describe([entry]))
+        elif entry["term"] > first:  # nobody was watching while the cluster started
+            reported[entry["term"]] = entry
+    for fault in truth["faults"]:
+        last = math.inf if fault["fault"] == "short_timeout" else fault["term_after"]
+        during = {term for term in (*seen, *reported) if fault["term_before"] < term <= last}
+        entries = [reported.pop(term) for term in sorted(during) if term in reported]
+        verdict = _verdict(truth, fault, seen & during, entries)
+        detail = f"member {fault['leader']} led term {fault['term_before']}; {_describe(entries)}"
+        yield Finding(system, fault["fault"], verdict, detail)
+        seen -= during
+    for term in sorted({*seen, *reported}):
+        if term not in reported:
+            yield Finding(system, "none", "missed", f"no entry for term {term}")
+        else:
+            verdict = "unprovoked" if term in seen else "invented"
+            yield Finding(system, "none", verdict, _describe([reported[term]]))
+
+
+def _describe(entries: Iterable[Record]) -> str:
+    each = ("term {term} at {at}: {from} to {to}, {cause}".format_map(entry) for entry in entries)
+    return "; ".join(each) or "no entry"
+
+
+def score(folder: Path) -> list[Finding]:
+    """Audits the logs of one capture, with no options, and judges the result."""
+    from electionlab import audit
+
+    truth = json.loads((folder / "truth.json").read_text(encoding="utf-8"))
+    return list(judge(truth, audit(sorted(folder.glob("member*"))).summary()["changes"]))
+
+
+def table(findings: Sequence[Finding]) -> str:
+    """Counts the verdicts for each system, as a Markdown table."""
+    rows = [["system", *VERDICTS], ["---"] * (1 + len(VERDICTS))]
+    for system in (*CANNOT_TELL, "all"):
+        counts = collections.Counter(f.verdict for f in findings if system in (f.system, "all"))
+        rows.append([system, *(str(counts[verdict]) for verdict in VERDICTS)])
+    return "\n".join(f"| {' | '.join(row)} |" for row in rows)
