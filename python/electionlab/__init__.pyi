@@ -80,6 +80,8 @@ from electionlab.cluster.protocols import *  # noqa: F403  (one class for each p
 from electionlab.cluster.quorums import Quorum
 from electionlab.cluster.trace import Trace, TraceError
 from electionlab.cluster.user_protocol import Message, NodeContext, UserProtocol
+from electionlab.real.audit.auditing import audit
+from electionlab.real.audit.result import Audit
 from electionlab.studies.comparable import comparable
 from electionlab.studies.comparison import Comparison, compare
 from electionlab.studies.faults import FAULTS
@@ -95,6 +97,7 @@ from electionlab.sweeps.sweep import Precision, sweep
 __all__ = [
     "FAULTS",
     "Action",
+    "Audit",
     "Bounds",
     "Budget",
     "Case",
@@ -143,6 +146,7 @@ __all__ = [
     "answers",
     "at",
     "at_random",
+    "audit",
     "cases",
     "check",
     "check_eventually",

@@ -75,6 +75,7 @@ class Flight:
 def actor_names(trace: Trace) -> list[str]:
     """Every actor's name: "node 1" and so on; services by their kind."""
     names = [f"node {node}" for node in range(1, trace.nodes + 1)]
+    names = list(trace.recipe.get("observed", {}).get("names", names))
     services: list[str] = trace._about["services"]
     for place, kind in enumerate(services):
         several = services.count(kind) > 1

@@ -142,6 +142,7 @@ class ObservedTrace(Trace):
 
     Attributes:
         system: The servers, their versions and settings, and the machine that they ran on.
+        epoch_word: What the system calls an epoch.
         seed: Always 0, because a real run has no seed.
     """
 
@@ -157,7 +158,8 @@ class ObservedTrace(Trace):
         self._about = {"services": about["services"], "messages": about["messages"], "timers": []}
         names = [f"node {node}" for node in range(1, self.nodes + 1)] + about["services"]
         # etcd's members run Raft. In a contest on etcd, the epochs are fencing tokens.
-        word = "term" if self.protocol == "etcd" and not about["services"] else "epoch"
+        raft = self.protocol in ("etcd", "raft", "raft_log") and not about["services"]
+        self.epoch_word = word = "term" if raft else "epoch"
         # The engine's rows and these answer the same questions.
         self._core = cast(_core.Trace, _Numbered(self._rows, about["messages"], names, word))
 
@@ -255,6 +257,10 @@ class _Checked:
                 raise ValueError(f"{name}={about.get(name)!r}: must be a list of at most {_MOST}")
             check_words(name, about[name])
         nodes = whole_number("nodes", protocol.get("nodes"), 1, _MOST)
+        names = about.get("names", [""] * nodes)
+        if not isinstance(names, list) or [type(name) for name in names] != [str] * nodes:
+            raise ValueError(f"names={names!r}: must be a list of {nodes} names")
+        check_words("names", names)
         self._last = 0
         self._end = whole_number("end_ns", header.get("end_ns"), 0, 2**63 - 1)
         self._actors = nodes + len(about["services"])
@@ -304,6 +310,7 @@ class Recorder:
         system: Which servers, with versions and settings; no credentials.
         services: Names of the actors after the members.
         messages: Names of the kinds of messages.
+        names: What pictures call the members, instead of "node 1" and so on.
     """
 
     def __init__(
@@ -314,12 +321,15 @@ class Recorder:
         *,
         services: Iterable[str] = (),
         messages: Iterable[str] = (),
+        names: Iterable[str] = (),
     ) -> None:
         self._protocol = {"name": protocol, "nodes": nodes, "options": {}, "in_python": False}
         self._about = {
             "system": {name: _plain(value) for name, value in system.items()},
             "services": list(services), "messages": list(messages),
         }  # fmt: skip
+        if named := [shown(name) for name in names]:
+            self._about["names"] = named
         self._rows: list[dict[str, Any]] = []
 
     def add(self, time_ns: int, kind: str, **entry: Any) -> None:
@@ -335,12 +345,11 @@ class Recorder:
         """The trace so far. Repeated views are omitted, and each new leader gets a row."""
         rows: list[dict[str, Any]] = []
         views: dict[int, tuple[Any, ...]] = {}
-        step = 0
         for row in sorted(self._rows, key=lambda row: row["time_ns"]):
             if row["time_ns"] > end_ns:
                 break
-            begins = row["kind"] in _BEGINS
-            step += begins or step == 0
+            later = not rows or row["time_ns"] > rows[-1]["time_ns"]
+            step = (rows[-1]["step"] if rows else 0) + (later or row["kind"] in _BEGINS)
             entry = {"step": step, **row}
             if row["kind"] == "view":
                 view = (row["role"], row["leader"], row["epoch"])
@@ -361,6 +370,7 @@ class Recorder:
         recipe = {
             "format": "electionlab-trace", "version": 1, "engine": _core.__version__,
             "rows": len(rows), "hash": "", "protocol": self._protocol, "observed": self._about,
-            "config": {}, "journal": [], "events": step, "end_ns": end_ns,
+            "config": {}, "journal": [], "events": rows[-1]["step"] if rows else 0,
+            "end_ns": end_ns,
         }  # fmt: skip
         return ObservedTrace(recipe, rows)

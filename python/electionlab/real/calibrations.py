@@ -38,7 +38,7 @@ LEASE_LOOK_MS = 500.0
 # --- simulated ------------------------------------------------------------------------------------
 
 
-def _simulate(
+def simulate_failovers(
     protocol: Any,
     settle_ms: float,
     spread_ms: float,
@@ -174,6 +174,14 @@ def measure_etcd(
     return Measured("etcd", "crash", about, np.array(real), tuple(rises))
 
 
+def etcd_options(election_ms: int, tick_ms: int, pre_vote: bool) -> dict[str, Any]:
+    """The options that give the preset "etcd" these settings."""
+    return {
+        "election_timeout_ms": (election_ms, 2 * election_ms - tick_ms),
+        "heartbeat_interval_ms": tick_ms, "tick_ms": tick_ms, "pre_vote": pre_vote,
+    }  # fmt: skip
+
+
 def compare_etcd(measured: Measured, *, trials: int = TRIALS, seed: int = 1) -> Calibration:
     """Simulates what was measured.
 
@@ -183,17 +191,14 @@ def compare_etcd(measured: Measured, *, trials: int = TRIALS, seed: int = 1) -> 
     """
     about = measured.system
     nodes, tick, election = about["nodes"], about["heartbeat_ms"], about["election_ms"]
-    options: dict[str, Any] = {
-        "election_timeout_ms": (election, 2 * election - tick), "heartbeat_interval_ms": tick,
-        "tick_ms": tick, "pre_vote": about["pre_vote"],
-    }  # fmt: skip
+    options = etcd_options(election, tick, about["pre_vote"])
     naive = options | {
         "election_timeout_ms": (election, 2 * election), "timeout_policy": "redrawn",
         "stickiness_by_ticks": False,
     }  # fmt: skip
     preset, moments = presets["etcd"], (3.0 * election, 2.0 * tick)
-    simulated, rises = _simulate(preset.make(nodes, **options), *moments, seed, trials)
-    plain, _ = _simulate(preset.make(nodes, **naive), *moments, seed, trials)
+    simulated, rises = simulate_failovers(preset.make(nodes, **options), *moments, seed, trials)
+    plain, _ = simulate_failovers(preset.make(nodes, **naive), *moments, seed, trials)
     text = "timeouts uniform in [E, 2E), no ticks"
     return Calibration(measured, simulated, plain, text, rises)
 
@@ -235,7 +240,7 @@ def compare_zookeeper(measured: Measured, *, trials: int = TRIALS, seed: int = 1
     protocol = presets["zookeeper"].make(
         about["nodes"], tick_time_ms=tick, sync_limit=limit, init_limit=about["init_limit"]
     )
-    simulated, rises = _simulate(
+    simulated, rises = simulate_failovers(
         protocol, 10.0 * tick, 2.0 * tick, seed, trials, closes=crash
     )  # fmt: skip
     naive = np.full(trials, 0.0 if crash else float(limit * tick))
@@ -283,7 +288,7 @@ def compare_etcd_lease(measured: Measured, *, trials: int = TRIALS, seed: int = 
         nodes=measured.system["contenders"], session_ttl_ms=granted, keep_alive_poll_ms=1,
         server_poll_ms=LEASE_LOOK_MS,
     )  # fmt: skip
-    simulated, _ = _simulate(
+    simulated, _ = simulate_failovers(
         protocol, 2 * granted, granted, seed, trials, contenders=measured.system["contenders"]
     )
     rule = Formula("granted TTL + U(0, 500 ms)", granted, granted + LEASE_LOOK_MS)
@@ -333,7 +338,7 @@ def compare_zk_session(measured: Measured, *, trials: int = TRIALS, seed: int = 
         look_interval_ms=0, connect_timeout_ms=(session / 3, session / 3 + 1000),
         ping_interval_ms=(min(pings), max(pings)),
     )  # fmt: skip
-    simulated, _ = _simulate(
+    simulated, _ = simulate_failovers(
         protocol, 2 * session, session, seed, trials, contenders=measured.system["contenders"]
     )
     rule = Formula("session timeout + U(0, tickTime)", session, session + tick)

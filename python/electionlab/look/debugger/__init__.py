@@ -13,7 +13,9 @@ from typing import TYPE_CHECKING, Any
 
 from electionlab.cluster.checks import path_of, whole_number
 from electionlab.cluster.cluster import Cluster
+from electionlab.cluster.observed import ObservedTrace
 from electionlab.cluster.trace import Trace
+from electionlab.look.debugger.observed import saved_run
 from electionlab.look.debugger.page import View, checked_view, page_of, write_page
 from electionlab.look.debugger.session import Positions, Session
 
@@ -59,7 +61,10 @@ def html_of(
     trace: Trace, *, title: str | None = None, view: View = "simple", **options: Any
 ) -> str:
     """The page of a run as text. The options are those of `Session`."""
-    run = Session(trace.replay(), **options).saved(title)
+    if isinstance(trace, ObservedTrace):
+        run = saved_run(trace, title, **options)
+    else:
+        run = Session(trace.replay(), **options).saved(title)
     return page_of(run.title, [run], view)
 
 

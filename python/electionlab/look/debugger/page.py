@@ -52,6 +52,8 @@ class SavedRun:
     def why_replay(self) -> str:
         """Why the page's engine cannot run it; empty if it can."""
         protocol = self.trace.recipe["protocol"]
+        if "observed" in self.trace.recipe:
+            return "it shows a real system"
         if protocol["in_python"]:
             return "its protocol is written in Python"
         return "its protocol was loaded from a library" if protocol.get("library") else ""

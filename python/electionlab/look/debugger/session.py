@@ -48,10 +48,10 @@ class Session:
             raise ValueError(f"cluster={cluster!r}: must be an electionlab.Cluster")
         if not cluster.records:
             raise ValueError("cluster: must have record=True; one with record=False cannot go back")
-        places = _checked_positions(positions, cluster.actors)
+        places = checked_positions(positions, cluster.actors)
         options = {
             "by_hand": by_hand,
-            "bookmarks": _checked_bookmarks(bookmarks, cluster.last_event),
+            "bookmarks": checked_bookmarks(bookmarks, cluster.last_event),
             "look": look_of(cluster.trace.message_kinds) | {"positions": places},
         }
         self._core = _core.make_session(cluster, options)
@@ -120,7 +120,8 @@ class Session:
         raise ValueError(f"what={what!r}: must be 'trace' or 'html'")
 
 
-def _checked_positions(positions: Positions | None, actors: int) -> dict[str, list[float]] | None:
+def checked_positions(positions: Positions | None, actors: int) -> dict[str, list[float]] | None:
+    """The positions as the page wants them. Raises ValueError if one is invalid."""
     if positions is None:
         return None
     if not isinstance(positions, Mapping):
@@ -138,7 +139,8 @@ def _checked_positions(positions: Positions | None, actors: int) -> dict[str, li
     return found
 
 
-def _checked_bookmarks(bookmarks: Mapping[str, int] | None, events: int) -> list[dict[str, Any]]:
+def checked_bookmarks(bookmarks: Mapping[str, int] | None, events: int) -> list[dict[str, Any]]:
+    """The bookmarks as the page wants them. Raises ValueError if one is invalid."""
     if bookmarks is None:
         return []
     if not isinstance(bookmarks, Mapping):

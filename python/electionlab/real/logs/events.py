@@ -128,3 +128,13 @@ class Format:
                             event.member = author[1]
                         event.text = text
                         yield event
+
+    def message(self, event: Event) -> str:
+        """The message of an event's line, with the fields or the exception that the rule read."""
+        for rule in (r for rules in self.rules.values() for r in rules if r.kind == event.kind):
+            if rule.keyword in event.text and (line := split(event.text, rule.keyword, 2000)):
+                keys = " ".join(rule.fields.values()).split() if line.fields else []
+                fields = [f"{key}={value}" for key in keys if (value := line.field(key))]
+                reason = [f"({event.detail})"] * event.detail.startswith("java")
+                return " ".join([line.message, *fields, *reason])
+        return event.text

@@ -6,6 +6,7 @@ import dataclasses
 import datetime
 import functools
 import json
+import math
 import re
 from typing import Any
 
@@ -49,6 +50,14 @@ class Line:
         if self.fields is None:
             self.fields = {key: a or b for key, a, b in _FIELD.findall(self.message)}
         return next((str(self.fields[key]) for key in names.split() if self.fields.get(key)), "")
+
+
+def first_time(text: str) -> float:
+    """The first time in a text, in seconds since 1970, or NaN if there is none."""
+    try:
+        return _seconds(stamp, 2000) if (stamp := _STAMP.search(text)) else math.nan
+    except ValueError:
+        return math.nan
 
 
 def duration(text: str) -> float:

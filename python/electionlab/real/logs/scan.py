@@ -16,6 +16,7 @@ from collections.abc import Iterable, Iterator
 from electionlab.cluster.outside import OutsideError
 from electionlab.real.logs.events import Event, Format
 from electionlab.real.logs.formats import FORMATS, ZOOKEEPER
+from electionlab.real.logs.lines import first_time
 
 #: How many lines with the same keyword are kept after a turning point, and before the next.
 KEPT = 200
@@ -34,6 +35,7 @@ class Log:
 
     name: str
     events: dict[Format, list[Event]] = dataclasses.field(default_factory=dict)
+    began: float = 0.0
     empty: bool = True
     damage: str = ""
 
@@ -44,6 +46,7 @@ def scan(name: str, blocks: Iterable[bytes]) -> Log:
     scanners: dict[Format, _Scanner] = {}
     try:
         for block in blocks:
+            log.began = log.began or first_time(block[:10_000].decode(errors="replace"))
             log.empty = log.empty and not block.strip()
             if lines < 100_000 or not scanners:
                 for form in FORMATS:

@@ -478,7 +478,8 @@ class Page {
             : names.length ? `node ${names[0]} leads` : "no leader";
         const broken = snapshot.broken ? ` · violations: ${snapshot.broken}` : "";
         this.title.textContent =
-            `${this.about.protocol}, seed ${this.about.seed} · ${who}${quorum}${broken}`;
+            `${this.about.protocol}, ${this.about.seed ? `seed ${this.about.seed}` : "observed"}` +
+            ` · ${who}${quorum}${broken}`;
         this.title.classList.toggle("el-bad", names.length > 1 || snapshot.broken > 0);
     }
 }

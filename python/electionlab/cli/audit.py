@@ -1,0 +1,79 @@
+"""The command that explains a real cluster's leader changes."""
+
+from __future__ import annotations
+
+import sys
+from pathlib import Path
+from typing import Annotated, Any
+
+import typer
+
+from electionlab.cli import output
+from electionlab.cli.arguments import duration_ms
+from electionlab.cli.options import AsJson, CsvFile, PlotFile
+
+
+def _file(text: str) -> Any:
+    return typer.Option(metavar="FILE", help=text)
+
+
+def _time(text: str) -> Any:
+    return typer.Option(metavar="TIME", help=f"{text}, if the logs do not state it.")
+
+
+def audit(
+    logs: Annotated[
+        list[Path] | None,
+        typer.Argument(metavar="LOG...", help="Log files or folders; - is the standard input."),
+    ] = None,
+    example: Annotated[bool, typer.Option("--example", help="Use bundled etcd logs.")] = False,
+    election_timeout: Annotated[
+        str | None, _time("Election timeout (ZooKeeper: tickTime x syncLimit)")
+    ] = None,
+    heartbeat: Annotated[str | None, _time("Heartbeat interval (ZooKeeper: tickTime)")] = None,
+    members: Annotated[int | None, typer.Option(help="Number of voting members.")] = None,
+    as_json: AsJson = False,
+    html: Annotated[Path | None, _file("Save a one-page report.")] = None,
+    plot: PlotFile = None,
+    csv: CsvFile = None,
+    save: Annotated[Path | None, _file("Save the members' roles as a trace.")] = None,
+    debugger: Annotated[Path | None, _file("Save a page that plays the trace.")] = None,
+) -> None:
+    """Explain why a real cluster changed its leader, from its logs.
+
+    Reads the logs of etcd, Consul, Nomad, Vault or ZooKeeper, also gzipped, rotated, or as printed
+    by journalctl, docker and kubectl. Pass the logs of all members if you can, and above all that
+    of the old leader. The cause is one of killed, stopped, paused, disk, transferred, isolated,
+    oneway, quorum, disrupted, timeout and unknown.
+
+    \b
+    Examples:
+      electionlab audit --example
+      electionlab audit --example --html incident.html
+    """  # noqa: D301
+    from electionlab.real.audit import auditing
+
+    if not logs and not example and sys.stdin.isatty():
+        raise ValueError("LOG: must name at least one log file; or try --example")
+    output.check_targets(plot=plot, html=html, csv=csv, save=save, debugger=debugger)
+    wait = duration_ms("--election-timeout", election_timeout) if election_timeout else None
+    result = auditing.audit(
+        logs or (() if example else "-"),
+        example=example,
+        election_timeout_ms=wait,
+        heartbeat_ms=duration_ms("--heartbeat", heartbeat) if heartbeat else None,
+        members=members,
+    )
+    if plot:
+        output.save_picture(result.plot, plot)
+    if html:
+        output.write_file("html", html, result.to_html)
+    if save:
+        output.write_file("save", save, result.trace.save)
+    if debugger:
+        output.write_file("debugger", debugger, result.to_debugger)
+    output.write_table(csv, result.to_frame)
+    if as_json:
+        output.print_json(result.summary())
+    else:
+        output.print_lines(str(result))

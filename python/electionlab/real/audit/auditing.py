@@ -1,0 +1,207 @@
+"""Runs an audit from the files to the result."""
+
+from __future__ import annotations
+
+import datetime
+import itertools
+import math
+import os
+import re
+from collections.abc import Iterable, Iterator
+from pathlib import Path
+
+from electionlab.cluster.checks import above_zero, milliseconds, path_of, whole_number
+from electionlab.cluster.outside import log_blocks, shown
+from electionlab.real.audit.causes import judge
+from electionlab.real.audit.clocks import Clock, align
+from electionlab.real.audit.incident import Incident, Verdict
+from electionlab.real.audit.members import MOST_MEMBERS, record_of
+from electionlab.real.audit.result import Audit, Change, Evidence, Member, iso
+from electionlab.real.audit.settings import Settings, settings_at, settings_of, yardstick
+from electionlab.real.audit.terms import Term, complete, terms_of
+from electionlab.real.audit.timeline import Record, seconds, time_of
+from electionlab.real.audit.traces import Views
+from electionlab.real.logs.events import Event
+from electionlab.real.logs.formats import ETCD, HASHICORP, ZOOKEEPER
+from electionlab.real.logs.scan import scan
+
+#: The logs of three real etcd servers whose leaders were broken on purpose.
+EXAMPLE = Path(__file__).with_name("example")
+
+Paths = str | os.PathLike[str] | Iterable[str | os.PathLike[str]]
+
+
+def audit(
+    paths: Paths = (),
+    *,
+    example: bool = False,
+    election_timeout_ms: float | None = None,
+    heartbeat_ms: float | None = None,
+    members: int | None = None,
+) -> Audit:
+    """Finds every leader change in the logs of a cluster, and explains why it happened.
+
+    Args:
+        paths: The logs of some or all members of an etcd, Consul, Nomad, Vault or ZooKeeper
+            cluster, in any order. They may be gzipped or rotated. A folder stands for the files
+            in it, and "-" for the standard input.
+        example: Audit the logs of a real etcd cluster that come with the package.
+        election_timeout_ms: The election timeout (ZooKeeper: tickTime times syncLimit). By default
+            it is read from the logs.
+        heartbeat_ms: The heartbeat interval (ZooKeeper: tickTime). By default it is read from the
+            logs.
+        members: The number of voting members. By default it is read from the logs.
+
+    Raises:
+        ValueError: The files are empty, of an unknown format, or from more than one cluster.
+        OSError: A file cannot be read.
+
+    Example:
+        >>> import electionlab as el
+        >>> [change.cause for change in el.audit(example=True).changes]
+        ['paused', 'disk', 'quorum']
+    """
+    timeout, beat = (
+        None if value is None else above_zero(name, milliseconds(name, value)) / 1e3
+        for name, value in (
+            ("election_timeout_ms", election_timeout_ms),
+            ("heartbeat_ms", heartbeat_ms),
+        )
+    )
+    size = None if members is None else whole_number("members", members, 1, MOST_MEMBERS)
+    files = _files(paths, example)
+    record = record_of([scan(name, log_blocks(path)) for name, path in files.items()])
+    record.size = size or record.size
+    complete(record)
+    clocks, error = align(record)
+    settings = settings_of(record, timeout, beat)
+    terms = terms_of(record)
+    cases = [(case, judge(case)) for case in _incidents(record, terms, settings, error)]
+    usual = yardstick(record.form, settings, record.size)
+    return Audit(
+        system=record.form.name,
+        members=tuple(_member(record, m, clocks.get(m, Clock())) for m in record.members),
+        changes=tuple(itertools.starmap(_change, cases)),
+        election_timeout_ms=round(settings.timeout * 1e3, 3),
+        heartbeat_ms=round(settings.heartbeat * 1e3, 3),
+        settings_source=settings.source,
+        crash_failover_ms=(round(usual[0] * 1e3), round(usual[1] * 1e3)) if usual else None,
+        notes=(*record.notes, *_about_logs(record), *_about_terms(record, terms)),
+        _views=Views(record, cases),
+    )
+
+
+def _files(paths: Paths, example: bool) -> dict[str, Path]:
+    several = isinstance(paths, Iterable) and not isinstance(paths, (str, bytes))
+    given = [path_of("paths", path) for path in (paths if several else [paths])]  # type: ignore[union-attr]
+    if example:
+        if given:
+            raise ValueError(f"paths={str(given[0])!r}: must be left out for the example")
+        return {path.name: path for path in sorted(EXAMPLE.iterdir())}
+    files = [
+        file
+        for path in given
+        for file in (filter(Path.is_file, path.rglob("*")) if path.is_dir() else [path])
+    ]
+    if not files:
+        raise ValueError(f"paths={list(map(str, given))}: must name at least one log file")
+    return {"stdin" if str(file) == "-" else str(file): file for file in sorted(files)}
+
+
+def _incidents(
+    record: Record, terms: list[Term], usual: Settings, clock_error: float
+) -> Iterator[Incident]:
+    since = -math.inf
+    for place, (old, new) in enumerate(itertools.pairwise(terms)):
+        since = old.began.at if old.began else since
+        if new.began:
+            later = (term.began.at for term in terms[place + 2 : place + 9] if term.began)
+            settings = settings_at(record, usual, old.leader, since)
+            span = (since, next(later, math.inf))
+            yield Incident(record, old, new.began, span, settings, clock_error)
+
+
+def _utc(at: float) -> datetime.datetime:
+    return datetime.datetime.fromtimestamp(at, datetime.timezone.utc)
+
+
+def _change(case: Incident, verdict: Verdict) -> Change:
+    record, took = case.record, case.elected - case.failed_at(verdict)
+    split = case.split_votes()
+    sentence = verdict.text
+    if split:
+        terms = sorted({event.term for event in split})
+        where = f"term {terms[0]}" if len(terms) == 1 else f"{len(terms)} terms"
+        sentence += f"; split votes in {where} prolonged the election"
+    warning = ""
+    usual = yardstick(record.form, case.settings, record.size)
+    if usual and took > 1.15 * usual[1] + case.slack and verdict.cause != "quorum":
+        assumed = case.settings.source == "assumed"
+        warning = (
+            f"With {'the assumed' if assumed else 'your'} settings an election after a crash takes "
+            f"{seconds(usual[0])} to {seconds(usual[1])}; this one took {seconds(took)}, so look "
+            "for a second cause."
+        )
+    lines = {(e.file, e.line): e for e in (*verdict.evidence, *split[:2], case.won) if e}
+    return Change(
+        at=_utc(case.elected),
+        from_=record.name(case.old) or None,
+        to=record.name(case.new),
+        term=case.won.term,
+        without_leader_ms=round(took * 1e3),
+        estimated=verdict.began is None or case.won.coarse,
+        cause=verdict.cause,
+        sentence=re.sub("^(server|the) ", lambda word: word[0].capitalize(), sentence) + ".",
+        evidence=tuple(_evidence(record, e) for e in sorted(lines.values(), key=time_of)),
+        yardstick=warning,
+    )
+
+
+def _evidence(record: Record, event: Event) -> Evidence:
+    return Evidence(
+        _utc(event.at), record.name(event.member), shown(event.file), event.line,
+        shown(event.text, 8000), record.gist(event),
+    )  # fmt: skip
+
+
+def _member(record: Record, member: str, clock: Clock) -> Member:
+    files = tuple(map(shown, dict.fromkeys(event.file for event in record.log(member).events)))
+    low, high = (round(x * 1e3) if math.isfinite(x) else None for x in (clock.low, clock.high))
+    offset = None if low is None and high is None else round(clock.ahead * 1e3)
+    return Member(record.name(member), shown(member), files, offset, (low, high))
+
+
+def _about_logs(record: Record) -> Iterator[str]:
+    missing = [member for member in record.members if member not in record.logs]
+    if not record.logs:
+        yield "No line is about an election. The servers must log at level INFO or finer."
+    elif len(record.logs) < record.size:
+        who = record.called(*missing) if missing else "at least one member"
+        yield f"The log is missing for {who}, so some causes may be unknown."
+    if record.unsigned.first("won late fsync silence"):
+        yield "Some lines do not say who wrote them. One file per member gives better results."
+    roles = record.all("follower candidate")
+    if any(event.coarse for event in roles):
+        hint = " etcd logs milliseconds with --logger=zap." if record.form is ETCD else ""
+        yield f"The logs give times in whole seconds, so durations are rough.{hint}"
+    if roles and not any(event.zoned for event in roles):
+        yield "The logs name no time zone, so their times are taken as UTC."
+
+
+def _about_terms(record: Record, terms: list[Term]) -> Iterator[str]:
+    if unseen := [term for term in terms[1:] if not term.began]:
+        which = ", ".join(f"{record.called(t.leader)} in term {t.number}" for t in unseen[:10])
+        more = f" and {len(unseen) - 10} more" * (len(unseen) > 10)
+        yield f"Some elections are not listed, because the winner's log lacks them: {which}{more}."
+    since = max((term.began.at for term in terms if term.began), default=-math.inf)
+    settled = {ETCD: "follows", HASHICORP: "follower leader", ZOOKEEPER: "follows won"}[record.form]
+    waiting = {}
+    for member, log in record.logs.items():
+        last = log.last(settled, since)
+        if candidate := log.first("candidate", last.at if last else since):
+            waiting[member] = candidate.at
+    if waiting:
+        yield (
+            f"When the logs end, {record.called(*waiting)} still had no leader, since "
+            f"{iso(_utc(min(waiting.values())))}."
+        )

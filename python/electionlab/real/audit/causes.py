@@ -1,0 +1,292 @@
+"""Decides what took a leader away.
+
+Each rule names a cause only if the logs rule out the others. The old leader's own log decides most
+cases, because a dead, a frozen and an unreachable leader look alike to its followers. `network` has
+the rules for a leader that was running.
+"""
+
+from __future__ import annotations
+
+import re
+
+from electionlab.real.audit import network
+from electionlab.real.audit.incident import ALIVE, CLOSED, Incident, Verdict
+from electionlab.real.audit.settings import settings_at, timer_lengths
+from electionlab.real.audit.timeline import seconds
+from electionlab.real.logs.events import Event
+from electionlab.real.logs.formats import ETCD, HASHICORP, ZOOKEEPER
+
+#: What each cause means.
+CAUSES = {
+    "killed": "The leader's process died.",
+    "stopped": "The leader was told to stop.",
+    "paused": "The leader was paused or starved of CPU.",
+    "disk": "The leader's disk stalled or failed.",
+    "transferred": "The leadership was transferred on request.",
+    "isolated": "The leader was cut off from the majority.",
+    "oneway": "The leader's links worked in only one direction.",
+    "quorum": "The leader was well, but too many of the others were not.",
+    "disrupted": "The leader was well, and a member with a higher term deposed it.",
+    "timeout": "Heartbeats arrived, but the timeout is too short for them.",
+    "unknown": "The logs cannot tell.",
+}
+
+
+def judge(case: Incident) -> Verdict:
+    """The verdict of the first rule that applies."""
+    rules = (
+        _handed_over, _own_words, _process_ended, _log_missing, _reported_stall, _overslept,
+        network.quorum_lost, _timeout_too_short, network.slow, _deposed, network.cut,
+    )  # fmt: skip
+    return next((verdict for rule in rules if (verdict := rule(case))), None) or _undecided(case)
+
+
+def _transfer(case: Incident) -> Event | None:
+    if case.form is ETCD:
+        events = case.record.all("transfer handover", case.since, case.elected + case.slack)
+        recent = min(case.left, case.elected) - case.timeout - case.slack
+        return next((e for e in events if case.term in (0, e.term) and e.at > recent), None)
+    if case.form is HASHICORP:  # only a transfer makes a candidate without a timeout
+        for candidate in case.record.all("candidate", case.since, case.elected):
+            log, at = case.record.log(candidate.member), candidate.at
+            timer = log.last("timeout retry candidate follower won", before=at)
+            timed_out = timer and timer.kind != "follower"
+            timed_out = timed_out or case.record.unsigned.last("timeout retry", at - 1, at + 0.01)
+            polls = (after := log.first("pre_vote won retry", at)) and after.kind == "pre_vote"
+            if not (timed_out or polls or case.exited("no_quorum")) and (
+                case.term in (0, candidate.term - 1) and at < case.noticed + case.slack
+            ):
+                return candidate
+    return None
+
+
+def _handed_over(case: Incident) -> Verdict | None:
+    if not (transfer := _transfer(case)):
+        return None
+    at = transfer.at
+    stop = case.exited("stop") or case.record.unsigned.last("stop", at - 8, at + case.slack)
+    if stop:
+        text = f"{case.name} was told to stop, and handed over its leadership first"
+        return Verdict("stopped", text, [stop, transfer], at)
+    gone = next((e for e in case.errors(at, at + 2) if CLOSED.search(e.detail)), None)
+    if gone and not case.witnessed:
+        text = f"{case.name} handed over its leadership and then closed its connections"
+        return Verdict("stopped", text, [transfer, gone], at)
+    text = f"{case.name} handed over its leadership on request"
+    if case.form is HASHICORP:
+        text += f" ({case.record.called(transfer.member)} ran for election without timing out)"
+    return Verdict("transferred", text, [transfer, case.exit], at)
+
+
+def _own_words(case: Incident) -> Verdict | None:
+    words = {
+        "stop": ("stopped", "was told to stop"),
+        "died": ("killed", "crashed or was killed"),
+        "disk_error": ("disk", "could not write to its disk"),
+        "removed": ("transferred", "gave up its leadership because the membership was changed"),
+    }
+    if case.exit and case.exit.kind in words and case.left < case.noticed + case.slack + 0.5:
+        cause, text = words[case.exit.kind]
+        closed = case.closed()
+        began = closed[0].at if closed and case.form is not HASHICORP else case.left
+        began = max(began, case.noticed - 3 * case.timeout)
+        return Verdict(cause, f"{case.name} {text}", [case.exit, case.first_doubt], began)
+    return None
+
+
+def _process_ended(case: Incident) -> Verdict | None:
+    restart, closed = case.exited("start"), case.closed()
+    refusal = case.refusal(
+        case.old, case.noticed - case.timeout, min(case.until, case.elected + 35)
+    )
+    if (case.exit and not restart) or case.own.first(ALIVE, case.noticed + 0.5, case.left - 1.5):
+        return None
+    signs = [case.witnessed, bool(closed), restart is not None and restart.at < case.until]
+    if sum(signs) < 2 and not (closed and refusal):
+        return None
+    began = closed[0].at if closed and case.form is not HASHICORP else None
+    evidence = [*closed[:1], case.first_doubt, restart or refusal]
+    before = max(case.since, case.noticed - 3 * case.timeout)
+    if case.form is ZOOKEEPER and closed:
+        text = (
+            f"The process of {case.name} ended, but it is not known whether it was killed or told "
+            "to stop, because ZooKeeper logs neither; its exit status would settle it"
+        )
+        return Verdict("unknown", text, evidence, began)
+    if case.form is HASHICORP:
+        if not case.witnessed or case.record.unsigned.first("stop aborts", before, case.noticed):
+            text = (
+                f"The process of {case.name} ended, but it is not known whether it was killed or "
+                "told to stop; its own log of that time would settle it"
+            )
+            return Verdict("unknown", text, evidence)
+        aborts = case.own.all("aborts", before, case.left)
+        if aborts and not case.own.first("link silence", before, case.left):
+            text = f"{case.name} ended its replication in good order and shut down"
+            return Verdict("stopped", text, [aborts[0], *evidence], aborts[0].at)
+    seen = "its connections closed" if closed else "it fell silent"
+    seen += ", and it later started again" if restart else ""
+    text = f"The process of {case.name} died without shutting down ({seen})"
+    return Verdict("killed", text, evidence, began)
+
+
+def _log_missing(case: Incident) -> Verdict | None:
+    if (
+        case.exit
+        and not case.exited("start")
+        and (case.witnessed or case.exited("no_quorum higher resigns"))
+    ):
+        return None
+    closed = case.closed()
+    if closed:
+        what = (
+            f"The connections to {case.name} closed, but it is not known whether its process ended"
+        )
+    elif case.doubts:
+        who = case.record.called(*case.doubts)
+        what = f"It is not known why {who} stopped hearing from {case.name}"
+    else:
+        what = f"It is not known why {case.name} stopped leading"
+    part = " from just before until after the change" if case.own.events else ""
+    text = f"{what}; the log of {case.name}{part} would settle it"
+    began = closed[0].at if closed and case.form is not HASHICORP else None
+    return Verdict("unknown", text, [*closed[:1], case.first_doubt], began)
+
+
+def _reported_stall(case: Incident) -> Verdict | None:
+    """A stalled leader reports it when it wakes, but etcd blames the disk for every stall.
+
+    An etcd server that waits for its disk still logs the vote requests that arrive. A paused one
+    logs nothing, and reports a slow sync if the pause happened to interrupt one. The other systems
+    send their heartbeats without waiting for the disk.
+    """
+    sync = case.stall(case.old, "fsync", case.noticed) if case.form is ETCD else None
+    stall = sync or case.stall(case.old, "late pause", case.noticed)
+    if not stall or case.left < stall.at - stall.span - case.slack:
+        return None
+    began = stall.at - stall.span - 2 * case.settings.heartbeat * (stall.kind == "late")
+    woke = stall.at - 0.1 * case.timeout
+    alive = next(
+        (e for e in case.own.all("asked higher", began + case.timeout / 2, woke)
+         if not e.coarse or e.at < stall.at - 0.5), None,
+    )  # fmt: skip
+    unheard = case.record.all("asks", began + case.timeout / 2, woke - case.slack, case.old)
+    length = f"{seconds(stall.at - began)} (the election timeout is {seconds(case.timeout)})"
+    if alive or (sync and not unheard):
+        what = "A disk sync" if sync else "The loop that writes to disk"
+        text = f"{what} blocked the heartbeats of {case.name} for {length}"
+        text += ", while the process kept running" if alive else ""
+        return Verdict("disk", text, [case.first_doubt, alive, stall], began)
+    text = f"{case.name} was paused or starved of CPU for {length}"
+    if unheard:
+        text += "; it was not the disk, because it did not even log the vote requests it was sent"
+    return Verdict("paused", text, [case.first_doubt, stall, case.exit], began)
+
+
+def _overslept(case: Incident) -> Verdict | None:
+    """A running leader that has lost its majority steps down by a deadline, even if cut off."""
+    if not case.exit:
+        return None
+    doubts = sorted(doubt.at for doubt in case.doubts.values())
+    needed = (case.record.size + 1) // 2
+    lost = doubts[needed - 1] if len(doubts) >= needed else case.elected
+    beat = case.settings.heartbeat
+    grace = {ETCD: case.timeout + 3 * beat, HASHICORP: 0.0, ZOOKEEPER: 1.5 * beat}[case.form]
+    woke = case.own.first(ALIVE, case.noticed - case.timeout / 2) or case.exit
+    late = woke.at > lost + grace + case.slack
+    if case.form is HASHICORP and case.exited("no_quorum"):
+        # It logs how long each follower has been silent, unless that is over three leases.
+        logs = (case.own, case.record.unsigned)
+        spans = [e.span for log in logs for e in log.all("silence", case.left - 0.2, case.left)]
+        late = not spans or (
+            min(spans) > 1.3 * case.settings.lease if case.settings.lease else late
+        )
+    elif case.form is ZOOKEEPER and not late and woke.at > lost + beat / 2 + case.slack:
+        # Its own reads would have timed out when those of its followers did.
+        late = all("timed out" in doubt.detail for doubt in case.doubts.values())
+        late = late and bool(case.doubts) and woke.kind != "resigns" and "timed" not in woke.detail
+    elif case.form is ETCD and case.settings.source == "assumed":
+        late = late and not case.exited("no_quorum")
+    if not late:
+        return None
+    text = (
+        f"{case.name} was paused or starved of CPU, because it logged nothing and missed the "
+        "deadline by which a running leader steps down"
+    )
+    if case.left > case.elected:
+        text += f"; it woke {seconds(case.left - case.elected)} after the election"
+    return Verdict("paused", text, [case.first_doubt, case.exit])
+
+
+def _timeout_too_short(case: Incident) -> Verdict | None:
+    """Looks for a follower whose timeout leaves no room for the leader's heartbeat interval."""
+    if case.exited("no_quorum resigns"):
+        return None
+    record, beat = case.record, case.settings.heartbeat
+    for timeout in record.all("timeout", case.left - 2 * case.timeout, case.left + case.slack)[
+        ::-1
+    ]:
+        member, log = timeout.member, record.log(timeout.member)
+        wait = settings_at(record, case.settings, member, timeout.at).timeout
+        if case.form is HASHICORP and (start := log.last("start", before=timeout.at)):
+            first = log.first("timeout", start.at) or timeout
+            wait = min(
+                wait, first.at - start.at, *timer_lengths(record, member, start.at, case.elected)
+            )
+        if wait <= 2 * beat and not timeout.coarse * (case.form is HASHICORP):
+            text = (
+                f"{record.called(member)} times out after only {seconds(wait)}, which is too short "
+                f"for heartbeats that {case.name} sends every {seconds(beat)}"
+            )
+            evidence = [log.last("election", before=timeout.at), timeout, case.exit]
+            return Verdict("timeout", text, evidence, min(case.left, case.elected))
+    return None
+
+
+def _deposed(case: Incident) -> Verdict | None:
+    """The leader learned of a higher term while a majority still followed it."""
+    if not (exit := case.exited("higher follower")) or exit.at > case.elected + case.slack:
+        return None
+    record = case.record
+    doubters = [member for member, doubt in case.doubts.items() if doubt.at < exit.at]
+    if case.form is ETCD and not re.fullmatch(r"Msg\w+Resp", exit.detail):
+        return None
+    higher = case.own.first("higher", exit.at - 0.1, exit.at + 0.1)
+    member = higher.peer if higher else doubters[0] if doubters else ""
+    log = record.log(member)
+    if not member or (2 * len(doubters) > record.size and not exit.coarse):
+        return None
+    before = max(case.since, exit.at - 4 * case.timeout)
+    rounds = log.all("candidate", case.since - 2 * case.timeout, exit.at + case.slack)
+    away = log.last("start", before, exit.at) or next(
+        iter(case.own.all("silence link probe reached", before, exit.at + 0.1, member)), None
+    )
+    if not away and case.form is HASHICORP and member in doubters:
+        return None  # a running leader would have missed that follower
+    how = "restarted" if away and away.kind == "start" else f"lost touch with {case.name}"
+    text = f"{record.called(member)} {how} and raised its term, which deposed the healthy leader"
+    text += "" if case.settings.pre_vote else " (PreVote prevents this)"
+    return Verdict("disrupted", text, [away, *rounds[-1:], higher or exit], exit.at)
+
+
+def _undecided(case: Incident) -> Verdict:
+    missing = [member for member in case.others if member not in case.record.logs]
+    if case.exited("no_quorum resigns"):
+        what = (
+            f"{case.name} stepped down because no majority answered it, but it is not known "
+            "whether the network or its followers stalled"
+        )
+        need = "the followers' CPU, disk and network metrics"
+        need = f"the logs of {case.record.called(*missing)}" if missing else need
+    elif case.own.first("asked", case.noticed - case.slack, case.noticed + 0.1 + case.slack):
+        what = (
+            f"{case.name} was running and receiving, but it is not known whether its disk or the "
+            "network held up its heartbeats"
+        )
+        need = "its disk and network metrics"
+    else:
+        what = (
+            f"{case.name} was briefly silent, but it is not known whether it was paused or cut off"
+        )
+        need = "its CPU and network metrics"
+    return Verdict("unknown", f"{what}; {need} would settle it", [case.first_doubt, case.exit])

@@ -1,0 +1,196 @@
+"""Estimates how far the members' clocks are apart, from causality.
+
+If one event caused another, it happened first. Each such pair therefore bounds the difference
+between two clocks from one side. Shortest paths through these bounds give every member an interval.
+"""
+
+from __future__ import annotations
+
+import bisect
+import collections
+import dataclasses
+import itertools
+import math
+import statistics
+from collections.abc import Iterator
+
+from electionlab.real.audit.terms import ballot
+from electionlab.real.audit.timeline import Record, Timeline, seconds
+from electionlab.real.logs.events import Event
+from electionlab.real.logs.formats import ETCD, HASHICORP
+from electionlab.real.logs.lines import ZONE_STEP
+
+#: How long a running member may take to log its reaction to a message, in seconds.
+_PROMPT = 0.05
+
+
+@dataclasses.dataclass(frozen=True)
+class Clock:
+    """How far a clock is ahead of the reference, in seconds: the estimate and its bounds."""
+
+    ahead: float = 0.0
+    low: float = -math.inf
+    high: float = math.inf
+
+
+class _Bounds:
+    """``most[a, b]`` is the most that the clock of b can be ahead of the clock of a."""
+
+    def __init__(self, members: list[str]) -> None:
+        self.most = {(a, b): 0.0 if a == b else math.inf for a in members for b in members}
+
+    def add(self, a: str, b: str, limit: float) -> float:
+        """Adds a bound as far as the others allow, and returns by how much it contradicts them."""
+        most = self.most
+        allowed = max(limit, -most[b, a])
+        if allowed < most[a, b]:
+            for x, y in most:
+                most[x, y] = min(most[x, y], most[x, a] + allowed + most[b, y])
+        return allowed - limit
+
+
+def align(record: Record) -> tuple[dict[str, Clock], float]:
+    """Moves all events onto the median member's clock.
+
+    Returns each member's clock, and by how many seconds the result still contradicts causality.
+    """
+    members = list(record.logs)
+    if not members:
+        return {}, 0.0
+    bounds, error = _bounds(record)
+    known = dict(bounds.most)
+    ahead: dict[str, float] = {}
+    first = min(members, key=lambda a: sum(min(known[a, b] + known[b, a], 1e3) for b in members))
+    for member in sorted(members, key=lambda b: known[first, b] + known[b, first]):
+        ahead[member] = _estimate(-bounds.most[member, first], bounds.most[first, member])
+        bounds.add(first, member, ahead[member])
+        bounds.add(member, first, -ahead[member])
+    zoned = [m for m in members if record.logs[m].events[0].zoned] or members
+    middle = statistics.median_low(ahead[member] for member in zoned)
+    base = next(member for member in (first, *zoned) if ahead[member] == middle)
+    clocks = {m: Clock(ahead[m] - middle, -known[m, base], known[base, m]) for m in members}
+    for member, log in record.logs.items():
+        for event in log.events:
+            event.at -= clocks[member].ahead
+    if any(abs(clock.ahead) > 0.2 for clock in clocks.values()):
+        record.unsigned = Timeline()  # their times cannot be corrected
+    if error > 0.1:
+        record.notes.append(
+            f"A clock drifted or was set by at least {seconds(error)} during these logs, so times "
+            "may be off by that much. Audit a shorter period for better results."
+        )
+    return clocks, error
+
+
+def _bounds(record: Record) -> tuple[_Bounds, float]:
+    bounds = _Bounds(list(record.logs))
+    limits: dict[tuple[str, str], float] = collections.defaultdict(lambda: math.inf)
+    for cause, effect in _ordered(record):
+        if cause.member != effect.member and (pair := (cause.member, effect.member)) in bounds.most:
+            rounding = 1.0 if cause.coarse or effect.coarse else 0.001
+            limits[pair] = min(limits[pair], effect.at - cause.at + rounding)
+    loosest_first = sorted(limits.items(), key=lambda item: -item[1])
+    error = max((bounds.add(*pair, limit) for pair, limit in loosest_first), default=0.0)
+    if record.form is HASHICORP:
+        pairs = itertools.combinations(record.logs, 2)
+        matches = [(*_commonest_gap(record, bounds, a, b), a, b) for a, b in pairs]
+        for count, gap, a, b in sorted(matches, reverse=True):
+            if count and -bounds.most[b, a] - _PROMPT < gap < bounds.most[a, b] + _PROMPT:
+                bounds.add(a, b, gap + _PROMPT)
+                bounds.add(b, a, _PROMPT - gap)
+    return bounds, error
+
+
+def _estimate(low: float, high: float) -> float:
+    """The simplest offset within the bounds: none, a time zone, or the smallest that fits."""
+    nearest = min(max(0.0, low), high)
+    if low <= (zone := round(nearest / ZONE_STEP) * ZONE_STEP) <= high:
+        return float(zone)
+    return (low + high) / 2 if high - low < 2.5 else nearest
+
+
+def _ordered(record: Record) -> Iterator[tuple[Event, Event]]:
+    """Pairs of events of which the first cannot have happened after the second."""
+    wins = {event.term: event for event in record.all("won") if event.term}
+    yield from itertools.pairwise(wins[term] for term in sorted(wins))
+    if record.form is ETCD:
+        yield from _etcd_votes(record)
+    elif record.form is HASHICORP:
+        for timeout in record.all("timeout"):
+            if timeout.peer and timeout.term in wins:
+                yield wins[timeout.term], timeout
+        return
+    else:
+        yield from _zookeeper_votes(record)
+    for follows in record.all("follows"):
+        if (won := wins.get(follows.term)) and won.member == follows.peer:
+            chosen = record.log(won.member).last("chosen", before=won.at)
+            if chosen or record.form is ETCD:
+                yield chosen or won, follows
+
+
+def _etcd_votes(record: Record) -> Iterator[tuple[Event, Event]]:
+    candidacies = {(e.member, e.term): e for e in record.all("candidate") if not e.detail}
+    votes = {(e.member, e.peer, e.term): e for e in record.all("voted")}
+    for event in record.all("voted higher"):
+        if event.detail in ("", "MsgVote") and (cause := candidacies.get((event.peer, event.term))):
+            yield cause, event
+    for event in record.all("answer"):
+        if event.detail == "MsgVote" and (
+            vote := votes.get((event.peer, event.member, event.term))
+        ):
+            yield vote, event
+
+
+def _zookeeper_votes(record: Record) -> Iterator[tuple[Event, Event]]:
+    """A member sends a ballot only after it has entered the election, and also to itself."""
+    ballots = [(event, ballot(event)) for event in record.all("asked")]
+    entered: dict[object, Event | None] = {}
+    for event, vote in ballots:
+        if event.peer == event.member:
+            began = record.log(event.member).last("asks", before=event.at)
+            entered.setdefault((event.peer, vote), began)
+    for event, vote in ballots:
+        if any(vote) and (began := entered.get((event.peer, vote))):
+            yield began, event
+
+
+def _reactions(a: Timeline, b: Timeline) -> Iterator[tuple[Event, list[Event]]]:
+    """Lines of b that promptly follow a line of a, each with the lines that it may follow."""
+    me, other = b.events[0].member, a.events[0].member
+    campaigns = [e for e in a.all("timeout") if e.peer]
+    for asked in b.all("asked", peer=other)[:100]:
+        if asked.detail != me:  # a leader may have been paused
+            yield asked, [e for e in campaigns if e.peer == asked.detail]
+    wins = {event.term: event for event in a.all("won")}
+    for follower in b.all("follower"):
+        before = b.last("candidate leader start", before=follower.at)
+        if before and before.kind == "candidate" and before.term in wins:
+            prompt = a.all("reached", wins[before.term].at, wins[before.term].at + _PROMPT, me)
+            yield follower, prompt
+        elif before and before.kind == "leader" and (own := b.last("won", before=before.at)):
+            won = wins.get(own.term + 1)
+            if won and not a.last("timeout retry", won.at - 1, won.at):  # a transfer
+                yield follower, a.all("candidate", won.at - 1, won.at)
+    for behind in b.all("behind")[:100]:
+        yield behind, a.all("backs_up", peer=me)
+
+
+def _commonest_gap(record: Record, bounds: _Bounds, a: str, b: str) -> tuple[int, float]:
+    """The offset of b from a that explains the most reactions, and how many it explains.
+
+    hashicorp/raft does not log granted votes, and its other lines do not say which request they
+    answer, so they have to be matched by their rhythm.
+    """
+    gaps, reactions = [], set()
+    for sign, x, y in ((1, a, b), (-1, b, a)):
+        for effect, causes in _reactions(record.logs[x], record.logs[y]):
+            for cause in causes[:200]:
+                gap = sign * (effect.at - cause.at)
+                if -bounds.most[b, a] <= gap <= bounds.most[a, b] and not effect.coarse:
+                    gaps.append(gap)
+                    reactions.add(effect)
+    gaps.sort()
+    groups = (gaps[i : bisect.bisect(gaps, gap + _PROMPT)] for i, gap in enumerate(gaps))
+    best = max(groups, key=lambda g: (len(g) + (abs(g[0]) < _PROMPT), -abs(g[0])), default=[])
+    return (len(best), statistics.median(best)) if 4 * len(best) > len(reactions) else (0, 0.0)

@@ -1,0 +1,196 @@
+"""The facts about one change of leader, from which `causes` draws its conclusion."""
+
+from __future__ import annotations
+
+import dataclasses
+import math
+import re
+from collections.abc import Sequence
+
+from electionlab.real.audit.settings import Settings
+from electionlab.real.audit.terms import Term
+from electionlab.real.audit.timeline import Record, time_of
+from electionlab.real.logs.events import Event
+from electionlab.real.logs.formats import ETCD, HASHICORP, ZOOKEEPER
+from electionlab.real.logs.lines import first_time
+
+#: Lines that show that a member's process is running.
+ALIVE = (
+    "timeout retry candidate won follower follows asked answer heard higher no_quorum resigns "
+    "silence link probe reached learner"
+)
+_EXITS = "no_quorum resigns higher follower candidate start stop died disk_error removed"
+#: Errors that say that the other end closed the connection, as opposed to falling silent.
+CLOSED = re.compile(r"EOF|reset|refused|[bB]roken pipe")
+
+
+@dataclasses.dataclass(frozen=True)
+class Verdict:
+    """A cause, its sentence, its evidence, and the time of the failure if a line shows it."""
+
+    cause: str
+    text: str
+    evidence: Sequence[Event | None]
+    began: float | None = None
+
+
+class Incident:
+    """The end of one leader's term and the election of the next leader.
+
+    Attributes:
+        old, new: The ids of the two leaders.
+        since, elected: When they were elected. ``until`` is when the one after them was.
+        own: The old leader's log.
+        exit: The first line in which the old leader no longer leads, if its log has one.
+        doubts: For each follower that gave up on the old leader, the line in which it did.
+        noticed: When the first of the followers that mattered gave up.
+        witnessed: Whether the old leader's log reaches back to before the trouble.
+        slack: By how much times in different logs may be off.
+    """
+
+    def __init__(
+        self, record: Record, old: Term, won: Event, span: tuple[float, float], settings: Settings,
+        clock_error: float,
+    ) -> None:  # fmt: skip
+        self.record, self.form, self.settings, self.won = record, record.form, settings, won
+        self.old, self.term = old.leader, old.number
+        self.new = won.member if won.kind == "won" else won.peer
+        self.timeout, self.elected = settings.timeout, won.at
+        self.since, self.until = span
+        self.name, self.own = record.called(self.old), record.log(self.old)
+        self.others = [member for member in record.members if member != self.old]
+        self.slack = 0.02 + clock_error + 0.5 * won.coarse
+        self.exit = self._exit()
+        self.doubts = {m: doubt for m in self.others if (doubt := self._doubt(m))}
+        latest = max((doubt.at for doubt in self.doubts.values()), default=self.elected)
+        anchor = min(latest, self.left)
+        recent = [d for d in self.doubts.values() if d.at > anchor - 2 * self.timeout - self.slack]
+        self.first_doubt = min(recent, key=time_of, default=None)
+        self.noticed = self.first_doubt.at if self.first_doubt else anchor
+        self.witnessed = self._reaches_back()
+        if self.exit and not self._is_seamless(self.exit):
+            self.exit, self.witnessed = None, False
+
+    @property
+    def left(self) -> float:
+        """When the old leader's log shows that it no longer leads."""
+        return self.exit.at if self.exit else math.inf
+
+    def exited(self, kinds: str) -> Event | None:
+        """`exit`, if it is of one of these kinds."""
+        return self.exit if self.exit and self.exit.kind in kinds.split() else None
+
+    def _exit(self) -> Event | None:
+        found = self.own.first(_EXITS, self.since)
+        if found and found.kind == "follower" and self.form is ETCD:  # also its first line of all
+            return self.own.first("start", found.at, found.at + 0.2 + found.coarse) or found
+        return found
+
+    def _doubt(self, member: str) -> Event | None:
+        log = self.record.log(member)
+        if self.form is HASHICORP:
+            doubts = log.all("timeout", self.since, self.elected, self.old)
+            stale = min(self.left, self.elected) - 4 * self.timeout
+            last = log.last("follower candidate", before=self.elected)
+            calm = last and last.kind == "follower" and last.at < stale
+            return doubts[-1] if doubts and not calm else None
+        followed = log.all("follows", self.since, self.elected, self.old)
+        followed = [event for event in followed if event.term != self.won.term]
+        doubt = log.first(
+            "timeout start", followed[-1].at if followed else self.since, self.elected
+        )
+        return doubt if doubt and doubt.kind == "timeout" else None
+
+    def _reaches_back(self) -> bool:
+        if not self.own.events:
+            return False
+        first = self.own.events[0]
+        quiet = first_time(first.text) - self.record.beginnings[first.file]
+        return first.at - (quiet if quiet > 0 else 0) < self.noticed - self.timeout * (
+            self.exited("start") is not None and not self.own.first("won", before=self.left)
+        )
+
+    def _is_seamless(self, exit: Event) -> bool:
+        """Whether a leader of this term can write that line next. If not, lines are missing."""
+        if self.own.first("won leader", self.since + 30, exit.at) and self.since > -math.inf:
+            return False
+        if self.form is ETCD:
+            follower = self.own.first("follower", exit.at)
+            stated = re.search(r"\[term: (\d{1,18})\]", exit.text)
+            terms = {"start": exit.term, "higher": stated and int(stated[1])}
+            terms["no_quorum"] = follower.term if follower else self.term
+            right = not self.term or terms.get(exit.kind, self.term) == self.term
+            return right and exit.kind not in ("follower", "candidate")
+        if exit.kind == "follower":
+            tidies_up = self.own.first("aborts higher", exit.at - 1, exit.at + 1)
+            return self.form is HASHICORP and bool(tidies_up or exit.at < self.elected + self.slack)
+        return exit.kind != "candidate"
+
+    def errors(self, after: float, before: float) -> list[Event]:
+        """The others' failures to talk to the old leader."""
+        return self.record.all("link probe", after, before, self.old) if self.old else []
+
+    def closed(self) -> list[Event]:
+        """The lines in which others find their connections to the old leader closed."""
+        wait = 0.5 if self.form is ZOOKEEPER else 2.2 * self.timeout
+        found = self.errors(max(self.since, self.noticed - wait - self.slack), self.elected + 0.5)
+        found += self.doubts.values()
+        return sorted((event for event in found if CLOSED.search(event.detail)), key=time_of)
+
+    def refusal(self, member: str, after: float, before: float) -> Event | None:
+        """A line which shows that nothing listened on a member's port."""
+        errors = self.record.all("link probe", after, before, member) if member else []
+        return next((event for event in errors if "refused" in event.detail), None)
+
+    def stall(self, member: str, kinds: str, at: float) -> Event | None:
+        """A member's report of a stall that explains a timeout at the time ``at``."""
+        logs = [self.record.log(member), *[self.record.unsigned] * (member == self.old)]
+        patience = self.timeout - 3 * self.settings.heartbeat
+        for log in logs:
+            for event in log.all(kinds, at - self.slack - 0.2 * self.timeout, at + 3600):
+                began = event.at - event.span
+                if event.span >= max(patience, self.timeout / 3) and (
+                    self.since - self.timeout < began < at - patience / 2 + self.slack
+                ):
+                    return event
+        return None
+
+    def deliveries(self, sender: str, receiver: str, before: float) -> list[tuple[Event, float]]:
+        """The vote requests that arrived in the incident, each with its least possible delay."""
+        after = max(self.since, min(self.noticed, self.left) - 2 * self.slack)
+        found = []
+        for asked in self.record.log(receiver).all("asked", after, before, sender):
+            sent = self.record.log(sender).last("candidate pre_vote", before=asked.at + self.slack)
+            found.append((asked, asked.at - sent.at if sent else 0.0))
+        return found
+
+    def prompt(self, sender: str, receiver: str, before: float) -> Event | None:
+        """The first vote request that arrived without delay."""
+        found = self.deliveries(sender, receiver, before)
+        limit = 0.1 * self.timeout + self.slack
+        return next((asked for asked, delay in found if delay < limit), None)
+
+    def failed_at(self, verdict: Verdict) -> float:
+        """When the old leader stopped working. If no line says, the timeouts suggest a time."""
+        began = verdict.began
+        if began is None:
+            # The first of several random timeouts tends to be a little above the minimum.
+            began = self.noticed - self.timeout * (1 if self.form is ZOOKEEPER else 1.25)
+            if self.exited("no_quorum") and self.form is HASHICORP and self.left <= self.noticed:
+                began = self.left - (self.settings.lease or self.timeout / 2)
+            elif self.exited("no_quorum resigns"):
+                began = min(began, self.left - self.timeout)
+        return min(max(began, self.since), self.elected)
+
+    def split_votes(self) -> list[Event]:
+        """The lines which show that candidates blocked each other in a term that nobody won."""
+        after = max(self.since, min(self.noticed, self.left) - self.slack)
+        found = self.record.all("split", after, self.elected)
+        if self.form is ETCD:
+            ran = self.record.all("candidate", after, self.elected)
+            rivals = {(event.member, event.term) for event in ran if not event.detail}
+            found = [
+                e for e in self.record.all("asked", after, self.elected)
+                if e.detail == "MsgVote" and {(e.member, e.term), (e.peer, e.term)} <= rivals
+            ]  # fmt: skip
+        return [event for event in found if self.term < event.term < self.won.term]

@@ -1,0 +1,203 @@
+"""Why a running leader lost its majority: the followers failed, or the links were slow or cut."""
+
+from __future__ import annotations
+
+import itertools
+
+from electionlab.real.audit.incident import ALIVE, CLOSED, Incident, Verdict
+from electionlab.real.audit.timeline import seconds, time_of
+from electionlab.real.logs.events import Event
+from electionlab.real.logs.formats import ETCD, HASHICORP, ZOOKEEPER
+
+
+def quorum_lost(case: Incident) -> Verdict | None:
+    """The leader stepped down, and too many of the others were down or stalled at that time."""
+    if not case.exited("no_quorum resigns"):
+        return None
+    record = case.record
+    down = {member: sign for member in case.others if (sign := _down(case, member))}
+    stalled = {m: sign for m in case.others if m not in down and (sign := _stalled(case, m))}
+    if record.size - len(down) - len(stalled) > record.size // 2:
+        return None
+    states = [
+        f"{record.called(*group)} {'were' if len(group) > 1 else 'was'} {state}"
+        for group, state in ((down, "down"), (stalled, "paused or stalled"))
+        if group
+    ]
+    text = f"{case.name} was well, but it had no quorum while {' and '.join(states)}"
+    closed = [e.at for e in case.own.all("link", case.left - 2.2 * case.timeout, case.left)]
+    began = closed[0] if closed and not stalled else None
+    return Verdict("quorum", text, [case.exit, *down.values(), *stalled.values()], began)
+
+
+def _down(case: Incident, member: str) -> Event | None:
+    log, at = case.record.log(member), case.left
+    last = log.last("start stop died follows", before=at)
+    if last and last.kind in ("stop", "died"):
+        return last
+    if last and last.kind == "start" and last.at > max(at - case.timeout, case.since):
+        return last
+    alive = log.first("timeout retry asked voted start", at - case.slack)
+    if alive:
+        doubt = case.doubts.get(member)
+        outlived = doubt and doubt.at > at - case.timeout
+        seen = alive.at < case.elected or case.refusal(member, case.since, at)
+        return alive if alive.kind == "start" and seen and not outlived else None
+    if case.new != case.old and case.refusal(case.old, case.noticed - case.timeout, case.elected):
+        return None  # the leader was running, so it is a firewall that refuses
+    return case.refusal(member, max(case.since, at - 2 * case.timeout - 5), case.elected)
+
+
+def _stalled(case: Incident, member: str) -> Event | None:
+    """A running follower times out soon after its leader has stepped down."""
+    if stall := case.stall(member, "fsync pause", case.left):
+        return stall
+    log, timeout = case.record.log(member), case.timeout
+    doubt = case.doubts.get(member)
+    if not log.events or (doubt and doubt.at < case.left):
+        return None
+    woke = log.first("timeout retry higher behind start", case.left - case.slack)
+    limit = {ETCD: 2.1, HASHICORP: 2.6, ZOOKEEPER: 1.2}[case.form] * timeout
+    if case.form is ZOOKEEPER and doubt and CLOSED.search(doubt.detail):
+        limit = 0.3 * timeout  # its read neither timed out nor noticed the closed connection
+    deadline = case.left + limit + case.slack
+    if case.form is not ETCD and log.first("asked", case.left, deadline):
+        return None
+    if min(woke.at if woke else case.elected, case.elected) > deadline:
+        if woke and woke.at < case.elected + 3 * timeout:
+            return woke
+        return case.won if case.form is HASHICORP and log.events[-1].at > case.left else None
+    return None
+
+
+def slow(case: Incident) -> Verdict | None:
+    """Messages kept arriving, but late. A cut that heals delivers late messages only once."""
+    if case.errors(case.noticed - case.timeout, case.elected) or case.won.coarse:
+        return None
+    late: list[tuple[Event, float]] = []
+    for sender, receiver in itertools.permutations(case.record.logs, 2):
+        found = case.deliveries(sender, receiver, case.elected + case.timeout)
+        found = [
+            pair for pair in found if 0.15 * case.timeout < pair[1] - case.slack < 2 * case.timeout
+        ]
+        if case.form is ETCD and found and found[-1][0].at - found[0][0].at > 0.3 * case.timeout:
+            late += found
+    if not late:
+        return None
+    asked, delay = max(late, key=lambda pair: pair[1])
+    text = (
+        f"Messages kept arriving but took {seconds(delay)} or more, so the timeout of "
+        f"{seconds(case.timeout)} is too short for this network"
+    )
+    return Verdict("timeout", text, [case.first_doubt, case.exit, asked])
+
+
+def cut(case: Incident) -> Verdict | None:
+    """The leader and its followers were running, but did not hear each other."""
+    stepped_down = case.exited("no_quorum resigns")
+    back = _back_in_touch(case)
+    side = [m for m in (case.new, *case.doubts) if m != case.old and not _sided_with_old(case, m)]
+    end = min(back, case.elected + 2 * case.timeout) - 0.1 * case.timeout
+    if case.form is not ETCD:  # they reconnect slowly, so a later message may follow the repair
+        end = min(end, case.elected)
+    heard = _first([case.prompt(m, case.old, case.elected + 2 * case.slack) for m in side])
+    spoke = _first([case.prompt(case.old, m, end) for m in side])
+    left_out = back > case.elected + 0.2 * case.timeout + case.slack
+    evidence = [case.first_doubt, case.exit]
+    if heard and not spoke and (broken := _could_not_send(case, heard, left_out)):
+        text = f"{case.name} still heard the others, but its own messages did not reach them"
+        return Verdict("oneway", text, [*evidence, heard, broken])
+    if not stepped_down:
+        return _briefly_cut(case) if left_out and not heard else None
+    kept_following = case.form is ETCD and bool(case.doubts) and all(
+        doubt.at > case.left + case.timeout - case.settings.heartbeat + 2 * case.slack
+        for doubt in case.doubts.values()
+    )  # fmt: skip
+    if left_out and not heard and (spoke or kept_following):
+        text = f"The others still heard {case.name}, but their answers did not reach it"
+        return Verdict("oneway", text, [*evidence, spoke])
+    closed = case.closed()
+    if case.form is ZOOKEEPER and closed and closed[0].at < case.left + case.slack:
+        errors = case.own.all("learner slow_ack", closed[0].at - 0.2, case.left + 0.1)
+        if errors and CLOSED.search(errors[0].detail) and closed[0].at < case.noticed + 0.1:
+            text = f"The connections of {case.name} were reset while all members were running"
+            return Verdict("isolated", text, [*evidence, errors[0]], closed[0].at)
+    if (left_out and not heard) or _campaigned_unheard(case):
+        text = f"{case.name} kept running, but was cut off from the majority and stepped down"
+        return Verdict("isolated", text, evidence)
+    return None
+
+
+def _first(events: list[Event | None]) -> Event | None:
+    return min(filter(None, events), key=time_of, default=None)
+
+
+def _sided_with_old(case: Incident, member: str) -> bool:
+    """Whether a member was left out of the election too."""
+    if member == case.new:
+        return False
+    after = case.doubts[member].at
+    joined = case.record.log(member).first("follows" if case.form is ETCD else "follower", after)
+    return not joined or joined.at > case.elected + 0.2 * case.timeout + case.slack
+
+
+def _back_in_touch(case: Incident) -> float:
+    """When the old leader was first in touch with the new one."""
+    if case.new == case.old:
+        return case.elected
+    if case.form is HASHICORP:
+        signs = case.record.all("reached backs_up higher", case.elected, case.until, case.old)
+    else:
+        signs = case.own.all("follows higher", case.noticed - case.slack, case.until)
+    return signs[0].at if signs else case.until
+
+
+def _could_not_send(case: Incident, heard: Event, left_out: bool) -> Event | None:
+    """A line which shows that the outgoing links failed, and not the leader's disk."""
+    first = case.doubts.get(heard.peer)
+    if first and heard.at > first.at + 0.2 * case.timeout + 2 * case.slack:
+        return None  # it missed an earlier request, so this one came after a repair
+    if case.exited("no_quorum resigns") and case.form is not ETCD:
+        return case.exit if left_out else None
+    if case.exited("no_quorum") and heard.at < case.left:
+        return case.exit
+    answered = case.record.all("answer", heard.at - case.slack, case.elected, case.old)
+    if case.form is not ETCD or answered:
+        return None
+    if case.exited("no_quorum") and heard.at < case.left + case.timeout / 2:
+        return case.exit
+    return _broken_link(case)
+
+
+def _broken_link(case: Incident) -> Event | None:
+    """A connection to the old leader that failed although neither end restarted.
+
+    etcd's connections have heartbeats of their own, and time out after five seconds.
+    """
+    end = min(case.noticed + 5.5, case.until - case.timeout)
+    for error in case.errors(case.noticed - 2 * case.timeout, end):
+        ends = (case.own, case.record.log(error.member))
+        then = [log.first("start stop reached", error.at - 0.5) for log in ends]
+        if not any(event and event.kind != "reached" for event in then):
+            return error
+    return None
+
+
+def _briefly_cut(case: Incident) -> Verdict | None:
+    """The cut healed before the leader's deadline. A pause does not break connections."""
+    alive = case.own.first(ALIVE, case.noticed - case.timeout, case.left - 0.2 * case.timeout)
+    if case.form is ETCD and (broken := _broken_link(case)) and (alive or broken.at < case.left):
+        text = f"{case.name} was cut off from the majority until after the election"
+        return Verdict("isolated", text, [case.first_doubt, broken, case.exit])
+    return None
+
+
+def _campaigned_unheard(case: Incident) -> bool:
+    """Whether the followers that the leader lacked ran for election without reaching it."""
+    heard = case.own.all("asked", case.noticed - case.slack, case.elected)
+    unheard = [
+        member for member, doubt in case.doubts.items()
+        if doubt.at + case.timeout + case.slack
+        < min((e.at for e in heard if e.peer == member), default=case.elected)
+    ]  # fmt: skip
+    return 2 * len(unheard) >= case.record.size

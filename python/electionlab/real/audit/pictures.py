@@ -1,0 +1,47 @@
+"""The picture of an audit: the members' roles, with each outage and its cause."""
+
+from __future__ import annotations
+
+import datetime
+from collections.abc import Sequence
+from typing import TYPE_CHECKING
+
+from matplotlib.axes import Axes
+from matplotlib.dates import AutoDateLocator, num2date
+
+from electionlab.cluster.observed import ObservedTrace
+from electionlab.look import style
+
+if TYPE_CHECKING:
+    from electionlab.real.audit.result import Change
+
+_RED = "#B3261E"
+_MOST_LABELS = 24
+
+
+def plot_changes(
+    trace: ObservedTrace, changes: Sequence[Change], title: str, ax: Axes | None
+) -> Axes:
+    """Draws the roles over the time of day, and shades the periods without a leader."""
+    ax = trace.plot_roles(ax=ax, title=title)
+    began = trace.system["began"]
+    rows = 1 if len(changes) <= 3 else 3
+    for place, change in enumerate(changes):
+        end = (change.at.timestamp() - began) * 1e3
+        start = end - change.without_leader_ms
+        ax.axvspan(start, end, color=_RED, alpha=0.13, linewidth=0.8, zorder=0)
+        if len(changes) <= _MOST_LABELS:
+            ax.text(
+                (start + end) / 2, -0.65 - 0.35 * (place % rows), change.cause, color=_RED,
+                ha="center", va="center", fontsize=style.FONT_SIZE, fontweight="bold",
+            )  # fmt: skip
+    ax.set_ylim(top=-0.6 - 0.35 * rows)
+    first = datetime.datetime.fromtimestamp(began, datetime.timezone.utc)
+    last = first + datetime.timedelta(milliseconds=trace.end_ms)
+    locator = AutoDateLocator(minticks=2, maxticks=7)
+    ticks = [at for at in num2date(locator.tick_values(first, last)) if first <= at <= last]
+    form = "%m-%d %H:%M" if (last - first).days else "%H:%M:%S.%f"
+    labels = [at.strftime(form)[:12].removesuffix(".000") for at in ticks]
+    ax.set_xticks([(at.timestamp() - began) * 1e3 for at in ticks], labels=labels)
+    ax.xaxis.label.set_text(f"UTC, {first:%Y-%m-%d} (shaded: no working leader)")
+    return ax

@@ -1,0 +1,71 @@
+"""An audit as one HTML page. It has no scripts, loads nothing, and escapes all text."""
+
+from __future__ import annotations
+
+import base64
+import importlib.util
+import io
+from html import escape
+
+from electionlab.real.audit.result import Audit, Change, iso
+
+_STYLE = """
+body { font: 15px/1.45 system-ui, sans-serif; color: #1b1b1b; background: #fff;
+       max-width: 62em; margin: 2em auto; padding: 0 1em; overflow-wrap: anywhere }
+h1 { font-size: 1.45em } h2 { font-size: 1em; margin: 0 } p { margin: .4em 0 }
+img { max-width: 100% } section { border-top: 1px solid #ccc; padding: .8em 0; break-inside: avoid }
+.cause { background: #b3261e; color: #fff; border-radius: 3px; padding: .1em .5em; margin: 0 .5em }
+.unknown { background: #595959 } .transferred, .stopped { background: #0072b2 }
+.note { background: #fff4d6; padding: .3em .6em } summary, footer { color: #595959 }
+summary { font-size: 13px; cursor: pointer } pre { white-space: pre-wrap }
+td, pre { font: 12px/1.4 ui-monospace, monospace } td { vertical-align: top; padding-right: 1em }
+td:first-child { white-space: nowrap } td:nth-child(2) { min-width: 8em }
+"""
+_POLICY = "default-src 'none'; style-src 'unsafe-inline'; img-src data:"
+#: With more changes than this, the picture would be unreadable.
+_MOST_DRAWN = 100
+
+
+def report_of(audit: Audit) -> str:
+    """The page's text. It includes the picture if matplotlib is installed."""
+    title = escape(audit.headline)
+    return "\n".join([
+        '<!doctype html>\n<html lang="en">\n<head>\n<meta charset="utf-8">',
+        f'<meta http-equiv="Content-Security-Policy" content="{_POLICY}">',
+        '<meta name="viewport" content="width=device-width, initial-scale=1">',
+        f"<title>{title}</title>\n<style>{_STYLE}</style>\n</head>\n<body>\n<h1>{title}</h1>",
+        *(f"<p>{escape(remark)}</p>" for remark in audit.remarks),
+        *(f'<p class="note">{escape(note)}</p>' for note in audit.notes),
+        _picture(audit),
+        *map(_section, audit.changes),
+        "<footer>Written by electionlab audit. Times are in UTC, corrected for the clock offsets.",
+        "</footer>\n</body>\n</html>\n",
+    ])  # fmt: skip
+
+
+def _picture(audit: Audit) -> str:
+    if not 0 < len(audit.changes) <= _MOST_DRAWN or not importlib.util.find_spec("matplotlib"):
+        return ""
+    from matplotlib.figure import Figure
+
+    figure = Figure(figsize=(10, 1.9 + 0.45 * len(audit.members)), layout="constrained")
+    audit.plot(ax=figure.subplots())
+    figure.savefig(image := io.BytesIO(), format="png", dpi=144)
+    data = base64.b64encode(image.getvalue()).decode()
+    return f'<img alt="The role of each member over time" src="data:image/png;base64,{data}">'
+
+
+def _section(change: Change) -> str:
+    who = f"{change.from_ or '?'} → {change.to}, term {change.term}"
+    rows = "".join(
+        f"<tr><td>{iso(line.at)[11:-1]}<td>{escape(line.member)}<td>{escape(line.message)}"
+        for line in change.evidence
+    )
+    lines = "\n".join(f"{line.file}:{line.line}: {line.text}" for line in change.evidence)
+    warning = change.yardstick and f'<p class="note">{escape(change.yardstick)}</p>'
+    return (
+        f'<section><h2>{iso(change.at)} <span class="cause {change.cause}">{change.cause}</span> '
+        f"{escape(who)}, {change.outage} without a leader</h2>\n"
+        f"<p>{escape(change.sentence)}</p>{warning}\n<table>{rows}</table>\n"
+        f"<details><summary>Original lines</summary><pre>{escape(lines)}</pre></details></section>"
+    )
