@@ -82,6 +82,7 @@ from electionlab.cluster.trace import Trace, TraceError
 from electionlab.cluster.user_protocol import Message, NodeContext, UserProtocol
 from electionlab.real.audit.auditing import audit
 from electionlab.real.audit.result import Audit
+from electionlab.real.conform.judgement import Judgement, conform
 from electionlab.studies.comparable import comparable
 from electionlab.studies.comparison import Comparison, compare
 from electionlab.studies.faults import FAULTS
@@ -112,6 +113,7 @@ __all__ = [
     "Event",
     "EventualResult",
     "Grade",
+    "Judgement",
     "Leader",
     "Link",
     "LogEntry",
@@ -153,6 +155,7 @@ __all__ = [
     "command",
     "comparable",
     "compare",
+    "conform",
     "crash",
     "cut",
     "delay",

@@ -8,7 +8,18 @@ from typing import Annotated
 import typer
 
 from electionlab._core import __version__
-from electionlab.cli import audit, build, calibrate, check, grade, lessons, measure, runs, sweep
+from electionlab.cli import (
+    audit,
+    build,
+    calibrate,
+    check,
+    conform,
+    grade,
+    lessons,
+    measure,
+    runs,
+    sweep,
+)
 from electionlab.cli.options import command
 from electionlab.cluster.protocols import load_protocol
 
@@ -76,6 +87,7 @@ for _name, _function, _exits in (
     ("build", build.build, build.EXITS),
     ("audit", audit.audit, "Exit codes: 0 success; 2 usage error or unreadable logs."),
     ("calibrate", calibrate.calibrate, "Exit codes: 0 success; 2 usage or server error."),
+    ("conform", conform.conform, conform.EXITS),
     ("grade", grade.grade, "Exit codes: 0 all passed; 1 some failed; 2 usage error."),
     ("check", check.check, check.EXITS),
     ("matrix", check.matrix, "Exit codes: 0 success; 2 usage error; 130 stopped by Ctrl-C."),

@@ -1,0 +1,63 @@
+"""The command that judges a recorded run of somebody's own Raft."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Annotated
+
+import typer
+
+from electionlab.cli.options import AsJson, PlotFile
+from electionlab.cli.output import check_targets, print_json, print_lines, save_picture, write_file
+
+EXITS = "Exit codes: 0 valid; 1 invalid; 2 usage error; 3 unknown."
+
+
+def conform(
+    trace: Annotated[Path, typer.Argument(metavar="TRACE", help="The record; it may be gzipped.")],
+    pattern: Annotated[
+        str | None,
+        typer.Option(metavar="FILE", help="Describes a text log; by default the ready one, mit."),
+    ] = None,
+    missing: Annotated[
+        str | None,
+        typer.Option(
+            metavar="WHAT",
+            help="What the record may leave out: nothing, events (but no restart), or restarts "
+            "(and any other event). By default, this is inferred from the file.",
+        ),
+    ] = None,
+    servers: Annotated[
+        int | None, typer.Option(help="The number of servers in the cluster of a text log.")
+    ] = None,
+    as_json: AsJson = False,
+    plot: PlotFile = None,
+    html: Annotated[
+        Path | None, typer.Option(metavar="FILE", help="Save the run as a debugger page.")
+    ] = None,
+) -> None:
+    """Judge whether Raft allows a run of your implementation.
+
+    TRACE is a state trace of etcd's raft library (built with -tags=with_tla), a trace of this lab,
+    or a text log with lines such as "008258 VOTE S1 grant term=7 to=2". If the run is invalid, the
+    command names the first event that no allowed run explains, and the rule that it breaks.
+
+    \b
+    Examples:
+      electionlab conform trace.ndjson --plot refusal.png --html refusal.html
+      electionlab conform sampled.ndjson --missing restarts --json
+      electionlab conform test.log --pattern mine.pattern --servers 5
+    """  # noqa: D301
+    from electionlab.real.conform import judgement
+
+    check_targets(plot=plot, html=html)
+    result = judgement.conform(trace, pattern=pattern, missing=missing, servers=servers)
+    if plot is not None:
+        save_picture(result.plot, plot)
+    if html is not None:
+        write_file("html", html, result.to_html)
+    if as_json:
+        print_json(result.summary())
+    else:
+        print_lines(str(result))
+    raise typer.Exit({"valid": 0, "invalid": 1, "unknown": 3}[result.verdict])

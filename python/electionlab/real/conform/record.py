@@ -1,0 +1,181 @@
+"""A recorded run, in the form that all readers produce."""
+
+from __future__ import annotations
+
+import bisect
+import dataclasses
+from typing import Any, NamedTuple
+
+#: The voters, and the outgoing voters during a joint change.
+Voters = tuple[tuple[str, ...], tuple[str, ...]]
+#: The vote of a server that has not voted.
+NOBODY = ""
+
+
+class Log(NamedTuple):
+    """The terms of a log's entries. A prefix shares its tuples with the whole log.
+
+    Attributes:
+        last: The index of the last entry.
+        starts: The first index of each stretch of entries with the same term.
+        terms: The term of each stretch, or None if the record does not reveal it.
+        changes: The index and the new voters of each change of members.
+    """
+
+    last: int = 0
+    starts: tuple[int, ...] = (0,)
+    terms: tuple[int | None, ...] = (0,)
+    changes: tuple[tuple[int, Voters | None], ...] = ()
+
+    def term_at(self, index: int) -> int | None:
+        """The term of an entry that the log has."""
+        return self.terms[bisect.bisect(self.starts, index) - 1]
+
+    def prefix(self, last: int) -> Log:
+        """The entries up to an index that the log has."""
+        changes = self.changes
+        while changes and changes[-1][0] > last:
+            changes = changes[:-1]
+        return Log(last, self.starts, self.terms, changes)
+
+    def extended(self, last: int, term: int | None) -> Log:
+        """The log with entries of one term appended, up to the index ``last``."""
+        kept = bisect.bisect(self.starts, self.last)
+        starts, terms = self.starts[:kept], self.terms[:kept]
+        if terms[-1] != term:
+            starts, terms = (*starts, self.last + 1), (*terms, term)
+        return Log(last, starts, terms, self.changes)
+
+    def agrees(self, other: Log, index: int) -> bool:
+        """Whether both logs may have the same entry at an index."""
+        if index > self.last or index > other.last:
+            return False
+        mine, theirs = self.term_at(index), other.term_at(index)
+        return mine == theirs or mine is None or theirs is None
+
+    def common(self, other: Log) -> int:
+        """The length of the prefix that both logs certainly share."""
+        index = min(self.last, other.last)
+        while self.term_at(index) != other.term_at(index):
+            index = max(x.starts[bisect.bisect(x.starts, index) - 1] for x in (self, other)) - 1
+        return index
+
+
+class Message(NamedTuple):
+    """A message, named as in `electionlab.RaftLog`. A field is None if the record omits it.
+
+    Attributes:
+        kind: VoteRequest, VoteReply, AppendReply, HeartbeatReply, or one of `FROM_LEADER`.
+        ok: Whether a reply says yes.
+        at: The index of the candidate's last entry, of the entry before the new ones, or of the
+            last acknowledged entry.
+        at_term: The term of that entry.
+        entries: The number of entries. A snapshot has all entries from the start of the log.
+        number: Tells equal messages apart, if the record numbers them.
+    """
+
+    kind: str
+    sender: str
+    receiver: str
+    term: int
+    ok: bool | None = None
+    at: int | None = None
+    at_term: int | None = None
+    entries: int = 0
+    commit: int | None = None
+    number: int | None = None
+
+
+FROM_LEADER = ("AppendEntries", "Heartbeat", "InstallSnapshot")
+
+
+@dataclasses.dataclass(slots=True, eq=False)
+class Event:
+    """What one line says about one server. A field is None if the line does not show it.
+
+    Attributes:
+        kind: "send", "receive", "crash", "restart", "write" (begins a write), "stored" (ends one),
+            "change" (of members), "accept" or "discard" (entries), "apply", "read" (without asking
+            the others), "answer" (to any read), "broken" (the
+            simulator reports a promise), "reset" (a new cluster begins), or just "state".
+        time: Only orders the events in pictures.
+        last: The index of the server's last entry.
+        durable: Whether the message leaves only after the sender's state is on its disk.
+        detail: For a change, the new voters. For a discard, the first index. For an apply, the
+            index and the value. For a broken promise, its name. For a restart in the lab, the line
+            of the last completed write, 0 if there was none, or -1 if the disk is lost.
+    """
+
+    line: int
+    server: str
+    kind: str = "state"
+    time: float | None = None
+    term: int | None = None
+    role: str | None = None
+    vote: str | None = None
+    commit: int | None = None
+    last: int | None = None
+    last_term: int | None = None
+    voters: Voters | None = None
+    message: Message | None = None
+    durable: bool = False
+    detail: Any = None
+
+
+class Disk(NamedTuple):
+    """A server's persistent state, and the line at which it was reached."""
+
+    term: int = 0
+    vote: str = NOBODY
+    log: Log = Log()
+    line: int = 0
+
+
+@dataclasses.dataclass
+class Record:
+    """The events of a file, and what else the file says about the run.
+
+    Attributes:
+        format: "etcd", "electionlab" or "text".
+        missing: What may be missing, to judge by the file: "nothing", "events" or "restarts".
+        gap: The first sign that something is missing: a line, and what is odd about it.
+        replayable: Whether the events have all the fields that a replay needs.
+        voters: The initial voters, unless the events show them.
+        fixed: Whether the voters are known to stay the same.
+        quorum: The option of the same name in `electionlab.Raft`.
+        disks: The initial disks, unless the events show them.
+        leader: The server that leads from the start.
+        commit: The initial commit index.
+        doubt: A reason why a broken rule may not be the servers' fault.
+    """
+
+    format: str
+    events: list[Event]
+    servers: list[str]
+    missing: str = "nothing"
+    gap: tuple[int, str] | None = None
+    replayable: bool = True
+    voters: Voters | None = None
+    fixed: bool = False
+    quorum: Any = "majority"
+    disks: dict[str, Disk] = dataclasses.field(default_factory=dict)
+    leader: str = NOBODY
+    commit: int = 0
+    doubt: str = ""
+
+
+def number(fields: dict[str, Any], name: str) -> int | None:
+    """Reads an optional term, index or time.
+
+    Raises:
+        ValueError: The field is present, but is not a whole number in range.
+    """
+    value = fields.get(name)
+    if value is None or (type(value) is int and 0 <= value < 2**64):
+        return value
+    raise ValueError(f"{name}={value!r}: must be a whole number from 0 to 2^64 - 1")
+
+
+def in_order(names: set[str]) -> list[str]:
+    """Sorts the names of servers so that 9 comes before 10."""
+    return sorted(names - {NOBODY}, key=lambda name: (len(name), name))

@@ -1,0 +1,202 @@
+"""Compares `electionlab conform` with the truth; docs/conform.md has the results.
+
+python tests/conform/compare.py lab 200    # storms of the lab's own Raft
+python tests/conform/compare.py etcd 200   # runs of etcd's library; needs the extra "go"
+python tests/conform/compare.py bugs 10    # the same, with bugs planted in a copy of it
+"""
+
+from __future__ import annotations
+
+import collections
+import json
+import os
+import random
+import shutil
+import subprocess
+import sys
+import tempfile
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import electionlab as el
+from electionlab.real import golang
+from electionlab.studies.storm import KINDS, storm
+
+DRIVER = Path(__file__).with_name("driver")
+VARIANTS: list[dict[str, Any]] = [
+    {},
+    {"pre_vote": True, "check_quorum": True},
+    {"leader_stickiness": True, "retry_interval_ms": 30, "backoff_limit_ms": 900},
+    {"reads": "lease"},
+    {"priorities": [3, 2, 1, 0], "priority_takeover": True},
+    {"non_voters": [4], "witnesses": [3]},
+    {"quorum": el.Quorum.weighted([2, 1, 1, 1])},
+    {"failure_detector": True, "pre_vote": True},
+    {"heartbeats_wait_for_disk": False, "election_timer_waits_for_disk": True},
+    {"vote_requests_wait_for_disk": False},
+    {"timeout_policy": "quantised", "leader_stickiness": True, "stickiness_by_ticks": True},
+]
+
+#: Each bug: the rule that should be named, a file of the library, a place in it, and what replaces
+#: the place. In the replacement, @ is the original text, and BUG is true if this bug is chosen.
+BUGS = {
+    "double vote": ("one_vote_per_term", "raft.go", "canVote :=", "@ BUG ||"),
+    "vote cleared on stepping down": (
+        "one_vote_per_term", "raft.go", "r.Term != term", "@ || BUG"),
+    "vote not restored": (
+        "one_vote_per_term", "raft.go", "r.Vote = state.GetVote()", "if !BUG { @ }"),
+    "older term restored": (
+        "term_never_decreases", "raft.go", "r.Term = state.GetTerm()",
+        "@; if BUG && r.Term > 2 { r.Term-- }"),
+    "vote for a stale log": (
+        "vote_for_up_to_date_log", "raft.go", "r.raftLog.isUpToDate(candLastID)", "(@ || BUG)"),
+    "logs compared by length": (
+        "vote_for_up_to_date_log", "raft.go", "canVote && (",
+        "@BUG && candLastID.index >= lastID.index || "),
+    "refusals counted as votes": (
+        "leader_has_quorum", "raft.go", "RecordVote(id, v", "@ || BUG"),
+    "old votes counted": (
+        "leader_has_quorum", "raft.go", "case m.GetTerm() < r.Term",
+        "@ && !(BUG && m.GetType() == pb.MsgVoteResp)"),
+    "stale leader accepted": (
+        "stale_term_rejected", "raft.go", "case m.GetTerm() < r.Term",
+        "@ && !(BUG && m.GetType() == pb.MsgApp && r.state == StateFollower)"),
+    "stale leader's term adopted": (
+        "term_never_decreases", "raft.go", "case m.GetTerm() > r.Term",
+        "@ || BUG && m.GetType() == pb.MsgHeartbeat"),
+    "mismatching append accepted": (
+        "log_matching", "log.go", "!l.matchTerm(a.prev)",
+        "@ && !(BUG && a.prev.index <= l.lastIndex())"),
+    "whole log acknowledged": (
+        "log_matching", "raft.go", "m.GetCommit()); ok {",
+        "@ if BUG { mlastIndex = r.raftLog.lastIndex() }"),
+    "log cut by a late append": (
+        "acknowledged_entries_kept", "log.go", "ci := l.findConflict(a.entries)",
+        "@; if BUG && ci == 0 && len(a.entries) > 0 { ci = lastnewi }"),
+    "last entry lost in a restart": (
+        "acknowledged_entries_kept", "raft.go", "raftlog := newLogWithSize",
+        "if s := c.Storage.(*MemoryStorage); BUG && len(s.ents) > 1 && "
+        "s.lastIndex() > s.hardState.GetCommit() { s.ents = s.ents[:len(s.ents)-1] }; @"),
+    "commit without a quorum": (
+        "commit_has_quorum", "raft.go", "defer traceCommit(r)",
+        "@; if BUG { return r.raftLog.maybeCommit(entryID{r.Term, r.trk.Committed() + 1}) }"),
+    "joint commit by the new voters": (
+        "commit_has_quorum", "raft.go", "defer traceCommit(r)",
+        "@; if t := r.trk; BUG { t.Voters[1] = nil; "
+        "return r.raftLog.maybeCommit(entryID{r.Term, t.Committed()}) }"),
+    "commit of an old term": ("commit_in_own_term", "log.go", "l.matchTerm(at)", "(@ || BUG)"),
+    "commit beyond the new entries": (
+        "commit_follows_leader", "log.go", "l.commitTo(min(committed, lastnewi))",
+        "@; if BUG { l.commitTo(min(committed, l.lastIndex())) }"),
+    "commit index going back": (
+        "commit_never_decreases", "log.go", "l.committed < tocommit", "@ || BUG"),
+    "commit beyond the log": (
+        "commit_within_log", "log.go", "l.commitTo(min(committed, lastnewi))",
+        "@; if BUG && committed > l.lastIndex() { l.committed = committed }"),
+    "overlapping changes": (
+        "one_configuration_at_a_time", "raft.go", "alreadyPending :=", "@ !BUG &&"),
+}  # fmt: skip
+
+
+def stormy_run(seed: int, ms: float = 3000) -> el.Trace:
+    """Runs one variant of either Raft under the random faults that it is meant to survive."""
+    draw = random.Random(seed)
+    options = dict(VARIANTS[seed // 2 % len(VARIANTS)])
+    nodes = 4 if {"priorities", "witnesses", "quorum"} & set(options) else draw.randint(1, 5)
+    spared = {"clock drift", "early timer"} if "reads" in options else set()
+    if seed % 2:
+        options |= {"snapshot_threshold": draw.choice([0, 3]), "max_entries": draw.choice([1, 64])}
+    if seed % 2 == 0 or nodes < 5:
+        spared.add("lost disk")
+    protocol = (el.RaftLog if seed % 2 else el.Raft)(nodes, **options)
+    faults = storm(protocol, nodes, [kind for kind in KINDS if kind not in spared], ms, seed)
+    slow = [el.set_disk(node, draw.choice([0, 30])) for node in range(1, nodes + 1)]
+    cluster = el.Cluster(
+        protocol, seed=seed, actions=[*slow, *faults], initial_leader=draw.choice([None, 1])
+    )
+    cluster.run(until=ms)
+    return cluster.trace
+
+
+def damaged(lines: list[str], seed: int) -> Iterator[tuple[str, list[str]]]:
+    """Yields a record as it is, then with lines left out, fields left out and clocks skewed."""
+    draw = random.Random(seed)
+    header = lines[:1] if "electionlab-trace" in lines[0] else []
+    body = lines[len(header) :]
+    yield "complete", lines
+    share = draw.choice([0.02, 0.1, 0.5, 0.9])
+    yield "lines left out", header + [line for line in body if draw.random() > share]
+
+    def thinned(fields: dict[str, Any]) -> dict[str, Any]:
+        needed = ("tag", "event", "name", "nid")
+        return {k: v for k, v in fields.items() if k in needed or draw.random() > 0.1}
+
+    yield "fields left out", header + [json.dumps(json.loads(x, object_hook=thinned)) for x in body]
+    offsets: dict[Any, float] = collections.defaultdict(lambda: draw.uniform(0, share * len(body)))
+    rows = map(json.loads, body)
+    times = [
+        i + offsets[r.get("node") or r.get("event", {}).get("nid")] for i, r in enumerate(rows)
+    ]
+    yield "clocks skewed", header + [line for _, line in sorted(zip(times, body, strict=True))]
+
+
+def _accepts(records: Iterator[list[str]], folder: Path) -> bool:
+    verdicts: collections.Counter[tuple[str, str, str]] = collections.Counter()
+    path, events = folder / "record", 0
+    for seed, lines in enumerate(records):
+        for how, kept in damaged(lines, seed):
+            path.write_text("\n".join(kept), encoding="utf-8")
+            result = el.conform(path)
+            verdicts[how, result.missing, result.verdict] += 1
+            events += result.events * (how == "complete")
+            if result.verdict == "invalid":
+                print(f"seed {seed}, {how}: {result}")
+    print(f"{events:,} events", *sorted(verdicts.items()), sep="\n")
+    return all(verdict != "invalid" for _, _, verdict in verdicts)
+
+
+def _drive(program: Path, folder: Path, runs: int, bug: str = "") -> list[Path]:
+    subprocess.run(
+        [program, folder, "0", str(runs), "2000"], env={**os.environ, "BUG": bug}, check=True,
+        capture_output=bool(bug),
+    )  # fmt: skip
+    return [folder / f"{seed}.ndjson" for seed in range(runs)]
+
+
+def _with_bugs(folder: Path) -> Path:
+    """Builds the driver with a copy of the library, in which the variable BUG chooses a bug."""
+    source = Path(shutil.copytree(DRIVER, folder / "driver"))
+    subprocess.run([Path(sys.executable).with_name("go"), "mod", "vendor"], cwd=source, check=True)
+    library = (source / "vendor/go.etcd.io/raft/v3").rename(source / "raft")
+    shutil.rmtree(source / "vendor")
+    (library / "go.mod").write_text("module go.etcd.io/raft/v3\ngo 1.26\n")
+    (library / "bug.go").write_text('package raft\nimport "os"\nvar bug = os.Getenv("BUG")\n')
+    with (source / "go.mod").open("a") as file:
+        file.write("replace go.etcd.io/raft/v3 => ./raft\n")
+    for bug, (_, name, place, change) in BUGS.items():
+        text = (library / name).read_text()
+        assert text.count(place) == 1, bug
+        planted = change.replace("BUG", f'(bug == "{bug}")').replace("@", place)
+        (library / name).write_text(text.replace(place, planted))
+    return golang.build(source, tags=["with_tla"])
+
+
+def main(what: str, runs: int, folder: Path) -> bool:
+    if what == "lab":
+        return _accepts((list(stormy_run(seed).file_lines()) for seed in range(runs)), folder)
+    if what == "etcd":
+        paths = _drive(golang.build(DRIVER, tags=["with_tla"]), folder, runs)
+        return _accepts((path.read_text().splitlines() for path in paths), folder)
+    program, caught = _with_bugs(folder), True
+    for bug, (rule, *_) in BUGS.items():
+        named = collections.Counter(el.conform(p).rule for p in _drive(program, folder, runs, bug))
+        others = {name: count for name, count in named.items() if name not in (rule, None)}
+        print(f"| {bug} | `{rule}` | {named[rule]} |", others or "", flush=True)
+        caught &= named[rule] > 0
+    return caught
+
+
+if __name__ == "__main__":
+    with tempfile.TemporaryDirectory() as scratch:
+        sys.exit(not main(sys.argv[1], int(sys.argv[2]), Path(scratch)))
