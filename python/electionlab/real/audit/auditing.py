@@ -73,10 +73,10 @@ def audit(
     record = record_of([scan(name, log_blocks(path)) for name, path in files.items()])
     record.size = size or record.size
     complete(record)
-    clocks, error = align(record)
+    clocks, errors = align(record)
     settings = settings_of(record, timeout, beat)
     terms = terms_of(record)
-    cases = [(case, judge(case)) for case in _incidents(record, terms, settings, error)]
+    cases = [(case, judge(case)) for case in _incidents(record, terms, settings, errors)]
     usual = yardstick(record.form, settings, record.size)
     return Audit(
         system=record.form.name,
@@ -109,7 +109,7 @@ def _files(paths: Paths, example: bool) -> dict[str, Path]:
 
 
 def _incidents(
-    record: Record, terms: list[Term], usual: Settings, clock_error: float
+    record: Record, terms: list[Term], usual: Settings, clock_errors: dict[str, float]
 ) -> Iterator[Incident]:
     since = -math.inf
     for place, (old, new) in enumerate(itertools.pairwise(terms)):
@@ -118,7 +118,9 @@ def _incidents(
             later = (term.began.at for term in terms[place + 2 : place + 9] if term.began)
             settings = settings_at(record, usual, old.leader, since)
             span = (since, next(later, math.inf))
-            yield Incident(record, old, new.began, span, settings, clock_error)
+            yield Incident(
+                record, old, new.began, span, settings, clock_errors.get(old.leader, 0.0)
+            )
 
 
 def _utc(at: float) -> datetime.datetime:

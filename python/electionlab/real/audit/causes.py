@@ -47,14 +47,16 @@ def _transfer(case: Incident) -> Event | None:
         recent = min(case.left, case.elected) - case.timeout - case.slack
         return next((e for e in events if case.term in (0, e.term) and e.at > recent), None)
     if case.form is HASHICORP:  # only a transfer makes a candidate without a timeout
-        for candidate in case.record.all("candidate", case.since, case.elected):
+        for candidate in case.record.all(
+            "candidate", case.since - 60 * bool(case.term), case.elected
+        ):
             log, at = case.record.log(candidate.member), candidate.at
             timer = log.last("timeout retry candidate follower won", before=at)
             timed_out = timer and timer.kind != "follower"
             timed_out = timed_out or case.record.unsigned.last("timeout retry", at - 1, at + 0.01)
             polls = (after := log.first("pre_vote won retry", at)) and after.kind == "pre_vote"
             if not (timed_out or polls or case.exited("no_quorum")) and (
-                case.term in (0, candidate.term - 1) and at < case.noticed + case.slack
+                candidate.term == (case.term + 1 if case.term else case.won.term)
             ):
                 return candidate
     return None
@@ -85,9 +87,10 @@ def _own_words(case: Incident) -> Verdict | None:
         "disk_error": ("disk", "could not write to its disk"),
         "removed": ("transferred", "gave up its leadership because the membership was changed"),
     }
-    if case.exit and case.exit.kind in words and case.left < case.noticed + case.slack + 0.5:
+    closed = case.closed()
+    in_time = closed or case.left < case.noticed + case.slack + 0.5
+    if case.exit and case.exit.kind in words and in_time:
         cause, text = words[case.exit.kind]
-        closed = case.closed()
         began = closed[0].at if closed and case.form is not HASHICORP else case.left
         began = max(began, case.noticed - 3 * case.timeout)
         return Verdict(cause, f"{case.name} {text}", [case.exit, case.first_doubt], began)
@@ -107,21 +110,28 @@ def _process_ended(case: Incident) -> Verdict | None:
     began = closed[0].at if closed and case.form is not HASHICORP else None
     evidence = [*closed[:1], case.first_doubt, restart or refusal]
     before = max(case.since, case.noticed - 3 * case.timeout)
-    if case.form is ZOOKEEPER and closed:
+    if case.form is ZOOKEEPER and (closed or not case.doubts):
         text = (
             f"The process of {case.name} ended, but it is not known whether it was killed or told "
             "to stop, because ZooKeeper logs neither; its exit status would settle it"
         )
         return Verdict("unknown", text, evidence, began)
     if case.form is HASHICORP:
-        if not case.witnessed or case.record.unsigned.first("stop aborts", before, case.noticed):
+        stop = case.record.unsigned.last("stop", before, case.noticed)
+        if stop and case.record.unsigned.first("aborts", stop.at, case.noticed):
+            return Verdict("stopped", f"{case.name} was told to stop", [stop, *evidence], stop.at)
+        if not case.witnessed or case.record.unsigned.first(
+            "stop aborts", before - case.slack, case.noticed + case.slack
+        ):
             text = (
                 f"The process of {case.name} ended, but it is not known whether it was killed or "
                 "told to stop; its own log of that time would settle it"
             )
             return Verdict("unknown", text, evidence)
         aborts = case.own.all("aborts", before, case.left)
-        if aborts and not case.own.first("link silence", before, case.left):
+        if len(aborts) > 1 and not case.own.first(
+            "link silence reached", aborts[0].at - 1, case.left
+        ):
             text = f"{case.name} ended its replication in good order and shut down"
             return Verdict("stopped", text, [aborts[0], *evidence], aborts[0].at)
     seen = "its connections closed" if closed else "it fell silent"
@@ -131,11 +141,7 @@ def _process_ended(case: Incident) -> Verdict | None:
 
 
 def _log_missing(case: Incident) -> Verdict | None:
-    if (
-        case.exit
-        and not case.exited("start")
-        and (case.witnessed or case.exited("no_quorum higher resigns"))
-    ):
+    if case.exited("no_quorum higher resigns follower"):
         return None
     closed = case.closed()
     if closed:
@@ -193,7 +199,7 @@ def _overslept(case: Incident) -> Verdict | None:
     beat = case.settings.heartbeat
     grace = {ETCD: case.timeout + 3 * beat, HASHICORP: 0.0, ZOOKEEPER: 1.5 * beat}[case.form]
     woke = case.own.first(ALIVE, case.noticed - case.timeout / 2) or case.exit
-    late = woke.at > lost + grace + case.slack
+    late = min(woke.at, case.left) > lost + grace + case.slack
     if case.form is HASHICORP and case.exited("no_quorum"):
         # It logs how long each follower has been silent, unless that is over three leases.
         logs = (case.own, case.record.unsigned)
@@ -201,13 +207,20 @@ def _overslept(case: Incident) -> Verdict | None:
         late = not spans or (
             min(spans) > 1.3 * case.settings.lease if case.settings.lease else late
         )
+    elif case.form is HASHICORP and not late and case.new != case.old:
+        # Without a common clock: it missed nobody, and the winner could not reach it.
+        missed = case.own.first("silence", case.since, case.left)
+        unreachable = case.record.all(
+            "silence", case.elected, case.elected + case.timeout, case.old
+        )
+        late = len(doubts) >= needed and bool(unreachable) and not missed
     elif case.form is ZOOKEEPER and not late and woke.at > lost + beat / 2 + case.slack:
         # Its own reads would have timed out when those of its followers did.
         late = all("timed out" in doubt.detail for doubt in case.doubts.values())
         late = late and bool(case.doubts) and woke.kind != "resigns" and "timed" not in woke.detail
     elif case.form is ETCD and case.settings.source == "assumed":
         late = late and not case.exited("no_quorum")
-    if not late:
+    if not late or (case.form is ZOOKEEPER and case.closed()):  # a frozen process closes nothing
         return None
     text = (
         f"{case.name} was paused or starved of CPU, because it logged nothing and missed the "
@@ -261,7 +274,11 @@ def _deposed(case: Incident) -> Verdict | None:
     away = log.last("start", before, exit.at) or next(
         iter(case.own.all("silence link probe reached", before, exit.at + 0.1, member)), None
     )
-    if not away and case.form is HASHICORP and member in doubters:
+    if (
+        not away
+        and case.form is HASHICORP
+        and not case.own.all("silence", case.since, exit.at, member)
+    ):
         return None  # a running leader would have missed that follower
     how = "restarted" if away and away.kind == "start" else f"lost touch with {case.name}"
     text = f"{record.called(member)} {how} and raised its term, which deposed the healthy leader"

@@ -17,7 +17,7 @@ from collections.abc import Iterator
 from electionlab.real.audit.terms import ballot
 from electionlab.real.audit.timeline import Record, Timeline, seconds
 from electionlab.real.logs.events import Event
-from electionlab.real.logs.formats import ETCD, HASHICORP
+from electionlab.real.logs.formats import ETCD, HASHICORP, ZOOKEEPER
 from electionlab.real.logs.lines import ZONE_STEP
 
 #: How long a running member may take to log its reaction to a message, in seconds.
@@ -49,14 +49,14 @@ class _Bounds:
         return allowed - limit
 
 
-def align(record: Record) -> tuple[dict[str, Clock], float]:
+def align(record: Record) -> tuple[dict[str, Clock], dict[str, float]]:
     """Moves all events onto the median member's clock.
 
-    Returns each member's clock, and by how many seconds the result still contradicts causality.
+    Returns each member's clock, and by how many seconds its corrected times may still be off.
     """
     members = list(record.logs)
     if not members:
-        return {}, 0.0
+        return {}, {}
     bounds, error = _bounds(record)
     known = dict(bounds.most)
     ahead: dict[str, float] = {}
@@ -72,14 +72,18 @@ def align(record: Record) -> tuple[dict[str, Clock], float]:
     for member, log in record.logs.items():
         for event in log.events:
             event.at -= clocks[member].ahead
-    if any(abs(clock.ahead) > 0.2 for clock in clocks.values()):
-        record.unsigned = Timeline()  # their times cannot be corrected
+    errors = dict.fromkeys(members, error)
+    if (skew := max(abs(clock.ahead) for clock in clocks.values())) > 0.2:
+        if record.unsigned.first("stop late fsync silence"):  # their times cannot be corrected
+            errors = dict.fromkeys(members, error + skew)
+        elif record.form is not HASHICORP:  # whose rules rely less on a common clock
+            errors = {m: error + min((c.high - c.low) / 2, 30) for m, c in clocks.items()}
     if error > 0.1:
         record.notes.append(
             f"A clock drifted or was set by at least {seconds(error)} during these logs, so times "
             "may be off by that much. Audit a shorter period for better results."
         )
-    return clocks, error
+    return clocks, errors
 
 
 def _bounds(record: Record) -> tuple[_Bounds, float]:
@@ -91,13 +95,13 @@ def _bounds(record: Record) -> tuple[_Bounds, float]:
             limits[pair] = min(limits[pair], effect.at - cause.at + rounding)
     loosest_first = sorted(limits.items(), key=lambda item: -item[1])
     error = max((bounds.add(*pair, limit) for pair, limit in loosest_first), default=0.0)
-    if record.form is HASHICORP:
-        pairs = itertools.combinations(record.logs, 2)
-        matches = [(*_commonest_gap(record, bounds, a, b), a, b) for a, b in pairs]
-        for count, gap, a, b in sorted(matches, reverse=True):
-            if count and -bounds.most[b, a] - _PROMPT < gap < bounds.most[a, b] + _PROMPT:
-                bounds.add(a, b, gap + _PROMPT)
-                bounds.add(b, a, _PROMPT - gap)
+    pairs = itertools.combinations(() if record.form is ZOOKEEPER else record.logs, 2)
+    loose = [(a, b) for a, b in pairs if bounds.most[a, b] + bounds.most[b, a] > 4 * _PROMPT]
+    matches = [(*_commonest_gap(record, bounds, a, b), a, b) for a, b in loose]
+    for count, gap, a, b in sorted(matches, reverse=True):
+        if count and -bounds.most[b, a] - _PROMPT < gap < bounds.most[a, b] + _PROMPT:
+            bounds.add(a, b, gap + _PROMPT)
+            bounds.add(b, a, _PROMPT - gap)
     return bounds, error
 
 
@@ -122,11 +126,21 @@ def _ordered(record: Record) -> Iterator[tuple[Event, Event]]:
         return
     else:
         yield from _zookeeper_votes(record)
+    rejoined: dict[str, set[int]] = collections.defaultdict(set)
     for follows in record.all("follows"):
         if (won := wins.get(follows.term)) and won.member == follows.peer:
             chosen = record.log(won.member).last("chosen", before=won.at)
             if chosen or record.form is ETCD:
                 yield chosen or won, follows
+            if chosen and (
+                decided := record.log(follows.member).last("follower", before=follows.at)
+            ):
+                log = record.log(won.member)
+                end = log.first("candidate start", won.at)
+                joined = log.all("reached", chosen.at, end.at if end else math.inf, follows.member)
+                if joined and follows.term not in rejoined[follows.member]:
+                    yield decided, joined[-1]
+                rejoined[follows.member].add(follows.term)
 
 
 def _etcd_votes(record: Record) -> Iterator[tuple[Event, Event]]:
@@ -155,13 +169,26 @@ def _zookeeper_votes(record: Record) -> Iterator[tuple[Event, Event]]:
             yield began, event
 
 
-def _reactions(a: Timeline, b: Timeline) -> Iterator[tuple[Event, list[Event]]]:
+def _etcd_reactions(a: Timeline, b: Timeline) -> Iterator[tuple[Event, list[Event]]]:
+    """Like `_hashicorp_reactions`. Both ends log a new connection, and voters answer at once."""
+    me, other = b.events[0].member, a.events[0].member
+    connections = a.all("reached", peer=me)
+    for reached in b.all("reached", peer=other)[:40]:
+        yield reached, connections
+    for voted in b.all("voted", peer=other)[:40]:
+        yield voted, [e for e in a.all("candidate") if e.term == voted.term and not e.detail]
+
+
+def _hashicorp_reactions(a: Timeline, b: Timeline) -> Iterator[tuple[Event, list[Event]]]:
     """Lines of b that promptly follow a line of a, each with the lines that it may follow."""
     me, other = b.events[0].member, a.events[0].member
-    campaigns = [e for e in a.all("timeout") if e.peer]
+    campaigns = collections.defaultdict(list)  # by the leader that a gave up on
+    for candidate in a.all("candidate"):
+        if timeout := a.last("timeout", before=candidate.at):
+            campaigns[timeout.peer].append(candidate)
     for asked in b.all("asked", peer=other)[:100]:
-        if asked.detail != me:  # a leader may have been paused
-            yield asked, [e for e in campaigns if e.peer == asked.detail]
+        if asked.detail not in ("", me):  # a leader may have been paused
+            yield asked, campaigns[asked.detail]
     wins = {event.term: event for event in a.all("won")}
     for follower in b.all("follower"):
         before = b.last("candidate leader start", before=follower.at)
@@ -169,9 +196,12 @@ def _reactions(a: Timeline, b: Timeline) -> Iterator[tuple[Event, list[Event]]]:
             prompt = a.all("reached", wins[before.term].at, wins[before.term].at + _PROMPT, me)
             yield follower, prompt
         elif before and before.kind == "leader" and (own := b.last("won", before=before.at)):
-            won = wins.get(own.term + 1)
-            if won and not a.last("timeout retry", won.at - 1, won.at):  # a transfer
+            if not (won := wins.get(own.term + 1)):
+                continue
+            if not a.last("timeout retry", won.at - 3, won.at):  # a transfer
                 yield follower, a.all("candidate", won.at - 1, won.at)
+            elif not b.last("silence", follower.at - 10, follower.at):  # it wakes from a pause
+                yield follower, a.all("reached backs_up", won.at, won.at + 9, me)[:1]
     for behind in b.all("behind")[:100]:
         yield behind, a.all("backs_up", peer=me)
 
@@ -183,8 +213,9 @@ def _commonest_gap(record: Record, bounds: _Bounds, a: str, b: str) -> tuple[int
     answer, so they have to be matched by their rhythm.
     """
     gaps, reactions = [], set()
+    find = _hashicorp_reactions if record.form is HASHICORP else _etcd_reactions
     for sign, x, y in ((1, a, b), (-1, b, a)):
-        for effect, causes in _reactions(record.logs[x], record.logs[y]):
+        for effect, causes in find(record.logs[x], record.logs[y]):
             for cause in causes[:200]:
                 gap = sign * (effect.at - cause.at)
                 if -bounds.most[b, a] <= gap <= bounds.most[a, b] and not effect.coarse:

@@ -8,7 +8,7 @@ import re
 from collections.abc import Sequence
 
 from electionlab.real.audit.settings import Settings
-from electionlab.real.audit.terms import Term
+from electionlab.real.audit.terms import Term, ballot
 from electionlab.real.audit.timeline import Record, time_of
 from electionlab.real.logs.events import Event
 from electionlab.real.logs.formats import ETCD, HASHICORP, ZOOKEEPER
@@ -19,7 +19,7 @@ ALIVE = (
     "timeout retry candidate won follower follows asked answer heard higher no_quorum resigns "
     "silence link probe reached learner"
 )
-_EXITS = "no_quorum resigns higher follower candidate start stop died disk_error removed"
+_EXITS = "no_quorum resigns follower candidate start stop died disk_error removed"
 #: Errors that say that the other end closed the connection, as opposed to falling silent.
 CLOSED = re.compile(r"EOF|reset|refused|[bB]roken pipe")
 
@@ -81,7 +81,8 @@ class Incident:
         return self.exit if self.exit and self.exit.kind in kinds.split() else None
 
     def _exit(self) -> Event | None:
-        found = self.own.first(_EXITS, self.since)
+        # hashicorp/raft may report a higher term long after the term that it concerned.
+        found = self.own.first(_EXITS + " higher" * (self.form is ETCD), self.since)
         if found and found.kind == "follower" and self.form is ETCD:  # also its first line of all
             return self.own.first("start", found.at, found.at + 0.2 + found.coarse) or found
         return found
@@ -90,6 +91,9 @@ class Incident:
         log = self.record.log(member)
         if self.form is HASHICORP:
             doubts = log.all("timeout", self.since, self.elected, self.old)
+            if self.term and not doubts:  # the term identifies it even if the clocks are off
+                near = log.all("timeout", self.elected - 60, self.elected + 60, self.old)
+                doubts = [e for e in near if e.term == self.term and e.at < self.elected]
             stale = min(self.left, self.elected) - 4 * self.timeout
             last = log.last("follower candidate", before=self.elected)
             calm = last and last.kind == "follower" and last.at < stale
@@ -106,9 +110,8 @@ class Incident:
             return False
         first = self.own.events[0]
         quiet = first_time(first.text) - self.record.beginnings[first.file]
-        return first.at - (quiet if quiet > 0 else 0) < self.noticed - self.timeout * (
-            self.exited("start") is not None and not self.own.first("won", before=self.left)
-        )
+        began = first.at - (quiet if quiet > 0 else 0)
+        return began < self.noticed - self.timeout or bool(self.own.first("won", before=self.left))
 
     def _is_seamless(self, exit: Event) -> bool:
         """Whether a leader of this term can write that line next. If not, lines are missing."""
@@ -122,8 +125,13 @@ class Incident:
             right = not self.term or terms.get(exit.kind, self.term) == self.term
             return right and exit.kind not in ("follower", "candidate")
         if exit.kind == "follower":
-            tidies_up = self.own.first("aborts higher", exit.at - 1, exit.at + 1)
-            return self.form is HASHICORP and bool(tidies_up or exit.at < self.elected + self.slack)
+            logs = (self.own, self.record.unsigned)
+            tidies_up = any(log.first("aborts higher", exit.at - 1, exit.at + 1) for log in logs)
+            return self.form is HASHICORP and (tidies_up or exit.at < self.elected + self.slack)
+        if exit.kind == "resigns" and (
+            votes := self.own.all("asked", exit.at, exit.at + 2, self.old)
+        ):
+            return self.term in (0, ballot(votes[0])[2])
         return exit.kind != "candidate"
 
     def errors(self, after: float, before: float) -> list[Event]:
@@ -161,7 +169,8 @@ class Incident:
         found = []
         for asked in self.record.log(receiver).all("asked", after, before, sender):
             sent = self.record.log(sender).last("candidate pre_vote", before=asked.at + self.slack)
-            found.append((asked, asked.at - sent.at if sent else 0.0))
+            unknown = 0.0 if self.form is ETCD and asked.at < self.left else math.nan
+            found.append((asked, asked.at - sent.at if sent else unknown))
         return found
 
     def prompt(self, sender: str, receiver: str, before: float) -> Event | None:
@@ -180,7 +189,13 @@ class Incident:
                 began = self.left - (self.settings.lease or self.timeout / 2)
             elif self.exited("no_quorum resigns"):
                 began = min(began, self.left - self.timeout)
-        return min(max(began, self.since), self.elected)
+        if (
+            self.form is HASHICORP
+            and verdict.cause in ("stopped", "isolated", "oneway")
+            and (doubt := self.doubts.get(self.new))
+        ):  # the old leader's clock may be off, but the winner's timer limits the error
+            began = min(max(began, doubt.at - 4 * self.timeout), doubt.at - self.timeout)
+        return min(max(began, self.since) if self.since < self.elected else began, self.elected)
 
     def split_votes(self) -> list[Event]:
         """The lines which show that candidates blocked each other in a term that nobody won."""

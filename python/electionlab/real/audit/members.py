@@ -17,7 +17,7 @@ from electionlab.real.logs.scan import Log
 MOST_MEMBERS = 50
 #: A server in hashicorp/raft's text or JSON, with its id and its address.
 _SERVER = re.compile(
-    r"""(?:[vV]oter (?!ID:)|\bID[\\"']*: ?[\\"']*)([^ \\"',}]{1,260})"""
+    r"""(?:\{Voter |\{Nonvoter |\bID[\\"']*: ?[\\"']*)([^ \\"',}]{1,260})"""
     r"""[\\"', ]+(?:Address[\\"']*: ?[\\"']*)?([^ \\"',}]+)"""
 )
 _ID_FIELD = re.compile(r'(?:leader|server)-id(?:=|\\?":)[\\"]*([^ \\",}]+)')
@@ -28,6 +28,7 @@ _ROTATION = re.compile(r"(?:[-._]\d{4}[-\dT._]{4,}|\.\d+|\.gz|\.log|\.jsonl?|\.t
 _FOLLOWED_BY = {
     "won": "leader", "timeout": "candidate", "retry": "candidate", "no_quorum": "follower",
     "start": "follower", "higher": "follower", "stop": "handover", "resigns": "candidate",
+    "silence": "follower",
 }  # fmt: skip
 #: In hashicorp/raft, a member never writes these about itself.
 _ABOUT_OTHERS = {"replicates", "reached", "aborts", "link", "silence", "asked", "timeout"}
@@ -105,6 +106,10 @@ def _resolve_addresses(events: Sequence[Event]) -> tuple[dict[str, str], set[str
             ids[address[1]] = member[1]
     servers = (_NAMED.match(event.detail) for event in events if event.kind == "server")
     names = {ids.get(named[2], named[2]): named[1] for named in servers if named}
+    for event in events:
+        if event.kind == "server" and event.peer:
+            names[ids.get(event.peer, event.peer)], event.peer = event.detail, ""
+    names = {member: name.removesuffix(".global") for member, name in names.items()}
     aliases = {name: member for member, name in names.items()} | ids
     for event in events:
         server = _SERVER.search(event.peer)
@@ -163,7 +168,12 @@ def _sign(piece: Piece) -> None:
         if not event.member and (kind := _FOLLOWED_BY.get(event.kind)):
             for after in piece[place : place + 30]:
                 near = abs(after.at - event.at) < 0.1
-                if after.kind == kind and near and (event.kind, after) not in taken:
+                if (
+                    after.kind == kind
+                    and near
+                    and after.member != event.peer
+                    and (event.kind, after) not in taken
+                ):
                     event.member = after.member
                     taken.add((event.kind, after))
                     break
@@ -188,6 +198,10 @@ def _sign_by_elimination(pieces: list[Piece], known: set[str]) -> None:
     done = [piece for piece in alone if piece not in todo]
 
     def author(piece: Piece) -> str:
+        for other in done:  # two exports of one log may overlap
+            texts = {event.text for event in other}
+            if len(texts.intersection(event.text for event in piece[:8] + piece[-8:])) >= 8:
+                return other[0].member
         others = {e.peer for e in piece if e.kind in _ABOUT_OTHERS and known}
         others |= {p[0].member for p in done if p[0].at < piece[-1].at and piece[0].at < p[-1].at}
         if len(known) > 2 and len(known - others) == 1:
@@ -201,6 +215,13 @@ def _sign_by_elimination(pieces: list[Piece], known: set[str]) -> None:
     while todo:
         piece = next(filter(author, todo), None) or max(todo, key=len)
         member = author(piece) or piece[0].member
+        if len(known) > 2 and known <= {
+            e.peer for e in piece if e.kind in _ABOUT_OTHERS - {"timeout"}
+        }:
+            raise ValueError(
+                f"{shown(piece[0].file, 200)}: mixes the lines of several members, which do not say "
+                "who wrote them; pass one file per member, or keep a prefix that names the host"
+            )
         if not member and any(e.kind in ("follower", "candidate", "leader") for e in piece):
             first, used = piece[0], {p[0].member for p in done}
             choices = (os.path.basename(_stem(first)), first.file, f"{first.file}:{first.line}")

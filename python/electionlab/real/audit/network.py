@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import itertools
+import re
 
 from electionlab.real.audit.incident import ALIVE, CLOSED, Incident, Verdict
 from electionlab.real.audit.timeline import seconds, time_of
@@ -17,6 +18,8 @@ def quorum_lost(case: Incident) -> Verdict | None:
     record = case.record
     down = {member: sign for member in case.others if (sign := _down(case, member))}
     stalled = {m: sign for m in case.others if m not in down and (sign := _stalled(case, m))}
+    if _left_out(case) and not case.own.first("asked", case.left, case.elected):
+        stalled = {}  # followers that merely woke up would have reached it
     if record.size - len(down) - len(stalled) > record.size // 2:
         return None
     states = [
@@ -37,6 +40,10 @@ def _down(case: Incident, member: str) -> Event | None:
         return last
     if last and last.kind == "start" and last.at > max(at - case.timeout, case.since):
         return last
+    refusal = case.refusal(member, max(case.since, at - case.timeout), at + case.timeout)
+    restart = log.last("start", at - 30, case.elected + 30)
+    if refusal and restart and case.form is HASHICORP and not _left_out(case):
+        return restart  # this holds even if the clocks could not be aligned
     alive = log.first("timeout retry asked voted start", at - case.slack)
     if alive:
         doubt = case.doubts.get(member)
@@ -56,6 +63,8 @@ def _stalled(case: Incident, member: str) -> Event | None:
     doubt = case.doubts.get(member)
     if not log.events or (doubt and doubt.at < case.left):
         return None
+    if burst := _woke_with_backlog(case, member):
+        return burst
     woke = log.first("timeout retry higher behind start", case.left - case.slack)
     limit = {ETCD: 2.1, HASHICORP: 2.6, ZOOKEEPER: 1.2}[case.form] * timeout
     if case.form is ZOOKEEPER and doubt and CLOSED.search(doubt.detail):
@@ -70,19 +79,41 @@ def _stalled(case: Incident, member: str) -> Event | None:
     return None
 
 
+def _woke_with_backlog(case: Incident, member: str) -> Event | None:
+    """A line which shows that a follower's timer stood still while its messages waited."""
+    doubt = case.doubts.get(member)
+    if case.form is ETCD:  # behind a cut of that length, it would have timed out first
+        for asked, delay in case.deliveries(case.old, member, case.elected)[:1]:
+            if delay > 0.1 * case.timeout + 2 * case.slack and not (doubt and doubt.at < asked.at):
+                return asked
+    elif case.form is HASHICORP and doubt:  # its overdue timer and its overdue answers coincide
+        answer = case.own.first("aborts pre_vote won", case.left + 0.2 * case.timeout)
+        if answer and abs(answer.at - doubt.at) < 0.03 and not doubt.coarse:
+            return doubt
+    return None
+
+
+def _late_requests(case: Incident, sender: str, receiver: str) -> list[tuple[Event, float]]:
+    found = case.deliveries(sender, receiver, case.elected + case.timeout * (case.form is ETCD))
+    if case.form is ZOOKEEPER:  # only the first notification has a known time of sending
+        found = [(e, delay) for e, delay in found if re.search(r"e:LOOKING,|LOOKING \(n", e.detail)]
+        found = found[:1]
+    patience = case.settings.lease or case.timeout
+    return [pair for pair in found if 0.12 * patience < pair[1] - case.slack < 2 * patience]
+
+
 def slow(case: Incident) -> Verdict | None:
     """Messages kept arriving, but late. A cut that heals delivers late messages only once."""
-    if case.errors(case.noticed - case.timeout, case.elected) or case.won.coarse:
+    after = min(case.noticed, case.left) - case.timeout
+    if case.record.all("link start", after, case.elected) or case.won.coarse:
         return None
-    late: list[tuple[Event, float]] = []
-    for sender, receiver in itertools.permutations(case.record.logs, 2):
-        found = case.deliveries(sender, receiver, case.elected + case.timeout)
-        found = [
-            pair for pair in found if 0.15 * case.timeout < pair[1] - case.slack < 2 * case.timeout
-        ]
-        if case.form is ETCD and found and found[-1][0].at - found[0][0].at > 0.3 * case.timeout:
-            late += found
-    if not late:
+    if _back_in_touch(case) > case.elected + 2 * case.timeout:
+        return None
+    links = [_late_requests(case, a, b) for a, b in itertools.permutations(case.record.logs, 2)]
+    late = [pair for link in links for pair in link]
+    times = [asked.at for asked, _ in late if asked.at < case.elected]
+    again = any(link[-1][0].at - link[0][0].at > 0.3 * case.timeout for link in links if link)
+    if not (again or (times and max(times) - min(times) > 0.15 * case.timeout)):
         return None
     asked, delay = max(late, key=lambda pair: pair[1])
     text = (
@@ -102,30 +133,50 @@ def cut(case: Incident) -> Verdict | None:
         end = min(end, case.elected)
     heard = _first([case.prompt(m, case.old, case.elected + 2 * case.slack) for m in side])
     spoke = _first([case.prompt(case.old, m, end) for m in side])
-    left_out = back > case.elected + 0.2 * case.timeout + case.slack
+    left_out = _left_out(case)
     evidence = [case.first_doubt, case.exit]
-    if heard and not spoke and (broken := _could_not_send(case, heard, left_out)):
+    got_through = case.form is ZOOKEEPER and any(
+        case.deliveries(case.old, member, case.elected) for member in side
+    )
+    if (
+        heard
+        and not spoke
+        and not got_through
+        and (broken := _could_not_send(case, heard, left_out))
+    ):
         text = f"{case.name} still heard the others, but its own messages did not reach them"
         return Verdict("oneway", text, [*evidence, heard, broken])
     if not stepped_down:
         return _briefly_cut(case) if left_out and not heard else None
-    kept_following = case.form is ETCD and bool(case.doubts) and all(
-        doubt.at > case.left + case.timeout - case.settings.heartbeat + 2 * case.slack
-        for doubt in case.doubts.values()
-    )  # fmt: skip
-    if left_out and not heard and (spoke or kept_following):
+    if left_out and not heard and (spoke or _kept_following(case)):
         text = f"The others still heard {case.name}, but their answers did not reach it"
         return Verdict("oneway", text, [*evidence, spoke])
     closed = case.closed()
     if case.form is ZOOKEEPER and closed and closed[0].at < case.left + case.slack:
-        errors = case.own.all("learner slow_ack", closed[0].at - 0.2, case.left + 0.1)
+        errors = case.record.all("learner slow_ack", closed[0].at - 0.2, case.left + 0.1)
         if errors and CLOSED.search(errors[0].detail) and closed[0].at < case.noticed + 0.1:
             text = f"The connections of {case.name} were reset while all members were running"
             return Verdict("isolated", text, [*evidence, errors[0]], closed[0].at)
-    if (left_out and not heard) or _campaigned_unheard(case):
-        text = f"{case.name} kept running, but was cut off from the majority and stepped down"
+    if (
+        (left_out and not heard and not got_through)
+        or _campaigned_unheard(case)
+        or _both_ends_timed_out(case)
+    ):
+        text = (
+            f"{case.name} kept running, but stepped down because it was cut off from the majority "
+            "(in one direction or both)"
+        )
         return Verdict("isolated", text, evidence)
     return None
+
+
+def _kept_following(case: Incident) -> bool:
+    """Whether etcd's followers timed out so late that they must have had heartbeats to the end."""
+    requests = case.record.all("asked", case.left - 2 * case.timeout, case.elected)
+    signs = [*case.doubts.values(), *(event for event in requests if event.peer != case.old)]
+    latest = case.left + case.timeout - case.settings.heartbeat + 2 * case.slack
+    sure = case.form is ETCD and case.settings.source != "assumed"
+    return sure and bool(signs) and all(event.at > latest for event in signs)
 
 
 def _first(events: list[Event | None]) -> Event | None:
@@ -141,12 +192,25 @@ def _sided_with_old(case: Incident, member: str) -> bool:
     return not joined or joined.at > case.elected + 0.2 * case.timeout + case.slack
 
 
+def _left_out(case: Incident) -> bool:
+    """Whether the election took place without the old leader."""
+    slack = 0.05 if case.form is HASHICORP else case.slack  # there, the winner logs both times
+    return _back_in_touch(case) > case.elected + 0.2 * case.timeout + slack
+
+
 def _back_in_touch(case: Incident) -> float:
     """When the old leader was first in touch with the new one."""
     if case.new == case.old:
         return case.elected
     if case.form is HASHICORP:
-        signs = case.record.all("reached backs_up higher", case.elected, case.until, case.old)
+        logs = (case.record.log(case.new), case.record.unsigned)
+        signs = [
+            e
+            for log in logs
+            for e in log.all("reached backs_up", case.elected, case.until, case.old)
+        ]
+        if case.won.kind != "won":
+            return case.elected  # only the winner's log could show otherwise
     else:
         signs = case.own.all("follows higher", case.noticed - case.slack, case.until)
     return signs[0].at if signs else case.until
@@ -201,3 +265,11 @@ def _campaigned_unheard(case: Incident) -> bool:
         < min((e.at for e in heard if e.peer == member), default=case.elected)
     ]  # fmt: skip
     return 2 * len(unheard) >= case.record.size
+
+
+def _both_ends_timed_out(case: Incident) -> bool:
+    """Whether a ZooKeeper leader and its followers waited for each other at the same time."""
+    own = case.record.all("learner", case.left - case.timeout, case.left + case.slack)
+    theirs = [doubt for doubt in case.doubts.values() if doubt.at < case.left + case.timeout / 2]
+    silent = sum("timed out" in doubt.detail for doubt in theirs)
+    return 2 * silent >= case.record.size and any("timed out" in event.detail for event in own)

@@ -181,7 +181,7 @@ class Audit:
         ]
         if self.crash_failover_ms:
             low, high = (seconds(limit / 1e3) for limit in self.crash_failover_ms)
-            found[0] += f" A simulated election after a crash takes {low} to {high}."
+            found.append(f"In the simulation, an election after a crash takes {low} to {high}.")
         if len(clocks := [f"{m.name} {m.clock}" for m in self.members if m.files]) > 1:
             found.append(f"Clock offsets: {', '.join(clocks)}.")
         return found

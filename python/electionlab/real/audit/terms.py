@@ -110,6 +110,14 @@ def terms_of(record: Record) -> list[Term]:
         if event.peer:
             found.setdefault(event.term, Term(event.term, event.peer, None))
     terms = [found[number] for number in sorted(found) if number > 0]
+    if terms and (first := terms[0].began) and first.kind == "follows":
+        doubts = record.all("timeout", before=first.at)
+        leads_on = record.form is ZOOKEEPER and any(
+            ballot(vote)[2] == first.term and vote.peer == vote.member
+            for vote in record.all("asked", before=first.at)
+        )
+        if leads_on or any(doubt.term == first.term for doubt in doubts):
+            terms[0].began = None  # a follower merely found its leader again
     if terms and terms[0].began and (earlier := _leader_before(record, terms[0].began)) is not None:
         terms.insert(0, Term(0, earlier, None))
     return terms
