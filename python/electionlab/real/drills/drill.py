@@ -6,7 +6,6 @@ import contextlib
 import json
 import logging
 import random
-import shutil
 import threading
 import time
 from collections.abc import Callable, Iterable, Iterator
@@ -164,7 +163,7 @@ class Drill:
 
     def _jitter(self, leader: int, followers: list[int]) -> None:
         # Each system tolerates most of these delays, but not the longest ones.
-        share = {"etcd": 1.5, "hashicorp": 0.4, "zookeeper": 0.6}[self.system]
+        share = {"etcd": 1.5, "hashicorp": 0.55, "zookeeper": 0.6}[self.system]
         self.cluster.set_jitter(share * self.timeout_s * 1e3)
         self._hold(12)
         self.cluster.set_jitter(0)
@@ -172,14 +171,17 @@ class Drill:
     def _short_timeout(self, leader: int, followers: list[int]) -> None:
         """Restarts followers with a timeout below the heartbeat interval, and leaves them so."""
         assert not isinstance(self.cluster, ZooKeeperEnsemble)
+        # Without PreVote, an impatient member ignores the leader, so a second restart could cost
+        # the quorum. With PreVote, only an impatient majority can start an election.
+        count = len(self.members) // 2 + 1 if self.cluster.pre_vote else 1
         self.cluster.election_ms //= 20
         if isinstance(self.cluster, EtcdCluster):
             self.cluster.heartbeat_ms //= 10
-        for node in followers:
+        for node in followers[:count]:
             if self.term == self.faults[-1]["term_before"]:
                 self.cluster.terminate(node)
                 self.cluster.restart(node)
-                self.cluster.wait_ready([node])
+                self.watch(3 * self.timeout_s)  # it may never follow a leader again
                 self._hold()
 
     @contextlib.contextmanager
@@ -204,9 +206,11 @@ class Drill:
     def save(self, folder: Path) -> None:
         """Copies the members' logs into a folder, and writes truth.json beside them."""
         for node in self.members:
-            shutil.copyfile(
-                self.cluster.children.log(f"member{node}"), folder / f"member{node}.log"
-            )
+            log = self.cluster.children.log(f"member{node}")
+            # ZooKeeper logs our status requests, which would tell the audit when it was alive.
+            lines = log.read_bytes().splitlines(keepends=True)
+            kept = (line for line in lines if b"Processing srvr command" not in line)
+            (folder / log.name).write_bytes(b"".join(kept))
         truth = {"system": self.system, "settings": self.cluster.system, "ended": time.time()}
         truth |= {"leaders": self.leaders, "faults": self.faults}
         (folder / "truth.json").write_text(json.dumps(truth, indent=1) + "\n", encoding="utf-8")
