@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import struct
+
 from kazoo.client import KazooClient
 from test_real_etcd import MARGIN_MS, assert_one_leader_per_epoch, descendants, runs, until
 
 import electionlab as el
+from electionlab.real.proxy import Proxy
 
 
 def test_a_crash_is_noticed_at_once_and_silence_after_the_sync_limit() -> None:
@@ -40,6 +43,14 @@ def test_a_crash_is_noticed_at_once_and_silence_after_the_sync_limit() -> None:
         return (next(t for t in looks if t > at) - at) / 1e6
 
     assert noticed_ms("crash") < noticed_ms("pause")
+
+
+def test_a_member_is_called_back_through_its_proxy() -> None:
+    proxy = Proxy([{"port": 23881, "listen": 24881}])
+    for version in (-65536, -65535):
+        greeting = struct.pack("!qqi", version, 1, 15) + b"127.0.0.1:"
+        assert proxy.redirect(greeting + b"23881 vote") == greeting + b"24881 vote"
+    assert proxy.redirect(b"data 127.0.0.1:23881") == b"data 127.0.0.1:23881"
 
 
 def test_the_recipe_and_a_published_mistake() -> None:

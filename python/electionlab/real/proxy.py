@@ -21,6 +21,8 @@ from pathlib import Path
 from typing import Any
 
 _CHUNK = 1 << 16
+#: ZooKeeper's first message on an election link: a version, an id, a length and "host:port".
+_CALL_BACK = re.compile(rb"\xff{6}\0[\0\1].{12}[\w.]+:(\d{5})", re.DOTALL)
 _NETLINK_SOCK_DIAG, _SOCK_DIAG_BY_FAMILY = 4, 20
 
 
@@ -153,11 +155,22 @@ class Proxy:
             if self.jitter_s:
                 await asyncio.sleep(random.uniform(0, self.jitter_s))
             await self.wait(link, sender, receiver)
-            writer.write(data)
+            writer.write(self.redirect(data))
             await writer.drain()
         await self.wait(link, sender, receiver)
         if writer.can_write_eof():
             writer.write_eof()
+
+    def redirect(self, data: bytes) -> bytes:
+        """Replaces the port that a ZooKeeper member asks to be called back on with its proxy's.
+
+        Otherwise the call would bypass the proxy, and votes would cross a link that is cut.
+        """
+        if match := _CALL_BACK.match(data):
+            for ends in self.listen:
+                if ends["port"] == int(match[1]):
+                    return b"%b%d%b" % (data[: match.start(1)], ends["listen"], data[match.end() :])
+        return data
 
     def obey(self, command: dict[str, Any]) -> None:
         """Takes the processes' numbers, the jitter, or the links that are cut from now on."""

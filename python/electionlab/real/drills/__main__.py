@@ -11,7 +11,7 @@ import typer
 
 from electionlab.real import NotInstalledError, ServerError
 from electionlab.real.drills import plan
-from electionlab.real.drills.score import JUDGED, Finding, score, table
+from electionlab.real.drills.score import CORRECT, JUDGED, Finding, score, table
 
 app = typer.Typer(help="Breaks real clusters, and checks what the audit makes of their logs.")
 Folder = Annotated[Path, typer.Argument(help="Where the captures go.", file_okay=False)]
@@ -75,10 +75,10 @@ def score_saved(folders: list[Path]) -> None:
     for capture in captures:
         for finding in score(capture):
             findings.append(finding)
-            if finding.verdict not in ("right", "unknown", "harmless"):
+            if finding.verdict not in (*CORRECT, "harmless"):
                 typer.echo(f"{capture.name}: {finding.verdict}: {finding.fault}: {finding.detail}")
     counts = collections.Counter(finding.verdict for finding in findings)
-    correct, judged = counts["right"] + counts["unknown"], sum(counts[v] for v in JUDGED)
+    correct, judged = sum(counts[v] for v in CORRECT), sum(counts[v] for v in JUDGED)
     typer.echo(f"{table(findings)}\n{correct} of {judged} correct in {len(captures)} clusters")
     if 100 * correct < 95 * judged or counts["invented"]:
         raise typer.Exit(1)

@@ -10,7 +10,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-from electionlab.real.sights import wall_ns
+from electionlab.real.logs.lines import first_time
 
 Record = Mapping[str, Any]
 
@@ -37,8 +37,16 @@ CANNOT_TELL: dict[str, tuple[str, ...]] = {
     "hashicorp": (),
     "zookeeper": ("kill", "stop"),
 }
-#: The verdicts on faults that cost a cluster its leader. Only the first two count as correct.
-JUDGED = ("right", "unknown", "missed", "wrong")
+#: The one-way cuts that may leave the same logs as a full cut. "isolated" is then a coarse but
+#: correct answer, provided that its sentence leaves the direction open.
+LOOKS_ISOLATED: dict[str, tuple[str, ...]] = {
+    "etcd": (),
+    "hashicorp": ("cut_outgoing", "cut_incoming"),
+    "zookeeper": (),
+}
+#: The verdicts on faults that cost a cluster its leader.
+CORRECT = ("right", "coarse", "unknown")
+JUDGED = (*CORRECT, "missed", "wrong")
 VERDICTS = (*JUDGED, "invented", "harmless", "unprovoked")
 #: A member may tell a client that it leads shortly before it writes that to its log.
 _SLACK_S = 0.5
@@ -57,7 +65,8 @@ class Finding:
 def _names(truth: Record, member: int) -> list[str]:
     """What an audit may call a member."""
     addresses = truth["settings"].get("addresses", "").split()
-    return [str(member), f"member{member}", f"server.{member}", *addresses[member - 1 : member]]
+    forms = ("{}", "member{}", "member{}.global", "server.{}")
+    return [*(form.format(member) for form in forms), *addresses[member - 1 : member]]
 
 
 def _wrong_facts(truth: Record, fault: Record, entries: Sequence[Record]) -> bool:
@@ -66,7 +75,9 @@ def _wrong_facts(truth: Record, fault: Record, entries: Sequence[Record]) -> boo
     for entry in entries:
         if leader := leaders.get(entry["term"]):
             in_time = (
-                fault["began"] - 0.001 <= wall_ns(entry["at"]) / 1e9 <= leader["seen"] + _SLACK_S
+                fault["began"] - 0.001
+                <= (first_time(entry["at"]) or 0)
+                <= leader["seen"] + _SLACK_S
             )
             if not in_time or entry["to"] not in _names(truth, leader["member"]):
                 return True
@@ -77,19 +88,23 @@ def _verdict(truth: Record, fault: Record, terms: set[int], entries: Sequence[Re
     """Judges all entries for one fault, given the terms in which a new leader was seen."""
     if not terms and not entries:
         return "harmless"
-    allowed = (CAUSES[fault["fault"]], "unknown")
+    kind, system = fault["fault"], truth["system"]
     for number, entry in enumerate(entries):
+        allowed = [CAUSES[kind], "unknown"]
+        if kind in LOOKS_ISOLATED[system] and "one direction" in entry["sentence"]:
+            allowed.append("isolated")
         # A member that returns after the repair may depose the new leader.
-        returned = number > 0 and entry["term"] > fault.get("term_at_repair", math.inf)
-        if entry["cause"] not in allowed and not (returned and entry["cause"] == "disrupted"):
+        if number > 0 and entry["term"] > fault.get("term_at_repair", math.inf):
+            allowed.append("disrupted")
+        if entry["cause"] not in allowed:
             return "wrong"
     if terms - {entry["term"] for entry in entries}:
         return "missed"
     if _wrong_facts(truth, fault, entries):
         return "wrong"
     if entries[0]["cause"] != "unknown":
-        return "right"
-    return "unknown" if fault["fault"] in CANNOT_TELL[truth["system"]] else "missed"
+        return "right" if entries[0]["cause"] == CAUSES[kind] else "coarse"
+    return "unknown" if kind in CANNOT_TELL[system] else "missed"
 
 
 def judge(truth: Record, changes: Sequence[Record]) -> Iterator[Finding]:
