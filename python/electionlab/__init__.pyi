@@ -69,10 +69,12 @@ from electionlab.cluster.network import (
     Resource,
     empirical,
     exponential,
+    histogram,
     hyperexponential,
     lognormal,
     normal,
     pareto,
+    percentiles,
 )
 from electionlab.cluster.outcomes import LogEntry
 from electionlab.cluster.presets import Preset, presets
@@ -170,6 +172,7 @@ __all__ = [
     "grades_frame",
     "grid",
     "heal",
+    "histogram",
     "hyperexponential",
     "isolate",
     "latin_hypercube",
@@ -181,6 +184,7 @@ __all__ = [
     "pareto",
     "partition",
     "pause",
+    "percentiles",
     "phi",
     "plot_detector_curve",
     "presets",

@@ -97,6 +97,8 @@ CALLS: dict[str, tuple[Callable[..., Any], tuple[Any, ...], dict[str, Any]]] = {
     "pareto": (el.pareto, (1, 2), {}),
     "hyperexponential": (el.hyperexponential, (1, 2, 0.1), {}),
     "empirical": (el.empirical, ([1, 2],), {}),
+    "percentiles": (el.percentiles, ({50: 1, 99: 2},), {}),
+    "histogram": (el.histogram, ({1: 5, 2: 9},), {}),
     "sample_ms": (el.exponential(1).sample_ms, (2,), {}),
     "crash": (done(el.crash), (1,), {}),
     "restart": (done(el.restart), (1,), {}),

@@ -18,7 +18,7 @@ import electionlab as el
 from electionlab import _core
 from electionlab.cli import app
 from electionlab.sweeps.detectors import DEFAULT_VALUES, PARAMETERS
-from electionlab.sweeps.formulas import _survival
+from electionlab.sweeps.formulas import survival
 
 DELAYS: dict[str, el.Delay] = {
     "constant": el.Delay(_core.check_distribution(20.0, "delay")),
@@ -28,6 +28,7 @@ DELAYS: dict[str, el.Delay] = {
     "normal": el.normal(30.0, 15.0, min_ms=10.0),
     "lognormal": el.lognormal(20.0, 1.0, min_ms=4.0),
     "pareto": el.pareto(10.0, 1.5, min_ms=5.0),
+    "percentiles": el.percentiles({10: 2, 50: 8, 90: 12, 99: 60}),
     "empirical": el.empirical([1.0, 4.0, 4.0, 9.0, 30.0, 90.0]),
 }
 
@@ -59,7 +60,7 @@ def test_phi_takes_arrays_and_refuses_what_is_no_deviation() -> None:
 def test_survival_is_that_of_the_engines_draws(kind: str) -> None:
     delay = DELAYS[kind]
     drawn = delay.sample_ms(200_000, seed=1)
-    later, corners = _survival(delay)
+    later, corners = survival(delay)
     at = np.unique(np.concatenate([np.quantile(drawn, np.linspace(0.01, 0.99, 25)), corners]))
     share = (drawn[:, None] > at[None, :]).mean(axis=0)
     # 5 standard deviations of a share of 200,000.
@@ -77,7 +78,7 @@ def test_closed_form_by_another_road(kind: str, delta: float) -> None:
         one_way_delay_ms=DELAYS[kind],
         loss_probability=loss,
     )
-    later, corners = _survival(DELAYS[kind])
+    later, corners = survival(DELAYS[kind])
 
     def missing(j: int, x: float) -> float:
         age = delta + x - j * eta

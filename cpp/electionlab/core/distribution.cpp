@@ -14,7 +14,8 @@ namespace electionlab {
 namespace {
 
 constexpr std::array kind_names = {"constant", "uniform", "exponential", "normal",
-                                   "lognormal", "pareto", "hyperexponential", "empirical"};
+                                   "lognormal", "pareto", "hyperexponential", "empirical",
+                                   "percentiles"};
 
 Duration rounded(double ns) {
     const double clamped = std::clamp(ns, 0.0, static_cast<double>(longest_duration.ns));
@@ -40,6 +41,16 @@ double positive_shape(Reader& in, std::string_view key) {
 }
 
 }  // namespace
+
+struct Distribution::Table {
+    std::vector<Duration> quantiles;
+    // Only for percentiles: the level of each quantile, and its place on a log-normal plot.
+    std::vector<double> percents{};
+    std::vector<double> scores{};
+    std::vector<double> logs{};
+
+    bool operator==(const Table&) const = default;
+};
 
 Duration duration_from_ms(const Value& value, std::string_view name) {
     const double ms = as_number(value, name);
@@ -133,7 +144,38 @@ Distribution Distribution::empirical(std::vector<Duration> quantiles) {
     d.kind_ = Kind::empirical;
     d.min_ = quantiles.front();
     d.other_ = quantiles.back();
-    d.quantiles_ = std::make_shared<const std::vector<Duration>>(std::move(quantiles));
+    d.table_ = std::make_shared<const Table>(Table{std::move(quantiles)});
+    return d;
+}
+
+Distribution Distribution::read_percentiles(const Value& value, const std::string& name) {
+    const auto require = [&](bool good) {
+        if (!good) {
+            invalid(name, show(value),
+                    "must be two or more percentiles between 0 and 100 (exclusive), with times "
+                    "above 0 that do not decrease, such as {50: 8, 99: 60}");
+        }
+    };
+    const auto* pairs = value.get_if<Value::List>();
+    require(pairs != nullptr && pairs->size() >= 2);
+    Table table;
+    for (const Value& each : *pairs) {
+        const auto* pair = each.get_if<Value::List>();
+        require(pair != nullptr && pair->size() == 2);
+        const double percent = as_number((*pair)[0], name);
+        const Duration time = duration_from_ms((*pair)[1], name);
+        require(percent > 1e-100 && percent / 100 < 1 && time.ns > 0);
+        const double score = exact::normal_quantile(percent / 100);
+        require(table.scores.empty() ||
+                (score > table.scores.back() && time >= table.quantiles.back()));
+        table.quantiles.push_back(time);
+        table.percents.push_back(percent);
+        table.scores.push_back(score);
+        table.logs.push_back(exact::log(static_cast<double>(time.ns)));
+    }
+    Distribution d;
+    d.kind_ = Kind::percentiles;
+    d.table_ = std::make_shared<const Table>(std::move(table));
     return d;
 }
 
@@ -158,11 +200,21 @@ Duration Distribution::draw_shaped(std::uint64_t word) const {
             return rounded(min - mean * exact::log(std::max(rest, 1e-300)));
         }
         case Kind::empirical: {
-            const double place = u * static_cast<double>(quantiles_->size() - 1);
+            const double place = u * static_cast<double>(table_->quantiles.size() - 1);
             const auto cell = static_cast<std::size_t>(place);
-            const auto low = static_cast<double>((*quantiles_)[cell].ns);
-            const auto high = static_cast<double>((*quantiles_)[cell + 1].ns);
+            const auto low = static_cast<double>(table_->quantiles[cell].ns);
+            const auto high = static_cast<double>(table_->quantiles[cell + 1].ns);
             return rounded(low + (place - static_cast<double>(cell)) * (high - low));
+        }
+        case Kind::percentiles: {
+            const std::vector<double>& scores = table_->scores;
+            const std::vector<double>& logs = table_->logs;
+            const double score = exact::normal_quantile(u);
+            const auto i = static_cast<std::size_t>(
+                std::lower_bound(scores.begin() + 1, scores.end() - 1, score) - scores.begin());
+            const double sigma = (logs[i] - logs[i - 1]) / (scores[i] - scores[i - 1]);
+            return rounded(
+                exact::exp(std::clamp(logs[i] + sigma * (score - scores[i]), -600.0, 600.0)));
         }
         default: return min_;
     }
@@ -183,16 +235,18 @@ std::uint64_t Distribution::hash() const {
         hash_into(hash, part);
     }
     hash_word(hash, std::bit_cast<std::uint64_t>(shape_));
-    if (quantiles_) {
-        hash_into(hash, *quantiles_);
+    if (table_) {
+        hash_into(hash, table_->quantiles);
+        for (const double percent : table_->percents) {
+            hash_word(hash, std::bit_cast<std::uint64_t>(percent));
+        }
     }
     return hash;
 }
 
 bool operator==(const Distribution& a, const Distribution& b) {
     return a.kind_ == b.kind_ && a.min_ == b.min_ && a.other_ == b.other_ && a.shape_ == b.shape_ && a.tail_ == b.tail_ &&
-           (a.quantiles_ == b.quantiles_ ||
-            (a.quantiles_ && b.quantiles_ && *a.quantiles_ == *b.quantiles_));
+           (a.table_ == b.table_ || (a.table_ && b.table_ && *a.table_ == *b.table_));
 }
 
 Value Distribution::to_value() const {
@@ -204,10 +258,18 @@ Value Distribution::to_value() const {
     }
     if (kind_ == Kind::empirical) {
         Value::List list;
-        for (const Duration q : *quantiles_) {
+        for (const Duration q : table_->quantiles) {
             list.emplace_back(q.to_ms());
         }
         add("quantiles_ms", std::move(list));
+        return dict;
+    }
+    if (kind_ == Kind::percentiles) {
+        Value::List pairs;
+        for (std::size_t i = 0; i < table_->percents.size(); ++i) {
+            pairs.emplace_back(Value::List{table_->percents[i], table_->quantiles[i].to_ms()});
+        }
+        add("times_ms", std::move(pairs));
         return dict;
     }
     add("min_ms", min_.to_ms());
@@ -280,10 +342,12 @@ Distribution Distribution::from_value(const Value& value, std::string_view name)
             invalid(in.name("quantiles_ms"), show(list), "must be two or more ascending numbers");
         }
         result = empirical(std::move(quantiles));
+    } else if (kind == "percentiles") {
+        result = read_percentiles(in.take("times_ms"), in.name("times_ms"));
     } else {
         invalid(in.name("kind"), show(Value(kind)),
-                "must be constant, uniform, exponential, normal, lognormal, pareto, hyperexponential or "
-                "empirical");
+                "must be constant, uniform, exponential, normal, lognormal, pareto, "
+                "hyperexponential, empirical or percentiles");
     }
     in.finish();
     return result;

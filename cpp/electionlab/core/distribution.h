@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -28,6 +29,7 @@ public:
         pareto,       ///< min + scale * (U^(-1/shape) - 1): heavy tail
         hyperexponential,  ///< min + an exponential, of a larger mean with the given probability
         empirical,    ///< quantiles at equal steps of probability, linear between them
+        percentiles,  ///< log-normal between given percentiles, and beyond the outermost ones
     };
 
     constexpr Distribution() = default;
@@ -70,6 +72,9 @@ public:
     friend bool operator==(const Distribution& a, const Distribution& b);
 
 private:
+    struct Table;
+
+    static Distribution read_percentiles(const Value& value, const std::string& name);
     [[nodiscard]] Duration draw_shaped(std::uint64_t word) const;
 
     Kind kind_ = Kind::constant;
@@ -78,7 +83,7 @@ private:
     double shape_ = 0;   // normal: deviation in ns; lognormal: sigma; pareto: shape;
                          // hyperexponential: the tail's probability
     Duration tail_;      // hyperexponential: the tail's mean
-    std::shared_ptr<const std::vector<Duration>> quantiles_{};
+    std::shared_ptr<const Table> table_{};  // empirical and percentiles
 };
 
 /// A duration from milliseconds, rounded to the nearest nanosecond; `InvalidArgument` when it is

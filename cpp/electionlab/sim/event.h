@@ -55,7 +55,7 @@ struct FaultCounts {
     std::int64_t effective[action_kinds] = {};
     std::int64_t lost = 0;            ///< messages lost by chance
     std::int64_t duplicated = 0;
-    std::int64_t held_up = 0;         ///< messages given the extra delay of reordering
+    std::int64_t held_up = 0;         ///< messages delayed by reordering or retransmission
     std::int64_t overtaken = 0;       ///< messages that arrived after one sent later on their link;
                                       ///< counted once a link that reorders has carried something
     std::int64_t cut = 0;             ///< messages lost to a cut link

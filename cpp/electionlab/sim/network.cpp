@@ -18,13 +18,35 @@ bool less(const LinkOverride& a, const LinkOverride& b) {
 
 }  // namespace
 
+std::optional<Duration> Link::delay_by_loss(std::uint64_t word) const {
+    // Linux's limits: tcp_retries2 and TCP_RTO_MAX.
+    const int retries = retransmission_timeout.ns > 0 ? 15 : 0;
+    const Duration longest = std::max(seconds(120), retransmission_timeout);
+    Duration waited{};
+    Duration timeout = retransmission_timeout;
+    double all_lost = loss;  // one word decides all attempts
+    for (int resent = 0; chance(word, all_lost); ++resent) {
+        if (resent == retries) {
+            return std::nullopt;
+        }
+        waited = std::min(waited + timeout, longest_duration);
+        timeout = std::min(timeout + timeout, longest);
+        all_lost *= loss;
+    }
+    return waited;
+}
+
 Value Link::to_value() const {
-    return Value::Dict{{"one_way_delay_ms", delay.to_value()},
+    Value::Dict fields{{"one_way_delay_ms", delay.to_value()},
                        {"loss_probability", loss},
                        {"duplicate_probability", duplicate},
                        {"reorder_probability", reorder},
                        {"reorder_delay_ms", reorder_delay.to_value()},
                        {"fifo", fifo}};
+    if (retransmission_timeout.ns > 0) {
+        fields.emplace_back("retransmission_timeout_ms", retransmission_timeout.to_ms());
+    }
+    return fields;
 }
 
 Link Link::from_value(const Value& value, const Link& otherwise, std::string_view name) {
@@ -41,6 +63,10 @@ Link Link::from_value(const Value& value, const Link& otherwise, std::string_vie
         link.reorder_delay = Distribution::from_value(delay, in.name("reorder_delay_ms"));
     }
     link.fifo = in.boolean("fifo", link.fifo);
+    if (const Value& timeout = in.take("retransmission_timeout_ms"); !timeout.is_null()) {
+        link.retransmission_timeout =
+            duration_from_ms(timeout, in.name("retransmission_timeout_ms"));
+    }
     in.finish();
     return link;
 }
@@ -52,6 +78,9 @@ std::uint64_t Link::hash() const {
     }
     hash_into(hash, reorder_delay);
     hash_word(hash, std::uint64_t{fifo});
+    if (retransmission_timeout.ns > 0) {
+        hash_into(hash, retransmission_timeout);
+    }
     return hash;
 }
 
@@ -79,12 +108,13 @@ Network::Network(Link everywhere, std::vector<LinkOverride> exceptions)
 void Network::judge_calm() {
     const Link& l = everywhere_;
     calm_ = exceptions_.empty() && cuts_ == 0 && l.loss <= 0 && l.duplicate <= 0 && l.reorder <= 0 &&
-            !l.fifo;
+            !l.keeps_order();
 }
 
 const Link& Network::find(NodeId from, NodeId to) const {
-    const LinkOverride wanted{from, to, {}};
-    const auto found = std::lower_bound(exceptions_.begin(), exceptions_.end(), wanted, less);
+    const auto found = std::partition_point(
+        exceptions_.begin(), exceptions_.end(),
+        [&](const LinkOverride& each) { return key(each.from, each.to) < key(from, to); });
     return found != exceptions_.end() && found->from == from && found->to == to ? found->link
                                                                                 : everywhere_;
 }
@@ -146,9 +176,15 @@ Value Network::to_value() const {
     Value::Dict dict = *value.get_if<Value::Dict>();
     Value::List links;
     for (const LinkOverride& exception : exceptions_) {
+        const Value own = exception.link.to_value();
+        Value::Dict link = *own.get_if<Value::Dict>();
+        if (exception.link.retransmission_timeout.ns == 0 &&
+            everywhere_.retransmission_timeout.ns > 0) {
+            link.emplace_back("retransmission_timeout_ms", 0.0);  // or it would be inherited
+        }
         links.push_back(Value::Dict{{"from", exception.from},
                                     {"to", exception.to},
-                                    {"link", exception.link.to_value()}});
+                                    {"link", std::move(link)}});
     }
     dict.emplace_back("links", std::move(links));
     return dict;

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string_view>
 #include <unordered_map>
 #include <vector>
@@ -24,6 +25,13 @@ struct Link {
     double reorder = 0;           ///< the message is held up by `reorder_delay` on top
     Distribution reorder_delay = Distribution::constant(ms(20));
     bool fifo = false;            ///< never overtakes an earlier message of the same link
+    /// Above 0, the link behaves like TCP. It resends a lost message after this time, doubles the
+    /// time after each further loss, and delivers in order.
+    Duration retransmission_timeout{};
+
+    [[nodiscard]] bool keeps_order() const { return fifo || retransmission_timeout.ns > 0; }
+    /// How long losses delay the message that drew this word; nothing if it never arrives.
+    [[nodiscard]] std::optional<Duration> delay_by_loss(std::uint64_t word) const;
 
     [[nodiscard]] Value to_value() const;
     /// Reads a dictionary over `otherwise`; `InvalidArgument` names the bad entry.

@@ -20,15 +20,17 @@ void Simulation::send_through_faults(NodeId from, NodeId to, std::uint32_t kind,
         match_message_triggers(from, kind);
     }
 
+    Instant arrives = leaves + link.delay.draw(stream, draw + 1);
     DropReason lost = DropReason::none;
     if (leaves == now_ && network_.is_cut(from, to)) {  // else it is judged when it leaves
         lost = DropReason::cut;
         ++counts_.cut;
     } else if (link.loss > 0 && chance(stream.word(draw), link.loss)) {
-        lost = DropReason::loss;
-        ++counts_.lost;
+        const std::optional<Duration> late = link.delay_by_loss(stream.word(draw));
+        arrives = arrives + late.value_or(Duration{});
+        lost = late ? DropReason::none : DropReason::loss;
+        ++(late ? counts_.held_up : counts_.lost);
     }
-    Instant arrives = leaves + link.delay.draw(stream, draw + 1);
     if (link.reorder > 0 && chance(stream.word(draw + 2), link.reorder)) {
         arrives = arrives + link.reorder_delay.draw(stream, draw + 3);
         ++counts_.held_up;
@@ -37,11 +39,8 @@ void Simulation::send_through_faults(NodeId from, NodeId to, std::uint32_t kind,
         tracks_overtaking_ = true;
         last_number_.reset(actors_);
     }
-    if (link.fifo) {
-        if (!last_arrival_.ready()) {
-            last_arrival_.reset(actors_);
-        }
-        Instant& last = last_arrival_.at(from, to);
+    if (link.keeps_order()) {
+        Instant& last = last_arrival(from, to);
         arrives = std::max(arrives, leaves < sender.disk_ready ? link_clear_at(from, to) : last);
         last = lost == DropReason::none ? std::max(arrives, last) : last;
     }
@@ -64,8 +63,8 @@ void Simulation::send_through_faults(NodeId from, NodeId to, std::uint32_t kind,
     if (link.duplicate > 0 && chance(stream.word(draw + 4), link.duplicate)) {
         ++counts_.duplicated;
         Instant again = leaves + link.delay.draw(stream, draw + 5);
-        if (link.fifo) {
-            Instant& last = last_arrival_.at(from, to);
+        if (link.keeps_order()) {
+            Instant& last = last_arrival(from, to);
             last = again = std::max(again, last);
         }
         const std::uint32_t copy =
@@ -73,6 +72,13 @@ void Simulation::send_through_faults(NodeId from, NodeId to, std::uint32_t kind,
         bodies_[copy].tags.copy = 1;
     }
     put_in_flight(from, to, kind, message, leaves, arrives, number, next_order(), body);
+}
+
+Instant& Simulation::last_arrival(NodeId from, NodeId to) {
+    if (!last_arrival_.ready()) {
+        last_arrival_.reset(actors_);
+    }
+    return last_arrival_.at(from, to);
 }
 
 // When the last message that has already left on a link arrives. A message that does not wait for
@@ -293,11 +299,8 @@ void Simulation::doom_departed() {
 void Simulation::keep_order_of_links() {
     const auto note = [&](const QueueKey& key) {
         const Pending& p = bodies_[key.slot()];
-        if (p.tags.kind == PendingKind::message && network_.link(p.from, p.to).fifo) {
-            if (!last_arrival_.ready()) {
-                last_arrival_.reset(actors_);
-            }
-            Instant& last = last_arrival_.at(p.from, p.to);
+        if (p.tags.kind == PendingKind::message && network_.link(p.from, p.to).keeps_order()) {
+            Instant& last = last_arrival(p.from, p.to);
             last = std::max(last, Instant{key.at});
         }
     };

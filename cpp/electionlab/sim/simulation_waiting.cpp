@@ -206,7 +206,7 @@ void Simulation::release_unsent(NodeId node) {
             return true;
         }
         Instant arrives = Instant{key.at} + late;
-        if (network_.link(p.from, p.to).fifo) {
+        if (network_.link(p.from, p.to).keeps_order()) {
             latest[p.to] = arrives = std::max(arrives, latest[p.to]);
             last_arrival_.at(p.from, p.to) = std::max(arrives, last_arrival_.at(p.from, p.to));
         }

@@ -15,6 +15,7 @@ import typer
 
 from electionlab.cluster import actions
 from electionlab.cluster.actions import Action
+from electionlab.cluster.network import DelayLike, Link, Network, percentiles
 from electionlab.cluster.protocols import PROTOCOLS, Protocol, make_protocol
 
 _UNITS = {"": 1.0, "ms": 1.0, "s": 1e3, "us": 1e-3, "min": 60e3}
@@ -36,6 +37,63 @@ def delay_like(name: str, text: str) -> float | tuple[float, float]:
     if not colon:
         return duration_ms(name, low)
     return duration_ms(name, low), duration_ms(name, high)
+
+
+def distribution(name: str, text: str) -> DelayLike:
+    """A duration, a range, or percentiles such as p50=8ms,p99=60ms."""
+    if not text.startswith("p"):
+        return delay_like(name, text)
+    parts = [part.strip().removeprefix("p").partition("=") for part in text.split(",")]
+    try:
+        return percentiles([(float(level), duration_ms(name, time)) for level, _, time in parts])
+    except ValueError:
+        raise ValueError(
+            f"{name} {text!r}: must be two or more percentiles below p100 whose times are above 0 "
+            "and do not decrease, such as p50=8ms,p99=60ms"
+        ) from None
+
+
+def probability(name: str, text: str) -> float:
+    """A probability, written as 0.01 or 1%."""
+    try:
+        return float(text.removesuffix("%")) / (100 if text.endswith("%") else 1)
+    except ValueError:
+        raise ValueError(f"{name} {text!r}: must be a probability such as 0.01 or 1%") from None
+
+
+def links_between(ends: Sequence[Sequence[Any]], link: Link, both_ways: bool) -> dict[Any, Link]:
+    """Entries for ``Network.links`` from one group of nodes to another."""
+    senders, receivers = map(tuple, ends)
+    return {(senders, receivers): link} | ({(receivers, senders): link} if both_ways else {})
+
+
+_LINK_SETTINGS: dict[str, tuple[str, Callable[[str, str], Any]]] = {
+    "delay": ("one_way_delay_ms", distribution),
+    "loss": ("loss_probability", probability),
+    "duplicate": ("duplicate_probability", probability),
+    "retransmit": ("retransmission_timeout_ms", duration_ms),
+}
+
+
+def with_links(network: Network, texts: Sequence[str] | None) -> Network:
+    """Adds the links that --link describes, such as "1,2/3 delay=35ms loss=1%"."""
+    links = {}
+    for text in texts or ():
+        nodes, _, rest = text.strip().partition(" ")
+        ends = [[_node(node) for node in end.split(",")] for end in re.split("[/>]", nodes)]
+        given = dict(word.partition("=")[::2] for word in rest.split())
+        if len(ends) != 2 or not given or not given.keys() <= _LINK_SETTINGS.keys():
+            raise ValueError(
+                f"--link {text!r}: must be two groups of nodes and some of the settings "
+                f"{', '.join(_LINK_SETTINGS)}, such as '1,2/3 delay=35ms loss=1%'"
+            )
+        fields = {
+            field: read(f"--link {word}", given[word])
+            for word, (field, read) in _LINK_SETTINGS.items()
+            if word in given
+        }
+        links.update(links_between(ends, Link(**fields), both_ways="/" in nodes))
+    return dataclasses.replace(network, links=links or None)
 
 
 def _node(text: str) -> int | str:

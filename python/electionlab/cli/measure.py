@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
-from electionlab.cli.arguments import delay_like, detectors_of, protocol_of
+from electionlab.cli.arguments import delay_like, detectors_of, protocol_of, with_links
 from electionlab.cli.options import (
     AsJson,
     CsvFile,
@@ -21,7 +21,7 @@ from electionlab.cli.options import (
     taken,
 )  # fmt: skip
 from electionlab.cli.output import check_targets, print_json, save_picture, write_table
-from electionlab.cli.runs import FaultOptions, MachineOptions, NetworkOptions
+from electionlab.cli.runs import FaultOptions, Links, MachineOptions, NetworkOptions
 from electionlab.cluster.checks import no_such
 from electionlab.cluster.network import Network
 from electionlab.studies import comparison
@@ -258,6 +258,7 @@ def report(
     network: NetworkOptions,
     machine: MachineOptions,
     faults: FaultOptions,
+    link: Links = None,
     nodes: Nodes = 5,
     option: ProtocolOptions = None,
     fault: Annotated[
@@ -287,7 +288,7 @@ def report(
     found = requirements(
         protocol_of(protocol, nodes, option or []), [*(fault or (() if actions else FAULTS))],
         plan={"actions": [action for _, _, action in actions]} if actions else None,
-        network=network, machine=machine, seed=seed, threads=threads, **how,
+        network=with_links(network, link), machine=machine, seed=seed, threads=threads, **how,
     )  # fmt: skip
     if as_json:
         figures = found.to_frame().to_dict("records")

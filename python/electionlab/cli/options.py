@@ -19,7 +19,7 @@ from typing import Annotated, Any
 
 import typer
 
-from electionlab.cli.arguments import byte_count, count, delay_like, duration_ms
+from electionlab.cli.arguments import byte_count, count, delay_like, distribution, duration_ms
 from electionlab.cli.output import reports_errors
 from electionlab.cluster.protocols import PROTOCOLS
 
@@ -64,11 +64,14 @@ class _Read:
 
 
 _TIME, _SPAN = _Read("TIME", duration_ms), _Read("TIME[:TIME]", delay_like)
+_DELAY = _Read("TIME[:TIME]", distribution)
 _BYTES, _COUNT = _Read("BYTES", byte_count), _Read("COUNT", count)
 
 
 def _reading(name: str, annotation: Any) -> _Read | None:
     """How it is read; None: as the command line reads its type."""
+    if "Delay" in str(annotation):
+        return _DELAY
     if name.endswith("_ms"):
         return _SPAN if "tuple" in str(annotation) else _TIME
     if name.endswith("_bytes"):
@@ -84,7 +87,7 @@ def _default(parameter: inspect.Parameter, reading: _Read | None) -> Any:
     value = parameter.default
     if reading is None:
         return value
-    if reading in (_TIME, _SPAN) and value is not None:
+    if reading in (_TIME, _SPAN, _DELAY) and value is not None:
         return ":".join(map(_time, value if isinstance(value, tuple) else (value,)))
     return "" if value is None else str(value)
 

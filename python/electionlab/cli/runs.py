@@ -11,7 +11,7 @@ from typing import Annotated, Any
 import typer
 
 from electionlab._core import run_scenario
-from electionlab.cli.arguments import Faults, duration_ms, protocol_of
+from electionlab.cli.arguments import Faults, duration_ms, protocol_of, with_links
 from electionlab.cli.options import (
     AsJson,
     Nodes,
@@ -48,8 +48,17 @@ NetworkOptions = Annotated[
     taken(
         Network,
         delay="one_way_delay_ms", loss="loss_probability", duplicate="duplicate_probability",
+        retransmit="retransmission_timeout_ms",
     ),
 ]  # fmt: skip
+Links = Annotated[
+    list[str] | None,
+    typer.Option(
+        metavar="'NODES/NODES NAME=VALUE...'",
+        help="Set delay, loss, duplicate or retransmit for the links between two groups, such as "
+        "'1,2/3 delay=35ms loss=1%'. Write > instead of / for one direction.",
+    ),
+]
 MachineOptions = Annotated[
     Machine, taken(Machine, write_delay="write_delay_ms", processing="processing_ms")
 ]
@@ -61,6 +70,7 @@ def run(
     network: NetworkOptions,
     machine: MachineOptions,
     faults: FaultOptions,
+    link: Links = None,
     nodes: Nodes = 5,
     seed: Seed = 0,
     until: Annotated[
@@ -91,8 +101,8 @@ def run(
 ) -> None:
     """Simulate a cluster and show what happens, event by event.
 
-    Write times as 500ms, 2s or 250us, and ranges as 5ms:10ms. A bare number means milliseconds. You
-    can repeat fault options such as --crash.
+    Write times as 500ms, 2s or 250us, ranges as 5ms:10ms, and percentiles as p50=8ms,p99=60ms. A
+    bare number means milliseconds. You can repeat fault options such as --crash.
 
     \b
     Examples:
@@ -105,6 +115,7 @@ def run(
     check_targets(plot=plot, trace=trace)
     actions = faults.actions()
     end_ms = duration_ms("--until", until) if until else None
+    network = with_links(network, link)
     cluster = Cluster(
         protocol_of(protocol, nodes, option or []), network=network, machine=machine,
         initial_leader=initial_leader, actions=[action for _, _, action in actions],

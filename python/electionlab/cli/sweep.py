@@ -11,6 +11,7 @@ from typing import Annotated, Any
 
 import typer
 
+from electionlab.cli.arguments import links_between
 from electionlab.cli.options import AsJson, Threads
 from electionlab.cli.output import (
     PICTURES,
@@ -20,8 +21,8 @@ from electionlab.cli.output import (
     write_file,
 )
 from electionlab.cluster import actions, network
-from electionlab.cluster.checks import meant, no_such
-from electionlab.cluster.network import Delay, Machine, Network
+from electionlab.cluster.checks import meant, no_such, truth
+from electionlab.cluster.network import Delay, Link, Machine, Network
 from electionlab.cluster.outside import DEEPEST, OutsideError, check_depth, read_text
 from electionlab.cluster.protocols import make_protocol
 from electionlab.cluster.renamed import warn
@@ -82,10 +83,9 @@ def _setting(value: Any) -> Any:
 
 
 def _delay(value: Mapping[str, Any]) -> Delay:
-    kinds = ("exponential", "normal", "lognormal", "pareto", "hyperexponential", "empirical")
     kind = value["kind"]
-    if kind not in kinds:
-        raise no_such("kind", kind, kinds)
+    if kind not in network.DELAY_KINDS:
+        raise no_such("kind", kind, network.DELAY_KINDS)
     given = {name: each for name, each in value.items() if name != "kind"}
     try:
         made = getattr(network, kind)(**given)
@@ -112,6 +112,18 @@ def _made(name: str, cls: Any, given: Mapping[str, Any]) -> Any:
         return cls(**given)
     except TypeError as error:
         raise ValueError(f"[{name}]: {error}") from None
+
+
+def _network(table: dict[str, Any]) -> Any:
+    """The table [network], with its [[network.links]]."""
+    entries, links = table.pop("links", ()), {}
+    for entry in entries if isinstance(entries, tuple) else [entries]:
+        if not isinstance(entry, dict) or not {"sender", "receiver"} <= set(entry):
+            raise ValueError(f"network.links={entry!r}: must be a table with sender and receiver")
+        ends = [actions.nodes_of(end, entry.pop(end)) for end in ("sender", "receiver")]
+        both_ways = truth("both_ways", entry.pop("both_ways", True))
+        links.update(links_between(ends, _made("network.links", Link, entry), both_ways))
+    return _made("network", Network, {**table, "links": links or None})
 
 
 def _experiment(document: Mapping[str, Any]) -> experiments.Experiment | None:
@@ -196,7 +208,7 @@ def sweep_arguments(document: Mapping[str, Any]) -> dict[str, Any]:
         "protocol": protocol,
         "over": _over(document),
         "experiment": _experiment(document),
-        "network": _made("network", Network, _table(document, "network")),
+        "network": _network(_table(document, "network")),
         "machine": _made("machine", Machine, _table(document, "machine")),
     }
     if "faults" in document:

@@ -6,11 +6,12 @@ Everything here is a value with keyword arguments in milliseconds; the engine ch
 from __future__ import annotations
 
 import dataclasses
+import math
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
 from electionlab import _core
-from electionlab.cluster.checks import whole_number
+from electionlab.cluster.checks import milliseconds, whole_number
 
 # --- delays ---------------------------------------------------------------------------------------
 
@@ -106,9 +107,59 @@ def empirical(quantiles_ms: Sequence[float]) -> Delay:
     return _delay("empirical", quantiles_ms=list(quantiles_ms))
 
 
+def percentiles(times_ms: Mapping[float, float] | Iterable[Sequence[float]]) -> Delay:
+    """A delay with the given percentiles, such as ``{50: 8, 99: 60}``.
+
+    Between two neighbouring percentiles, it is the log-normal distribution that passes through
+    both. The first and the last piece continue outwards, so the delay has no upper limit.
+    """
+    pairs = _sorted_pairs("times_ms", times_ms, "percentiles to times, such as {50: 8, 99: 60}")
+    return _delay("percentiles", times_ms=pairs)
+
+
+def histogram(buckets_ms: Mapping[float, float] | Iterable[Sequence[float]]) -> Delay:
+    """A delay that follows a cumulative histogram, as Prometheus exports it.
+
+    ``{1: 70, 2: 95, 4: 100}`` means that 70 samples took at most 1 ms, 95 at most 2 ms, and all 100
+    at most 4 ms. The last limit may be ``math.inf``. The first bucket begins at half its limit.
+    Beyond the last sample, the tail continues as a log-normal distribution with the same median.
+    """
+    from statistics import NormalDist
+
+    wanted = "limits above 0 to cumulative counts, such as {1: 70, 2: 95, 4: 100}"
+    buckets = _sorted_pairs("buckets_ms", buckets_ms, wanted)
+    bad = ValueError(f"buckets_ms={buckets_ms!r}: must map {wanted}")
+    if not buckets or not 1 <= buckets[-1][1] <= 1e13 or not 1e-5 <= buckets[0][0] < math.inf:
+        raise bad
+    total, start, before = buckets[-1][1], buckets[0][0] / 2, 0.0
+    times = {}  # by the share of samples below
+    for limit, count in buckets:
+        if count < before or not count.is_integer():
+            raise bad
+        end = milliseconds("buckets_ms", 2 * start if limit == math.inf else limit)
+        if count > before:  # a quarter of a sample on each side bridges the empty buckets
+            times[(before + 0.25) / total] = start
+            times[(count - 0.25) / total] = end
+        start, before = end, count
+    median = next(time for share, time in reversed(times.items()) if share < 0.5)
+    last, score = max(times), NormalDist().inv_cdf
+    beyond = (1 + last) / 2
+    times[beyond] = median * (times[last] / median) ** (score(beyond) / score(last))
+    return percentiles({100 * share: time for share, time in times.items()})
+
+
+def _sorted_pairs(name: str, given: Any, wanted: str) -> list[list[float]]:
+    try:
+        pairs = given.items() if isinstance(given, Mapping) else given
+        return sorted([float(key), float(value)] for key, value in pairs)
+    except (TypeError, ValueError, OverflowError):
+        raise ValueError(f"{name}={given!r}: must map {wanted}") from None
+
+
 #: The distributions that a function of this module makes.
 DELAY_KINDS = (
-    "exponential", "normal", "lognormal", "pareto", "hyperexponential", "empirical",
+    "exponential", "normal", "lognormal", "pareto", "hyperexponential", "empirical", "percentiles",
+    "histogram",
 )  # fmt: skip
 
 
@@ -186,6 +237,9 @@ class Link:
         reorder_probability: The probability that a message gets an extra delay.
         reorder_delay_ms: The length of that extra delay.
         fifo: If true, a message never overtakes an earlier one in the same direction.
+        retransmission_timeout_ms: If above 0, the link loses packets as TCP does. It resends a lost
+            message after this time, doubles the time after each further loss, and holds back all
+            later messages meanwhile. Linux waits about 200 ms plus the round trip.
 
     Raises:
         ValueError: A value is out of range; the message names it.
@@ -197,6 +251,7 @@ class Link:
     reorder_probability: float | None = None
     reorder_delay_ms: DelayLike | None = None
     fifo: bool | None = None
+    retransmission_timeout_ms: float | None = None
 
     def __post_init__(self) -> None:
         _core.check_link(plain(self))

@@ -176,6 +176,7 @@ class DetectorCurve:
         """
         n = self.network
         plain_link = not (n.duplicate_probability or n.reorder_probability or n.fifo or n.links)
+        plain_link = plain_link and not n.retransmission_timeout_ms
         if not plain_link or n.one_way_delay_ms is None or self.machine != Machine():
             return None
         return nfd_s_quality(

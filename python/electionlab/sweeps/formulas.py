@@ -13,6 +13,7 @@ import dataclasses
 import itertools
 import math
 from collections.abc import Callable, Mapping, Sequence
+from statistics import NormalDist
 from typing import Any
 
 import numpy as np
@@ -157,10 +158,30 @@ def phi(
     return float(level) if np.ndim(level) == 0 else np.asarray(level)
 
 
-def _survival(delay: Delay) -> tuple[Callable[[Array], Array], list[float]]:
-    """P(delay > x) as a function of x in ms, and the x where it is not smooth."""
-    from scipy import stats
+def _normal_tail(score: Array) -> Array:
+    return np.asarray(np.vectorize(math.erfc, otypes=[float])(score / math.sqrt(2)) / 2)
 
+
+def _log(x: npt.ArrayLike) -> Array:
+    return np.asarray(np.log(np.maximum(x, 1e-300)))
+
+
+def _survival_of_percentiles(pairs: list[list[float]]) -> Callable[[Array], Array]:
+    scores = np.array([NormalDist().inv_cdf(percent / 100) for percent, _ in pairs])
+    logs = _log([time for _, time in pairs])
+    sigmas = np.diff(logs) / np.diff(scores)
+
+    def tail(x: Array) -> Array:
+        piece = np.searchsorted(logs[1:-1], _log(x), side="right")
+        beyond, sigma = _log(x) - logs[piece], sigmas[piece]
+        smooth = _normal_tail(scores[piece] + beyond / np.maximum(sigma, 1e-100))
+        return np.where(sigma > 0, smooth, beyond < 0)
+
+    return tail
+
+
+def survival(delay: Delay) -> tuple[Callable[[Array], Array], list[float]]:
+    """P(delay > x) as a function of x in ms, and the x where it is not smooth."""
     spec = dict(delay.spec)
     kind, low = spec["kind"], float(spec.get("min_ms", 0.0))
     if kind == "constant":
@@ -204,11 +225,13 @@ def _survival(delay: Delay) -> tuple[Callable[[Array], Array], list[float]]:
         return two_tails, [low]
     if kind == "normal":
         deviation = float(spec["deviation_ms"])
-        return lambda x: np.where(x < low, 1.0, stats.norm.sf(x, mean, deviation)), [low]
+        return lambda x: np.where(x < low, 1.0, _normal_tail((x - mean) / deviation)), [low]
     if kind == "lognormal":
         median, sigma = float(spec["median_ms"]), float(spec["sigma"])
-        law = stats.lognorm(s=sigma, loc=low, scale=median)
-        return lambda x: np.asarray(law.sf(x)), [low, low + median * math.exp(-4 * sigma)]
+        corners = [low, low + median * math.exp(-4 * sigma)]
+        return lambda x: _normal_tail((_log(x - low) - _log(median)) / sigma), corners
+    if kind == "percentiles":
+        return _survival_of_percentiles(spec["times_ms"]), [time for _, time in spec["times_ms"]]
     scale, shape = float(spec["scale_ms"]), float(spec["shape"])
     return lambda x: (1 + np.maximum(x - low, 0.0) / scale) ** -shape, [low]
 
@@ -281,7 +304,7 @@ def nfd_s_quality(
     if not 0.0 <= loss <= 1.0:
         raise ValueError(f"loss_probability={loss_probability!r}: must be from 0 to 1")
     delay = Delay(_core.check_distribution(plain(one_way_delay_ms), "one_way_delay_ms"))
-    later_than, corners = _survival(delay)
+    later_than, corners = survival(delay)
     k = math.ceil(delta / eta)
     shifts = delta - eta * np.arange(k + 1)  # of heartbeat i + j: its age at the freshness point
 

@@ -30,11 +30,12 @@ def _students_t(freedom: int) -> float:
 @functools.lru_cache(maxsize=4096)
 def _ranks(size: int, level: float) -> tuple[int, int]:
     """Places of the ends of a quantile's interval among so many values in order."""
-    from scipy import stats
-
-    low = int(stats.binom.ppf(_TAIL, size, level)) - 1
-    high = int(stats.binom.ppf(1 - _TAIL, size, level))
-    return max(low, 0), min(high, size - 1)
+    # The binomial distribution, from the ratios of its terms, so that `advise` needs no SciPy.
+    k = np.arange(size)
+    logs = np.append(0.0, np.cumsum(np.log((size - k) / (k + 1) * level / (1 - level))))
+    below = np.cumsum(np.exp(logs - logs.max()))
+    low, high = np.searchsorted(below / below[-1], [_TAIL, 1 - _TAIL])
+    return max(int(low) - 1, 0), min(int(high), size - 1)
 
 
 @functools.lru_cache(maxsize=4096)
