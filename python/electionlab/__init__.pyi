@@ -82,6 +82,8 @@ from electionlab.cluster.protocols import *  # noqa: F403  (one class for each p
 from electionlab.cluster.quorums import Quorum
 from electionlab.cluster.trace import Trace, TraceError
 from electionlab.cluster.user_protocol import Message, NodeContext, UserProtocol
+from electionlab.real.advise.advice import advise
+from electionlab.real.advise.result import Advice
 from electionlab.real.audit.auditing import audit
 from electionlab.real.audit.result import Audit
 from electionlab.real.conform.judgement import Judgement, conform
@@ -100,6 +102,7 @@ from electionlab.sweeps.sweep import Precision, sweep
 __all__ = [
     "FAULTS",
     "Action",
+    "Advice",
     "Audit",
     "Bounds",
     "Budget",
@@ -147,6 +150,7 @@ __all__ = [
     "__version__",
     "acknowledged",
     "acknowledged_share",
+    "advise",
     "answers",
     "at",
     "at_random",

@@ -48,7 +48,7 @@ def test_a_saved_run_keeps_a_plain_link_in_a_tcp_network(tmp_path: Path) -> None
     words = "run raft -q --until 3s --loss 0.1 --retransmit 20ms --delay p50=2,p99=9 --trace"
     ran = CliRunner().invoke(app, [*words.split(), path, "--link", "1/2,3,4,5 retransmit=0"])
     assert ran.exit_code == 0, ran.output
-    assert el.Cluster.load(path).metrics["messages_lost"] > 0
+    assert "drop" in set(el.Cluster.load(path).trace.to_frame().kind)
 
 
 def test_samples_have_the_given_percentiles_and_a_lognormal_tail() -> None:

@@ -9,6 +9,7 @@ import typer
 
 from electionlab._core import __version__
 from electionlab.cli import (
+    advise,
     audit,
     build,
     calibrate,
@@ -88,6 +89,7 @@ for _name, _function, _exits in (
     ("audit", audit.audit, "Exit codes: 0 success; 2 usage error or unreadable logs."),
     ("calibrate", calibrate.calibrate, "Exit codes: 0 success; 2 usage or server error."),
     ("conform", conform.conform, conform.EXITS),
+    ("advise", advise.advise, advise.EXITS),
     ("grade", grade.grade, "Exit codes: 0 all passed; 1 some failed; 2 usage error."),
     ("check", check.check, check.EXITS),
     ("matrix", check.matrix, "Exit codes: 0 success; 2 usage error; 130 stopped by Ctrl-C."),

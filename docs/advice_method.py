@@ -1,0 +1,90 @@
+"""Compares the estimators of `advise` with counting leader changes in long simulations.
+
+Prints the table in advice_method.md. The conditions are harsh, so that there is something to count.
+"""
+
+from __future__ import annotations
+
+from typing import Any, NamedTuple
+
+import electionlab as el
+from electionlab.real.advise.conditions import Conditions, Stalls, Time, place_members
+from electionlab.real.advise.costs import HOURS_PER_MONTH, Costs
+from electionlab.real.advise.systems import SYSTEMS
+
+
+class Case(NamedTuple):
+    """A cluster, what troubles it, and for how many hours to simulate it."""
+
+    system: str
+    setting: tuple[int, ...]
+    members: int
+    round_trip_ms: Any
+    hours: int
+    loss: float = 0
+    pause_ms: Any = None  # each member pauses once in ten minutes
+    fsync_ms: Any = 0  # the leader writes once a second
+
+
+REGIONS = [12, 70, 140]
+CASES = {
+    "etcd, pauses": Case("etcd", (200, 1000), 3, 2, 60, pause_ms={50: 1000, 99: 4000}),
+    "etcd, slow disks": Case("etcd", (200, 1000), 3, 2, 30, fsync_ms={50: 8, 99: 600}),
+    "etcd, slow disks and 1 % loss": Case(
+        "etcd", (200, 1000), 5, REGIONS, 20, loss=0.01, fsync_ms={50: 8, 99: 600}
+    ),
+    "etcd, 3 members, 6 % loss": Case("etcd", (100, 1000), 3, 70, 30, loss=0.06),
+    "etcd, 5 members, 12 % loss": Case("etcd", (100, 1000), 5, REGIONS, 10, loss=0.12),
+    "etcd at 50/500, 5 % loss": Case("etcd", (50, 500), 5, REGIONS, 10, loss=0.05),
+    "etcd, latency spikes": Case("etcd", (100, 1000), 3, {50: 20, 99: 400}, 20),
+    "Consul at 1, 2 % loss": Case("consul", (1,), 3, 70, 30, loss=0.02),
+    "ZooKeeper, pauses": Case("zookeeper", (2000, 2, 10), 3, 2, 200, pause_ms={50: 2e3, 99: 2e4}),
+    "ZooKeeper, 20 % loss": Case("zookeeper", (2000, 2, 10), 3, 70, 200, loss=0.2),
+    "Kubernetes, pauses": Case(
+        "kubernetes", (6000, 4000, 1000), 2, 2, 200, pause_ms={50: 4e3, 99: 2e4}
+    ),
+    "Kubernetes, 10 % loss": Case("kubernetes", (6000, 4000, 1000), 2, 20, 400, loss=0.1),
+}
+
+
+def compare(case: Case) -> tuple[float, int]:
+    """The estimated and the counted number of leader changes."""
+    system, fsync = SYSTEMS[case.system], Time("fsync_ms", case.fsync_ms)
+    stalls, faults = [], []
+    if case.pause_ms:
+        length = Time("pause_ms", case.pause_ms)
+        stalls.append(Stalls("pause", length, 6))
+        gap_ms = 600_000 / case.members
+        faults.append(
+            el.at_random(el.pause("random"), every_ms=gap_ms, repair_after_ms=length.delay)
+        )
+    if case.fsync_ms:
+        stalls.append(Stalls("disk", fsync, 3600))
+        write = el.command("leader", "Propose", value=1)
+        faults.append(el.at_random(write, every_ms=1000, repair_after_ms=False))
+    conditions = Conditions(
+        members=case.members, round_trips=place_members(case.round_trip_ms, case.members, None)[1],
+        loss=case.loss, fsync=fsync, writes_per_second=1, stalls=tuple(stalls),
+    )  # fmt: skip
+    model = system.model(case.members, *case.setting)
+    costs = Costs(system.family, model, conditions, trials=2000, seed=0)
+    per_month = costs.network_formula() + sum(costs.of_stalls(each).usual.value for each in stalls)
+    runs = el.sweep(
+        model.protocol, {"experiment.leader": conditions.leaders},
+        experiment=el.experiments.schedule([], until="horizon", horizon_ms=360_000),
+        network=conditions.network(), machine=el.Machine(write_delay_ms=fsync.delay), faults=faults,
+        trials=10 * case.hours // len(conditions.leaders), threads=1, progress=False,
+    )  # fmt: skip
+    counted = runs.column("leaderships") - 1
+    if case.system == "etcd":
+        counted = runs.column("rounds") - runs.column("split_votes")
+    elif stalls:  # a leader that wakes up would count as a leadership
+        counted = runs.column("leader_changes")
+    return per_month * case.hours / HOURS_PER_MONTH, int(counted.sum())
+
+
+if __name__ == "__main__":
+    print("| case | hours | estimated | counted |\n|---|--:|--:|--:|")
+    for name, case in CASES.items():
+        estimated, counted = compare(case)
+        print(f"| {name} | {case.hours} | {estimated:.0f} | {counted} |", flush=True)

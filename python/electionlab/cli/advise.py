@@ -1,0 +1,131 @@
+"""The command `advise`: which timeouts a real cluster should use."""
+
+from __future__ import annotations
+
+import sys
+from pathlib import Path
+from typing import Annotated, Any
+
+import typer
+
+from electionlab.cli.arguments import distribution, duration_ms, probability
+from electionlab.cli.options import AsJson, CsvFile, PlotFile, taken
+from electionlab.cli.output import (
+    check_targets,
+    print_json,
+    print_lines,
+    save_picture,
+    write_table,
+)
+from electionlab.cluster.checks import no_such
+from electionlab.real.advise import advice
+from electionlab.real.advise.metrics import MOST_BYTES
+from electionlab.real.advise.systems import SYSTEMS
+
+EXITS = "Exit codes: 0 success; 1 no setting is stable enough; 2 usage error."
+
+Measurements = Annotated[
+    dict[str, Any],
+    taken(
+        advice.advise, "members", fsync="fsync_ms", writes_per_second="writes_per_second",
+        pause="pause_ms", pauses_per_hour="pauses_per_hour", api_outage="api_outage_ms",
+        api_outages_per_hour="api_outages_per_hour", api_failure="api_outage",
+        api_slow="api_slow_ms", tolerate="tolerated_per_month", trials="trials", seed="seed",
+    ),
+]  # fmt: skip
+RoundTrips = Annotated[
+    list[str] | None,
+    typer.Option(
+        metavar="TIMES",
+        help="One time for all links (default: 1ms); 12/70/140 for the regions A/B, A/C and B/C; "
+        "east/west=70ms, repeated for each pair; or a matrix, '0,12,70;12,0,140;70,140,0'.",
+    ),
+]
+Settings = Annotated[
+    list[str] | None,
+    typer.Option(
+        metavar="VALUES",
+        help="Try this setting, written as in the table, such as 100/1000. Repeat it to compare.",
+    ),
+]
+
+
+def advise(
+    system: Annotated[str, typer.Argument(metavar="SYSTEM", help=f"One of {', '.join(SYSTEMS)}.")],
+    measurements: Measurements,
+    metrics: Annotated[
+        list[Path] | None,
+        typer.Argument(help="Saved /metrics pages, one per member; - reads standard input."),
+    ] = None,
+    round_trip: RoundTrips = None,
+    regions: Annotated[
+        str, typer.Option(metavar="NAMES", help="Each member's region, such as east,east,west.")
+    ] = "",
+    loss: Annotated[str, typer.Option(metavar="SHARE", help="Packet loss: 1% or 0.01.")] = "0",
+    setting: Settings = None,
+    as_json: AsJson = False,
+    csv: CsvFile = None,
+    plot: PlotFile = None,
+) -> None:
+    """Recommend election timeouts for a real cluster.
+
+    Shows what each setting costs: the time without a leader after a crash, needless leader changes,
+    and traffic. Write a time as 8ms, as a range 5ms:10ms, or as percentiles p50=8ms,p99=60ms.
+
+    \b
+    Examples:
+      electionlab advise etcd --members 5 --round-trip 12/70/140 --loss 1% --fsync p50=8,p99=60
+      electionlab advise consul --pause p50=50ms,p99=600ms --pauses-per-hour 2
+      electionlab advise kubernetes --api-outage 5s:30s --api-outages-per-hour 0.01
+    """  # noqa: D301
+    check_targets(plot=plot, csv=csv)
+    if system not in SYSTEMS:
+        raise no_such("system", system, SYSTEMS)
+    result = advice.advise(
+        system,
+        metrics=[_page(path) for path in metrics] if metrics else None,
+        round_trip_ms=_round_trips(round_trip) if round_trip else None,
+        regions=regions.split(",") if regions else None,
+        loss_probability=probability("--loss", loss),
+        settings=[_setting(system, text) for text in setting] if setting else None,
+        **measurements,
+    )
+    if as_json:
+        print_json(result.to_dict())
+    else:
+        print_lines(str(result))
+    write_table(csv, result.to_frame)
+    if plot is not None:
+        save_picture(result.plot, plot)
+    if result.recommended is None:
+        raise typer.Exit(1)
+
+
+def _page(path: Path) -> Path | str:
+    if str(path) != "-":
+        return path
+    data = sys.stdin.buffer.read(MOST_BYTES + 1)
+    if len(data) > MOST_BYTES:
+        raise ValueError(f"metrics: standard input must have at most {MOST_BYTES:,} bytes")
+    return data.decode(errors="replace") + "\n"
+
+
+def _round_trips(texts: list[str]) -> Any:
+    name, named = "--round-trip", [text.partition("=") for text in texts]
+    if all("/" in pair and time for pair, _, time in named):
+        return {pair: distribution(name, time) for pair, _, time in named}
+    if len(texts) > 1:
+        raise ValueError(f"{name} {texts!r}: each must name two regions, such as east/west=70ms")
+    if ";" in texts[0]:
+        return [[duration_ms(name, time) for time in row.split(",")] for row in texts[0].split(";")]
+    times = [distribution(name, time) for time in texts[0].split("/")]
+    return times if len(times) > 1 else times[0]
+
+
+def _setting(system: str, text: str) -> dict[str, Any]:
+    default = SYSTEMS[system].default
+    if text.count("/") != len(default) - 1:
+        example = "/".join(SYSTEMS[system].values(default))
+        raise ValueError(f"--setting {text!r}: must be {'/'.join(default)}, such as {example}")
+    values = [round(duration_ms("--setting", value), 6) for value in text.split("/")]
+    return dict(zip(default, (int(v) if v.is_integer() else v for v in values), strict=True))

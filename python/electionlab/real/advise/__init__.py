@@ -1,0 +1,1 @@
+"""Estimates what each choice of election timeouts would cost a real cluster."""
