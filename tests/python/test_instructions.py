@@ -17,11 +17,11 @@ from electionlab import _core
 
 #: Done (events or states: exact), and instructions as gcc 12 -O3 compiles the engine.
 PINNED = {
-    "heartbeats of Raft, 5 nodes": (100_000, 34_781_632),
-    "heartbeats of Raft, 100 nodes": (100_000, 53_438_664),
-    "leader crashes, Raft, 5 nodes": (47_112, 21_856_693),
-    "leader crashes, Bully, 5 nodes": (39_797, 24_747_112),
-    "checker, Raft, 3 nodes, 9 steps": (3139, 12_328_832),
+    "heartbeats of Raft, 5 nodes": (100_000, 34_619_131),
+    "heartbeats of Raft, 100 nodes": (100_000, 54_746_430),
+    "leader crashes, Raft, 5 nodes": (47_112, 21_846_365),
+    "leader crashes, Bully, 5 nodes": (39_797, 24_439_037),
+    "checker, Raft, 3 nodes, 9 steps": (3139, 11_600_346),
 }
 #: Two runs differ by 0.03 %, which is Python's share; other versions of it, of the C library and of
 #: gcc 12 itself may add some more.
