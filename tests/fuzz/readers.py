@@ -10,6 +10,7 @@ import atexit
 import hashlib
 import json
 import os
+import re
 import shutil
 import struct
 import tempfile
@@ -294,6 +295,24 @@ def _logs() -> list[bytes]:
     ]
 
 
+def _audit(path: Path) -> None:
+    audit = el.audit(path)
+    for text in (str(audit), str(audit.trace)):
+        assert text.replace("\n", "").isprintable(), ascii(text)
+    json.dumps(audit.summary(), allow_nan=False)
+    audit.trace.columns  # noqa: B018
+
+
+def _incidents() -> list[bytes]:
+    """For each captured cluster, the first lines about its elections, in one stream."""
+    wanted = re.compile(rb"became|lost leader| state:|won|timeout|contact|quorum of|when following")
+    found = []
+    for folder in sorted((ROOT / "tests/python/logs").glob("*/")):
+        logs = (outside.read_bytes(path).splitlines() for path in sorted(folder.glob("*.gz")))
+        found.append(b"\n".join(line for log in logs for line in [*filter(wanted.search, log)][:9]))
+    return found
+
+
 READERS: dict[str, Reader] = {
     "trace": Reader(_read_trace, _traces),
     "observed": Reader(_read_trace, _observed),
@@ -304,6 +323,7 @@ READERS: dict[str, Reader] = {
     "journal": Reader(_read_journal, _journals),
     "result": Reader(_read_result, _results),
     "logs": Reader(_read_logs, _logs),
+    "audit": Reader(_try("audit.log", _audit), _incidents),
 }
 
 

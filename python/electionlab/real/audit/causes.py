@@ -223,11 +223,11 @@ def _overslept(case: Incident) -> Verdict | None:
     if not late or (case.form is ZOOKEEPER and case.closed()):  # a frozen process closes nothing
         return None
     text = (
-        f"{case.name} was paused or starved of CPU, because it logged nothing and missed the "
+        f"{case.name} was paused or starved of CPU: it missed the "
         "deadline by which a running leader steps down"
     )
     if case.left > case.elected:
-        text += f"; it woke {seconds(case.left - case.elected)} after the election"
+        text += f", and woke {seconds(case.left - case.elected)} after the election"
     return Verdict("paused", text, [case.first_doubt, case.exit])
 
 

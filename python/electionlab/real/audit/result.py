@@ -223,7 +223,11 @@ class Audit:
         from electionlab.real.audit.pictures import plot_changes
 
         if change is None:
-            return plot_changes(self.trace, self.changes, self.headline, ax)
+            total = seconds(sum(one.without_leader_ms for one in self.changes) / 1e3)
+            title = f"The cluster has no working leader for {total} in all"
+            return plot_changes(
+                self.trace, self.changes, title if self.changes else self.headline, ax
+            )
         trace, one = self.trace_of(change), self.changes[change]
         title = f"{one.to} takes over after {one.outage} without a leader"
         return plot_changes(trace, [one], title, ax)

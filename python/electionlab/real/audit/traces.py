@@ -36,7 +36,7 @@ class Views:
         recorder = Recorder(
             _PROTOCOLS[record.form], max(1, len(record.members)),
             {"server": record.form.name, "began": start}, messages=_MESSAGES.values(),
-            names=map(record.called, record.members),
+            names=[record.called(m) + " (no log)" * (m not in record.logs) for m in record.members],
         )  # fmt: skip
         nodes = {member: node for node, member in enumerate(record.members, start=1)}
         for member in record.members:
@@ -57,7 +57,10 @@ class Views:
                 yield Event("leader", case.elected, term=case.won.term)
             if member == case.old:
                 yield Event("leader", max(case.since, 0.0), term=case.term)
+                if case.elected - case.slack < case.left < case.elected + case.slack:
+                    yield Event("follower", case.elected - 1e-5)  # too close to call an overlap
                 if verdict.cause == "paused":
+                    yield Event("follower", failed + 1e-6)
                     yield from (Event("pause", failed), Event("resume", case.left - 1e-6))
                 elif verdict.cause in ("killed", "stopped") or case.exited("start"):
                     yield Event("crash", failed)
