@@ -27,6 +27,7 @@ WITH_OTHER_PROCESSES = {
     "test_check_tools",
     "test_debugger_browser",
     "test_first_sight",
+    "test_real_drills",
     "test_real_etcd",
     "test_real_existing",
     "test_real_zookeeper",

@@ -37,13 +37,6 @@ CANNOT_TELL: dict[str, tuple[str, ...]] = {
     "hashicorp": (),
     "zookeeper": ("kill", "stop"),
 }
-#: The one-way cuts that may leave the same logs as a full cut. "isolated" is then a coarse but
-#: correct answer, provided that its sentence leaves the direction open.
-LOOKS_ISOLATED: dict[str, tuple[str, ...]] = {
-    "etcd": (),
-    "hashicorp": ("cut_outgoing", "cut_incoming"),
-    "zookeeper": (),
-}
 #: The verdicts on faults that cost a cluster its leader.
 CORRECT = ("right", "coarse", "unknown")
 JUDGED = (*CORRECT, "missed", "wrong")
@@ -72,16 +65,23 @@ def _names(truth: Record, member: int) -> list[str]:
 def _wrong_facts(truth: Record, fault: Record, entries: Sequence[Record]) -> bool:
     """Whether an entry has the wrong old leader, new leader or time."""
     leaders = {leader["term"]: leader for leader in truth["leaders"]}
+    # The plain text of etcd 3.4 gives the time of an election in whole seconds.
+    tick = 1 if truth["settings"]["server"].startswith("etcd 3.4.") else 0.001
     for entry in entries:
         if leader := leaders.get(entry["term"]):
-            in_time = (
-                fault["began"] - 0.001
-                <= (first_time(entry["at"]) or 0)
-                <= leader["seen"] + _SLACK_S
-            )
+            at = first_time(entry["at"]) or 0
+            in_time = fault["began"] - tick <= at <= leader["seen"] + max(tick, _SLACK_S)
             if not in_time or entry["to"] not in _names(truth, leader["member"]):
                 return True
     return bool(entries) and entries[0]["from"] not in _names(truth, fault["leader"])
+
+
+def _may_look_isolated(truth: Record, kind: str) -> bool:
+    """Whether a one-way cut may have left the same logs as a full cut."""
+    # The proxies keep etcd's streams flowing in the other direction. A firewall stalls them,
+    # because it also drops their acknowledgements.
+    stalls = truth["system"] == "etcd" and truth["settings"]["partitions"] == "nftables"
+    return CAUSES[kind] == "oneway" and (stalls or truth["system"] == "hashicorp")
 
 
 def _verdict(truth: Record, fault: Record, terms: set[int], entries: Sequence[Record]) -> str:
@@ -91,7 +91,7 @@ def _verdict(truth: Record, fault: Record, terms: set[int], entries: Sequence[Re
     kind, system = fault["fault"], truth["system"]
     for number, entry in enumerate(entries):
         allowed = [CAUSES[kind], "unknown"]
-        if kind in LOOKS_ISOLATED[system] and "one direction" in entry["sentence"]:
+        if _may_look_isolated(truth, kind) and "one direction" in entry["sentence"]:
             allowed.append("isolated")
         # A member that returns after the repair may depose the new leader.
         if number > 0 and entry["term"] > fault.get("term_at_repair", math.inf):

@@ -1,0 +1,59 @@
+"""The scoring of audits against the recorded truth."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+
+from electionlab.real.drills.score import judge
+
+
+def entry(**changed: Any) -> dict[str, Any]:
+    facts = {"at": "2001-09-09T01:46:42.000Z", "from": "member1", "to": "member2", "term": 4}
+    return {**facts, "cause": "killed", "sentence": "", **changed}
+
+
+def verdicts(entries: list[dict[str, Any]], fault: str = "kill", system: str = "etcd") -> str:
+    terms = {"term_before": 2, "term_at_repair": 4, "term_after": 5}
+    truth = {
+        "system": system,
+        "settings": {"server": system, "partitions": True},
+        "leaders": [{"term": 2, "member": 1, "seen": 0}, {"term": 4, "member": 2, "seen": 1e9 + 3}],
+        "faults": [{"fault": fault, "leader": 1, "began": 1e9, **terms}],
+    }
+    return " ".join(finding.verdict for finding in judge(truth, entries))
+
+
+@pytest.mark.parametrize(
+    ("entries", "expected"),
+    [
+        ([entry()], "right"),
+        ([], "missed"),
+        ([entry(term=3)], "missed"),
+        ([entry(cause="unknown")], "missed"),
+        ([entry(cause="paused")], "wrong"),
+        ([entry(cause="disrupted")], "wrong"),
+        ([entry(to="member3")], "wrong"),
+        ([entry(**{"from": "member3"})], "wrong"),
+        ([entry(at="2001-09-09T01:46:39.000Z")], "wrong"),
+        ([entry(at="2001-09-09T01:46:44.000Z")], "wrong"),
+        ([entry(), entry(term=5, cause="disrupted")], "right"),
+        ([entry(), entry(term=5, cause="disk")], "wrong"),
+        ([entry(), entry(term=6)], "right invented"),
+        ([entry(), entry()], "invented right"),
+        ([entry(term=2), entry()], "invented right"),
+    ],
+)
+def test_every_kind_of_mistake_is_counted(entries: list[dict[str, Any]], expected: str) -> None:
+    assert verdicts(entries) == expected
+
+
+def test_vague_answers_count_only_where_the_logs_cannot_tell() -> None:
+    assert verdicts([entry(cause="unknown")], "stop", "zookeeper") == "unknown"
+    assert verdicts([entry(cause="killed")], "stop", "zookeeper") == "wrong"
+    open_ended = entry(cause="isolated", sentence="in one direction or both")
+    assert verdicts([open_ended], "cut_incoming", "hashicorp") == "coarse"
+    assert verdicts([open_ended], "cut_incoming", "etcd") == "wrong"
+    assert verdicts([open_ended], "pause", "hashicorp") == "wrong"
+    assert verdicts([entry(cause="isolated")], "cut_incoming", "hashicorp") == "wrong"
