@@ -1,4 +1,4 @@
-"""The ways in which logs reach an operator. Each function maps files to files, as lists of lines."""
+"""The ways in which logs reach an operator. A file is a list of lines here."""
 
 from __future__ import annotations
 

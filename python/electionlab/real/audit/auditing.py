@@ -14,9 +14,10 @@ from electionlab.cluster.checks import above_zero, milliseconds, path_of, whole_
 from electionlab.cluster.outside import log_blocks, shown
 from electionlab.real.audit.causes import judge
 from electionlab.real.audit.clocks import Clock, align
+from electionlab.real.audit.entries import Change, Evidence, Member, iso
 from electionlab.real.audit.incident import Incident, Verdict
 from electionlab.real.audit.members import MOST_MEMBERS, record_of
-from electionlab.real.audit.result import Audit, Change, Evidence, Member, iso
+from electionlab.real.audit.result import Audit
 from electionlab.real.audit.settings import Settings, settings_at, settings_of, yardstick
 from electionlab.real.audit.terms import Term, complete, terms_of
 from electionlab.real.audit.timeline import Record, seconds, time_of
@@ -73,10 +74,10 @@ def audit(
     record = record_of([scan(name, log_blocks(path)) for name, path in files.items()])
     record.size = size or record.size
     complete(record)
-    clocks, errors = align(record)
+    clocks = align(record)
     settings = settings_of(record, timeout, beat)
     terms = terms_of(record)
-    cases = [(case, judge(case)) for case in _incidents(record, terms, settings, errors)]
+    cases = [(case, judge(case)) for case in _incidents(record, terms, settings, clocks)]
     usual = yardstick(record.form, settings, record.size)
     return Audit(
         system=record.form.name,
@@ -109,7 +110,7 @@ def _files(paths: Paths, example: bool) -> dict[str, Path]:
 
 
 def _incidents(
-    record: Record, terms: list[Term], usual: Settings, clock_errors: dict[str, float]
+    record: Record, terms: list[Term], usual: Settings, clocks: dict[str, Clock]
 ) -> Iterator[Incident]:
     since = -math.inf
     for place, (old, new) in enumerate(itertools.pairwise(terms)):
@@ -118,9 +119,12 @@ def _incidents(
             later = (term.began.at for term in terms[place + 2 : place + 9] if term.began)
             settings = settings_at(record, usual, old.leader, since)
             span = (since, next(later, math.inf))
-            yield Incident(
-                record, old, new.began, span, settings, clock_errors.get(old.leader, 0.0)
-            )
+            error = clocks.get(old.leader, Clock()).error(*span)
+            case = Incident(record, old, new.began, span, settings, error)
+            if not case.doubts.get(case.new) and (followed := case.unseen_leader()):
+                span = (followed.at, span[1])
+                case = Incident(record, Term(0, "", None), new.began, span, settings, error)
+            yield case
 
 
 def _utc(at: float) -> datetime.datetime:
@@ -135,6 +139,8 @@ def _change(case: Incident, verdict: Verdict) -> Change:
         terms = sorted({event.term for event in split})
         where = f"term {terms[0]}" if len(terms) == 1 else f"{len(terms)} terms"
         sentence += f"; split votes in {where} prolonged the election"
+    if barred := record.all("non_voter", case.elected - took, case.elected)[:1]:
+        sentence += f"; {record.called(barred[0].member)} could not run, because it was not a voter"
     warning = ""
     usual = yardstick(record.form, case.settings, record.size)
     if usual and took > 1.15 * usual[1] + case.slack and verdict.cause != "quorum":
@@ -144,7 +150,7 @@ def _change(case: Incident, verdict: Verdict) -> Change:
             f"{seconds(usual[0])} to {seconds(usual[1])}; this one took {seconds(took)}, so look "
             "for a second cause."
         )
-    lines = {(e.file, e.line): e for e in (*verdict.evidence, *split[:2], case.won) if e}
+    lines = {(e.file, e.line): e for e in (*verdict.evidence, *split[:2], *barred, case.won) if e}
     return Change(
         at=_utc(case.elected),
         from_=record.name(case.old) or None,
@@ -178,8 +184,13 @@ def _about_logs(record: Record) -> Iterator[str]:
     if not record.logs:
         yield "No line is about an election. The servers must log at level INFO or finer."
     elif len(record.logs) < record.size:
-        who = record.called(*missing) if missing else "at least one member"
-        yield f"The log is missing for {who}, so some causes may be unknown."
+        count = record.size - len(record.logs)
+        who = (
+            record.called(*missing)
+            if len(missing) == count
+            else f"{count} of {record.size} members"
+        )
+        yield f"Log lines are missing from {who}, so some causes may be unknown."
     if record.unsigned.first("won late fsync silence"):
         yield "Some lines do not say who wrote them. One file per member gives better results."
     roles = record.all("follower candidate")

@@ -7,6 +7,7 @@ the rules for a leader that was running.
 
 from __future__ import annotations
 
+import itertools
 import re
 
 from electionlab.real.audit import network
@@ -35,8 +36,9 @@ CAUSES = {
 def judge(case: Incident) -> Verdict:
     """The verdict of the first rule that applies."""
     rules = (
-        _handed_over, _own_words, _process_ended, _log_missing, _reported_stall, _overslept,
-        network.quorum_lost, _timeout_too_short, network.slow, _deposed, network.cut,
+        _handed_over, _own_words, _process_ended, _log_missing, _clocks_unaligned, _reported_stall,
+        _stopped_ticking, _overslept, network.quorum_lost, _timeout_too_short, network.slow,
+        _deposed, network.cut,
     )  # fmt: skip
     return next((verdict for rule in rules if (verdict := rule(case))), None) or _undecided(case)
 
@@ -105,7 +107,8 @@ def _process_ended(case: Incident) -> Verdict | None:
     if (case.exit and not restart) or case.own.first(ALIVE, case.noticed + 0.5, case.left - 1.5):
         return None
     signs = [case.witnessed, bool(closed), restart is not None and restart.at < case.until]
-    if sum(signs) < 2 and not (closed and refusal):
+    hung_up = case.form is not ETCD or any("EOF" in event.detail for event in closed)
+    if sum(signs) < 2 and not (closed and refusal and hung_up):
         return None
     began = closed[0].at if closed and case.form is not HASHICORP else None
     evidence = [*closed[:1], case.first_doubt, restart or refusal]
@@ -137,6 +140,8 @@ def _process_ended(case: Incident) -> Verdict | None:
     seen = "its connections closed" if closed else "it fell silent"
     seen += ", and it later started again" if restart else ""
     text = f"The process of {case.name} died without shutting down ({seen})"
+    if not closed and not case.doubts and restart:
+        text += "; nobody logged when, so the outage may have been much longer"
     return Verdict("killed", text, evidence, began)
 
 
@@ -159,6 +164,18 @@ def _log_missing(case: Incident) -> Verdict | None:
     return Verdict("unknown", text, [*closed[:1], case.first_doubt], began)
 
 
+def _clocks_unaligned(case: Incident) -> Verdict | None:
+    """The remaining rules compare times across logs."""
+    if case.clock_error < case.timeout:
+        return None
+    text = (
+        f"It is not known why {case.name} stopped leading, because its clock could not be aligned "
+        "with the others; one log per member that includes another election, but no change of a "
+        "clock, would settle it"
+    )
+    return Verdict("unknown", text, [case.first_doubt, case.exit])
+
+
 def _reported_stall(case: Incident) -> Verdict | None:
     """A stalled leader reports it when it wakes, but etcd blames the disk for every stall.
 
@@ -177,6 +194,10 @@ def _reported_stall(case: Incident) -> Verdict | None:
          if not e.coarse or e.at < stall.at - 0.5), None,
     )  # fmt: skip
     unheard = case.record.all("asks", began + case.timeout / 2, woke - case.slack, case.old)
+    if case.new not in case.record.logs and case.own.first("follows", woke, stall.at + 0.05):
+        unheard = unheard or case.own.all("asked", woke, stall.at + 0.05)
+    if not (alive or sync or unheard) and stall.kind == "late" and stall.span < 0.8:
+        return None  # etcd does not report syncs that take less than a second
     length = f"{seconds(stall.at - began)} (the election timeout is {seconds(case.timeout)})"
     if alive or (sync and not unheard):
         what = "A disk sync" if sync else "The loop that writes to disk"
@@ -189,17 +210,27 @@ def _reported_stall(case: Incident) -> Verdict | None:
     return Verdict("paused", text, [case.first_doubt, stall, case.exit], began)
 
 
+def _stopped_ticking(case: Incident) -> Verdict | None:
+    """A blocked write is not reported, but it stops the loop that also counts etcd's ticks."""
+    requests = case.own.all("asked", case.noticed - case.slack, case.left)
+    for a, b in itertools.pairwise(event for event in requests if not event.coarse):
+        ticks = [re.findall(r"remaining ticks: (\d+)", event.text) for event in (a, b)]
+        margin = 2 * case.settings.heartbeat
+        if ticks[0] and ticks[0] == ticks[1] and margin < b.at - a.at < case.timeout - margin:
+            text = (
+                f"The loop that writes to disk and sends heartbeats stood still on {case.name} "
+                "(its remaining ticks did not change), while the process kept running"
+            )
+            return Verdict("disk", text, [case.first_doubt, a, b])
+    return None
+
+
 def _overslept(case: Incident) -> Verdict | None:
     """A running leader that has lost its majority steps down by a deadline, even if cut off."""
     if not case.exit:
         return None
-    doubts = sorted(doubt.at for doubt in case.doubts.values())
-    needed = (case.record.size + 1) // 2
-    lost = doubts[needed - 1] if len(doubts) >= needed else case.elected
-    beat = case.settings.heartbeat
-    grace = {ETCD: case.timeout + 3 * beat, HASHICORP: 0.0, ZOOKEEPER: 1.5 * beat}[case.form]
     woke = case.own.first(ALIVE, case.noticed - case.timeout / 2) or case.exit
-    late = min(woke.at, case.left) > lost + grace + case.slack
+    late = min(woke.at, case.left) > case.deadline()
     if case.form is HASHICORP and case.exited("no_quorum"):
         # It logs how long each follower has been silent, unless that is over three leases.
         logs = (case.own, case.record.unsigned)
@@ -213,8 +244,10 @@ def _overslept(case: Incident) -> Verdict | None:
         unreachable = case.record.all(
             "silence", case.elected, case.elected + case.timeout, case.old
         )
-        late = len(doubts) >= needed and bool(unreachable) and not missed
-    elif case.form is ZOOKEEPER and not late and woke.at > lost + beat / 2 + case.slack:
+        late = 2 * len(case.doubts) >= case.record.size and bool(unreachable) and not missed
+    elif (
+        case.form is ZOOKEEPER and not late and woke.at > case.deadline() - case.settings.heartbeat
+    ):
         # Its own reads would have timed out when those of its followers did.
         late = all("timed out" in doubt.detail for doubt in case.doubts.values())
         late = late and bool(case.doubts) and woke.kind != "resigns" and "timed" not in woke.detail
@@ -288,7 +321,10 @@ def _deposed(case: Incident) -> Verdict | None:
 
 def _undecided(case: Incident) -> Verdict:
     missing = [member for member in case.others if member not in case.record.logs]
-    if case.exited("no_quorum resigns"):
+    if case.exit and case.exit.kind == "resigns" and "sufficient" not in case.exit.detail:
+        what = f"It is not known why {case.name} gave up its leadership"
+        need = "the exceptions just before that in its log"
+    elif case.exited("no_quorum resigns"):
         what = (
             f"{case.name} stepped down because no majority answered it, but it is not known "
             "whether the network or its followers stalled"

@@ -22,15 +22,29 @@ from electionlab.real.logs.lines import ZONE_STEP
 
 #: How long a running member may take to log its reaction to a message, in seconds.
 _PROMPT = 0.05
+_Pairs = list[tuple[Event, Event]]
 
 
-@dataclasses.dataclass(frozen=True)
+@dataclasses.dataclass
 class Clock:
-    """How far a clock is ahead of the reference, in seconds: the estimate and its bounds."""
+    """How far a clock is ahead of the reference, in seconds.
+
+    Attributes:
+        ahead: The estimate, between the bounds ``low`` and ``high``.
+        doubt: By how much corrected times may be off in general.
+        paradoxes: When an effect still precedes its cause after the correction, and by how much.
+    """
 
     ahead: float = 0.0
     low: float = -math.inf
     high: float = math.inf
+    doubt: float = 0.0
+    paradoxes: list[tuple[float, float]] = dataclasses.field(default_factory=list)
+
+    def error(self, after: float, before: float) -> float:
+        """By how much corrected times may be off in a period."""
+        near = (size for at, size in self.paradoxes if after - size - 1 < at < before + size + 1)
+        return self.doubt + max(near, default=0.0)
 
 
 class _Bounds:
@@ -39,25 +53,22 @@ class _Bounds:
     def __init__(self, members: list[str]) -> None:
         self.most = {(a, b): 0.0 if a == b else math.inf for a in members for b in members}
 
-    def add(self, a: str, b: str, limit: float) -> float:
-        """Adds a bound as far as the others allow, and returns by how much it contradicts them."""
+    def add(self, a: str, b: str, limit: float) -> None:
+        """Adds a bound, as far as it does not contradict the others."""
         most = self.most
         allowed = max(limit, -most[b, a])
         if allowed < most[a, b]:
             for x, y in most:
                 most[x, y] = min(most[x, y], most[x, a] + allowed + most[b, y])
-        return allowed - limit
 
 
-def align(record: Record) -> tuple[dict[str, Clock], dict[str, float]]:
-    """Moves all events onto the median member's clock.
-
-    Returns each member's clock, and by how many seconds its corrected times may still be off.
-    """
+def align(record: Record) -> dict[str, Clock]:
+    """Moves all events onto the median member's clock, and returns each member's clock."""
     members = list(record.logs)
     if not members:
-        return {}, {}
-    bounds, error = _bounds(record)
+        return {}
+    pairs = [(a, b) for a, b in _ordered(record) if a.member and b.member not in ("", a.member)]
+    bounds = _bounds(record, pairs)
     known = dict(bounds.most)
     ahead: dict[str, float] = {}
     first = min(members, key=lambda a: sum(min(known[a, b] + known[b, a], 1e3) for b in members))
@@ -72,29 +83,37 @@ def align(record: Record) -> tuple[dict[str, Clock], dict[str, float]]:
     for member, log in record.logs.items():
         for event in log.events:
             event.at -= clocks[member].ahead
-    errors = dict.fromkeys(members, error)
+    _note_errors(record, clocks, pairs)
+    return clocks
+
+
+def _delay(cause: Event, effect: Event) -> float:
+    """The longest time between two events that their rounded times allow."""
+    return effect.at - cause.at + (1.0 if cause.coarse or effect.coarse else 0.001)
+
+
+def _note_errors(record: Record, clocks: dict[str, Clock], ordered: _Pairs) -> None:
     if (skew := max(abs(clock.ahead) for clock in clocks.values())) > 0.2:
-        if record.unsigned.first("stop late fsync silence"):  # their times cannot be corrected
-            errors = dict.fromkeys(members, error + skew)
-        elif record.form is not HASHICORP:  # whose rules rely less on a common clock
-            errors = {m: error + min((c.high - c.low) / 2, 30) for m, c in clocks.items()}
-    if error > 0.1:
+        for clock in clocks.values():
+            if record.unsigned.first("stop late fsync silence"):  # their times are not corrected
+                clock.doubt = skew
+            elif record.form is not HASHICORP:  # whose rules rely less on a common clock
+                clock.doubt = min((clock.high - clock.low) / 2, 30)
+    for cause, effect in ordered:
+        if (delay := _delay(cause, effect)) < -0.01:
+            for event in (cause, effect):
+                clocks[event.member].paradoxes.append((event.at, -delay))
+    if (worst := max((-_delay(*pair) for pair in ordered), default=0.0)) > 0.1:
         record.notes.append(
-            f"A clock drifted or was set by at least {seconds(error)} during these logs, so times "
-            "may be off by that much. Audit a shorter period for better results."
+            f"Some lines are {seconds(worst)} out of order, so a clock was set or lines are "
+            "missing. Audit a shorter period for better results."
         )
-    return clocks, errors
 
 
-def _bounds(record: Record) -> tuple[_Bounds, float]:
+def _bounds(record: Record, ordered: _Pairs) -> _Bounds:
     bounds = _Bounds(list(record.logs))
-    limits: dict[tuple[str, str], float] = collections.defaultdict(lambda: math.inf)
-    for cause, effect in _ordered(record):
-        if cause.member != effect.member and (pair := (cause.member, effect.member)) in bounds.most:
-            rounding = 1.0 if cause.coarse or effect.coarse else 0.001
-            limits[pair] = min(limits[pair], effect.at - cause.at + rounding)
-    loosest_first = sorted(limits.items(), key=lambda item: -item[1])
-    error = max((bounds.add(*pair, limit) for pair, limit in loosest_first), default=0.0)
+    for cause, effect in sorted(ordered, key=lambda pair: -_delay(*pair)):
+        bounds.add(cause.member, effect.member, _delay(cause, effect))
     pairs = itertools.combinations(() if record.form is ZOOKEEPER else record.logs, 2)
     loose = [(a, b) for a, b in pairs if bounds.most[a, b] + bounds.most[b, a] > 4 * _PROMPT]
     matches = [(*_commonest_gap(record, bounds, a, b), a, b) for a, b in loose]
@@ -102,7 +121,7 @@ def _bounds(record: Record) -> tuple[_Bounds, float]:
         if count and -bounds.most[b, a] - _PROMPT < gap < bounds.most[a, b] + _PROMPT:
             bounds.add(a, b, gap + _PROMPT)
             bounds.add(b, a, _PROMPT - gap)
-    return bounds, error
+    return bounds
 
 
 def _estimate(low: float, high: float) -> float:

@@ -59,6 +59,7 @@ class Incident:
         self.since, self.until = span
         self.name, self.own = record.called(self.old), record.log(self.old)
         self.others = [member for member in record.members if member != self.old]
+        self.clock_error = clock_error
         self.slack = 0.02 + clock_error + 0.5 * won.coarse
         self.exit = self._exit()
         self.doubts = {m: doubt for m in self.others if (doubt := self._doubt(m))}
@@ -70,6 +71,8 @@ class Incident:
         self.witnessed = self._reaches_back()
         if self.exit and not self._is_seamless(self.exit):
             self.exit, self.witnessed = None, False
+        if not self.exit and record.all("asked answer reached", self.noticed, self.until, self.old):
+            self.witnessed = False  # it lived on, so its log was cut off
 
     @property
     def left(self) -> float:
@@ -117,6 +120,9 @@ class Incident:
         """Whether a leader of this term can write that line next. If not, lines are missing."""
         if self.own.first("won leader", self.since + 30, exit.at) and self.since > -math.inf:
             return False
+        role = self.own.last("won follower candidate", before=self.since + 1e-6)
+        if self.form is HASHICORP and role and (role.kind, role.term) != ("won", self.term):
+            return False
         if self.form is ETCD:
             follower = self.own.first("follower", exit.at)
             stated = re.search(r"\[term: (\d{1,18})\]", exit.text)
@@ -133,6 +139,41 @@ class Incident:
         ):
             return self.term in (0, ballot(votes[0])[2])
         return exit.kind != "candidate"
+
+    def deadline(self) -> float:
+        """By when a leader that is running but has lost its majority must have stepped down."""
+        doubts = sorted(doubt.at for doubt in self.doubts.values())
+        needed, beat = (self.record.size + 1) // 2, self.settings.heartbeat
+        lost = doubts[needed - 1] if len(doubts) >= needed else self.elected
+        if self.form is not ETCD:
+            return lost + 1.5 * beat * (self.form is ZOOKEEPER) + self.slack
+        if self.exited("no_quorum") or self.left < self.elected:
+            return lost + self.timeout + 3 * beat + self.slack
+        # etcd checks once per timeout whether a majority has answered since the last check. The
+        # checks keep the rhythm that began with its election, unless it has missed a tick.
+        wait = self.timeout
+        steady = self.own.last("won late handover", self.noticed - 3600, self.noticed)
+        if steady and steady.kind == "won" and not steady.coarse:
+            wait = min(wait, beat + (steady.at - self.noticed - 2 * beat - self.slack) % wait)
+        return self.noticed + 1.5 * beat + wait + self.slack
+
+    def stepped_down(self) -> bool:
+        """Whether the old leader stepped down for lack of a majority, and did so in time."""
+        in_time = self.left < self.deadline() + 30 * (
+            self.form is HASHICORP and self.term + 1 == self.won.term
+        )
+        return bool(self.exited("no_quorum resigns")) and in_time
+
+    def unseen_leader(self) -> Event | None:
+        """A line after which the old leader followed somebody whose election no log shows."""
+        if self.form is HASHICORP and self.won.term > self.term + 1:
+            for follower in self.own.all("follower", self.since, self.elected)[::-1]:
+                calm = follower.at + 4 * self.timeout
+                if calm < self.elected and not self.own.first(
+                    "timeout non_voter", follower.at, calm
+                ):
+                    return None if self.settings.source == "assumed" else follower
+        return None
 
     def errors(self, after: float, before: float) -> list[Event]:
         """The others' failures to talk to the old leader."""

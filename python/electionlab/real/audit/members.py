@@ -219,7 +219,7 @@ def _sign_by_elimination(pieces: list[Piece], known: set[str]) -> None:
             e.peer for e in piece if e.kind in _ABOUT_OTHERS - {"timeout"}
         }:
             raise ValueError(
-                f"{shown(piece[0].file, 200)}: mixes the lines of several members, which do not say "
+                f"{shown(piece[0].file, 200)}: mixes lines of several members that do not say "
                 "who wrote them; pass one file per member, or keep a prefix that names the host"
             )
         if not member and any(e.kind in ("follower", "candidate", "leader") for e in piece):
@@ -233,11 +233,14 @@ def _sign_by_elimination(pieces: list[Piece], known: set[str]) -> None:
 
 
 def _timeline(events: Piece) -> Timeline:
-    """Drops the lines that two files share, and makes the times increase strictly."""
-    files: dict[tuple[object, ...], str] = {}
-    events = [
-        e for e in events if files.setdefault((e.kind, e.at, e.peer, e.term), e.file) == e.file
-    ]
+    """Drops duplicate lines, and makes the times increase strictly."""
+    firsts: dict[tuple[object, ...], Event] = {}
+
+    def is_new(e: Event) -> bool:
+        first = firsts.setdefault((e.kind, e.at, e.peer, e.term, e.span, e.detail), e)
+        return first is e or (e.coarse and first.file == e.file)
+
+    events = list(filter(is_new, events))
     runs = [list(run) for _, run in itertools.groupby(events, lambda e: e.coarse and e.at)]
     for place, run in enumerate(runs):
         if run[0].coarse:  # exact lines in the same second narrow the time down

@@ -13,12 +13,13 @@ from electionlab.real.logs.formats import ETCD, HASHICORP, ZOOKEEPER
 
 def quorum_lost(case: Incident) -> Verdict | None:
     """The leader stepped down, and too many of the others were down or stalled at that time."""
-    if not case.exited("no_quorum resigns"):
+    if not case.stepped_down():
         return None
     record = case.record
     down = {member: sign for member in case.others if (sign := _down(case, member))}
     stalled = {m: sign for m in case.others if m not in down and (sign := _stalled(case, m))}
-    if _left_out(case) and not case.own.first("asked", case.left, case.elected):
+    voted = case.form is ZOOKEEPER and case.own.all("asked", case.left, case.elected, case.new)
+    if _left_out(case) and not voted:
         stalled = {}  # followers that merely woke up would have reached it
     if record.size - len(down) - len(stalled) > record.size // 2:
         return None
@@ -44,11 +45,11 @@ def _down(case: Incident, member: str) -> Event | None:
     restart = log.last("start", at - 30, case.elected + 30)
     if refusal and restart and case.form is HASHICORP and not _left_out(case):
         return restart  # this holds even if the clocks could not be aligned
-    alive = log.first("timeout retry asked voted start", at - case.slack)
+    alive = log.first("timeout retry asked voted behind follows start", at - case.slack)
     if alive:
         doubt = case.doubts.get(member)
         outlived = doubt and doubt.at > at - case.timeout
-        seen = alive.at < case.elected or case.refusal(member, case.since, at)
+        seen = alive.at < case.elected or refusal
         return alive if alive.kind == "start" and seen and not outlived else None
     if case.new != case.old and case.refusal(case.old, case.noticed - case.timeout, case.elected):
         return None  # the leader was running, so it is a firewall that refuses
@@ -102,6 +103,18 @@ def _late_requests(case: Incident, sender: str, receiver: str) -> list[tuple[Eve
     return [pair for pair in found if 0.12 * patience < pair[1] - case.slack < 2 * patience]
 
 
+def _slow_rounds(case: Incident) -> list[tuple[Event, float]]:
+    """The slow round trips of a hashicorp/raft winner, by its own clock."""
+    log = case.record.log(case.new)
+    if case.form is not HASHICORP or not (ran := log.last("candidate", before=case.elected)):
+        return []
+    steps = [ran, *log.all("pre_vote", ran.at, case.elected), case.won]
+    steps += log.all("reached backs_up", case.elected, case.elected + case.timeout)[:1]
+    lease = case.settings.lease or case.timeout
+    rounds = ((b, b.at - a.at) for a, b in itertools.pairwise(steps))
+    return [(event, took) for event, took in rounds if 0.2 * lease < took < 2 * lease]
+
+
 def slow(case: Incident) -> Verdict | None:
     """Messages kept arriving, but late. A cut that heals delivers late messages only once."""
     after = min(case.noticed, case.left) - case.timeout
@@ -113,19 +126,24 @@ def slow(case: Incident) -> Verdict | None:
     late = [pair for link in links for pair in link]
     times = [asked.at for asked, _ in late if asked.at < case.elected]
     again = any(link[-1][0].at - link[0][0].at > 0.3 * case.timeout for link in links if link)
-    if not (again or (times and max(times) - min(times) > 0.15 * case.timeout)):
+    if (
+        len(rounds := _slow_rounds(case)) > 1
+        and case.stepped_down()
+        and _back_in_touch(case) < case.elected + case.timeout
+    ):
+        late += rounds
+    elif not (again or (times and max(times) - min(times) > 0.15 * case.timeout)):
         return None
     asked, delay = max(late, key=lambda pair: pair[1])
     text = (
         f"Messages kept arriving but took {seconds(delay)} or more, so the timeout of "
-        f"{seconds(case.timeout)} is too short for this network"
+        f"{seconds(case.settings.lease or case.timeout)} is too short for this network"
     )
     return Verdict("timeout", text, [case.first_doubt, case.exit, asked])
 
 
 def cut(case: Incident) -> Verdict | None:
     """The leader and its followers were running, but did not hear each other."""
-    stepped_down = case.exited("no_quorum resigns")
     back = _back_in_touch(case)
     side = [m for m in (case.new, *case.doubts) if m != case.old and not _sided_with_old(case, m)]
     end = min(back, case.elected + 2 * case.timeout) - 0.1 * case.timeout
@@ -146,7 +164,7 @@ def cut(case: Incident) -> Verdict | None:
     ):
         text = f"{case.name} still heard the others, but its own messages did not reach them"
         return Verdict("oneway", text, [*evidence, heard, broken])
-    if not stepped_down:
+    if not case.stepped_down():
         return _briefly_cut(case) if left_out and not heard else None
     if left_out and not heard and (spoke or _kept_following(case)):
         text = f"The others still heard {case.name}, but their answers did not reach it"
@@ -242,7 +260,8 @@ def _broken_link(case: Incident) -> Event | None:
     for error in case.errors(case.noticed - 2 * case.timeout, end):
         ends = (case.own, case.record.log(error.member))
         then = [log.first("start stop reached", error.at - 0.5) for log in ends]
-        if not any(event and event.kind != "reached" for event in then):
+        alone = {e.peer for e in ends[1].all("link", error.at - 0.3, error.at + 0.3)} <= {case.old}
+        if alone and not any(event and event.kind != "reached" for event in then):
             return error
     return None
 

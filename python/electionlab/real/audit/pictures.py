@@ -3,17 +3,16 @@
 from __future__ import annotations
 
 import datetime
-from collections.abc import Sequence
-from typing import TYPE_CHECKING
+import io
+from collections.abc import Callable, Sequence
 
 from matplotlib.axes import Axes
 from matplotlib.dates import AutoDateLocator, num2date
+from matplotlib.figure import Figure
 
 from electionlab.cluster.observed import ObservedTrace
 from electionlab.look import style
-
-if TYPE_CHECKING:
-    from electionlab.real.audit.result import Change
+from electionlab.real.audit.entries import Change
 
 _RED = "#B3261E"
 _MOST_LABELS = 24
@@ -45,3 +44,11 @@ def plot_changes(
     ax.set_xticks([(at.timestamp() - began) * 1e3 for at in ticks], labels=labels)
     ax.xaxis.label.set_text(f"UTC, {first:%Y-%m-%d} (shaded: no working leader)")
     return ax
+
+
+def png_of(plot: Callable[..., Axes], members: int) -> bytes:
+    """Draws a picture for the report, without opening a window."""
+    figure = Figure(figsize=(10, 1.9 + 0.45 * members), layout="constrained")
+    plot(ax=figure.subplots())
+    figure.savefig(image := io.BytesIO(), format="png", dpi=144)
+    return image.getvalue()

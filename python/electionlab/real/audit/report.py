@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 import base64
-import importlib.util
-import io
+from collections.abc import Sequence
 from html import escape
 
-from electionlab.real.audit.result import Audit, Change, iso
+from electionlab.real.audit.entries import Change, iso
 
 _STYLE = """
 body { font: 15px/1.45 system-ui, sans-serif; color: #1b1b1b; background: #fff;
@@ -22,37 +21,29 @@ td, pre { font: 12px/1.4 ui-monospace, monospace } td { vertical-align: top; pad
 td:first-child { white-space: nowrap } td:nth-child(2) { min-width: 8em }
 """
 _POLICY = "default-src 'none'; style-src 'unsafe-inline'; img-src data:"
-#: With more changes than this, the picture would be unreadable.
-_MOST_DRAWN = 100
 
 
-def report_of(audit: Audit) -> str:
-    """The page's text. It includes the picture if matplotlib is installed."""
-    title = escape(audit.headline)
+def report_of(
+    headline: str,
+    remarks: Sequence[str],
+    notes: Sequence[str],
+    png: bytes,
+    changes: Sequence[Change],
+) -> str:
+    """The page's text. The picture is left out if it is empty."""
+    title, data = escape(headline), base64.b64encode(png).decode()
     return "\n".join([
         '<!doctype html>\n<html lang="en">\n<head>\n<meta charset="utf-8">',
         f'<meta http-equiv="Content-Security-Policy" content="{_POLICY}">',
         '<meta name="viewport" content="width=device-width, initial-scale=1">',
         f"<title>{title}</title>\n<style>{_STYLE}</style>\n</head>\n<body>\n<h1>{title}</h1>",
-        *(f"<p>{escape(remark)}</p>" for remark in audit.remarks),
-        *(f'<p class="note">{escape(note)}</p>' for note in audit.notes),
-        _picture(audit),
-        *map(_section, audit.changes),
+        *(f"<p>{escape(remark)}</p>" for remark in remarks),
+        *(f'<p class="note">{escape(note)}</p>' for note in notes),
+        data and f'<img alt="Roles over time" src="data:image/png;base64,{data}">',
+        *map(_section, changes),
         "<footer>Written by electionlab audit. Times are in UTC, corrected for the clock offsets.",
         "</footer>\n</body>\n</html>\n",
     ])  # fmt: skip
-
-
-def _picture(audit: Audit) -> str:
-    if not 0 < len(audit.changes) <= _MOST_DRAWN or not importlib.util.find_spec("matplotlib"):
-        return ""
-    from matplotlib.figure import Figure
-
-    figure = Figure(figsize=(10, 1.9 + 0.45 * len(audit.members)), layout="constrained")
-    audit.plot(ax=figure.subplots())
-    figure.savefig(image := io.BytesIO(), format="png", dpi=144)
-    data = base64.b64encode(image.getvalue()).decode()
-    return f'<img alt="The role of each member over time" src="data:image/png;base64,{data}">'
 
 
 def _section(change: Change) -> str:

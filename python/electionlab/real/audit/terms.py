@@ -33,6 +33,10 @@ def complete(record: Record) -> None:
             _complete_hashicorp(log)
         elif record.form is ZOOKEEPER:
             _complete_zookeeper(log)
+        else:
+            for timeout in log.all("timeout"):
+                lost = log.first("lost follower timeout", timeout.at, timeout.at + 1)
+                timeout.peer = lost.peer if lost else ""
         for won in log.all("won"):
             if candidate := log.last("candidate", won.at - 60, won.at):
                 won.term = max(won.term, candidate.term)  # old versions omit it
@@ -128,8 +132,8 @@ def _leader_before(record: Record, first: Event) -> str | None:
     if lost := record.all("lost", before=first.at):
         return lost[-1].peer
     for member, log in record.logs.items():
-        ended = log.first("no_quorum resigns aborts won chosen")
-        if ended and ended.kind not in ("won", "chosen"):
+        ended = log.first("no_quorum resigns aborts won chosen start timeout", before=first.at + 60)
+        if ended and ended.kind in ("no_quorum", "resigns", "aborts"):
             return member
     for log in record.logs.values():
         began = log.first("timeout candidate start follower", before=first.at)

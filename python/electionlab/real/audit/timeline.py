@@ -17,7 +17,7 @@ time_of = operator.attrgetter("at")
 _ID = re.compile(r"[0-9a-f-]{12,36}")
 _CLUTTER = re.compile(
     r"^.{0,200}?(?:@\d+\] -|raft:|INFO:|WARN:| [IWEN] \|) +| \[logterm[^\]]{0,90}\]"
-    r"| \w+=\{'Restore\S+ \w+\}|, message format version.*|^ +"
+    r"| \w+=\{'Restore\S+ \w+\}|, message format version.*| servers=.*|^ +"
 )
 
 

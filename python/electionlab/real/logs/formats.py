@@ -20,8 +20,9 @@ _VOTE = "(?P<detail>Msg(?:Pre)?Vote)"
 
 ETCD = Format(
     "etcd",
-    ["etcdserver", "etcdmain", "rafthttp", "raft.node: ", "mvcc", " at term ", "an etcd server",
-     "wal/wal.go", "local-member-id", "v3rpc/"],
+    ["etcdserver/", "| etcdserver", "etcdmain", "rafthttp", "raft.node: ", "mvcc/", "| mvcc",
+     "er at term ", "date at term ", "an etcd server", "wal/wal.go", "local-member-id", "v3rpc/",
+     " etcd["],
     r'[,{] ?\\?"local-member-id\\?": ?\\?"([0-9a-f]{1,16})',
     Rule("follower", " became follower at term ", "<member>~<term>"),
     Rule("candidate", "candidate at term ", "<member> became (?P<detail>pre-)?~<term>"),

@@ -67,6 +67,7 @@ class _Scanner:
         self._year = time.gmtime().tm_year
         self._events: list[Event] = []
         self._seen: set[int] = set()
+        self._repeats = 0
         self._counts: dict[str, int] = collections.defaultdict(int)
         self._held: dict[str, collections.deque[_Hit]] = collections.defaultdict(
             lambda: collections.deque(maxlen=KEPT)
@@ -116,16 +117,20 @@ class _Scanner:
 
     def _parse(self, number: int, word: str, line: bytes, following: bytes) -> bool:
         """Keeps the events of a line, and returns whether it had any."""
-        if (key := hash((word, line))) in self._seen:
+        # Two members may write equal lines, but a run of them is a part that was exported twice.
+        key = hash((word, line))
+        self._repeats += key in self._seen
+        if key in self._seen and self._repeats > 10:
             return False
         events = list(self._form.events(line.decode(errors="replace").strip(), word, self._year))
         for event in events:
             event.file, event.line = self._name, number
-            if event.member and not event.coarse:  # otherwise equal lines may be different events
-                self._seen.add(key)
             # Java prints the reason for a failure on the next line.
             reason = _EXCEPTION.search(following.partition(b"\n")[0].decode(errors="replace"))
             if reason and not event.detail:
                 event.detail = reason[0].strip()
+        if events and key not in self._seen:
+            self._seen.add(key)
+            self._repeats = 0
         self._events += events
         return bool(events)
