@@ -70,6 +70,7 @@ def checker() -> None:
 
 def measured() -> None:
     keep("split_votes", example("sweeps.md", "split_votes.png")["ax"])
+    keep("advice", example("operators.md", "el.advise(")["advice"].plot())
     command("detectors --plot docs/pictures/detectors.png")
     command("fig16 --plot docs/pictures/fig16.png")
 

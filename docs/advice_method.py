@@ -1,11 +1,16 @@
 """Compares the estimators of `advise` with counting leader changes in long simulations.
 
 Prints the table in advice_method.md. The conditions are harsh, so that there is something to count.
+With the argument "hashicorp", it pauses and kills the leaders of real servers instead.
 """
 
 from __future__ import annotations
 
+import sys
+import time
 from typing import Any, NamedTuple
+
+import numpy as np
 
 import electionlab as el
 from electionlab.real.advise.conditions import Conditions, Stalls, Time, place_members
@@ -33,13 +38,13 @@ CASES = {
     "etcd, slow disks and 1 % loss": Case(
         "etcd", (200, 1000), 5, REGIONS, 20, loss=0.01, fsync_ms={50: 8, 99: 600}
     ),
-    "etcd, 3 members, 6 % loss": Case("etcd", (100, 1000), 3, 70, 30, loss=0.06),
-    "etcd, 5 members, 12 % loss": Case("etcd", (100, 1000), 5, REGIONS, 10, loss=0.12),
-    "etcd at 50/500, 5 % loss": Case("etcd", (50, 500), 5, REGIONS, 10, loss=0.05),
-    "etcd, latency spikes": Case("etcd", (100, 1000), 3, {50: 20, 99: 400}, 20),
-    "Consul at 1, 2 % loss": Case("consul", (1,), 3, 70, 30, loss=0.02),
+    "etcd, 3 members, 10 % loss": Case("etcd", (100, 1000), 3, 70, 30, loss=0.1),
+    "etcd, 5 members, 15 % loss": Case("etcd", (100, 1000), 5, REGIONS, 10, loss=0.15),
+    "etcd at 50/500, 7 % loss": Case("etcd", (50, 500), 5, REGIONS, 10, loss=0.07),
+    "etcd, latency spikes": Case("etcd", (100, 1000), 3, {50: 20, 99: 600}, 20),
+    "Consul at 1, 4 % loss": Case("consul", (1,), 3, 70, 30, loss=0.04),
     "ZooKeeper, pauses": Case("zookeeper", (2000, 2, 10), 3, 2, 200, pause_ms={50: 2e3, 99: 2e4}),
-    "ZooKeeper, 20 % loss": Case("zookeeper", (2000, 2, 10), 3, 70, 200, loss=0.2),
+    "ZooKeeper, 20 % loss": Case("zookeeper", (2000, 2, 10), 3, 70, 400, loss=0.2),
     "Kubernetes, pauses": Case(
         "kubernetes", (6000, 4000, 1000), 2, 2, 200, pause_ms={50: 4e3, 99: 2e4}
     ),
@@ -83,7 +88,35 @@ def compare(case: Case) -> tuple[float, int]:
     return per_month * case.hours / HOURS_PER_MONTH, int(counted.sum())
 
 
-if __name__ == "__main__":
+def try_hashicorp() -> None:
+    """Tests the two rules that `advise` adds to the simulated Raft, at a multiplier of 1."""
+    with el.real.HashicorpCluster(3, partitions=False) as cluster:
+        for pause_ms in (350, 450, 550, 800):
+            lost = 0
+            for _ in range(10):
+                before = cluster.wait_leader()
+                time.sleep(0.5)
+                cluster.pause(before.node)
+                time.sleep(pause_ms / 1000)
+                cluster.resume(before.node)
+                time.sleep(0.7)
+                lost += cluster.wait_leader().epoch > before.epoch
+            print(f"{lost} of 10 pauses of {pause_ms} ms deposed the leader", flush=True)
+        times = []
+        for wait_s in np.random.default_rng(1).uniform(1, 3, 30):
+            time.sleep(wait_s)
+            before, start = cluster.wait_leader(), cluster.now_ms
+            cluster.crash(before.node)
+            times.append(cluster.wait_leader(after_epoch=before.epoch).at_ms - start)
+            cluster.restart(before.node)
+            cluster.wait_ready([before.node])
+    advised = el.advise("nomad", settings=[{}]).rows[0].failover_median_ms
+    print(f"median failover: {np.median(times):.0f} ms real, {advised} advised")
+
+
+if __name__ == "__main__" and sys.argv[1:] == ["hashicorp"]:
+    try_hashicorp()
+elif __name__ == "__main__":
     print("| case | hours | estimated | counted |\n|---|--:|--:|--:|")
     for name, case in CASES.items():
         estimated, counted = compare(case)

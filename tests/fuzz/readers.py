@@ -25,6 +25,7 @@ from electionlab.classroom.hand_ins import read_seeds
 from electionlab.cli.sweep import read_toml, sweep_arguments
 from electionlab.cluster import outside
 from electionlab.cluster.observed import Recorder
+from electionlab.real.advise.metrics import read_metrics
 from electionlab.real.calibration import Measured
 from electionlab.real.ensemble import Sight
 from electionlab.real.etcd import EtcdCluster
@@ -313,6 +314,19 @@ def _incidents() -> list[bytes]:
     return found
 
 
+def _read_metrics(path: Path) -> None:
+    family = "hashicorp" if b"lastContact" in path.read_bytes() else "etcd"
+    read_metrics(family, path, dict.fromkeys(("round_trip_ms", "fsync_ms", "writes_per_second")))
+
+
+def _metrics() -> list[bytes]:
+    page = outside.read_text(ROOT / "tests/metrics/etcd-3.5.1-member1.txt.gz")
+    wanted = (b"etcd_disk_wal_f", b"etcd_network_peer_round", b"etcd_server_id", b"process_start")
+    contact = b'consul_raft_leader_lastContact{quantile="0.%d"} %d\n'
+    etcd = b"\n".join(line for line in page.splitlines() if line.startswith(wanted))
+    return [etcd, contact % (5, 30) + contact % (99, 95)]
+
+
 READERS: dict[str, Reader] = {
     "trace": Reader(_read_trace, _traces),
     "observed": Reader(_read_trace, _observed),
@@ -320,6 +334,7 @@ READERS: dict[str, Reader] = {
     "seeds": Reader(_try("class.csv", read_seeds), lambda: [b"name,seed\nann,1\n", b"bob;2\r\n"]),
     "sweep": Reader(_try("sweep.toml", lambda path: sweep_arguments(read_toml(path))), _sweeps),
     "calibration": Reader(_try("etcd.json", Measured.load), _calibrations),
+    "metrics": Reader(_try("metrics.txt", _read_metrics), _metrics),
     "journal": Reader(_read_journal, _journals),
     "result": Reader(_read_result, _results),
     "logs": Reader(_read_logs, _logs),

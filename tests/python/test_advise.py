@@ -22,7 +22,6 @@ import electionlab as el
 from electionlab.cli import app
 from electionlab.cli.advise import _round_trips
 from electionlab.real.advise.conditions import Time, place_members
-from electionlab.real.advise.costs import FORMULA_FACTOR
 from electionlab.real.advise.metrics import read_metrics
 
 #: The unchanged pages of a real cluster, after a minute of ten writes a second.
@@ -69,9 +68,9 @@ def test_stalls_cause_as_many_changes_as_in_a_plain_simulation(name: str) -> Non
 
 
 def test_the_network_formula_is_near_a_plain_simulation() -> None:
-    case = METHOD["CASES"]["etcd, 5 members, 12 % loss"]
+    case = METHOD["CASES"]["etcd, 5 members, 15 % loss"]
     estimated, counted = METHOD["compare"](case._replace(hours=2))
-    assert counted / FORMULA_FACTOR < estimated < counted * FORMULA_FACTOR
+    assert counted / 4 < estimated < counted * 4
 
 
 def test_a_rare_stall_gets_a_useful_interval() -> None:
@@ -136,12 +135,12 @@ def test_the_forms_of_round_trips_agree(texts: list[str]) -> None:
 
 
 def test_the_pages_of_a_real_etcd() -> None:
-    found, note = read_metrics("etcd", FILES[0], UNKNOWN)
+    found, note, _ = read_metrics("etcd", FILES[0], UNKNOWN)
     shares = 1 - Time("", found["fsync_ms"]).above([1, 4, 16])
     assert 658 * shares == pytest.approx([211, 541, 653], abs=0.3)
     assert found["round_trip_ms"][0][1] == pytest.approx(4.781598 / 6)
     assert "Pages are missing" in note
-    found, note = read_metrics("etcd", PAGES, UNKNOWN)
+    found, note, _ = read_metrics("etcd", PAGES, UNKNOWN)
     assert np.shape(found["round_trip_ms"]) == (3, 3)
     assert "missing" not in note
 
@@ -149,6 +148,23 @@ def test_the_pages_of_a_real_etcd() -> None:
 def test_the_rate_of_fsyncs_comes_from_the_uptime() -> None:
     page = PAGES[0] + "process_start_time_seconds 1000\ngo_memstats_last_gc_time_seconds 2000\n"
     assert read_metrics("etcd", page, UNKNOWN)[0]["writes_per_second"] == 0.658
+
+
+def test_warns_if_the_pages_contradict_the_advice() -> None:
+    page = PAGES[0] + "etcd_server_leader_changes_seen_total 41\n"
+    printed = command("etcd - --setting 1000/10000", input=page).output
+    assert "Warning: A member has seen 40 leader changes" in printed
+    assert "Warning: The pages hold only 658 fsyncs" in printed
+
+
+def test_a_lease_that_allows_two_leaders_is_not_recommended() -> None:
+    ran = command("kubernetes --setting 15s/14s/5s")
+    assert ran.exit_code == 1
+    assert "allows two leaders" in ran.output
+
+
+def test_the_commands_errors_name_its_options() -> None:
+    assert "--pause=2000.0, --pauses-per-hour: give both" in command("etcd --pause 2s").output
 
 
 def test_consuls_page_from_standard_input() -> None:
@@ -169,6 +185,9 @@ def test_consuls_page_from_standard_input() -> None:
         ({"metrics": [PAGES[0], re.sub('(To|_id)="', r'\1="0', PAGES[1])]}, "different clusters"),
         ({"system": "consul", "metrics": CONSUL % (0.5, "NaN") + "up 1"}, "only the leader"),
         ({"system": "zookeeper", "metrics": PAGES}, "only the pages of etcd"),
+        ({"system": "consul", "metrics": PAGES}, "comes from etcd"),
+        ({"metrics": PAGES, "members": 5}, "describe 3 members"),
+        ({"metrics": "http://localhost:2379/metrics"}, "use curl"),
         ({"members": 2}, "members=2: must be at least 3"),
         ({"round_trip_ms": [1, 2]}, "square matrix"),
         ({"round_trip_ms": {"a/b": 1, "b/c": 2}}, "a/c is missing"),

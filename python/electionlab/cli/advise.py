@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import sys
 from pathlib import Path
 from typing import Annotated, Any
@@ -20,19 +21,20 @@ from electionlab.cli.output import (
 from electionlab.cluster.checks import no_such
 from electionlab.real.advise import advice
 from electionlab.real.advise.metrics import MOST_BYTES
+from electionlab.real.advise.result import Advice
 from electionlab.real.advise.systems import SYSTEMS
 
-EXITS = "Exit codes: 0 success; 1 no setting is stable enough; 2 usage error."
+EXITS = "Exit codes: 0 success; 1 no setting can be recommended; 2 usage error."
 
-Measurements = Annotated[
-    dict[str, Any],
-    taken(
-        advice.advise, "members", fsync="fsync_ms", writes_per_second="writes_per_second",
-        pause="pause_ms", pauses_per_hour="pauses_per_hour", api_outage="api_outage_ms",
-        api_outages_per_hour="api_outages_per_hour", api_failure="api_outage",
-        api_slow="api_slow_ms", tolerate="tolerated_per_month", trials="trials", seed="seed",
-    ),
-]  # fmt: skip
+#: Options, and the parameters that they stand for.
+_OPTIONS = {
+    "members": "members", "fsync": "fsync_ms", "writes_per_second": "writes_per_second",
+    "pause": "pause_ms", "pauses_per_hour": "pauses_per_hour", "api_outage": "api_outage_ms",
+    "api_outages_per_hour": "api_outages_per_hour", "api_failure": "api_outage",
+    "api_slow": "api_slow_ms", "tolerate": "tolerated_per_month", "trials": "trials",
+    "seed": "seed",
+}  # fmt: skip
+Measurements = Annotated[dict[str, Any], taken(advice.advise, **_OPTIONS)]
 RoundTrips = Annotated[
     list[str] | None,
     typer.Option(
@@ -81,7 +83,7 @@ def advise(
     check_targets(plot=plot, csv=csv)
     if system not in SYSTEMS:
         raise no_such("system", system, SYSTEMS)
-    result = advice.advise(
+    result = _advise(
         system,
         metrics=[_page(path) for path in metrics] if metrics else None,
         round_trip_ms=_round_trips(round_trip) if round_trip else None,
@@ -101,6 +103,17 @@ def advise(
         raise typer.Exit(1)
 
 
+def _advise(system: str, **given: Any) -> Advice:
+    """Calls `advise`, and rewrites its errors in terms of the options."""
+    try:
+        return advice.advise(system, **given)
+    except ValueError as error:
+        options = {**_OPTIONS, "round_trip": "round_trip_ms", "loss": "loss_probability"}
+        flags = {name: "--" + option.replace("_", "-") for option, name in options.items()}
+        text = re.sub(r"\w+_\w+|^\w+(?==)", lambda word: flags.get(word[0], word[0]), str(error))
+        raise ValueError(text.replace("=None", "")) from None
+
+
 def _page(path: Path) -> Path | str:
     if str(path) != "-":
         return path
@@ -118,7 +131,7 @@ def _round_trips(texts: list[str]) -> Any:
         raise ValueError(f"{name} {texts!r}: each must name two regions, such as east/west=70ms")
     if ";" in texts[0]:
         return [[duration_ms(name, time) for time in row.split(",")] for row in texts[0].split(";")]
-    times = [distribution(name, time) for time in texts[0].split("/")]
+    times = [distribution(name, time) for time in re.split(r"/|,(?=\d)", texts[0])]
     return times if len(times) > 1 else times[0]
 
 

@@ -42,7 +42,10 @@ def delay_like(name: str, text: str) -> float | tuple[float, float]:
 def distribution(name: str, text: str) -> DelayLike:
     """A duration, a range, or percentiles such as p50=8ms,p99=60ms."""
     if not text.startswith("p"):
-        return delay_like(name, text)
+        try:
+            return delay_like(name, text)
+        except ValueError as error:
+            raise ValueError(f"{error}, a range (5:10) or percentiles (p50=8,p99=60)") from None
     parts = [part.strip().removeprefix("p").partition("=") for part in text.split(",")]
     try:
         return percentiles([(float(level), duration_ms(name, time)) for level, _, time in parts])

@@ -18,6 +18,7 @@ from electionlab.sweeps.estimates import Estimate, estimate
 
 Measured = DelayLike | Mapping[float, float] | None
 _OUTAGES = ("silent", "refusing", "slow")
+_UNPROVEN = "may work, but measure your process pauses before you go below the default"
 _DEFAULTS = {"round_trip_ms": 1, "fsync_ms": {50: 2, 99: 10}, "writes_per_second": 10}
 
 
@@ -60,11 +61,10 @@ def advise(
     """
     if not isinstance(system, str) or system not in SYSTEMS:
         raise no_such("system", system, SYSTEMS)
-    product, note = SYSTEMS[system], ""
+    product = SYSTEMS[system]
     tolerated = above_zero("tolerated_per_month", tolerated_per_month)
     given = dict(zip(_DEFAULTS, (round_trip_ms, fsync_ms, writes_per_second), strict=True))
-    if metrics is not None:
-        given, note = read_metrics(product.family, metrics, given)
+    given, note, warnings = read_metrics(product.family, metrics, given, members)
     given = {name: _DEFAULTS[name] if value is None else value for name, value in given.items()}
     stalls = _stalls("pause", pause_ms, pauses_per_hour)
     stalls += _outages(system, api_outage, api_outage_ms, api_outages_per_hour, api_slow_ms)
@@ -74,7 +74,7 @@ def advise(
     assumptions = (places, note, *_assumptions(product, conditions), *product.caveats)
     return Advice(
         system=system, members=conditions.members, rows=rows, tolerated_per_month=tolerated,
-        assumptions=tuple(filter(None, assumptions)),
+        assumptions=tuple(filter(None, assumptions)), warnings=warnings,
     )  # fmt: skip
 
 
@@ -84,7 +84,8 @@ def _number(name: str, value: Any, most: float) -> float:
         or not isinstance(value, numbers.Real)
         or not 0 <= float(value) <= most
     ):
-        raise ValueError(f"{name}={value!r}: must be a number from 0 to {most:,}")
+        percent = f" ({most:.0%})" if most < 1 else ""
+        raise ValueError(f"{name}={value!r}: must be a number from 0 to {most:,}{percent}")
     return float(value)
 
 
@@ -177,7 +178,7 @@ def _row(system: System, setting: dict[str, int], costs: Costs, shortest_ms: flo
         needless_with_heavy_tails=sum(rate.heavy for rate in rates.values()),
         messages_per_minute=messages,
         writes_per_minute=costs.lease_writes() if system.family == "kubernetes" else None,
-        eligible=costs.model.patience_ms >= shortest_ms,
+        objection=_UNPROVEN if costs.model.patience_ms < shortest_ms else costs.model.objection,
     )
 
 
@@ -200,7 +201,7 @@ def _assumptions(system: System, conditions: Conditions) -> list[str]:
     return [
         loss,
         f"An fsync takes {conditions.fsync}, and there are "
-        f"{round(conditions.writes_per_second, 2):g} a second.",
+        f"{round(conditions.writes_per_second, 3):g} a second.",
         pauses,
         outages,
         "Beyond the highest given percentile, times follow a log-normal tail. The intervals do not "

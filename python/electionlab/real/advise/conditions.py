@@ -196,5 +196,5 @@ def _name_regions(rows: Sequence[Any]) -> dict[tuple[str, str], Any]:
             return dict(zip(itertools.combinations(names, 2), rows, strict=True))
     raise ValueError(
         f"round_trip_ms={rows!r}: must be a square matrix for 2 to {MOST_MEMBERS} regions, or one "
-        "time for each pair of regions, such as [12, 70, 140] for A/B, A/C and B/C"
+        "time for each pair of regions, such as three times for A/B, A/C and B/C"
     )

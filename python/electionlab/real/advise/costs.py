@@ -24,9 +24,7 @@ _CLASS_RATIO = 1.07
 #: With this many leader changes in a plain simulation, the count replaces the formula.
 _ENOUGH_EVENTS = 20
 #: The formula for the network is trusted up to this factor in either direction.
-FORMULA_FACTOR = 10
-#: An idle leader of hashicorp/raft replicates every 50 to 100 ms, whatever the multiplier.
-_IDLE_REPLICATION_MS = 75
+_FORMULA_FACTOR = 10
 
 
 @dataclasses.dataclass(frozen=True)
@@ -104,7 +102,7 @@ class Costs:
         members, timeout = self.conditions.members, self.model.longest_ms / 2
         a, b, c = np.random.default_rng(self.seed).random((3, size, members - 1))
         period = np.sqrt(1 + 3 * a)  # a random moment is more likely to fall into a long period
-        noticed = timeout * (1 + b * period) - _IDLE_REPLICATION_MS * c
+        noticed = timeout * (1 + b * period) - self.model.replication_ms * c
         one_way = np.mean([trip.median for trip in self.conditions.round_trips.values()]) / 2
         return np.asarray(np.sort(noticed)[:, members // 2] + one_way)
 
@@ -121,7 +119,9 @@ class Costs:
         changed = runs["leaderships"]
         sent = runs["messages"]
         if self.family == "hashicorp":  # the model replicates once per heartbeat, which is too rare
-            sent = sent / 2 + 2 * (self.conditions.members - 1) * span_ms / _IDLE_REPLICATION_MS
+            sent = (
+                sent / 2 + 2 * (self.conditions.members - 1) * span_ms / self.model.replication_ms
+            )
         messages = _mean(sent * (60_000 / span_ms))
         return messages, _mean(changed * (MONTH_MS / span_ms)), int(changed.sum())
 
@@ -135,8 +135,8 @@ class Costs:
         """Messages a minute, and the leader changes that packet loss and latency spikes cause."""
         messages, counted, events = self.idle(max(30, self.trials // 20))
         usual, heavy = self.network_formula(), self.network_formula(heavy=True)
-        low, high = usual / FORMULA_FACTOR, usual * FORMULA_FACTOR
-        if events >= _ENOUGH_EVENTS or counted.value > high:
+        low, high = usual / _FORMULA_FACTOR, usual * _FORMULA_FACTOR
+        if events >= _ENOUGH_EVENTS or counted.low > high:
             return messages, Rate(counted, counted.value + max(0, heavy - usual))
         return messages, Rate(Estimate(usual, low, high, 0, 0), heavy)
 
@@ -146,13 +146,12 @@ class Costs:
         for leader in self.conditions.leaders:
             trips = [trip for (a, _), trip in self.conditions.round_trips.items() if a == leader]
             trips = trips[:1] if self.family == "kubernetes" else trips
-            links = [self._silence(trip, heavy) for trip in trips]
-            rate = 0.0
-            for i, (onsets, _) in enumerate(links):
-                others = np.ones(1)  # the distribution of the number of other silent links
-                for _, share in links[:i] + links[i + 1 :]:
-                    others = np.convolve(others, [1 - share, share])
-                rate += onsets * others[len(links) // 2]
+            onsets, shares = np.transpose([self._silence(trip, heavy) for trip in trips])
+            spare = len(trips) // 2  # the leader can do without this many links
+            if self.family == "etcd":  # it looks only once per election timeout
+                rate = _how_many(shares)[spare + 1 :].sum() / self.model.patience_ms
+            else:
+                rate = onsets @ [_how_many(np.delete(shares, i))[spare] for i in range(len(trips))]
             rates.append(rate * MONTH_MS)
         return float(np.mean(rates))
 
@@ -204,7 +203,8 @@ class Costs:
         """Whether one stall of this length costs the leader its role, for each trial."""
         model, trials = self.model, max(30, self.trials // 10)
         if self.family == "hashicorp":  # on waking, the leader finds that its lease has expired
-            return np.full(trials, length_ms > model.patience_ms)
+            since_contact_ms = np.linspace(0, model.replication_ms, trials)
+            return np.asarray(since_contact_ms + length_ms > model.patience_ms)
         first = (8 if self.family == "kubernetes" else 2) * model.interval_ms + self._slowest_ms
         last = first + math.ceil(model.patience_ms / model.interval_ms) * model.interval_ms
         moments: list[Any] = [(first / 2, actions.heal())]  # heal() only marks a moment
@@ -251,6 +251,14 @@ class Costs:
                 begin.append(actions.set_options(node, request_timeout_ms=self._slowest_ms + 1))
                 end.append(actions.set_options(node, request_timeout_ms=usual))
         return begin, end
+
+
+def _how_many(chances: Array) -> Array:
+    """The probability that exactly 0, 1, 2, ... of some independent events happen."""
+    counts: Array = np.ones(1)
+    for chance in chances:
+        counts = np.convolve(counts, [1 - chance, chance])
+    return counts
 
 
 def _with_lasting_timeouts(rates: Array) -> float:

@@ -7,6 +7,7 @@ import itertools
 import math
 import os
 import re
+from collections.abc import Iterator
 from typing import Any
 
 from electionlab.cluster.network import histogram, percentiles
@@ -16,6 +17,7 @@ from electionlab.real.advise.conditions import MOST_MEMBERS
 MOST_BYTES = 20_000_000
 _FSYNC = "etcd_disk_wal_fsync_duration_seconds"
 _ROUND_TRIP = "etcd_network_peer_round_trip_time_seconds"
+_CHANGES = "etcd_server_leader_changes_seen_total"
 _LAST_CONTACT = "raft_leader_lastContact"
 _SAMPLE = re.compile(r"([\w:]{1,200})(?:\{(.{0,2000})\})?[ \t]+(\S+)", re.ASCII)
 _LABEL = re.compile(r'\b(\w{1,50})="([^"]{0,200})"')
@@ -36,6 +38,8 @@ class _Page:
             self.name, text = f"page {number}", given
         elif isinstance(given, (str, os.PathLike)):
             self.name = shown(given, 200)
+            if self.name.startswith(("http:", "https:")):
+                raise ValueError("URLs are not fetched; use curl URL | electionlab advise SYSTEM -")
             text = read_text(given, MOST_BYTES).decode(errors="replace")
         else:
             raise ValueError(f"{given!r} must be a path or the text of a /metrics page")
@@ -43,6 +47,10 @@ class _Page:
         self._samples = [m.groups("") for m in matches if m and 0 <= _number(m[3]) < 1e13]
         if not self._samples:
             raise ValueError(f"{self.name} has no samples in Prometheus' text format")
+
+    def value(self, name: str) -> float:
+        """The value of a series without labels, or 0 if it is missing."""
+        return dict(self.series(name)).get("", 0.0)
 
     def series(self, suffix: str, label: str = "") -> list[tuple[str, float]]:
         """The label and the value of each sample whose name ends in the suffix."""
@@ -53,13 +61,20 @@ class _Page:
         ]
 
 
-def read_metrics(family: str, sources: Any, given: dict[str, Any]) -> tuple[dict[str, Any], str]:
-    """Fills in those arguments of `advise` that are None, and says what it has assumed.
+def read_metrics(
+    family: str, sources: Any, given: dict[str, Any], members: int | None = None
+) -> tuple[dict[str, Any], str, tuple[str, ...]]:
+    """Fills in those arguments of `advise` that are None.
+
+    Returns:
+        The arguments, what was assumed to find them, and any warnings.
 
     Raises:
         ValueError: A needed series is missing or damaged, or the pages do not belong together.
         OSError: A file cannot be read.
     """
+    if sources is None:
+        return given, "", ()
     try:
         if family not in ("etcd", "hashicorp"):
             raise ValueError("only the pages of etcd, Consul, Nomad and Vault can be read")
@@ -68,7 +83,9 @@ def read_metrics(family: str, sources: Any, given: dict[str, Any]) -> tuple[dict
             raise ValueError(f"must be 1 to {MOST_MEMBERS} pages, not {len(sources)}")
         pages = [_Page(source, number) for number, source in enumerate(sources, 1)]
         found = dict(given)
-        return found, (_read_etcd if family == "etcd" else _read_hashicorp)(pages, found)
+        if family == "hashicorp":
+            return found, _read_hashicorp(pages, found), ()
+        return found, _read_etcd(pages, found, members), tuple(_warnings(pages, given))
     except ValueError as error:
         raise ValueError(f"metrics: {shown(error)}") from None
 
@@ -78,6 +95,8 @@ def _read_hashicorp(pages: list[_Page], found: dict[str, Any]) -> str:
         return "The metrics were not used, because you gave the round trips."
     worst: dict[float, float] = {}
     for page in pages:
+        if page.series("etcd_server_id"):
+            raise ValueError(f"{page.name} comes from etcd, so it has no {_LAST_CONTACT}")
         for quantile, ms in page.series(_LAST_CONTACT, "quantile"):
             if 0 < (level := 100 * _number(quantile)) < 100:
                 worst[level] = max(ms, worst.get(level, 1.0))  # the samples are whole ms
@@ -93,7 +112,7 @@ def _read_hashicorp(pages: list[_Page], found: dict[str, Any]) -> str:
     )
 
 
-def _read_etcd(pages: list[_Page], found: dict[str, Any]) -> str:
+def _read_etcd(pages: list[_Page], found: dict[str, Any], members: int | None) -> str:
     notes = []
     if found["fsync_ms"] is None:
         buckets = _fsync_buckets(pages)
@@ -106,6 +125,10 @@ def _read_etcd(pages: list[_Page], found: dict[str, Any]) -> str:
         found["writes_per_second"] = max(map(_fsyncs_per_second, pages)) or None
     if found["round_trip_ms"] is None:
         ids, known = _round_trips(pages)
+        if members not in (None, len(ids)):
+            raise ValueError(
+                f"the pages describe {len(ids)} members, so give the round trips for {members}"
+            )
         slowest = max(known.values())
         found["round_trip_ms"] = [
             [0 if a == b else known.get(frozenset((a, b)), slowest) for b in ids] for a in ids
@@ -133,10 +156,31 @@ def _fsync_buckets(pages: list[_Page]) -> dict[float, float]:
 
 
 def _fsyncs_per_second(page: _Page) -> float:
+    return page.value(f"{_FSYNC}_count") / _uptime_s(page) if _uptime_s(page) > 600 else 0.0
+
+
+def _uptime_s(page: _Page) -> float:
     """A page has no timestamp, but Go collects garbage at least every two minutes."""
-    names = f"{_FSYNC}_count", "process_start_time_seconds", "go_memstats_last_gc_time_seconds"
-    count, start, now = (dict(page.series(name)).get("", math.nan) for name in names)
-    return count / (now - start) if now - start > 600 and count > 0 else 0.0
+    start = page.value("process_start_time_seconds")
+    return start and page.value("go_memstats_last_gc_time_seconds") - start
+
+
+def _warnings(pages: list[_Page], given: dict[str, Any]) -> Iterator[str]:
+    page = max(pages, key=lambda page: page.value(_CHANGES))
+    if (changes := page.value(_CHANGES) - 1) > 0:  # etcd counts the first election too
+        hours = _uptime_s(page) / 3600
+        span = f"in {hours:,.1f} hours" if hours > 0.1 else "since it started"
+        yield (
+            f"A member has seen {changes:,.0f} leader change{'s' * (changes != 1)} {span}. If "
+            "restarts and the table do not explain that, the table is missing a cause. Run "
+            "electionlab audit on the logs to find it."
+        )
+    fsyncs = sum(page.value(f"{_FSYNC}_count") for page in pages)
+    if given["fsync_ms"] is None and fsyncs < 10_000:
+        yield (
+            f"The pages hold only {fsyncs:,.0f} fsyncs, which say little about rare stalls. Save "
+            "them again after some days under normal load."
+        )
 
 
 def _round_trips(pages: list[_Page]) -> tuple[list[str], dict[frozenset[str], float]]:

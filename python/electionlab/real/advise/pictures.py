@@ -62,7 +62,7 @@ def plot_advice(advice: Advice, *, ax: Axes | None = None, size: Size | None = N
     left.set_xlim(0, 1.3 * left.get_xlim()[1])
     left.set_xlabel("seconds without a leader (median / p99)")
     _finish_rates(ax, right, advice.tolerated_per_month)
-    title = "None of these settings keeps the leader stable"
+    title = "None of these settings can be recommended"
     if best:
         time = duration(best.failover_median_ms.value)
         title = (

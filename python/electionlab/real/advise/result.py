@@ -61,7 +61,7 @@ class Row:
         needless_with_heavy_tails: That number if the unmeasured tails follow a power law.
         messages_per_minute: The messages of an idle cluster, including replies.
         writes_per_minute: For Kubernetes, the writes to the lease.
-        eligible: False if the timeout is too short to recommend without knowing the pauses.
+        objection: Why the setting is not recommended whatever its costs, or an empty text.
     """
 
     setting: dict[str, int]
@@ -73,13 +73,14 @@ class Row:
     needless_with_heavy_tails: float
     messages_per_minute: Estimate
     writes_per_minute: Estimate | None
-    eligible: bool
+    objection: str
 
 
 def _fastest(rows: list[Row]) -> Row | None:
-    """The first row that is within 10 % of the fastest, so that noise does not decide."""
+    """The most stable of the rows that are within 10 % of the fastest."""
     best = min((row.failover_median_ms.value for row in rows), default=0)
-    return next((row for row in rows if row.failover_median_ms.value <= 1.1 * best), None)
+    close = [row for row in rows if row.failover_median_ms.value <= 1.1 * best]
+    return min(close, key=lambda row: max(row.needless_per_month.high, NEGLIGIBLE), default=None)
 
 
 def _main_cause(row: Row) -> str:
@@ -96,6 +97,7 @@ class Advice:
         rows: The settings that were tried, with their costs.
         tolerated_per_month: The number of needless leader changes a month that is acceptable.
         assumptions: What the numbers rest on, as sentences.
+        warnings: What the metrics say against trusting the numbers.
     """
 
     system: str
@@ -103,13 +105,14 @@ class Advice:
     rows: tuple[Row, ...]
     tolerated_per_month: float
     assumptions: tuple[str, ...]
+    warnings: tuple[str, ...] = ()
 
     @property
     def _stable(self) -> list[Row]:
         return [
             row
             for row in self.rows
-            if row.eligible
+            if not row.objection
             and row.needless_per_month.high <= self.tolerated_per_month
             and math.isfinite(row.failover_p99_ms.value)
         ]
@@ -133,6 +136,8 @@ class Advice:
             if not working:
                 return "None of these settings reliably elects a leader. Try longer timeouts."
             best = min(working, key=lambda row: row.needless_per_month.high)
+            if best.objection:
+                return f"No setting is recommended. {self.label(best)} {best.objection}."
             return (
                 f"None of these settings stays {goal}. Even {self.label(best)} has up to "
                 f"{rate(best.needless_per_month.high)}, so reduce the {_main_cause(best)} first."
@@ -149,14 +154,17 @@ class Advice:
                     f"The faster setting {self.label(rival)} risks up to {rate(most)} a month, "
                     f"mostly from {_main_cause(rival)}."
                 )
-            elif not rival.eligible:
-                parts.append("Shorter timeouts may work, but measure your process pauses first.")
+            elif rival.objection:
+                parts.append(f"The faster setting {self.label(rival)} {rival.objection}.")
+        for row in self._stable:
+            if row.failover_median_ms.value < median:
+                parts.append(f"{self.label(row)} is slightly faster, but no more stable.")
         if best.needless_with_heavy_tails > limit:
             safe = _fastest([row for row in self._stable if row.needless_with_heavy_tails <= limit])
             parts.append(
-                "If the tails beyond your percentiles are heavy, expect "
-                f"{rate(best.needless_with_heavy_tails)} a month instead"
-                + (f", and use {self.label(safe)}." if safe else ".")
+                f"If the tails beyond your percentiles are heavy, {self.label(best)} has "
+                f"{rate(best.needless_with_heavy_tails)} a month"
+                + (f", and you need {self.label(safe)}." if safe else ".")
             )
         return " ".join(parts)
 
@@ -179,7 +187,7 @@ class Advice:
         return pd.DataFrame(records)
 
     def plot(self, *, ax: Axes | None = None, **options: Any) -> Axes:
-        """Draws each setting's needless leader changes against its failover time."""
+        """Draws each setting's failover time and needless leader changes."""
         from electionlab.real.advise.pictures import plot_advice
 
         return plot_advice(self, ax=ax, **options)
@@ -213,7 +221,9 @@ class Advice:
         lines = [f"{SYSTEMS[self.system].title} with {self.members} members", "", self.table, ""]
         if self.recommended:
             lines += ["Recommended:", textwrap.indent(self.recommended.config, "  "), ""]
-        lines += [textwrap.fill(self.reason, 96), "", "Assumptions:"]
+        for paragraph in (self.reason, *(f"Warning: {text}" for text in self.warnings)):
+            lines += [textwrap.fill(paragraph, 96), ""]
+        lines.append("Assumptions:")
         for sentence in self.assumptions:
             lines.append(textwrap.fill(f"- {shown(sentence)}", 96, subsequent_indent="  "))
         return "\n".join(lines)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import dataclasses
+import functools
 from collections.abc import Callable, Mapping
 from typing import Any
 
@@ -20,12 +21,16 @@ class Model:
         interval_ms: The time between heartbeats or renewals.
         patience_ms: How long a leader carries on without an answer.
         longest_ms: A leader that is silent for this long is certain to be challenged.
+        replication_ms: The mean time between the empty appends of an idle hashicorp/raft.
+        objection: Why these settings must not be recommended, if there is a reason.
     """
 
     protocol: Protocol
     interval_ms: float
     patience_ms: float
     longest_ms: float
+    replication_ms: float = 0.0
+    objection: str = ""
 
 
 @dataclasses.dataclass(frozen=True, kw_only=True)
@@ -80,7 +85,7 @@ def _etcd(members: int, heartbeat: int, election: int) -> Model:
     return Model(protocol, heartbeat, timeout, 2 * timeout)
 
 
-def _hashicorp(members: int, multiplier: int) -> Model:
+def _hashicorp(members: int, multiplier: int, *, nomad: bool) -> Model:
     whole_number("multiplier", multiplier, 1, 10)
     preset = presets["hashicorp_raft"]
     low, high = (multiplier * end for end in preset.options["election_timeout_ms"])
@@ -93,7 +98,8 @@ def _hashicorp(members: int, multiplier: int) -> Model:
         heartbeat_interval_ms=interval,
         quorum_timeout_ms=lease,
     )
-    return Model(protocol, interval, lease, high)
+    # Appends follow after 1 to 2 times the CommitTimeout of 50 ms, which only Nomad scales.
+    return Model(protocol, interval, lease, high, 75 * (multiplier if nomad else 1))
 
 
 def _zookeeper(members: int, tick: int, sync: int, init: int) -> Model:
@@ -120,7 +126,10 @@ def _kubernetes(members: int, lease: int, deadline: int, retry: int) -> Model:
         retry_period_ms=retry,
         request_timeout_ms=max(1000, deadline / 2),
     )
-    return Model(protocol, retry, deadline, lease + 4.4 * retry)
+    objection = ""
+    if deadline + retry >= lease // 1000 * 1000:  # the record holds whole seconds
+        objection = "allows two leaders unless leaseDuration exceeds renewDeadline + retryPeriod"
+    return Model(protocol, retry, deadline, lease + 4.4 * retry, objection=objection)
 
 
 def _hashicorp_product(title: str, block: str, name: str, default: int) -> System:
@@ -130,7 +139,7 @@ def _hashicorp_product(title: str, block: str, name: str, default: int) -> Syste
         default={name: default},
         choices=((1,), (2,), (3,), (5,), (7,), (10,)),
         template=f"{block} {{{{ {name} = {{}} }}}}",
-        model=_hashicorp,
+        model=functools.partial(_hashicorp, nomad=title == "Nomad"),
         caveats=(
             "Pre-vote is on. A slow disk does not delay heartbeats. A leader steps down after any "
             "pause that outlasts its lease, which is 500 ms times the multiplier.",
@@ -185,7 +194,8 @@ SYSTEMS = {
         model=_kubernetes,
         caveats=(
             "Round trips and fsyncs are the API server's. A request times out after half of "
-            "renewDeadline, but not before 1 s.",
+            "renewDeadline, but not before 1 s. A request that meets a silent server is never "
+            "answered.",
         ),
     ),
 }  # fmt: skip
