@@ -9,11 +9,12 @@ from typing import Any
 
 from electionlab.cluster.checks import above_zero, milliseconds, no_such, whole_number
 from electionlab.cluster.network import DelayLike
-from electionlab.real.advise.conditions import Conditions, Stalls, Time, duration, place_members
+from electionlab.real.advise.conditions import Conditions, Stalls, Time, place_members
 from electionlab.real.advise.costs import Costs
 from electionlab.real.advise.metrics import read_metrics
 from electionlab.real.advise.result import Advice, Row
 from electionlab.real.advise.systems import SYSTEMS, System
+from electionlab.real.advise.units import duration
 from electionlab.sweeps.estimates import Estimate, estimate
 
 Measured = DelayLike | Mapping[float, float] | None

@@ -13,6 +13,7 @@ import numpy as np
 from electionlab import _core
 from electionlab.cluster.checks import no_such, whole_number
 from electionlab.cluster.network import Delay, Link, Network, percentiles, plain
+from electionlab.real.advise.units import duration
 from electionlab.sweeps.estimates import Array
 from electionlab.sweeps.formulas import survival
 
@@ -23,11 +24,6 @@ _WITHIN_REGION_MS = 1.0
 
 #: The round trip between each ordered pair of members.
 RoundTrips = dict[tuple[int, int], "Time"]
-
-
-def duration(ms: float) -> str:
-    """A time with its unit, to three digits."""
-    return f"{ms:.3g} ms" if ms < 999.5 else f"{float(f'{ms / 1000:.3g}'):g} s"
 
 
 class Time:

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import bisect
 import dataclasses
+import functools
 import math
 from typing import Any
 
@@ -181,10 +183,18 @@ class Costs:
         above = length.above(edges)
         shares = np.diff(above, prepend=0)
         heavy_shares = np.diff(length.above(edges, heavy=True), prepend=0)
-        outcomes, heavy, unseen = [], 0.0, 0.0
-        for k in np.flatnonzero(shares + heavy_shares):
+        classes = np.flatnonzero(shares + heavy_shares).tolist()
+
+        @functools.cache
+        def simulate(k: int) -> Array:
             typical = length.exceeded_by(above[k] - shares[k] / 2)
-            lost = self._deposes(stalls, float(np.clip(typical, edges[k], edges[k] * _CLASS_RATIO)))
+            return self._deposes(stalls, float(np.clip(typical, edges[k], edges[k] * _CLASS_RATIO)))
+
+        # If one class deposes every leader, the longer ones need no simulation.
+        certain = bisect.bisect(classes, False, key=lambda k: not simulate(k).all())
+        outcomes, heavy, unseen = [], 0.0, 0.0
+        for k in classes:
+            lost = simulate(max(k, classes[certain - 1]) if certain else k)
             outcomes.append(per_month * shares[k] * lost)
             heavy += float(per_month * heavy_shares[k] * lost.mean())
             if not lost.any():  # shorter stalls count as harmless

@@ -11,9 +11,8 @@ from matplotlib.ticker import FuncFormatter
 
 from electionlab.look import sizes, style
 from electionlab.look.sizes import Size
-from electionlab.real.advise.conditions import duration
-from electionlab.real.advise.result import NEGLIGIBLE, rate
 from electionlab.real.advise.systems import SYSTEMS
+from electionlab.real.advise.units import NEGLIGIBLE, duration, rate
 
 if TYPE_CHECKING:
     from electionlab.real.advise.result import Advice
@@ -65,9 +64,7 @@ def plot_advice(advice: Advice, *, ax: Axes | None = None, size: Size | None = N
     title = "None of these settings can be recommended"
     if best:
         time = duration(best.failover_median_ms.value)
-        title = (
-            f"The setting {advice.label(best)} is stable and replaces a crashed leader in {time}"
-        )
+        title = f"The recommended setting, {advice.label(best)}, fails over in {time}"
     caption = f"{system.title}, {advice.members} members; setting: {'/'.join(system.default)}"
     style.write_title(ax, title, caption)
     return ax

@@ -9,33 +9,20 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
 from electionlab.cluster.outside import shown
-from electionlab.real.advise.conditions import duration
 from electionlab.real.advise.systems import SYSTEMS
+from electionlab.real.advise.units import NEGLIGIBLE, duration, rate
 from electionlab.sweeps.estimates import Estimate
 
 if TYPE_CHECKING:
     import pandas as pd
     from matplotlib.axes import Axes
 
-#: Fewer changes a month than this, about one in eight years, are not told apart.
-NEGLIGIBLE = 0.01
 _CAUSES = {
     "network": "packet loss and latency",
     "disk": "slow fsyncs",
     "pause": "process pauses",
     "api": "outages of the API server",
 }
-
-
-def rate(value: float) -> str:
-    """Changes a month, to two digits."""
-    if value < NEGLIGIBLE:
-        return f"<{NEGLIGIBLE}"
-    value = float(f"{value:.2g}")
-    for unit, letter in ((1e6, "M"), (1e3, "k")):
-        if value >= unit:
-            return f"{value / unit:g}{letter}"
-    return f"{round(value, 2):g}"
 
 
 def _seconds(ms: float) -> str:
