@@ -247,3 +247,11 @@ def test_every_protocol_is_told(browser: Any, name: str) -> None:
             assert re.fullmatch(r"[A-Z].*[.?!]", sentence), sentence
             assert "undefined" not in json.dumps(sentence)
         assert not watched.complaints
+
+
+def test_an_audit_of_real_logs_plays_as_a_story(browser: Any, tmp_path: Path) -> None:
+    el.audit(example=True).to_debugger(tmp_path / "audit.html")
+    with Watched(browser) as watched:
+        watched.page.goto((tmp_path / "audit.html").as_uri() + "#1@2400")
+        says(watched.page, "member1 was paused")
+        assert "leader" in label(watched.page, 2)

@@ -18,8 +18,8 @@ def quorum_lost(case: Incident) -> Verdict | None:
     record = case.record
     down = {member: sign for member in case.others if (sign := _down(case, member))}
     stalled = {m: sign for m in case.others if m not in down and (sign := _stalled(case, m))}
-    voted = case.form is ZOOKEEPER and case.own.all("asked", case.left, case.elected, case.new)
-    if _left_out(case) and not voted:
+    heard = case.own.all("asked heard", case.left, case.elected, case.new)
+    if _left_out(case) and (case.form is HASHICORP or not heard):
         stalled = {}  # followers that merely woke up would have reached it
     if record.size - len(down) - len(stalled) > record.size // 2:
         return None
@@ -87,10 +87,14 @@ def _woke_with_backlog(case: Incident, member: str) -> Event | None:
         for asked, delay in case.deliveries(case.old, member, case.elected)[:1]:
             if delay > 0.1 * case.timeout + 2 * case.slack and not (doubt and doubt.at < asked.at):
                 return asked
-    elif case.form is HASHICORP and doubt:  # its overdue timer and its overdue answers coincide
-        answer = case.own.first("aborts pre_vote won", case.left + 0.2 * case.timeout)
-        if answer and abs(answer.at - doubt.at) < 0.03 and not doubt.coarse:
-            return doubt
+    elif case.form is HASHICORP and not case.own.first("link", case.left, case.elected):
+        # Its overdue answer comes at the very moment at which an overdue timer fires.
+        after = case.left + 0.2 * case.timeout
+        answers = case.own.all("aborts", after, case.elected + 0.1, member)[:1]
+        answers += case.own.all("pre_vote won", after, case.elected + 0.1)[:1] if doubt else []
+        timer = min(case.doubts.values(), key=time_of, default=None)
+        if timer and not timer.coarse and any(abs(e.at - timer.at) < 0.015 for e in answers):
+            return timer
     return None
 
 
@@ -179,6 +183,7 @@ def cut(case: Incident) -> Verdict | None:
         (left_out and not heard and not got_through)
         or _campaigned_unheard(case)
         or _both_ends_timed_out(case)
+        or 2 * sum(_link_failed(case, member) for member in case.others) >= case.record.size
     ):
         text = (
             f"{case.name} kept running, but stepped down because it was cut off from the majority "
@@ -236,7 +241,7 @@ def _back_in_touch(case: Incident) -> float:
 
 def _could_not_send(case: Incident, heard: Event, left_out: bool) -> Event | None:
     """A line which shows that the outgoing links failed, and not the leader's disk."""
-    first = case.doubts.get(heard.peer)
+    first = case.first_doubt if case.form is ETCD else case.doubts.get(heard.peer)
     if first and heard.at > first.at + 0.2 * case.timeout + 2 * case.slack:
         return None  # it missed an earlier request, so this one came after a repair
     if case.exited("no_quorum resigns") and case.form is not ETCD:
@@ -292,3 +297,17 @@ def _both_ends_timed_out(case: Incident) -> bool:
     theirs = [doubt for doubt in case.doubts.values() if doubt.at < case.left + case.timeout / 2]
     silent = sum("timed out" in doubt.detail for doubt in theirs)
     return 2 * silent >= case.record.size and any("timed out" in event.detail for event in own)
+
+
+def _link_failed(case: Incident, member: str) -> bool:
+    """Whether the leader's connection to a follower broke or hung although the follower ran."""
+    log = case.record.log(member)
+    after, before = case.left - 2 * case.timeout, case.elected + 0.5 * case.timeout
+    if case.form is ZOOKEEPER or log.first("start stop", after - 5, before + 1):
+        return False
+    errors = case.own.all("link", after, before, member) + log.all("link", after, before, case.old)
+    if any("reset" in event.detail for event in errors):
+        return log.first(ALIVE + " behind", case.left, before) is not None
+    alive = log.first("timeout asked", case.left, before)
+    answers = case.own.all("aborts", case.left - case.timeout, case.until, member)
+    return bool(alive and answers and alive.at + 0.2 * case.timeout < answers[0].at)

@@ -37,8 +37,8 @@ def plot_changes(
     ax.set_ylim(top=-0.6 - 0.35 * rows)
     first = datetime.datetime.fromtimestamp(began, datetime.timezone.utc)
     last = first + datetime.timedelta(milliseconds=trace.end_ms)
-    locator = AutoDateLocator(minticks=2, maxticks=7)
-    ticks = [at for at in num2date(locator.tick_values(first, last)) if first <= at <= last]
+    days = AutoDateLocator(minticks=2, maxticks=7).tick_values(first, last)  # type: ignore[no-untyped-call]
+    ticks = [at for at in num2date(days) if first <= at <= last]  # type: ignore[no-untyped-call]
     form = "%m-%d %H:%M" if (last - first).days else "%H:%M:%S.%f"
     labels = [at.strftime(form)[:12].removesuffix(".000") for at in ticks]
     ax.set_xticks([(at.timestamp() - began) * 1e3 for at in ticks], labels=labels)

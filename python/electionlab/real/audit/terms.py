@@ -60,9 +60,9 @@ def _complete_hashicorp(log: Timeline) -> None:
         if candidate := log.first("candidate", timeout.at, timeout.at + 2):
             timeout.term = candidate.term - 1
     for follows in log.all("follows"):  # Consul's gossip, which a restarted member hears again
-        timeout = log.first("timeout follows start", follows.at)
-        if timeout and timeout.kind == "timeout" and timeout.peer == follows.peer:
-            follows.term = timeout.term
+        after = log.first("timeout follows start", follows.at)
+        if after and after.kind == "timeout" and after.peer == follows.peer:
+            follows.term = after.term
 
 
 def ballot(event: Event) -> tuple[int, ...]:
