@@ -135,8 +135,9 @@ def log_blocks(path: str | os.PathLike[str]) -> Iterator[bytes]:
         OSError: It cannot be read.
     """
     with contextlib.ExitStack() as stack:
-        file: Any = sys.stdin.buffer
-        if os.fspath(path) != "-":
+        if os.fspath(path) == "-":
+            file: Any = sys.stdin.buffer
+        else:
             refuse_others(os.stat(path), path)
             file = stack.enter_context(open(path, "rb"))
         if not hasattr(file, "peek"):

@@ -198,12 +198,13 @@ def _sign_by_elimination(pieces: list[Piece], known: set[str]) -> None:
     done = [piece for piece in alone if piece not in todo]
 
     def author(piece: Piece) -> str:
-        for other in done:  # two exports of one log may overlap
+        meanwhile = [p for p in done if p[0].at < piece[-1].at and piece[0].at < p[-1].at]
+        for other in meanwhile:  # two exports of one log may overlap
             texts = {event.text for event in other}
             if len(texts.intersection(event.text for event in piece[:8] + piece[-8:])) >= 8:
                 return other[0].member
         others = {e.peer for e in piece if e.kind in _ABOUT_OTHERS and known}
-        others |= {p[0].member for p in done if p[0].at < piece[-1].at and piece[0].at < p[-1].at}
+        others |= {p[0].member for p in meanwhile}
         if len(known) > 2 and len(known - others) == 1:
             return min(known - others)
         for key in (_stem, lambda event: os.path.dirname(event.file)):
