@@ -107,7 +107,7 @@ def empirical(quantiles_ms: Sequence[float]) -> Delay:
     return _delay("empirical", quantiles_ms=list(quantiles_ms))
 
 
-def percentiles(times_ms: Mapping[float, float] | Iterable[Sequence[float]]) -> Delay:
+def percentiles(times_ms: Mapping[Any, float] | Iterable[Sequence[float]]) -> Delay:
     """A delay with the given percentiles, such as ``{50: 8, 99: 60}``.
 
     Between two neighbouring percentiles, it is the log-normal distribution that passes through
@@ -117,7 +117,7 @@ def percentiles(times_ms: Mapping[float, float] | Iterable[Sequence[float]]) -> 
     return _delay("percentiles", times_ms=pairs)
 
 
-def histogram(buckets_ms: Mapping[float, float] | Iterable[Sequence[float]]) -> Delay:
+def histogram(buckets_ms: Mapping[Any, float] | Iterable[Sequence[float]]) -> Delay:
     """A delay that follows a cumulative histogram, as Prometheus exports it.
 
     ``{1: 70, 2: 95, 4: 100}`` means that 70 samples took at most 1 ms, 95 at most 2 ms, and all 100

@@ -17,7 +17,7 @@ from electionlab.real.advise.systems import SYSTEMS, System
 from electionlab.real.advise.units import duration
 from electionlab.sweeps.estimates import Estimate, estimate
 
-Measured = DelayLike | Mapping[float, float] | None
+Measured = DelayLike | Mapping[Any, float] | None
 _OUTAGES = ("silent", "refusing", "slow")
 _UNPROVEN = "may work, but measure your process pauses before you go below the default"
 _DEFAULTS = {"round_trip_ms": 1, "fsync_ms": {50: 2, 99: 10}, "writes_per_second": 10}

@@ -96,7 +96,7 @@ class Costs:
         return np.asarray(times[runs["measured"] > 0])
 
     def _hashicorp_detection_ms(self, size: int) -> Array:
-        """When a majority has given up on the leader, which is later than in the simulated Raft.
+        """When the first member becomes a candidate, which is later than in the simulated Raft.
 
         A follower of hashicorp/raft checks every T to 2T whether the leader has been silent for T,
         and refuses to vote until then.
@@ -106,7 +106,8 @@ class Costs:
         period = np.sqrt(1 + 3 * a)  # a random moment is more likely to fall into a long period
         noticed = timeout * (1 + b * period) - self.model.replication_ms * c
         one_way = np.mean([trip.median for trip in self.conditions.round_trips.values()]) / 2
-        return np.asarray(np.sort(noticed)[:, members // 2] + one_way)
+        # The last heartbeat crosses a link once, and the pre-vote twice.
+        return np.asarray(np.sort(noticed)[:, members // 2] + 3 * one_way)
 
     # --- without faults ---------------------------------------------------------------------------
 
