@@ -264,6 +264,18 @@ def _overslept(case: Incident) -> Verdict | None:
     return Verdict("paused", text, [case.first_doubt, case.exit])
 
 
+def _waits(case: Incident, timeout: Event) -> list[float]:
+    """Upper limits for the timeout of a hashicorp/raft member, which does not log it."""
+    log = case.record.log(timeout.member)
+    start = log.last("start", before=timeout.at)
+    after = max(start.at if start else 0.0, timeout.at - 60)
+    waits = timer_lengths(case.record, timeout.member, after, case.elected)
+    for event in log.all("timeout", after, case.elected):
+        if follower := log.last("follower", after, event.at):
+            waits.append(event.at - follower.at)
+    return waits
+
+
 def _timeout_too_short(case: Incident) -> Verdict | None:
     """Looks for a follower whose timeout leaves no room for the leader's heartbeat interval."""
     if case.exited("no_quorum resigns"):
@@ -274,14 +286,15 @@ def _timeout_too_short(case: Incident) -> Verdict | None:
     ]:
         member, log = timeout.member, record.log(timeout.member)
         wait = settings_at(record, case.settings, member, timeout.at).timeout
-        if case.form is HASHICORP and (start := log.last("start", before=timeout.at)):
-            first = log.first("timeout", start.at) or timeout
-            wait = min(
-                wait, first.at - start.at, *timer_lengths(record, member, start.at, case.elected)
-            )
-        if wait <= 2 * beat and not timeout.coarse * (case.form is HASHICORP):
+        limit = 2 * beat
+        if case.form is HASHICORP and not timeout.coarse:
+            wait = min([wait, *_waits(case, timeout)])
+            link = case.own.all("reached silence link", case.since, case.left, member)
+            if timeout.peer == case.old and link and link[-1].kind == "reached":
+                limit = 0.6 * case.timeout  # the leader never missed an answer from it
+        if wait <= limit:
             text = (
-                f"{record.called(member)} times out after only {seconds(wait)}, which is too short "
+                f"{record.called(member)} times out within {seconds(wait)}, which is too short "
                 f"for heartbeats that {case.name} sends every {seconds(beat)}"
             )
             evidence = [log.last("election", before=timeout.at), timeout, case.exit]

@@ -108,7 +108,8 @@ def _resolve_addresses(events: Sequence[Event]) -> tuple[dict[str, str], set[str
     names = {ids.get(named[2], named[2]): named[1] for named in servers if named}
     for event in events:
         if event.kind == "server" and event.peer:
-            names[ids.get(event.peer, event.peer)], event.peer = event.detail, ""
+            at = re.sub(r"\{'IP': '([^']*)', 'Port': (\d+).*", r"\1:\2", event.peer)
+            names[ids.get(at, at)], event.peer = event.detail, ""
     names = {member: name.removesuffix(".global") for member, name in names.items()}
     aliases = {name: member for member, name in names.items()} | ids
     for event in events:

@@ -4,11 +4,15 @@ from __future__ import annotations
 
 import itertools
 import re
+from collections.abc import Iterator
 
 from electionlab.real.audit.incident import ALIVE, CLOSED, Incident, Verdict
+from electionlab.real.audit.settings import settings_at
 from electionlab.real.audit.timeline import seconds, time_of
 from electionlab.real.logs.events import Event
 from electionlab.real.logs.formats import ETCD, HASHICORP, ZOOKEEPER
+
+_Delays = list[tuple[Event, float]]
 
 
 def quorum_lost(case: Incident) -> Verdict | None:
@@ -21,6 +25,8 @@ def quorum_lost(case: Incident) -> Verdict | None:
     heard = case.own.all("asked heard", case.left, case.elected, case.new)
     if _left_out(case) and (case.form is HASHICORP or not heard):
         stalled = {}  # followers that merely woke up would have reached it
+    if stalled and _lagging(case):
+        stalled = {}  # late heartbeats also put off their timeouts
     if record.size - len(down) - len(stalled) > record.size // 2:
         return None
     states = [
@@ -60,7 +66,8 @@ def _stalled(case: Incident, member: str) -> Event | None:
     """A running follower times out soon after its leader has stepped down."""
     if stall := case.stall(member, "fsync pause", case.left):
         return stall
-    log, timeout = case.record.log(member), case.timeout
+    log = case.record.log(member)
+    timeout = max(case.timeout, settings_at(case.record, case.settings, member, case.left).timeout)
     doubt = case.doubts.get(member)
     if not log.events or (doubt and doubt.at < case.left):
         return None
@@ -93,21 +100,43 @@ def _woke_with_backlog(case: Incident, member: str) -> Event | None:
         answers = case.own.all("aborts", after, case.elected + 0.1, member)[:1]
         answers += case.own.all("pre_vote won", after, case.elected + 0.1)[:1] if doubt else []
         timer = min(case.doubts.values(), key=time_of, default=None)
-        if timer and not timer.coarse and any(abs(e.at - timer.at) < 0.015 for e in answers):
+        if timer and not timer.coarse and any(abs(e.at - timer.at) < 0.03 for e in answers):
             return timer
     return None
 
 
-def _late_requests(case: Incident, sender: str, receiver: str) -> list[tuple[Event, float]]:
-    found = case.deliveries(sender, receiver, case.elected + case.timeout * (case.form is ETCD))
-    if case.form is ZOOKEEPER:  # only the first notification has a known time of sending
-        found = [(e, delay) for e, delay in found if re.search(r"e:LOOKING,|LOOKING \(n", e.detail)]
-        found = found[:1]
+def _late_requests(case: Incident, before: float) -> Iterator[_Delays]:
+    """For each link that had any, the vote requests that were slow to arrive."""
     patience = case.settings.lease or case.timeout
-    return [pair for pair in found if 0.12 * patience < pair[1] - case.slack < 2 * patience]
+    for sender, receiver in itertools.permutations(case.record.logs, 2):
+        found = case.deliveries(sender, receiver, before)
+        if case.form is ZOOKEEPER:  # only a round's first notification has a known time of sending
+            found = [pair for pair in found if re.search(r"e:LOOKING,|LOOKING \(n", pair[0].detail)]
+            rounds = itertools.groupby(found, lambda pair: round(pair[0].at - pair[1], 4))
+            found = [next(pairs) for _, pairs in rounds]
+        if late := [pair for pair in found if 0.12 < (pair[1] - case.slack) / patience < 2]:
+            yield late
 
 
-def _slow_rounds(case: Incident) -> list[tuple[Event, float]]:
+def _spread(case: Incident, late: _Delays) -> float:
+    """How many timeouts lie between the first and the last of these arrivals."""
+    times = [event.at for event, _ in late] or [0.0]
+    return (max(times) - min(times)) / case.timeout
+
+
+def _lagging(case: Incident) -> _Delays:
+    """The late requests on links that were slow repeatedly. After a repair, that happens once."""
+    for timeouts, needed in ((1, 1), (8, 2)) if case.form is ETCD else ((0, 1),):
+        links = list(_late_requests(case, case.elected + timeouts * case.timeout))
+        again = [link for link in links if _spread(case, link) > 0.3]
+        if len(again) >= needed and any(
+            link[0][0].at < case.elected + case.slack for link in links
+        ):
+            return [pair for link in again for pair in link]
+    return []
+
+
+def _slow_rounds(case: Incident) -> _Delays:
     """The slow round trips of a hashicorp/raft winner, by its own clock."""
     log = case.record.log(case.new)
     if case.form is not HASHICORP or not (ran := log.last("candidate", before=case.elected)):
@@ -120,23 +149,19 @@ def _slow_rounds(case: Incident) -> list[tuple[Event, float]]:
 
 
 def slow(case: Incident) -> Verdict | None:
-    """Messages kept arriving, but late. A cut that heals delivers late messages only once."""
-    after = min(case.noticed, case.left) - case.timeout
-    if case.record.all("link start", after, case.elected) or case.won.coarse:
+    """Messages kept arriving, but late."""
+    if case.record.all("link start", min(case.noticed, case.left) - case.timeout, case.elected):
         return None
-    if _back_in_touch(case) > case.elected + 2 * case.timeout:
-        return None
-    links = [_late_requests(case, a, b) for a, b in itertools.permutations(case.record.logs, 2)]
-    late = [pair for link in links for pair in link]
-    times = [asked.at for asked, _ in late if asked.at < case.elected]
-    again = any(link[-1][0].at - link[0][0].at > 0.3 * case.timeout for link in links if link)
-    if (
-        len(rounds := _slow_rounds(case)) > 1
-        and case.stepped_down()
-        and _back_in_touch(case) < case.elected + case.timeout
-    ):
-        late += rounds
-    elif not (again or (times and max(times) - min(times) > 0.15 * case.timeout)):
+    late = _lagging(case)
+    if not late and case.stepped_down() and _back_in_touch(case) < case.elected + 2 * case.timeout:
+        late = [pair for link in _late_requests(case, case.elected) for pair in link]
+        if _spread(case, late) < 0.15 or case.won.coarse:
+            # A follower that the leader missed briefly, and then heard again, was late too.
+            recent = max(case.since, case.left - 10 * case.timeout)
+            missed = case.own.all("silence", recent, case.left - case.timeout)
+            briefly = len(missed) > 1 and all(e.span < 1.5 * case.settings.lease for e in missed)
+            late = rounds if len(rounds := _slow_rounds(case)) + briefly > 1 else []
+    if not late:
         return None
     asked, delay = max(late, key=lambda pair: pair[1])
     text = (
@@ -170,7 +195,7 @@ def cut(case: Incident) -> Verdict | None:
         return Verdict("oneway", text, [*evidence, heard, broken])
     if not case.stepped_down():
         return _briefly_cut(case) if left_out and not heard else None
-    if left_out and not heard and (spoke or _kept_following(case)):
+    if _unanswered(case, spoke) or (left_out and not heard and (spoke or _kept_following(case))):
         text = f"The others still heard {case.name}, but their answers did not reach it"
         return Verdict("oneway", text, [*evidence, spoke])
     closed = case.closed()
@@ -191,6 +216,15 @@ def cut(case: Incident) -> Verdict | None:
         )
         return Verdict("isolated", text, evidence)
     return None
+
+
+def _unanswered(case: Incident, request: Event | None) -> bool:
+    """Whether the old leader heard nothing after a request that was certainly answered."""
+    if not request or not (case.form is ZOOKEEPER or " cast " in request.text):
+        return False
+    end = request.at + case.timeout
+    received = case.own.all("asked answer heard higher", request.at - case.slack, end)
+    return all(e.peer == case.old for e in received) and case.own.first(ALIVE, end) is not None
 
 
 def _kept_following(case: Incident) -> bool:
