@@ -69,7 +69,7 @@ def _handed_over(case: Incident) -> Verdict | None:
         return None
     at = transfer.at
     stop = case.exited("stop") or case.record.unsigned.last("stop", at - 8, at + case.slack)
-    if stop:
+    if stop and (case.form is HASHICORP or stop.at < at + 2 * case.slack):
         text = f"{case.name} was told to stop, and handed over its leadership first"
         return Verdict("stopped", text, [stop, transfer], at)
     gone = next((e for e in case.errors(at, at + 2) if CLOSED.search(e.detail)), None)

@@ -120,6 +120,13 @@ class Incident:
         """Whether a leader of this term can write that line next. If not, lines are missing."""
         if self.own.first("won leader", self.since + 30, exit.at) and self.since > -math.inf:
             return False
+        # If it rejoined under a later leader long before, the line belongs to a later term.
+        margin = self.slack + (10 if self.form is HASHICORP else 2) * self.timeout
+        kinds = "reached backs_up asked" if self.form is HASHICORP else "asked answer"
+        if self.form is not ZOOKEEPER and self.record.all(
+            kinds, self.elected, exit.at - margin, self.old
+        ):
+            return False
         role = self.own.last("won follower candidate", before=self.since + 1e-6)
         if self.form is HASHICORP and role and (role.kind, role.term) != ("won", self.term):
             return False
