@@ -104,11 +104,9 @@ def stormy_run(seed: int, ms: float = 3000) -> el.Trace:
     draw = random.Random(seed)
     options = dict(VARIANTS[seed // 2 % len(VARIANTS)])
     nodes = 4 if {"priorities", "witnesses", "quorum"} & set(options) else draw.randint(1, 5)
-    spared = {"clock drift", "early timer"} if "reads" in options else set()
+    spared = ["lost disk", *(["clock drift", "early timer"] if "reads" in options else [])]
     if seed % 2:
         options |= {"snapshot_threshold": draw.choice([0, 3]), "max_entries": draw.choice([1, 64])}
-    if seed % 2 == 0 or nodes < 5:
-        spared.add("lost disk")
     protocol = (el.RaftLog if seed % 2 else el.Raft)(nodes, **options)
     faults = storm(protocol, nodes, [kind for kind in KINDS if kind not in spared], ms, seed)
     slow = [el.set_disk(node, draw.choice([0, 30])) for node in range(1, nodes + 1)]

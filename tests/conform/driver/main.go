@@ -82,6 +82,8 @@ func (c *cluster) start(s *server) {
 	}
 }
 
+func (s *server) leads() bool { return s.node.BasicStatus().RaftState == raft.StateLeader }
+
 func (s *server) store(snapshot *pb.Snapshot, entries []*pb.Entry, state *pb.HardState) {
 	if !raft.IsEmptySnap(snapshot) {
 		must(s.disk.ApplySnapshot(snapshot))
@@ -141,7 +143,7 @@ func (c *cluster) work(s *server) {
 		c.send(s, ready.Messages)
 		return
 	}
-	if s.node.BasicStatus().RaftState == raft.StateLeader && raft.IsEmptyHardState(ready.HardState) {
+	if s.leads() && raft.IsEmptyHardState(ready.HardState) {
 		c.send(s, ready.Messages) // a leader may send while it writes
 		ready.Messages = nil
 	}
@@ -194,9 +196,11 @@ func (c *cluster) step() {
 	switch n := c.Intn(1000); {
 	case n < 4:
 		c.start(s)
-	case n < 20:
-		s.cut = c.oneIn(4)
-	case n < 26:
+	case n < 12:
+		for _, other := range c.servers { // a leader that is cut off makes the logs diverge
+			other.cut = c.oneIn(8) || other.leads() && c.oneIn(2)
+		}
+	case n < 24:
 		_ = s.node.Campaign()
 	case n < 30:
 		s.node.TransferLeader(c.anyone().id)

@@ -71,12 +71,11 @@ def read(lines: Iterable[bytes]) -> Record:
         )
     servers = in_order(set(reader.names.values()))
     record = Record("etcd", reader.events, servers, replayable=reader.replayable)
-    if len(reader.gaps) + reader.jumps > _FEW_GAPS or not reader.replayable:
+    if len(reader.gaps) > _FEW_GAPS or not reader.replayable:
         record.missing = "restarts"
     elif reader.gaps:
         record.missing = "events"
-    if record.missing != "nothing":
-        record.gap = reader.gaps[0] if reader.gaps else (reader.first_jump, "shows new entries")
+    record.gap = min(reader.gaps, default=None)
     return record
 
 
@@ -87,7 +86,6 @@ class _Reader:
         self.events: list[Event] = []
         self.names = {"0": NOBODY}
         self.gaps: list[tuple[int, str]] = []
-        self.jumps = self.first_jump = 0
         self.replayable = True
         self._voters: dict[Any, Voters] = {}
         self._starting: set[str] = set()
@@ -215,7 +213,9 @@ class _Reader:
             if e.role != "follower":
                 self.gaps.append((e.line, "begins in the middle of a run"))
         elif (e.last or 0) > (before.last or 0) and name not in _GROWS:
-            self.jumps, self.first_jump = self.jumps + 1, self.first_jump or e.line
+            self.gaps.append((e.line, "shows entries that no event appended"))
+        elif e.voters != before.voters and self._last_name[e.server] != "ApplyConfChange":
+            self.gaps.append((e.line, "shows voters that no event introduced"))
         elif not name.startswith("Become") and role != "StatePreCandidate":
             newer = (e.term or 0) > (before.term or 0) and e.role != "leader"
             if newer or e.role != before.role:

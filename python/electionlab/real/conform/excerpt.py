@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import textwrap
 from collections.abc import Sequence
 from typing import Any
 
@@ -10,6 +11,7 @@ from electionlab.real.conform.model import MOST_SERVERS
 from electionlab.real.conform.record import FROM_LEADER, Event, Message, Record
 
 _MS = 1_000_000
+_NEVER = 10**15
 _KINDS = ("VoteRequest", "VoteReply", *FROM_LEADER, "AppendReply", "HeartbeatReply")
 
 
@@ -20,7 +22,7 @@ class Excerpt:
         record: The whole record.
         marked: The lines that must be shown. If there are none, the end of the record is shown.
         line: The line that is refused, if any.
-        rule: The rule that it breaks.
+        reason: Why it is refused.
         size: How many events to show before each marked line.
 
     Attributes:
@@ -29,7 +31,7 @@ class Excerpt:
     """
 
     def __init__(
-        self, record: Record, marked: Sequence[int], line: int | None, rule: str | None, size: int
+        self, record: Record, marked: Sequence[int], line: int | None, reason: str, size: int
     ) -> None:
         if len(record.servers) > MOST_SERVERS:
             raise ValueError(f"a record with more than {MOST_SERVERS} servers cannot be drawn")
@@ -39,7 +41,8 @@ class Excerpt:
         ends = [i for i, (e, _) in enumerate(events) if e.line in marked] or [len(events) - 1]
         places = {i for end in ends for i in range(max(0, end - size), end + 1)}
         self.shown = [events[i][0] for i in sorted(places)]
-        self._rows = Recorder("raft", len(self.servers), {"server": "Raft"}, messages=_KINDS)
+        names = [f"server {name}" for name in self.servers]
+        self._rows = Recorder("raft", len(names), {"server": "Raft"}, messages=_KINDS, names=names)
         self._sent: dict[Message, tuple[int, int]] = {}
         self._arrivals = {e.message: e.line for e in self.shown if e.kind == "receive"}
         # A server whose lines are missing was presumably running.
@@ -51,7 +54,9 @@ class Excerpt:
                 now += _MS
                 self._add(now, e, view)
                 if e.line == line:
-                    self._rows.add(now, "violation", node=self._nodes[e.server], text=rule)
+                    for i, part in enumerate(textwrap.wrap(reason, 48)):  # the log is narrow
+                        kind = "note" if i else "violation"
+                        self._rows.add(now, kind, node=self._nodes[e.server], text=part)
             else:
                 views[e.server] = view
         self.trace = self._rows.trace(now + 2 * _MS)
@@ -89,7 +94,7 @@ class Excerpt:
         if m and e.kind == "send" and m.sender != m.receiver:
             self._sent[m] = e.line, now
             # If its arrival is not shown, a message is drawn as if it were still in flight.
-            due = None if self._arrivals.get(m, 0) > e.line else now + _MS
+            due = None if self._arrivals.get(m, 0) > e.line else _NEVER
             self._rows.add(
                 now, "send", node=node, peer=self._nodes[m.receiver], message=e.line,
                 message_kind=m.kind, fields=_fields(m), other_ns=due,
@@ -125,7 +130,7 @@ def _notable(record: Record, marked: Sequence[int]) -> list[tuple[Event, tuple[s
 
 def _fields(m: Message) -> dict[str, Any]:
     fields = {
-        "term": m.term, "granted" if m.kind == "VoteReply" else "success": m.ok, "index": m.at,
+        "term": m.term, "granted" if m.kind == "VoteReply" else "accepted": m.ok, "index": m.at,
         "log_term": m.at_term, "entries": m.entries or None, "commit": m.commit,
     }  # fmt: skip
     return {name: value for name, value in fields.items() if value is not None}

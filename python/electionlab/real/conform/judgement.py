@@ -85,7 +85,8 @@ class Judgement:
         return self.sentence[0].upper() + self.sentence[1:]
 
     def _excerpt(self, size: int) -> Excerpt:
-        return Excerpt(self._record, list(self.evidence), self.line, self.rule, size)
+        reason = f"{self.rule}: {self.sentence}"
+        return Excerpt(self._record, list(self.evidence), self.line, reason, size)
 
     @property
     def trace(self) -> ObservedTrace:
@@ -112,6 +113,8 @@ class Judgement:
             for n, step in excerpt.steps().items()
         }
         title = f"{self.verdict}: {self.rule}" if self.rule else self.verdict
+        renamed = [(n, name) for n, name in enumerate(excerpt.servers, start=1) if str(n) != name]
+        title += "".join(f", node {node} is server {name}" for node, name in renamed)
         excerpt.trace.to_html(path, title=title, bookmarks=bookmarks, view="full")
 
 
@@ -208,10 +211,10 @@ def _first_broken(record: Record, missing: str) -> tuple[Event, BrokenRuleError]
     return None
 
 
-def _may_have_won(record: Record, leader: Event, broken: BrokenRuleError) -> bool:
-    """Whether the votes that were sent to a leader without a quorum would have been enough."""
+def _gap_explains(record: Record, leader: Event, broken: BrokenRuleError) -> bool:
+    """Whether a gap that left no sign could hide what an accused server seems to lack."""
     if broken.rule != "leader_has_quorum" or leader.voters is None:
-        return False
+        return broken.rule.startswith(("commit_has", "commit_in", "commit_follows", "terms_come"))
     sent = (e.message for e in record.events if e.message and e.line < leader.line)
     wanted = "VoteReply", leader.server, leader.term, True
     granted = frozenset(m.sender for m in sent if (m.kind, m.receiver, m.term, m.ok) == wanted)
@@ -234,11 +237,10 @@ def _judge(record: Record, asked: str | None, data: bytes) -> Judgement:
     missing, obstacle, found = asked or record.missing, _obstacle(record), None
     gap = None if asked else record.gap
     if not obstacle:
-        # Rare signs of gaps may be the effects of an earlier mistake. However, the arrival of a
-        # vote can be missing without any sign.
+        # Rare signs of gaps may be the effects of an earlier mistake.
         if gap and missing == "events":
             found = _first_broken(record, "nothing")
-        if found and gap and found[0].line < gap[0] and not _may_have_won(record, *found):
+        if found and gap and found[0].line < gap[0] and not _gap_explains(record, *found):
             missing, gap = "nothing", None
         else:
             found = _first_broken(record, missing)

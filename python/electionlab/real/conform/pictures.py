@@ -12,9 +12,9 @@ from electionlab.real.conform.excerpt import Excerpt
 
 def plot_excerpt(excerpt: Excerpt, title: str, ax: Axes | None) -> Axes:
     """Draws an excerpt with the record's line numbers in place of times."""
-    ax = excerpt.trace.plot(ax=ax, title=title, logs=False, late_after_ms=math.inf, labels="none")
-    names = [style.plain(f"server {name}", longest=16) for name in excerpt.servers]
-    ax.set_yticks(range(len(names)), labels=names, parse_math=False)
+    ax = excerpt.trace.plot(
+        ax=ax, start_ms=0.01, title=title, logs=False, late_after_ms=math.inf, labels="none"
+    )
     places = range(len(excerpt.shown), 0, -math.ceil((len(excerpt.shown) + 1) / 10))
     ax.set_xticks(places, labels=[str(excerpt.shown[place - 1].line) for place in places])
     ax.set_xlabel("line of the record (not to scale)")

@@ -359,6 +359,9 @@ class Replay:
             s.log = log
         if term is not None:
             rules.check_commit(e.commit or 0, 0, s.log.last)
+            if self._commits and (e.commit or 0) > max(s.commit, self._commits[-1][1].last):
+                deed = f"restarts with the commit index {e.commit}, which no leader has reached"
+                raise BrokenRuleError("commit_follows_leader", deed)
             s.term, s.term_line, s.vote, s.commit = term, e.line, vote, e.commit or 0
             s.role, s.led, s.request = "follower", None, None
             s.storage.restarted(Disk(term, vote, s.log, e.line))
