@@ -49,6 +49,7 @@ def example(page: str, containing: str) -> dict[str, Any]:
 
 
 def runs() -> None:
+    keep("conform", example("your_own_raft.md", "EXAMPLE")["result"].plot())
     keep("logs", example("protocols/raft_log.md", "plot_logs(")["ax"])
     for page in sorted(DOCS.glob("protocols/*.md")):
         text = page.read_text(encoding="utf-8")

@@ -86,7 +86,7 @@ from electionlab.real.advise.advice import advise
 from electionlab.real.advise.result import Advice
 from electionlab.real.audit.auditing import audit
 from electionlab.real.audit.result import Audit
-from electionlab.real.conform.judgement import Judgement, conform
+from electionlab.real.conform.judgement import Conformance, conform
 from electionlab.studies.comparable import comparable
 from electionlab.studies.comparison import Comparison, compare
 from electionlab.studies.faults import FAULTS
@@ -113,12 +113,12 @@ __all__ = [
     "CheckedState",
     "Cluster",
     "Comparison",
+    "Conformance",
     "Delay",
     "DetectorCurve",
     "Event",
     "EventualResult",
     "Grade",
-    "Judgement",
     "Leader",
     "Link",
     "LogEntry",

@@ -25,6 +25,7 @@ from electionlab.classroom.hand_ins import read_seeds
 from electionlab.cli.sweep import read_toml, sweep_arguments
 from electionlab.cluster import outside
 from electionlab.cluster.observed import Recorder
+from electionlab.real import conform
 from electionlab.real.advise.metrics import read_metrics
 from electionlab.real.calibration import Measured
 from electionlab.real.ensemble import Sight
@@ -327,6 +328,32 @@ def _metrics() -> list[bytes]:
     return [etcd, contact % (5, 30) + contact % (99, 95)]
 
 
+# --- records of other Rafts -----------------------------------------------------------------------
+
+_VOTES = b"""1 VOTE S1 candidate term=1 last_index=0 last_term=0
+2 VOTE S2 Granting Vote to S1 at T1
+3 VOTE S1 granted term=1 from=2
+4 LEAD S1 leader term=1
+5 LOG1 S2 accept term=1 from=1 leader_term=1
+6 CMIT S2 apply index=1 value=x
+"""
+
+
+def _conform(path: Path, **options: Any) -> None:
+    for missing in (None, "nothing"):
+        result = el.conform(path, missing=missing, **options)
+        assert f"{result}{result.trace}".replace("\n", "").isprintable()
+
+
+def _records() -> list[bytes]:
+    cluster = el.Cluster(el.RaftLog(3), seed=1, initial_leader=1)
+    cluster.settle()
+    cluster.command(1, "RemoveMember", member=3)
+    cluster.crash(2, restart_after_ms=1)
+    cluster.run(until=30)
+    return [outside.read_bytes(conform.EXAMPLE, outside.MOST_TEXT), _body(cluster.trace), _VOTES]
+
+
 READERS: dict[str, Reader] = {
     "trace": Reader(_read_trace, _traces),
     "observed": Reader(_read_trace, _observed),
@@ -337,6 +364,11 @@ READERS: dict[str, Reader] = {
     "metrics": Reader(_try("metrics.txt", _read_metrics), _metrics),
     "journal": Reader(_read_journal, _journals),
     "result": Reader(_read_result, _results),
+    "record": Reader(_try("record", _conform), _records),
+    "pattern": Reader(
+        _try("pattern", lambda path: _conform(_file("votes", _VOTES), pattern=path)),
+        lambda: [conform.EXAMPLE.with_name("mit.pattern").read_bytes()],
+    ),
     "logs": Reader(_read_logs, _logs),
     "audit": Reader(_try("audit.log", _audit), _incidents),
 }

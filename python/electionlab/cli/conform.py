@@ -14,7 +14,12 @@ EXITS = "Exit codes: 0 valid; 1 invalid; 2 usage error; 3 unknown."
 
 
 def conform(
-    trace: Annotated[Path, typer.Argument(metavar="TRACE", help="The record; it may be gzipped.")],
+    trace: Annotated[
+        Path | None, typer.Argument(metavar="TRACE", help="The record; it may be gzipped.")
+    ] = None,
+    example: Annotated[
+        bool, typer.Option("--example", help="Judge a packaged trace of etcd's library with a bug.")
+    ] = False,
     pattern: Annotated[
         str | None,
         typer.Option(metavar="FILE", help="Describes a text log; by default the ready one, mit."),
@@ -44,14 +49,16 @@ def conform(
 
     \b
     Examples:
-      electionlab conform trace.ndjson --plot refusal.png --html refusal.html
+      electionlab conform --example --plot refusal.png --html refusal.html
       electionlab conform sampled.ndjson --missing restarts --json
       electionlab conform test.log --pattern mine.pattern --servers 5
     """  # noqa: D301
-    from electionlab.real.conform import judgement
+    from electionlab.real.conform import EXAMPLE, judgement
 
+    if example == (trace is not None):
+        raise ValueError("give either TRACE or --example")
     check_targets(plot=plot, html=html)
-    result = judgement.conform(trace, pattern=pattern, missing=missing, servers=servers)
+    result = judgement.conform(trace or EXAMPLE, pattern=pattern, missing=missing, servers=servers)
     if plot is not None:
         save_picture(result.plot, plot)
     if html is not None:

@@ -43,6 +43,7 @@ def saved_run(
     }  # fmt: skip
     marks = [{"branch": 0, **mark} for mark in checked_bookmarks(bookmarks, len(events))]
     head = {"about": about, "events": len(events), "key": 1, "timeline": _timeline(rows)}
+    head["opens_at"] = next((row["step"] for row in rows if row["kind"] == "violation"), 0)
     lines = itertools.chain([head | {"bookmarks": marks}], rows, _states(events, trace.actors))
     if title is None:
         names = enumerate(trace.recipe["observed"].get("names", ()), start=1)

@@ -4,3 +4,8 @@ Three readers (`etcd`, `lab` and `text`) turn a file into the events of `record`
 complete, `replay` reconstructs every server's state. If it has gaps, `facts` looks for events that
 contradict each other. Both ask the engine's Raft, through `model`, what a server may do.
 """
+
+from pathlib import Path
+
+#: A trace of etcd's raft library with a planted bug: a server does not restore its vote.
+EXAMPLE = Path(__file__).with_name("forgotten_vote.ndjson.gz")

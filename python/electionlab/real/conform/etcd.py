@@ -52,7 +52,8 @@ def read(lines: Iterable[bytes]) -> Record:
         try:
             row = json.loads(text.decode(errors="replace"))
         except (ValueError, RecursionError):
-            reader.gaps.append((line, "is damaged"))
+            if text.endswith(b"\n"):  # otherwise the process died while it wrote its last line
+                reader.gaps.append((line, "is damaged"))
             continue
         if isinstance(row, dict) and row.get("tag") == "trace":
             try:
@@ -198,7 +199,8 @@ class _Reader:
         """Recognises restarts, and changes of state whose own event is missing."""
         before, starting = self._previous.get(e.server), e.server in self._starting
         self._previous[e.server] = e
-        if name == "InitState" or (name == "ApplyConfChange" and e.term == 0 and not e.voters):
+        loads = name == "ApplyConfChange" and e.term == 0 and (before is None or before.term != 0)
+        if name == "InitState" or loads:
             # The stored term and vote have not been loaded yet.
             e.kind, e.term, e.vote, e.commit = "restart", None, None, None
             self._starting.add(e.server)
@@ -214,7 +216,10 @@ class _Reader:
                 self.gaps.append((e.line, "begins in the middle of a run"))
         elif (e.last or 0) > (before.last or 0) and name not in _GROWS:
             self.gaps.append((e.line, "shows entries that no event appended"))
-        elif e.voters != before.voters and self._last_name[e.server] != "ApplyConfChange":
+        elif e.voters != before.voters and "ApplyConfChange" not in (
+            name,
+            self._last_name[e.server],
+        ):
             self.gaps.append((e.line, "shows voters that no event introduced"))
         elif not name.startswith("Become") and role != "StatePreCandidate":
             newer = (e.term or 0) > (before.term or 0) and e.role != "leader"

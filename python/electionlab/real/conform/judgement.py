@@ -34,10 +34,12 @@ MISSING = {
     "restarts": "any event may be missing, even a restart",
 }
 _MOST_BYTES = 256_000_000
+#: A large gap shows within this many lines.
+_NEAR = 200
 
 
 @dataclasses.dataclass(frozen=True, kw_only=True)
-class Judgement:
+class Conformance:
     """Whether Raft allows a recorded run.
 
     Attributes:
@@ -106,7 +108,7 @@ class Judgement:
         return plot_excerpt(excerpt, self._headline, ax)
 
     def to_html(self, path: str | os.PathLike[str]) -> None:
-        """Writes a debugger page of `trace`, with a bookmark at each line of `evidence`."""
+        """Writes a debugger page of `trace`, which opens at the refused event."""
         excerpt = self._excerpt(2000)
         bookmarks = {
             f"Line {n}: {self.sentence if n == self.line else 'the earlier event'}.": step
@@ -125,7 +127,7 @@ def conform(
     pattern: str | os.PathLike[str] | None = None,
     missing: str | None = None,
     servers: int | None = None,
-) -> Judgement:
+) -> Conformance:
     """Judges whether Raft allows a recorded run.
 
     Args:
@@ -211,6 +213,16 @@ def _first_broken(record: Record, missing: str) -> tuple[Event, BrokenRuleError]
     return None
 
 
+def _broken_before_gap(record: Record, gap: int) -> tuple[Event, BrokenRuleError] | None:
+    """Judges the start of a trace as complete, because a mistake can later look like a gap."""
+    end = gap if record.missing == "events" else gap - _NEAR
+    if record.format != "etcd" or not record.replayable:
+        return None
+    start = dataclasses.replace(record, events=[e for e in record.events if e.line < end])
+    found = _first_broken(start, "nothing")
+    return None if found is None or _gap_explains(record, *found) else found
+
+
 def _gap_explains(record: Record, leader: Event, broken: BrokenRuleError) -> bool:
     """Whether a gap that left no sign could hide what an accused server seems to lack."""
     if broken.rule != "leader_has_quorum" or leader.voters is None:
@@ -233,14 +245,11 @@ def _obstacle(record: Record) -> str:
     return ""
 
 
-def _judge(record: Record, asked: str | None, data: bytes) -> Judgement:
+def _judge(record: Record, asked: str | None, data: bytes) -> Conformance:
     missing, obstacle, found = asked or record.missing, _obstacle(record), None
     gap = None if asked else record.gap
     if not obstacle:
-        # Rare signs of gaps may be the effects of an earlier mistake.
-        if gap and missing == "events":
-            found = _first_broken(record, "nothing")
-        if found and gap and found[0].line < gap[0] and not _gap_explains(record, *found):
+        if gap and (found := _broken_before_gap(record, gap[0])):
             missing, gap = "nothing", None
         else:
             found = _first_broken(record, missing)
@@ -250,23 +259,23 @@ def _judge(record: Record, asked: str | None, data: bytes) -> Judgement:
         "assumption": MISSING[missing] + (f" (line {gap[0]} {gap[1]})" if gap else ""),
     }  # fmt: skip
     if obstacle:
-        return Judgement(verdict="unknown", sentence=obstacle, **about)
+        return Conformance(verdict="unknown", sentence=obstacle, **about)
     if found is None:
         sentence = f"none of the {len(events):,} events contradicts Raft or another event"
         if missing == "nothing" and record.replayable:
             sentence = f"Raft allows all {len(events):,} events"
-        return Judgement(verdict="valid", sentence=sentence, **about)
+        return Conformance(verdict="valid", sentence=sentence, **about)
     e, broken = found
     sentence = outside.shown(f"server {e.server} {broken.deed}", 600)
     if record.doubt:
         sentence = f"at line {e.line}, {sentence}; however, {record.doubt}"
-        return Judgement(verdict="unknown", sentence=sentence, **about)
+        return Conformance(verdict="unknown", sentence=sentence, **about)
     evidence = {
         number: outside.shown(line.decode(errors="replace").strip())
         for number, line in enumerate(io.BytesIO(data), start=1)
         if number in (broken.earlier, e.line)
     }
-    return Judgement(
+    return Conformance(
         verdict="invalid", event=events.index(e), line=e.line, rule=broken.rule, sentence=sentence,
         protects=RULES[broken.rule], evidence=evidence, **about,
     )  # fmt: skip

@@ -96,8 +96,8 @@ class Event:
     Attributes:
         kind: "send", "receive", "crash", "restart", "write" (begins a write), "stored" (ends one),
             "change" (of members), "accept" or "discard" (entries), "apply", "read" (without asking
-            the others), "answer" (to any read), "broken" (the
-            simulator reports a promise), "reset" (a new cluster begins), or just "state".
+            the others), "answer" (to any read), "broken" (the simulator reports a promise),
+            "reset" (a new cluster begins), or just "state".
         time: Only orders the events in pictures.
         last: The index of the server's last entry.
         durable: Whether the message leaves only after the sender's state is on its disk.

@@ -174,7 +174,7 @@ class SavedSource {
                 return []; // this page did not write it
             }
         }) ?? recording.bookmarks;
-        return event(parts.get("event")) ?? 0;
+        return event(parts.get("event")) ?? recording.head.opens_at ?? 0;
     }
 
     close() {}

@@ -1,8 +1,8 @@
 """Compares `electionlab conform` with the truth; docs/conform.md has the results.
 
-python tests/conform/compare.py lab 200    # storms of the lab's own Raft
-python tests/conform/compare.py etcd 200   # runs of etcd's library; needs the extra "go"
-python tests/conform/compare.py bugs 10    # the same, with bugs planted in a copy of it
+python tests/conform/with_truth.py lab 440    # storms of the lab's own Raft
+python tests/conform/with_truth.py etcd 200   # runs of etcd's library; needs the extra "go"
+python tests/conform/with_truth.py bugs 50    # the same, with bugs planted in a copy of it
 """
 
 from __future__ import annotations
@@ -151,7 +151,10 @@ def _accepts(records: Iterator[list[str]], folder: Path) -> bool:
             if result.verdict == "invalid":
                 print(f"seed {seed}, {how}: {result}")
     print(f"{events:,} events", *sorted(verdicts.items()), sep="\n")
-    return all(verdict != "invalid" for _, _, verdict in verdicts)
+    return all(
+        verdict == "valid" and (how != "complete" or missing == "nothing")
+        for how, missing, verdict in verdicts
+    )
 
 
 def _drive(program: Path, folder: Path, runs: int, bug: str = "") -> list[Path]:
