@@ -8,8 +8,10 @@ from typing import Any
 
 from electionlab.cluster.observed import Recorder
 from electionlab.real.conform.model import MOST_SERVERS
-from electionlab.real.conform.record import FROM_LEADER, Event, Message, Record
+from electionlab.real.conform.record import FROM_LEADER, NOBODY, Event, Message, Record
 
+#: A server's role, its term, and the leader that it has heard from.
+_View = tuple[str, int, str]
 _MS = 1_000_000
 _NEVER = 10**15
 _KINDS = ("VoteRequest", "VoteReply", *FROM_LEADER, "AppendReply", "HeartbeatReply")
@@ -46,7 +48,7 @@ class Excerpt:
         self._sent: dict[Message, tuple[int, int]] = {}
         self._arrivals = {e.message: e.line for e in self.shown if e.kind == "receive"}
         # A server whose lines are missing was presumably running.
-        views = dict.fromkeys(self.servers, ("follower", 0))
+        views = dict.fromkeys(self.servers, ("follower", 0, NOBODY))
         now = 0
         for place, (e, view) in enumerate(events[: ends[-1] + 1]):
             if place in places:
@@ -70,14 +72,14 @@ class Excerpt:
             if e.line in self.marked
         }
 
-    def _show(self, now: int, views: dict[str, tuple[str, int]]) -> None:
+    def _show(self, now: int, views: dict[str, _View]) -> None:
         """Catches up with the changes of roles and terms in events that were left out."""
-        for server, (role, term) in views.items():
+        for server, (role, term, leader) in views.items():
             node = self._nodes[server]
-            self._rows.view(now, node, role, node * (role == "leader"), min(term, 2**63 - 1))
+            self._rows.view(now, node, role, self._nodes.get(leader, 0), min(term, 2**63 - 1))
         views.clear()
 
-    def _add(self, now: int, e: Event, view: tuple[str, int]) -> None:
+    def _add(self, now: int, e: Event, view: _View) -> None:
         node, m = self._nodes[e.server], e.message
         if m and e.kind == "receive" and m.sender != m.receiver:
             number, left = self._sent.get(m, (e.line, now - _MS // 2))
@@ -88,7 +90,7 @@ class Excerpt:
                 now, "deliver", node=node, peer=self._nodes[m.sender], other_ns=left, **about
             )
         if e.kind == "restart":
-            self._show(now - _MS // 2, {e.server: ("down", 0)})
+            self._show(now - _MS // 2, {e.server: ("down", 0, NOBODY)})
         self._rows.add(now, "note", node=node, text=f"line {e.line}: {_state(e)}")
         self._show(now, {e.server: view})
         if m and e.kind == "send" and m.sender != m.receiver:
@@ -101,8 +103,8 @@ class Excerpt:
             )  # fmt: skip
 
 
-def _notable(record: Record, marked: Sequence[int]) -> list[tuple[Event, tuple[str, int]]]:
-    """The marked cluster's events that are worth showing, with the role and term after each."""
+def _notable(record: Record, marked: Sequence[int]) -> list[tuple[Event, _View]]:
+    """The marked cluster's events that are worth showing, with the server's view after each."""
     events: list[Event] = []
     for e in record.events:
         if e.kind != "reset":
@@ -113,14 +115,19 @@ def _notable(record: Record, marked: Sequence[int]) -> list[tuple[Event, tuple[s
             events = []
     if record.missing != "nothing" and all(e.time is not None for e in events):
         events.sort(key=lambda e: e.time or 0)
-    views: dict[str, tuple[str, int]] = {}
+    views: dict[str, _View] = {}
     found = []
     for e in events:
-        role, term = before = views.get(e.server, ("follower", 0))
+        role, term, leader = before = views.get(e.server, ("follower", 0, NOBODY))
         if e.kind == "restart" or e.term not in (None, term):
-            role = "follower"
+            role, leader = "follower", NOBODY
         role = "down" if e.kind == "crash" else e.role or role
-        view = views[e.server] = role, term if e.term is None else e.term
+        term = term if e.term is None else e.term
+        if e.message and e.message.kind in FROM_LEADER and e.message.term == term:
+            leader = e.message.sender
+        if role == "leader" or leader == e.server:
+            leader = e.server if role == "leader" else NOBODY
+        view = views[e.server] = role, term, leader
         travels = e.message is not None and e.message.sender != e.message.receiver
         restarts = e.kind == "restart" and e.term is not None and term > 0
         if travels or restarts or view != before or e.line in marked or record.format == "text":

@@ -240,7 +240,7 @@ def _obstacle(record: Record) -> str:
     if not any(e.term is not None or e.message or e.detail or e.commit for e in record.events):
         if record.format == "text":
             return "the pattern finds no term, vote or entry in these lines, so adapt its phrases"
-        if not (record.disks and record.missing == "nothing"):
+        if not record.disks:  # the header of a lab trace already describes an allowed start
             return "no event shows a term, a vote or an entry"
     return ""
 

@@ -6,6 +6,7 @@ import math
 
 from matplotlib.axes import Axes
 
+from electionlab.cluster import history
 from electionlab.look import style
 from electionlab.real.conform.excerpt import Excerpt
 
@@ -18,6 +19,9 @@ def plot_excerpt(excerpt: Excerpt, title: str, ax: Axes | None) -> Axes:
     places = range(len(excerpt.shown), 0, -math.ceil((len(excerpt.shown) + 1) / 10))
     ax.set_xticks(places, labels=[str(excerpt.shown[place - 1].line) for place in places])
     ax.set_xlabel("line of the record (not to scale)")
+    for node, at_ms, term in history.epoch_changes(excerpt.trace):
+        if at_ms == 0:
+            ax.text(0.05, node - 1.2, f"term {term}", fontsize=style.FONT_SIZE - 1)
     for place, e in enumerate(excerpt.shown, start=1):
         if e.line in excerpt.marked:
             refused, lane = e.line == excerpt.line, excerpt.servers.index(e.server)
