@@ -19,6 +19,7 @@ from typing import Any
 os.environ.setdefault("MPLBACKEND", "Agg")
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "docs"))
 
+import advice_accuracy
 import published
 from PIL import Image
 
@@ -70,6 +71,7 @@ def checker() -> None:
 
 
 def measured() -> None:
+    keep("advice_accuracy", advice_accuracy.plot())
     keep("split_votes", example("sweeps.md", "split_votes.png")["ax"])
     keep("advice", example("operators.md", "el.advise(")["advice"].plot())
     command("detectors --plot docs/pictures/detectors.png")

@@ -73,7 +73,8 @@ def compare(case: Case) -> tuple[float, int]:
     )  # fmt: skip
     model = system.model(case.members, *case.setting)
     costs = Costs(system.family, model, conditions, trials=2000, seed=0)
-    per_month = costs.network_formula() + sum(costs.of_stalls(each).usual.value for each in stalls)
+    per_month = costs.network_formula()
+    per_month += sum(costs.of_stalls(each, lasting=False).usual.value for each in stalls)
     runs = el.sweep(
         model.protocol, {"experiment.leader": conditions.leaders},
         experiment=el.experiments.schedule([], until="horizon", horizon_ms=360_000),

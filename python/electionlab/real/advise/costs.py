@@ -175,8 +175,11 @@ class Costs:
 
     # --- stalls -----------------------------------------------------------------------------------
 
-    def of_stalls(self, stalls: Stalls) -> Rate:
-        """Simulates stalls of each length, and weights the outcomes by how often that occurs."""
+    def of_stalls(self, stalls: Stalls, *, lasting: bool = True) -> Rate:
+        """Simulates stalls of each length, and weights the outcomes by how often that occurs.
+
+        With ``lasting``, etcd's followers keep their timeouts for a term, as real ones do.
+        """
         per_month, length = stalls.per_hour * HOURS_PER_MONTH, stalls.length
         longest = 1.2 * self.model.longest_ms + 4 * (self._slowest_ms + self.conditions.fsync.p99)
         top = math.ceil(math.log(longest / self.model.patience_ms, _CLASS_RATIO))
@@ -193,11 +196,11 @@ class Costs:
 
         # If one class deposes every leader, the longer ones need no simulation.
         certain = bisect.bisect(classes, False, key=lambda k: not simulate(k).all())
-        outcomes, heavy, unseen = [], 0.0, 0.0
+        outcomes, heavy, unseen = [], [], 0.0
         for k in classes:
             lost = simulate(max(k, classes[certain - 1]) if certain else k)
             outcomes.append(per_month * shares[k] * lost)
-            heavy += float(per_month * heavy_shares[k] * lost.mean())
+            heavy.append(per_month * heavy_shares[k] * lost)
             if not lost.any():  # shorter stalls count as harmless
                 borderline = self._deposes(stalls, float(edges[k] * _CLASS_RATIO**1.5)).any()
                 if borderline and self.family != "hashicorp":
@@ -207,8 +210,11 @@ class Costs:
             return Rate(Estimate(0.0, 0.0, 0.0, 0, 0), 0.0)
         rates = np.sum(outcomes, axis=0)
         mean = _mean(rates)
-        low = min(mean.low, _with_lasting_timeouts(rates)) if self.family == "etcd" else mean.low
-        return Rate(dataclasses.replace(mean, low=low, high=mean.high + unseen), heavy)
+        average = _with_lasting_timeouts if lasting and self.family == "etcd" else np.mean
+        value = min(mean.value, float(average(rates)))
+        low = mean.low * (value / mean.value) if value else 0.0
+        usual = dataclasses.replace(mean, value=value, low=low, high=mean.high + unseen)
+        return Rate(usual, float(average(np.sum(heavy, axis=0))))
 
     def _deposes(self, stalls: Stalls, length_ms: float) -> Array:
         """Whether one stall of this length costs the leader its role, for each trial."""
@@ -277,6 +283,6 @@ def _with_lasting_timeouts(rates: Array) -> float:
 
     An etcd follower draws its timeout once per term, so terms with long timeouts last longer.
     """
-    rates = np.maximum(rates, 1e-300)
     ended = -np.expm1(-rates)
-    return float(ended.mean() / (ended / rates).mean())
+    months = np.divide(ended, rates, out=np.ones_like(rates), where=rates > 0)
+    return float(ended.mean() / months.mean())
