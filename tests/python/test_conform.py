@@ -116,7 +116,7 @@ def test_a_vote_may_be_lost_until_it_arrives(judge: Judge) -> None:
         ("BecomeCandidate", '"term":', '"term":9', "terms_come_from_elections"),
         ("SendRequestVoteRequest", '"index":', '"index":9', "message_matches_state"),
         ("ReceiveRequestVoteRequest", '"index":', '"index":9', "message_was_sent"),
-        ("SendAppendEntriesResponse Follower", "StateFollower", "StateLeader", "one_leader_per_epoch"),
+        ("MsgAppResp Send Follower", "StateFollower", "StateLeader", "one_leader_per_epoch"),
     ],
 )
 def test_a_wrong_field_is_refused(judge: Judge, marks: str, old: str, new: str, rule: str) -> None:
