@@ -48,7 +48,7 @@ def test_nothing_is_loaded_from_other_servers(site: Path, browser: Any) -> None:
 
 
 @pytest.mark.browser
-def test_three_doors_lead_on(site: Path, browser: Any) -> None:
+def test_five_doors_lead_on(site: Path, browser: Any) -> None:
     watched = Watched(browser, viewport={"width": 1280, "height": 800})
     page = watched.page
     page.goto((site / "index.html").as_uri())
@@ -59,6 +59,8 @@ def test_three_doors_lead_on(site: Path, browser: Any) -> None:
         "I teach": "Teaching with electionlab",
         "I write scripts": "Drive an election from Python",
         "I do research": "Measure an election",
+        "I run a cluster": "For operators",
+        "I implement Raft": "Is my own Raft right?",
     }
     for door, title in doors.items():
         page.click(f".sd-card:has-text('{door}')")
