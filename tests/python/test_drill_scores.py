@@ -2,11 +2,18 @@
 
 from __future__ import annotations
 
+import re
+import subprocess
+from pathlib import Path
 from typing import Any
 
 import pytest
+from typer.testing import CliRunner
 
-from electionlab.real.drills.score import judge
+from electionlab.real.drills.__main__ import app
+from electionlab.real.drills.score import CANNOT_TELL, CAUSES, judge
+
+DOCS = Path(__file__).parents[2] / "docs"
 
 
 def entry(**changed: Any) -> dict[str, Any]:
@@ -57,3 +64,25 @@ def test_vague_answers_count_only_where_the_logs_cannot_tell() -> None:
     assert verdicts([open_ended], "cut_incoming", "etcd") == "wrong"
     assert verdicts([open_ended], "pause", "hashicorp") == "wrong"
     assert verdicts([entry(cause="isolated")], "cut_incoming", "hashicorp") == "wrong"
+
+
+@pytest.mark.parametrize("fault", CAUSES)
+def test_the_documented_table_is_the_one_that_is_scored(fault: str) -> None:
+    page = (DOCS / "operators.md").read_text(encoding="utf-8")
+    (row,) = re.findall(rf"^\| (?:\w+, )?{fault}\b.*", page, re.MULTILINE)
+    for system, cell in zip(CANNOT_TELL, row.split("|")[3:6], strict=True):
+        accepted = {
+            cause
+            for cause in (*CAUSES.values(), "unknown")
+            if verdicts([entry(cause=cause, sentence="one direction")], fault, system)
+            not in ("missed", "wrong")
+        }
+        assert accepted == {CAUSES[fault], *re.findall(r"`(\w+)`", cell)}, system
+
+
+def test_the_stored_captures_get_the_documented_score(tmp_path: Path) -> None:
+    subprocess.run(["tar", "xf", DOCS / "measured/faults.tar.xz", "-C", tmp_path], check=True)
+    result = CliRunner().invoke(app, ["score", str(tmp_path)])
+    assert result.exit_code == 0, result.output
+    table = result.output[result.output.index("| system") : result.output.rindex("|")]
+    assert table in (DOCS / "audit_accuracy.md").read_text(encoding="utf-8"), result.output

@@ -1,4 +1,4 @@
-"""Runs real etcd and ZooKeeper servers, and compares them with the simulation.
+"""Runs real etcd, ZooKeeper and hashicorp/raft servers, and compares them with the simulation.
 
 Importing this package starts nothing. It looks for the servers when you create a cluster.
 """

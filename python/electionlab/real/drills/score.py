@@ -10,6 +10,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
+from electionlab.real.audit.auditing import audit
 from electionlab.real.logs.lines import first_time
 
 Record = Mapping[str, Any]
@@ -141,8 +142,6 @@ def _describe(entries: Iterable[Record]) -> str:
 
 def score(folder: Path) -> list[Finding]:
     """Audits the logs of one capture, with no options, and judges the result."""
-    from electionlab import audit
-
     truth = json.loads((folder / "truth.json").read_text(encoding="utf-8"))
     return list(judge(truth, audit(sorted(folder.glob("member*"))).summary()["changes"]))
 
