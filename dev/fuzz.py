@@ -23,7 +23,8 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[1]
 FOLDER = ROOT / "build" / "fuzz"
 IN_PYTHON = (
-    "trace", "observed", "task", "seeds", "sweep", "calibration", "journal", "result", "logs"
+    "trace", "observed", "task", "seeds", "sweep", "calibration", "journal", "result", "logs",
+    "audit", "metrics", "record", "pattern",
 )  # fmt: skip
 PROGRAM = FOLDER / "engine" / "fuzz_scenario"
 
