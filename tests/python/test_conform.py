@@ -145,6 +145,8 @@ def test_a_node_that_lost_its_disk_may_stay_silent() -> None:
         ("0 Saved State T:7 VF:1; 0 start; 0 grant term=7 to=2", "one_vote_per_term"),
         ("1 granted term=7 from=0; 0 start; 0 grant term=7 to=2", "one_vote_per_term"),
         ("0 follower term=7; 0 follower term=6", "term_never_decreases"),
+        ("0 follower term=7; 0 became follower at T0; 0 follower term=7", "valid"),
+        ("0 voted for S1 in term 7.; 0 converts to candidate at T7!", "one_vote_per_term"),
         ("0 leader term=7; 1 leader term=6", "valid"),
         ("0 leader term=7; 1 leader term=7", "one_leader_per_epoch"),
         ("0 candidate term=7; 1 candidate term=7; 2 leader term=7", "leader_has_quorum"),
@@ -200,6 +202,21 @@ def test_bad_patterns(judge: Judge, tmp_path: Path, pattern: str, message: str) 
     (tmp_path / "p").write_text(pattern)
     with pytest.raises(ValueError, match=message):
         judge(["x"], pattern=tmp_path / "p")
+
+
+def test_dates_and_colours_around_a_line_are_ignored(judge: Judge) -> None:
+    lines = [f"2024/03/01 12:00:00 \x1b[32m000017 [LEAD] [S{n}] leader term=1\x1b[0m" for n in "12"]
+    assert judge(lines).rule == "one_leader_per_epoch"
+    assert judge([f"2024-03-01T12:00:00Z stdout F {x}" for x in lines_of(EXAMPLE)]).line == 117
+
+
+def test_a_refusal_that_a_restart_would_explain_says_so(judge: Judge) -> None:
+    assert "--missing restarts" in judge(printed("0 commit index=3; 0 commit index=1")).assumption
+
+
+def test_the_command_reads_the_standard_input() -> None:
+    done = CliRunner().invoke(app, ["conform", "-"], input=EXAMPLE.read_bytes())
+    assert "line 117" in done.stdout
 
 
 def test_the_command_prints_json() -> None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import platform
+import runpy
 import subprocess
 import sys
 
@@ -21,6 +22,10 @@ def test_good_files_are_taken(name: str) -> None:
     """Else the fuzzer would search in the wrong place."""
     reader = readers.READERS[name]
     assert all(map(reader.read, reader.beginnings()))
+
+
+def test_the_script_offers_every_reader() -> None:
+    assert set(runpy.run_path(str(ROOT / "dev/fuzz.py"))["IN_PYTHON"]) == set(readers.READERS)
 
 
 @pytest.mark.slow

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-import sys
 from pathlib import Path
 from typing import Annotated, Any
 
@@ -19,6 +18,7 @@ from electionlab.cli.output import (
     write_table,
 )
 from electionlab.cluster.checks import no_such
+from electionlab.cluster.outside import read_input
 from electionlab.real.advise import advice
 from electionlab.real.advise.metrics import MOST_BYTES
 from electionlab.real.advise.result import Advice
@@ -117,10 +117,7 @@ def _advise(system: str, **given: Any) -> Advice:
 def _page(path: Path) -> Path | str:
     if str(path) != "-":
         return path
-    data = sys.stdin.buffer.read(MOST_BYTES + 1)
-    if len(data) > MOST_BYTES:
-        raise ValueError(f"metrics: standard input must have at most {MOST_BYTES:,} bytes")
-    return data.decode(errors="replace") + "\n"
+    return read_input(MOST_BYTES).decode(errors="replace") + "\n"
 
 
 def _round_trips(texts: list[str]) -> Any:

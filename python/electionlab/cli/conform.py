@@ -15,7 +15,10 @@ EXITS = "Exit codes: 0 valid; 1 invalid; 2 usage error; 3 unknown."
 
 def conform(
     trace: Annotated[
-        Path | None, typer.Argument(metavar="TRACE", help="The record; it may be gzipped.")
+        Path | None,
+        typer.Argument(
+            metavar="TRACE", help="The record, which may be gzipped; - is the standard input."
+        ),
     ] = None,
     example: Annotated[
         bool, typer.Option("--example", help="Judge a packaged trace of etcd's library with a bug.")

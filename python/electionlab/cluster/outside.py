@@ -76,6 +76,14 @@ def read_bytes(path: str | os.PathLike[str], most: int = MOST_BYTES) -> bytes:
     return _unpacked(data, most) if data[:2] == b"\x1f\x8b" else data
 
 
+def read_input(most: int = MOST_BYTES) -> bytes:
+    """Like `read_bytes`, for the standard input."""
+    data = sys.stdin.buffer.read(most + 1)
+    if len(data) > most:
+        raise OutsideError(f"the standard input must have at most {most:,} bytes")
+    return _unpacked(data, most) if data[:2] == b"\x1f\x8b" else data
+
+
 def read_text(path: str | os.PathLike[str], most: int = MOST_TEXT) -> bytes:
     r"""A text file in UTF-8, whatever an editor has made of it: every line ends with "\n".
 
@@ -128,7 +136,8 @@ def new_lines(path: str | os.PathLike[str], read: int) -> tuple[list[bytes], int
 def log_blocks(path: str | os.PathLike[str]) -> Iterator[bytes]:
     """A log of any size as blocks of whole lines, unpacked if it is a gzip file.
 
-    The path "-" is the standard input. A line of several megabytes is broken into pieces.
+    The path "-" is the standard input. A shell's ``<(command)`` is read too, but a named pipe is
+    not, because it may never get a writer. A line of several megabytes is broken into pieces.
 
     Raises:
         OutsideError: It is not a regular file, or the rest of a gzip file is damaged.
@@ -138,7 +147,10 @@ def log_blocks(path: str | os.PathLike[str]) -> Iterator[bytes]:
         if os.fspath(path) == "-":
             file: Any = sys.stdin.buffer
         else:
-            refuse_others(os.stat(path), path)
+            found = os.stat(path)
+            inherited = os.fspath(path).startswith(("/dev/fd/", "/proc/self/fd/", "/dev/stdin"))
+            if not (inherited and stat.S_ISFIFO(found.st_mode)):
+                refuse_others(found, path)
             file = stack.enter_context(open(path, "rb"))
         if not hasattr(file, "peek"):
             file = io.BufferedReader(file)
@@ -146,7 +158,10 @@ def log_blocks(path: str | os.PathLike[str]) -> Iterator[bytes]:
             file = stack.enter_context(gzip.GzipFile(fileobj=file))
         pending = bytearray()
         try:
-            while data := file.read1(_BLOCK):
+            chunks: Iterator[bytes] = iter(lambda: file.read1(_BLOCK), b"")
+            if file.peek(2)[:2] in (b"\xff\xfe", b"\xfe\xff"):  # as PowerShell redirects output
+                chunks = map(str.encode, codecs.iterdecode(chunks, "utf-16", "replace"))
+            for data in chunks:
                 pending += data
                 if len(pending) >= _BLOCK:
                     end = pending.rfind(b"\n") + 1 or len(pending)

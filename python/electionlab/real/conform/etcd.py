@@ -49,8 +49,9 @@ def read(lines: Iterable[bytes]) -> Record:
     for line, text in enumerate(lines, start=1):
         if b'"trace"' not in text or len(text) > MOST_TEXT:
             continue
+        start = max(0, text.find(b"{"))  # a log collector or "go test" may put text in front
         try:
-            row = json.loads(text.decode(errors="replace"))
+            row = json.loads(text[start:].decode(errors="replace"))
         except (ValueError, RecursionError):
             if text.endswith(b"\n"):  # otherwise the process died while it wrote its last line
                 reader.gaps.append((line, "is damaged"))

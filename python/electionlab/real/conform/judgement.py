@@ -132,7 +132,8 @@ def conform(
 
     Args:
         trace: A `Trace`, or a file of at most 256 MB, which may be gzipped. The file can be a state
-            trace of etcd's raft library, a trace of this lab, or a text log.
+            trace of etcd's raft library, a trace of this lab, or a text log. "-" is the standard
+            input.
         protocol: "raft", "raft_log", `Raft` or `RaftLog`. All mean the whole of Raft with any of
             its variants. For a text log, an instance also supplies ``servers`` and the quorum.
         pattern: A pattern file that describes a text log. The default is the ready pattern "mit".
@@ -167,6 +168,8 @@ def conform(
     try:
         if isinstance(trace, Trace):
             data = "\n".join(trace.file_lines()).encode()
+        elif str(source) == "-":
+            data = _in_utf8(outside.read_input(_MOST_BYTES))
         else:
             data = _in_utf8(outside.read_bytes(source, _MOST_BYTES))
         record = _read(data, phrases, servers)
@@ -267,6 +270,10 @@ def _judge(record: Record, asked: str | None, data: bytes) -> Conformance:
         return Conformance(verdict="valid", sentence=sentence, **about)
     e, broken = found
     sentence = outside.shown(f"server {e.server} {broken.deed}", 600)
+    if record.format == "text" and broken.rule.endswith("never_decreases") and not asked:
+        about["assumption"] += (
+            "; if the server restarted or an old instance still prints, use --missing restarts"
+        )
     if record.doubt:
         sentence = f"at line {e.line}, {sentence}; however, {record.doubt}"
         return Conformance(verdict="unknown", sentence=sentence, **about)

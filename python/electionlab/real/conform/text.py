@@ -11,6 +11,7 @@ from pathlib import Path
 from electionlab.cluster import outside
 from electionlab.cluster.checks import no_such
 from electionlab.real.conform.record import NOBODY, Event, Message, Record, in_order
+from electionlab.real.logs.lines import COLOUR
 
 #: The kinds of events, and the fields without which they say nothing.
 WORDS = {
@@ -77,7 +78,7 @@ def read(lines: Iterable[bytes], pattern: Pattern, servers: int | None) -> Recor
     events, names = [], set()
     for line, data in enumerate(lines, start=1):
         text = data.decode(errors="replace").strip() if len(data) <= _LONGEST_LINE else ""
-        word, fields = _first_match(heads, text)
+        word, fields = _first_match(heads, COLOUR.sub("", text))
         if word == "reset":
             events.append(Event(line, NOBODY, "reset"))
         elif "server" in fields:
@@ -138,7 +139,8 @@ def _event(line: int, word: str, fields: dict[str, str]) -> Event:
     elif vote:
         e.vote = NOBODY
     peer = _name(fields.get("to" if word == "grant" else "from", ""))
-    if word == "start":  # term 0 may just mean that the disk has not been read yet
+    # A starting server may show term 0 before it has read its disk.
+    if word == "start" or (word in ("follower", "stored") and e.term == 0):
         e.kind, e.role, e.term = "restart", "follower", e.term or None
     elif word == "grant":
         e.kind, e.vote = "send", None

@@ -16,8 +16,13 @@ _STAMP = re.compile(
     r"(?:[.,](?P<fraction>\d{1,9}))?(?P<zone>Z| UTC| ?[-+]\d\d:?\d\d)?",
     re.ASCII,
 )
-_COLOUR = re.compile(r"\x1b\[[\d;]*m")
-_NOT_A_SOURCE = re.compile(r"\bstd(?:out|err) [FP]\b|\braft$|^(?:Mon|Tue|Wed|Thu|Fri|Sat|Sun) ")
+COLOUR = re.compile(r"\x1b\[[\d;]*m")
+_NOT_A_SOURCE = re.compile(
+    r"\bstd(?:out|err) [FP]\b|\braft$|^(?:Mon|Tue|Wed|Thu|Fri|Sat|Sun) "
+    r"|^\[? *\d+\.\d{6}\]? |^\S+ +\d\d? \d\d:\d\d:[\d.]+ "  # journalctl's other time formats
+    r"|(?:^|:)\d+[:\t]"  # the line numbers of grep and cat
+)
+_OBJECT = re.compile(r'\{ ?"')
 _PROGRAM = re.compile(r" \S+ [^\s\[]+\[\d+\]:")
 _FIELD = re.compile(r'[ {]"?([\w-]+)(?:=|": ?)(?:"((?:[^"\\]|\\.)*)"|([^\s,]*))')
 _SECONDS = {"h": 3600, "m": 60, "s": 1, "ms": 1e-3, "µs": 1e-6, "us": 1e-6, "ns": 1e-9, "": 1e-9}
@@ -73,10 +78,11 @@ def split(text: str, keyword: str, year: int) -> Line | None:
     syslog's times, which have none.
     """
     try:
-        text = _COLOUR.sub("", text).rstrip()
-        brace = text.find('{"', 0, text.find(keyword))
-        if brace < 0:
+        text = COLOUR.sub("", text).rstrip()
+        found = _OBJECT.search(text, 0, text.index(keyword))
+        if not found:
             return _plain(text, keyword, year)
+        brace = found.start()
         return _structured(text[:brace], json.loads(text[brace:]), keyword, year)
     except (ValueError, TypeError, OverflowError, OSError, RecursionError):
         return None
