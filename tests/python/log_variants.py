@@ -93,6 +93,11 @@ LOSSLESS: dict[str, Callable[[Files], Files]] = {
     "kubectl": lambda files: merged(files, "[pod/db-{n}/db] {at:%FT%T.%f}000Z {line}"),
     "compose": lambda files: merged(files, "\x1b[36mdb{n}-1  |\x1b[0m {line}\r"),
     "journal": lambda files: merged(files, "{at:%b %d %T} host{n} db[71{n}]: {line}"),
+    "journal_unix": lambda files: merged(files, "{at:%s.%f} host{n} db[71{n}]: {line}"),
+    "journal_german": lambda files: merged(files, "Dez {at:%d %T} host{n} db[71{n}]: {line}"),
+    "journal_spaced": wrapped('{{ "__REALTIME_TIMESTAMP" : "{us}", "MESSAGE" : {quoted} }}'),
+    "newest_first": lambda files: {name: lines[::-1] for name, lines in files.items()},
+    "grep": lambda files: merged(files, "db{n}.log:{us}:{line}"),
     "journal_json": lambda files: merged(
         files, '{{"__REALTIME_TIMESTAMP":"{us}","_HOSTNAME":"h{n}","MESSAGE":{quoted}}}'
     ),

@@ -5,6 +5,7 @@ from __future__ import annotations
 import functools
 import gzip
 import json
+import os
 import re
 import tracemalloc
 from pathlib import Path
@@ -120,6 +121,62 @@ def test_a_gap_is_neither_a_pause_nor_a_crash(tmp_path: Path) -> None:
     at = whole("example").changes[1].at.timestamp()
     audit = audit_of(without(files_of("example"), "member2.log", at - 2, at + 2), tmp_path)
     assert [change.cause for change in audit.changes] == ["paused", "unknown", "quorum"]
+
+
+@pytest.mark.parametrize(
+    ("name", "mark"),
+    [("etcd-3.4", "newRaft"), ("etcd-3.7", "elected leader"), ("nomad", "entering candidate")],
+)
+def test_a_log_that_begins_late_causes_no_wrong_answer(
+    name: str, mark: str, tmp_path: Path
+) -> None:
+    files, causes = files_of(name), {change.term: change.cause for change in whole(name).changes}
+    for file, lines in files.items():
+        for start in [n for n, line in enumerate(lines, start=1) if mark in line][:3]:
+            for change in audit_of(files | {file: lines[start:]}, tmp_path).changes:
+                if change.cause == "paused":
+                    assert causes.get(change.term) == "paused", (file, start)
+
+
+def test_a_missing_election_does_not_pass_on_its_cause(tmp_path: Path) -> None:
+    killed = next(change for change in whole("nomad").changes if change.cause == "killed")
+    at = killed.at.timestamp()
+    files = without(files_of("nomad"), f"{killed.to}.log", at - 0.005, at + 0.5)
+    assert "killed" not in [change.cause for change in audit_of(files, tmp_path).changes]
+
+
+def test_a_missing_candidacy_is_no_sign_of_a_second_cluster(tmp_path: Path) -> None:
+    files = replaced(files_of("consul"), r".*entering candidate.* term=(?!2$)\d+$", "")
+    assert audit_of(files, tmp_path).system == "hashicorp/raft"
+
+
+def test_zookeeper_without_its_exceptions_is_not_called_killed(tmp_path: Path) -> None:
+    audit = audit_of(replaced(files_of("zookeeper-3.9"), r"^java\..*", ""), tmp_path)
+    assert "killed" not in [change.cause for change in audit.changes]
+
+
+def test_a_leader_without_a_successor_gets_a_note(tmp_path: Path) -> None:
+    audit = audit_of({"log": files_of("example")["member3.log"][:103]}, tmp_path)
+    assert "member3 stopped leading because no majority answered it" in " ".join(audit.notes)
+    assert not whole("example").notes
+
+
+def test_a_prefix_that_differs_in_every_line_names_no_host(tmp_path: Path) -> None:
+    files = {
+        name: [f"id{n} {line}" for n, line in enumerate(lines)]
+        for name, lines in files_of("etcd-3.4").items()
+    }
+    assert facts(audit_of(files, tmp_path)) == facts(whole("etcd-3.4"))
+
+
+def test_utf_16_from_a_shells_process_substitution() -> None:
+    data = gzip.compress("\r\n".join(files_of("example")["member1.log"]).encode("utf-16"))
+    source, sink = os.pipe()
+    with open(source, "rb"):
+        with open(sink, "wb") as pipe:
+            pipe.write(data)
+        audit = el.audit([f"/dev/fd/{source}", *paths_of("example")[1:]])
+    assert facts(audit) == facts(whole("example"))
 
 
 def test_the_first_election_and_a_late_heartbeat_are_no_change(tmp_path: Path) -> None:
@@ -254,6 +311,8 @@ def test_bad_input_says_what_is_wrong(tmp_path: Path) -> None:
         "different systems": etcd | {"a": zookeeper["member1.log"]},
         "different clusters.*cluster id": etcd | {"a": files_of("etcd-3.7")["member1.log"]},
         "different clusters.*won both": zookeeper | {"a": shifted(zookeeper["member3.log"], 999)},
+        "entirely different servers": files_of("nomad")
+        | {"member1.log": replaced(files_of("nomad"), "127.0.0.1", "10.0.0.1")["member1.log"]},
         "one file per member": merged(files_of("hashicorp-json")),
         "at least one log file": {},
     }

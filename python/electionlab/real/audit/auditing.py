@@ -121,7 +121,7 @@ def _incidents(
             span = (since, next(later, math.inf))
             error = clocks.get(old.leader, Clock()).error(*span)
             case = Incident(record, old, new.began, span, settings, error)
-            if not case.doubts.get(case.new) and (followed := case.unseen_leader()):
+            if followed := case.unseen_leader():
                 span = (followed.at, span[1])
                 case = Incident(record, Term(0, "", None), new.began, span, settings, error)
             yield case
@@ -182,7 +182,11 @@ def _member(record: Record, member: str, clock: Clock) -> Member:
 def _about_logs(record: Record) -> Iterator[str]:
     missing = [member for member in record.members if member not in record.logs]
     if not record.logs:
-        yield "No line is about an election. The servers must log at level INFO or finer."
+        yield (
+            "No line about an election could be read, so changes may have been missed. The servers "
+            "must log at level INFO or finer, with a date and time in every line. If you exported "
+            "the logs from a log service, export the raw lines."
+        )
     elif len(record.logs) < record.size:
         count = record.size - len(record.logs)
         who = (
@@ -210,6 +214,13 @@ def _about_terms(record: Record, terms: list[Term]) -> Iterator[str]:
     settled = {ETCD: "follows", HASHICORP: "follower leader", ZOOKEEPER: "follows won"}[record.form]
     waiting = {}
     for member, log in record.logs.items():
+        ended = log.all("no_quorum resigns", since) or log.all("lost", since, peer=member)
+        if ended and (not terms or terms[-1].leader == member):
+            why = " because no majority answered it" * (ended[0].kind == "no_quorum")
+            yield (
+                f"At {iso(_utc(ended[0].at))}, {record.called(member)} stopped leading{why} "
+                f"({shown(ended[0].file)}:{ended[0].line}), but the logs show no successor."
+            )
         last = log.last(settled, since)
         if candidate := log.first("candidate", last.at if last else since):
             waiting[member] = candidate.at

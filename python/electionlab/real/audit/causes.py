@@ -113,7 +113,7 @@ def _process_ended(case: Incident) -> Verdict | None:
     began = closed[0].at if closed and case.form is not HASHICORP else None
     evidence = [*closed[:1], case.first_doubt, restart or refusal]
     before = max(case.since, case.noticed - 3 * case.timeout)
-    if case.form is ZOOKEEPER and (closed or not case.doubts):
+    if case.form is ZOOKEEPER and (closed or not any(d.detail for d in case.doubts.values())):
         text = (
             f"The process of {case.name} ended, but it is not known whether it was killed or told "
             "to stop, because ZooKeeper logs neither; its exit status would settle it"
@@ -146,9 +146,10 @@ def _process_ended(case: Incident) -> Verdict | None:
 
 
 def _log_missing(case: Incident) -> Verdict | None:
-    if case.exited("no_quorum higher resigns follower"):
-        return None
     closed = case.closed()
+    may_have_restarted = closed and not case.witnessed and case.left > case.elected + case.slack
+    if case.exited("no_quorum resigns" + " higher follower" * (not may_have_restarted)):
+        return None
     if closed:
         what = (
             f"The connections to {case.name} closed, but it is not known whether its process ended"

@@ -105,8 +105,8 @@ def _note_errors(record: Record, clocks: dict[str, Clock], ordered: _Pairs) -> N
                 clocks[event.member].paradoxes.append((event.at, -delay))
     if (worst := max((-_delay(*pair) for pair in ordered), default=0.0)) > 0.1:
         record.notes.append(
-            f"Some lines are {seconds(worst)} out of order, so a clock was set or lines are "
-            "missing. Audit a shorter period for better results."
+            f"Some lines are {seconds(worst)} out of order, so a clock was set, lines are missing, "
+            "or the logs are from different clusters. Audit a shorter period for better results."
         )
 
 

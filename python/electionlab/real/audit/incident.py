@@ -120,6 +120,8 @@ class Incident:
         """Whether a leader of this term can write that line next. If not, lines are missing."""
         if self.own.first("won leader", self.since + 30, exit.at) and self.since > -math.inf:
             return False
+        if self.new == self.old and exit.at > self.elected + self.slack:
+            return False
         # If it rejoined under a later leader long before, the line belongs to a later term.
         margin = self.slack + (10 if self.form is HASHICORP else 2) * self.timeout
         kinds = "reached backs_up asked" if self.form is HASHICORP else "asked answer"
@@ -172,8 +174,16 @@ class Incident:
         return bool(self.exited("no_quorum resigns")) and in_time
 
     def unseen_leader(self) -> Event | None:
-        """A line after which the old leader followed somebody whose election no log shows."""
-        if self.form is HASHICORP and self.won.term > self.term + 1:
+        """A line which implies a leader in between, whose election no log shows."""
+        if self.form is not HASHICORP or self.won.term <= self.term + 1:
+            return None
+        for leads in self.record.all("silence no_quorum", self.since, self.elected):
+            log = self.record.log(leads.member)
+            after = self.since if leads.member == self.old else -math.inf
+            role = log.last("follower candidate won leader", after, leads.at)
+            if role and role.kind in ("follower", "candidate") and role.term < self.won.term:
+                return leads
+        if not self.doubts.get(self.new):
             for follower in self.own.all("follower", self.since, self.elected)[::-1]:
                 calm = follower.at + 4 * self.timeout
                 if calm < self.elected and not self.own.first(

@@ -79,7 +79,7 @@ def _format_of(logs: Sequence[Log]) -> tuple[Format, list[str]]:
         elif not log.events:
             raise ValueError(
                 f"{name}: not recognised; must be the log of an etcd, Consul, Nomad, Vault "
-                "(hashicorp/raft) or ZooKeeper server"
+                "(hashicorp/raft) or ZooKeeper server, as plain or gzipped text"
             )
         elif log.damage:
             notes.append(f"{name} was read only in part, because {log.damage}.")
@@ -130,6 +130,10 @@ def _pieces(events: Piece) -> Iterator[Piece]:
     hosts: dict[str, Piece] = collections.defaultdict(list)
     for event in events:
         hosts[re.sub(r" \S+\[\d+\]?$", "", event.source)].append(event)
+    if len(hosts) > MOST_MEMBERS:  # the prefix changes from line to line, so it names no host
+        hosts = {"": events}
+        for event in events:
+            event.source = ""
     for host in hosts.values():
         processes: dict[str, Piece] = collections.defaultdict(list)
         shared = len(_authors(host)) > 1
@@ -298,6 +302,13 @@ def _check_one_cluster(record: Record) -> None:
     clusters = {event.detail: event.file for event in record.all("cluster") if event.detail}
     if len(clusters) > 1:
         raise mixed(" and ".join(f"{file} has cluster id {id}" for id, file in clusters.items()))
+    firsts: dict[str, tuple[Event, set[str]]] = {}
+    for start in record.all("start") if record.form is HASHICORP else ():
+        addresses = {address for _, address in _SERVER.findall(start.text)}
+        if len(addresses) > 1 and (index := re.search(r"\bindex\W+(\d+)", start.text)):
+            first, known = firsts.setdefault(index[1], (start, addresses))
+            if first.member != start.member and not known & addresses:
+                raise mixed(f"{first.file} and {start.file} list entirely different servers")
     if record.form is not ZOOKEEPER:  # whose members are numbered alike in every cluster
         circles = {m: {m, *(e.peer for e in log.events)} - {""} for m, log in record.logs.items()}
         for a, b in itertools.combinations(circles, 2):

@@ -38,7 +38,8 @@ def complete(record: Record) -> None:
                 lost = log.first("lost follower timeout", timeout.at, timeout.at + 1)
                 timeout.peer = lost.peer if lost else ""
         for won in log.all("won"):
-            if candidate := log.last("candidate", won.at - 60, won.at):
+            candidate = log.last("candidate won", won.at - 60, won.at)
+            if candidate and candidate.kind == "candidate":
                 won.term = max(won.term, candidate.term)  # old versions omit it
     winners: dict[int, Event] = {}
     for won in record.all("won"):
@@ -131,8 +132,10 @@ def _leader_before(record: Record, first: Event) -> str | None:
     """Who led when the logs begin: an id, "" for somebody unknown, or None for nobody."""
     if lost := record.all("lost", before=first.at):
         return lost[-1].peer
+    winner = first.member if first.kind == "won" else first.peer
     for member, log in record.logs.items():
-        ended = log.first("no_quorum resigns aborts won chosen start timeout", before=first.at + 60)
+        limit = first.at + 60 * (member != winner)  # a paused leader notices its successor late
+        ended = log.first("no_quorum resigns aborts won chosen start timeout", before=limit)
         if ended and ended.kind in ("no_quorum", "resigns", "aborts"):
             return member
     for log in record.logs.values():

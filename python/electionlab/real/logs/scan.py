@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import collections
 import dataclasses
+import itertools
 import re
 import time
 from collections.abc import Iterable, Iterator
@@ -92,7 +93,12 @@ class _Scanner:
 
     def finish(self) -> list[Event]:
         self._release()
-        return sorted(self._events, key=lambda event: event.line)
+        events = sorted(self._events, key=lambda event: event.line)
+        steps = [b.at < a.at for a, b in itertools.pairwise(events) if a.at != b.at]
+        newest_first = sum(steps) > 2 + 0.75 * len(steps)  # as from journalctl -r
+        if newest_first:
+            events.sort(key=lambda event: -event.line)
+        return events
 
     def _hits(self, block: bytes, number: int) -> Iterator[_Hit]:
         found = []
