@@ -367,7 +367,7 @@ class Recorder:
                 if "node" in row:
                     entry |= {"role": role, "leader": leader, "epoch": epoch}
                 rows.append(entry)
-        recipe = {
+        recipe: dict[str, Any] = {
             "format": "electionlab-trace", "version": 1, "engine": _core.__version__,
             "rows": len(rows), "hash": "", "protocol": self._protocol, "observed": self._about,
             "config": {}, "journal": [], "events": rows[-1]["step"] if rows else 0,
