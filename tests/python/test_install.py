@@ -132,7 +132,7 @@ result = el.sweep(el.Raft(nodes=3), trials=5)
 for what, call in {
     "matplotlib": cluster.plot,
     "pandas": cluster.trace.to_frame,
-    "scipy": lambda: result.estimate("agreed_ms"),
+    "scipy": lambda: result.estimate("agreed_ms", "mean"),
     "pyarrow": lambda: el.Sweep.read_parquet("x.parquet"),
 }.items():
     try:

@@ -185,12 +185,11 @@ def cut(case: Incident) -> Verdict | None:
     got_through = case.form is ZOOKEEPER and any(
         case.deliveries(case.old, member, case.elected) for member in side
     )
-    if (
-        heard
-        and not spoke
-        and not got_through
-        and (broken := _could_not_send(case, heard, left_out))
-    ):
+    broken = None
+    if heard:
+        broken = None if spoke or got_through else _could_not_send(case, heard, left_out)
+        broken = broken or _heard_in_vain(case)
+    if broken:
         text = f"{case.name} still heard the others, but its own messages did not reach them"
         return Verdict("oneway", text, [*evidence, heard, broken])
     if not case.stepped_down():
@@ -216,6 +215,17 @@ def cut(case: Incident) -> Verdict | None:
         )
         return Verdict("isolated", text, evidence)
     return None
+
+
+def _heard_in_vain(case: Incident) -> Event | None:
+    """A vote that reached a former ZooKeeper leader while its own votes were long overdue."""
+    if case.form is not ZOOKEEPER or not case.stepped_down():
+        return None
+    logged = [member for member in case.others if member in case.record.logs]
+    arrived = [e.at for m in logged for e, _ in case.deliveries(case.old, m, case.elected)]
+    end = min(arrived, default=case.elected) - case.timeout
+    votes = case.own.all("asked", case.left + case.timeout, end)
+    return next((vote for vote in votes if vote.peer in logged), None)
 
 
 def _unanswered(case: Incident, request: Event | None) -> bool:
