@@ -27,7 +27,10 @@ TEST_CASE("options: written with names and units, read back to the same", "[node
           R"("check_quorum": false, "quorum_timeout_ms": 0.0, "leader_stickiness": false, )"
           R"("stickiness_by_ticks": false, )"
           R"("reads": "confirmed", "clock_drift_bound_ppm": 0, "priorities": [], )"
-          R"("non_voters": [], "witnesses": [], "quorum": "majority", "mutations": []})");
+          R"("non_voters": [], "witnesses": [], "quorum": "majority", "backoff_limit_ms": 0.0, )"
+          R"("priority_takeover": false, "failure_detector": false, )"
+          R"("heartbeats_wait_for_disk": true, "vote_requests_wait_for_disk": true, )"
+          R"("election_timer_waits_for_disk": false, "mutations": []})");
     CHECK(options_to_value(options_from_value<RaftOptions>(written)) == written);
     CHECK(options_to_value(options_from_value<BullyOptions>(Dict{})) ==
           options_to_value(BullyOptions{}));
