@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -75,6 +76,17 @@ def test_the_simple_view_does_so_too_and_fits_phones_and_projectors(browser: Any
             boxes: list[Any] = [page.locator(s).bounding_box() for s in (".el-cells", ".el-words")]
             upper, lower = sorted(boxes, key=lambda box: box["y"])
             assert upper["y"] + upper["height"] <= lower["y"] + 1
+        assert watched.complaints == []
+
+
+def test_a_saved_page_shows_logs_and_adds_to_them(browser: Any, tmp_path: Path) -> None:
+    cluster = el.Cluster(el.RaftLog(3), seed=1, initial_leader=1)
+    cluster.settle()
+    cluster.trace.to_html(tmp_path / "logs.html")
+    with Watched(browser) as watched:
+        watched.page.goto(f"{(tmp_path / 'logs.html').as_uri()}#1@5")
+        watched.page.click("text=Propose a value")
+        watched.page.wait_for_selector("[data-log='1'] >> text=101")
         assert watched.complaints == []
 
 

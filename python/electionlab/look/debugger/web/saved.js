@@ -77,11 +77,11 @@ class SavedSource {
 
     // Returns the reason if that fails.
     async goLive({ head, header, bookmarks }) {
-        const { by_hand, messages, roles, positions } = head.about;
+        const { by_hand, messages, roles, terms, positions } = head.about;
         try {
             const engine = await this.page.startEngine();
             const { error } = engine.open(header,
-                { by_hand, bookmarks, look: { messages, roles, positions } });
+                { by_hand, bookmarks, look: { messages, roles, terms, positions } });
             if (error) {
                 console.warn(error);
                 return "its engine does not match the one that recorded it";

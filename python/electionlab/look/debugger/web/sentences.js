@@ -37,7 +37,6 @@ const RULES = {
     etcd: "Each node writes a key with a lease. The oldest key leads.",
     paxos: "A node that wants to decide needs a majority twice: for a promise, and for a value.",
     multi_paxos: "Each node waits to hear from a leader. The first to time out asks for promises.",
-    raft_log: "Each node waits for a random time. Only a node with an up-to-date log can win.",
     viewstamped: "The nodes take turns: node 1 leads view 1, node 2 leads view 2.",
     heartbeat: "Each node sends heartbeats. The lowest node that is not suspected leads.",
     swim: "Each node asks another whether it is alive. The lowest live node leads.",
