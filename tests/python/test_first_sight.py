@@ -111,11 +111,17 @@ def test_a_click_crashes_the_leader_and_another_is_elected(browser: Any) -> None
         says(page, "Node 2 crashes.")
         page.keyboard.press("Enter")
         says(page, "Node 2 restarts.")
+        page.wait_for_function(  # so that it pauses between two events, however fast the machine is
+            "now => parseFloat(document.querySelector('.el-clock').textContent) > now + 1",
+            arg=cluster.now,
+        )
         page.click(".el-play")
         shown = page.inner_text(".el-clock")
         page.click("text=More")
         page.wait_for_selector(".el-log")
-        assert f"{cluster.now:.0f} ms" == shown
+        moment = float(page.inner_text(".el-time").split()[-2])
+        assert moment == pytest.approx(float(shown.split()[0]), abs=0.5)
+        assert round(cluster.now, 3) <= moment <= round(cluster.pending[0].at_ms, 3)
         page.click("text=Simple view")
         page.wait_for_selector(".el-caption:not(:empty)")
         assert page.inner_text(".el-clock") == shown

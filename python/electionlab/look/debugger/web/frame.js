@@ -30,7 +30,7 @@ class Frame {
         this.view = view === "full" ? new Page(inner, this.chapters[chapter].source, this)
             : new SimpleView(inner, this.chapters, this);
         this.chapter = chapter;
-        await (view === "full" ? this.view.start() : this.view.open(chapter, moment));
+        await (view === "full" ? this.view.start(moment) : this.view.open(chapter, moment));
     }
 
     close() {

@@ -9,14 +9,15 @@ class Page {
         this.frame = frame;
         this.playing = false;
         this.speed = 50;
-        this.shown = 0; // the moment, ms; while it plays, later than the last event
+        this.shown = 0; // the moment on screen in ms, which may be later than the last event
         this.unseen = false; // the run has gone further than the page shows
         this.wanted = null;
         this.closed = false;
         source.onNews = (reply) => this.hear(reply);
     }
 
-    async start() {
+    // The simple view passes its `moment`, which usually lies between two events.
+    async start(moment = 0) {
         const reply = await this.source.ask({ do: "hello" });
         this.about = reply.about;
         this.signs = new Signs(this);
@@ -30,6 +31,8 @@ class Page {
         this.cells = new LogCells(this.about, this.source.readOnly ? null : (a) => this.act(a));
         this.build(Boolean(reply.snapshot.nodes[1].log));
         this.take(reply);
+        this.shown = Math.max(this.shown, Math.min(moment, this.nextAt()));
+        this.render();
         this.watchSize = new ResizeObserver(() => {
             this.diagram.render();
             this.log.render();
@@ -438,7 +441,7 @@ class Page {
 
     renderTime() {
         const { snapshot, last } = this.state;
-        const at = this.playing ? this.shown : snapshot.now;
+        const at = Math.max(this.shown, snapshot.now);
         this.time.textContent = `event ${snapshot.event} of ${last} · ${ms(at)}`;
     }
 

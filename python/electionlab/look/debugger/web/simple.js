@@ -279,7 +279,7 @@ class SimpleView {
         this.play(false);
         const t = this.t;
         await this.source.ask({ do: "seek", event: this.film.stateAt(t).event, at_ms: t });
-        this.frame.open("full", this.chapter);
+        this.frame.open("full", this.chapter, t);
     }
 
     say(text) {
