@@ -115,6 +115,25 @@ def write_docs(browser: Any) -> None:
         print(cluster)
 
 
+def write_logs(browser: Any) -> None:
+    """The picture of replicated logs in docs/debugger.md."""
+    cluster = el.Cluster(el.RaftLog(nodes=5, voters=[1, 2, 3]), seed=1, initial_leader=1)
+    cluster.settle()
+    cluster.command(1, "Propose", value=101)
+    cluster.run_for(100)
+    cluster.fire(2, "election")
+    cluster.run_for(40)
+    cluster.command(2, "AddLearner", member=4)
+    cluster.run_for(100)
+    cluster.command(2, "Propose", value=102)
+    cluster.run_for(3)
+    view = {"width": 1280, "height": 720}
+    with Watched(browser, viewport=view, color_scheme="light", reduced_motion="reduce") as watched:
+        watched.show(Session(cluster), view="simple")
+        watched.page.wait_for_selector(".el-cell >> text=102")
+        watched.page.screenshot(path=DOCS / "debugger_logs.png")
+
+
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("names", nargs="*", metavar="NAME", help="protocols; all if none is named")
@@ -128,6 +147,7 @@ def main() -> int:
     with chromium() as browser:
         if chosen.docs:
             write_docs(browser)
+            write_logs(browser)
             return 0
         for name in names:
             session = amid_a_change(name, chosen.nodes)
