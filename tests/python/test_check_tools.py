@@ -11,6 +11,7 @@ import signal
 import subprocess
 import sys
 from collections.abc import Iterator
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -506,6 +507,16 @@ def test_a_cell_that_was_not_explored_says_so() -> None:
     assert cell.verdict == "open"
     assert re.fullmatch(r"no violation to depth \d+", cell.note)
     assert not cell.result.exhausted
+
+
+def test_the_row_of_raft_log_would_catch_a_stale_leader(monkeypatch: pytest.MonkeyPatch) -> None:
+    def verdict() -> str:
+        return el.matrix(["raft_log"], ["delay"], threads=1).cell("raft_log", "delay").verdict
+
+    assert verdict() == "holds"
+    broken = el.RaftLog(3, mutations={"no_log_check"})
+    monkeypatch.setitem(ROWS, "raft_log", replace(ROWS["raft_log"], protocol=lambda: broken))
+    assert verdict() == "violated"
 
 
 def test_the_matrix_as_a_table() -> None:

@@ -9,11 +9,12 @@ from __future__ import annotations
 
 import dataclasses
 from collections.abc import Callable, Iterator, Sequence
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from electionlab.checker.check import Bounds, Budget, CheckResult, Timing, check
 from electionlab.checker.runs import Run, in_steps
 from electionlab.cluster import protocols as p
+from electionlab.cluster.actions import command
 from electionlab.cluster.checks import no_such
 from electionlab.cluster.progress import Told, told
 from electionlab.cluster.protocols import Protocol
@@ -85,6 +86,8 @@ class _Row:
     epoch: int | None = None
     depth: int | None = None
     copies: int | None = None
+    #: Further arguments of `check`.
+    search: dict[str, Any] = dataclasses.field(default_factory=dict)
 
 
 AT_A_TIME, PER_EPOCH = "one_leader_at_a_time", "one_leader_per_epoch"
@@ -131,6 +134,13 @@ ROWS: dict[str, _Row] = {
     ),
     "viewstamped": _Row(
         protocol=lambda: p.Viewstamped(3), invariant=PER_EPOCH, copies=1, epoch=2
+    ),
+    "raft_log": _Row(
+        protocol=lambda: p.RaftLog(3), invariant="leader_completeness", epoch=2,
+        search={
+            "initial_leader": 1, "commands": [command(1, "Propose", value=7)],
+            "network": "duplicating", "drop_stale": True, "reduction": "full",
+        },
     ),
 }  # fmt: skip
 
@@ -339,12 +349,12 @@ def matrix(
 
     Protocols whose safety depends on time are checked for "one leader at a time" with a model of
     time. These checks use three nodes (for the lease, two and a manager) and short timeouts in
-    whole ticks. "One leader per epoch" is checked without time, so its results hold for all delays,
+    whole ticks. The other claims are checked without time, so their results hold for all delays,
     pauses and clocks.
 
     Args:
         rows: Any of bully, ring, garcia_molina, lease, raft_at_a_time, raft, multi_paxos,
-            viewstamped. The default is all of them.
+            viewstamped, raft_log. The default is all of them.
         conditions: Any of crashes, restart, delay, partition, pause, clock. The default is all of
             them.
         states: Give up on a cell after this many states, and mark it as open.
@@ -377,7 +387,7 @@ def _cell(
     protocol = row.protocol()
     result = check(
         protocol, row.invariant, faults=condition.faults, bounds=bounds, timing=timing,
-        threads=threads, progress=tell,
+        threads=threads, progress=tell, **row.search,
     )  # fmt: skip
     verdict, note = _judged(result)
     return Cell(name, condition.name, protocol, row.invariant, verdict, note, timing, result)
