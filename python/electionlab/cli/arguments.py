@@ -19,6 +19,8 @@ from electionlab.cluster.network import DelayLike, Link, Network, percentiles
 from electionlab.cluster.protocols import PROTOCOLS, Protocol, make_protocol
 
 _UNITS = {"": 1.0, "ms": 1.0, "s": 1e3, "us": 1e-3, "min": 60e3}
+#: How long a run without --until continues after a command, so that its effect can be seen.
+_COMMAND_MS = 500.0
 _BYTES = {"": 1, "B": 1, "KB": 10**3, "MB": 10**6, "GB": 10**9}
 _DURATION = re.compile(r"(\d+(?:\.\d*)?|\.\d+)(us|ms|s|min|)")
 
@@ -158,6 +160,33 @@ def protocol_of(name: str, nodes: int, options: Sequence[str]) -> Protocol:
     return make_protocol(name, nodes, dict(_option(name, text) for text in options))
 
 
+def with_node_options(
+    name: str, nodes: int, options: Sequence[str] | None
+) -> tuple[Protocol, dict[Any, dict[str, Any]]]:
+    """Like `protocol_of`, but also returns the options that are written as NODE.NAME=VALUE."""
+    matches = [(text, re.fullmatch(r"(\d+)\.(.*)", text)) for text in options or ()]
+    protocol = protocol_of(name, nodes, [text for text, match in matches if not match])
+    by_node: dict[Any, dict[str, Any]] = {}
+    for _, match in matches:
+        if match:
+            by_node.setdefault(int(match[1]), {}).update([_option(name, match[2])])
+    return protocol, by_node
+
+
+def command_of(text: str, *, timed: bool) -> tuple[float, Action]:
+    """The time and the command in "leader@1s Propose value=7". Unless `timed`, it has no time."""
+    try:
+        target, name, *words = re.split(r"\s+(?![^\[]*\])", text.strip())  # not inside a list
+        fields = {key: json.loads(value) for key, value in (word.split("=") for word in words)}
+    except ValueError:
+        raise ValueError(
+            f"--command {text!r}: must be a node, a command and its fields as in JSON, such as "
+            f"'leader{'@1s' if timed else ''} Propose value=7'"
+        ) from None
+    node, at_ms, _ = _node_at("--command", target, "") if timed else (_node(target), 0.0, None)
+    return at_ms, actions.command(node, name, **fields)
+
+
 def count(name: str, text: str) -> int | str:
     """A whole number, or "unlimited"."""
     if text == "unlimited" or text.isdecimal():
@@ -180,7 +209,7 @@ def _texts(metavar: str, text: str) -> Any:
 
 @dataclasses.dataclass(frozen=True)
 class Faults:
-    """The scheduled faults that `run` and `report` accept as options."""
+    """The scheduled faults and commands that `run` and `report` accept as options."""
 
     crash: Annotated[
         list[str] | None,
@@ -205,6 +234,14 @@ class Faults:
         _texts("FROM/TO@TIME", "Cut links in one direction, such as 1/2,3@400ms."),
     ] = None
     heal: Annotated[list[str] | None, _texts("TIME", "Restore all cut links.")] = None
+    command: Annotated[
+        list[str] | None,
+        _texts(
+            "'NODE@TIME NAME FIELD=VALUE...'",
+            "Send a client's command, such as 'leader@1s Propose value=7'. By default the run "
+            f"then continues for at least {_COMMAND_MS:g}ms.",
+        ),
+    ] = None
 
     def actions(self) -> list[tuple[float, float, Action]]:
         """All of them as (time, end of what it starts, action), by time."""
@@ -234,6 +271,8 @@ class Faults:
             add(at_ms, actions.cut(*groups))
         for text in self.heal or ():
             add(duration_ms("--heal", text), actions.heal())
+        for text in self.command or ():
+            add(*command_of(text, timed=True), _COMMAND_MS)
         return sorted(found, key=lambda entry: entry[0])
 
 

@@ -10,14 +10,14 @@ from electionlab.checker.check import Bounds, Budget, CheckResult, Run, Timing
 from electionlab.checker.check import check as explore
 from electionlab.checker.matrix import CONDITIONS, ROWS
 from electionlab.checker.matrix import matrix as fill
-from electionlab.cli.arguments import protocol_of
+from electionlab.cli.arguments import command_of, with_node_options
 from electionlab.cli.options import (
     AsJson,
     CsvFile,
+    NodeOptions,
     Nodes,
     PlotFile,
     ProtocolName,
-    ProtocolOptions,
     Quiet,
     SaveFile,
     Threads,
@@ -39,6 +39,13 @@ EXITS = (
 _FAULTS = "crashes restarts reboots lost_disks losses duplicates pauses partitions one_way"
 _BOUNDS = "epoch elections depth messages copies states seconds"
 _HOW = "network initial_leader symmetry drop_stale reduction search exact runs seed"
+Commands = Annotated[
+    list[str] | None,
+    typer.Option(
+        metavar="'NODE NAME FIELD=VALUE...'",
+        help="A command that a client may send once, such as 'leader Propose value=7'.",
+    ),
+]
 
 
 def _timing(
@@ -84,7 +91,8 @@ def check(
             "or property of the protocol. By default, all of its promises are checked.",
         ),
     ] = None,
-    option: ProtocolOptions = None,
+    option: NodeOptions = None,
+    command: Commands = None,
     every: Annotated[
         bool, typer.Option("--all", help="Continue after a violation, to check every invariant.")
     ] = False,
@@ -108,8 +116,10 @@ def check(
       electionlab check raft -o 'mutations=["double_vote"]' --epoch 1 --copies 1 --save run.jsonl
     """  # noqa: D301
     check_targets(plot=plot, save=save)
+    chosen, options = with_node_options(protocol, nodes, option)
     result = explore(
-        protocol_of(protocol, nodes, option or []), invariant or None, faults=faults,
+        chosen, invariant or None, options=options, faults=faults,
+        commands=[command_of(text, timed=False)[1] for text in command or ()],
         bounds=bounds, timing=_timing(**time), stop_at_first=not every,
         threads=threads or None, progress=False if quiet else None, **how,
     )  # fmt: skip

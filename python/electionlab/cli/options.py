@@ -29,6 +29,15 @@ ProtocolName = Annotated[
     str, typer.Argument(metavar="PROTOCOL", help=f"One of {', '.join(PROTOCOLS)}.")
 ]
 Nodes = Annotated[int, typer.Option("--nodes", "-n", help="Number of nodes.")]
+NodeOptions = Annotated[
+    list[str] | None,
+    typer.Option(
+        "--option",
+        "-o",
+        metavar="[NODE.]NAME=VALUE",
+        help="Set a protocol option for all nodes or for one; see `electionlab list`.",
+    ),
+]
 ProtocolOptions = Annotated[
     list[str] | None,
     typer.Option(

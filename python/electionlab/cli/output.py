@@ -8,6 +8,7 @@ import math
 import os
 import sys
 from collections.abc import Callable, Mapping
+from dataclasses import asdict
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, ParamSpec
 
@@ -141,7 +142,7 @@ def report_run(
 def _print_run(
     cluster: Cluster, outcome: Mapping[str, Any], *, as_json: bool, quiet: bool, everything: bool
 ) -> None:
-    trace = cluster.trace
+    trace, logs = cluster.trace, cluster.logs
     if as_json:
         document = {
             "protocol": cluster.protocol.name,
@@ -154,6 +155,8 @@ def _print_run(
             "metrics": dict(cluster.metrics),
             "fault_report": dict(cluster.fault_report),
         }
+        if any(logs.values()):
+            document["logs"] = {n: [asdict(entry) for entry in log] for n, log in logs.items()}
         if everything:
             document["rows"] = [trace.row(i) for i in range(len(trace))]
         print_json(document)
@@ -165,3 +168,9 @@ def _print_run(
             typer.echo()
         for line in outcome_lines(cluster) + measure_lines(cluster):
             typer.echo(line)
+        if any(logs.values()):
+            typer.echo("\nLogs (entries in parentheses are not known to be committed):")
+            for node, log in logs.items():
+                labels = [e.label if e.committed else f"({e.label})" for e in log]
+                shown = labels if len(labels) <= 12 else ["...", *labels[-12:]]
+                typer.echo(f"  node {node}: {' '.join(shown) or 'empty'}")

@@ -11,13 +11,13 @@ from typing import Annotated, Any
 import typer
 
 from electionlab._core import run_scenario
-from electionlab.cli.arguments import Faults, duration_ms, protocol_of, with_links
+from electionlab.cli.arguments import Faults, duration_ms, with_links, with_node_options
 from electionlab.cli.options import (
     AsJson,
+    NodeOptions,
     Nodes,
     PlotFile,
     ProtocolName,
-    ProtocolOptions,
     Seed,
     taken,
 )
@@ -62,7 +62,9 @@ Links = Annotated[
 MachineOptions = Annotated[
     Machine, taken(Machine, write_delay="write_delay_ms", processing="processing_ms")
 ]
-FaultOptions = Annotated[Faults, taken(Faults, "crash restart pause resume partition cut heal")]
+FaultOptions = Annotated[
+    Faults, taken(Faults, "crash restart pause resume partition cut heal command")
+]
 
 
 def run(
@@ -81,7 +83,7 @@ def run(
             "live nodes follow one leader, for at most 5s.",
         ),
     ] = "",
-    option: ProtocolOptions = None,
+    option: NodeOptions = None,
     initial_leader: Annotated[
         int | None, typer.Option(metavar="NODE", help="Start with this node as the leader.")
     ] = None,
@@ -111,13 +113,15 @@ def run(
       electionlab run bully -n 4 --partition 1,2/3,4@300ms --heal 900ms --until 2s --quiet
       electionlab run ring --crash 3@200ms:500ms --plot ring.png --trace ring.jsonl
       electionlab run raft --pause leader@300ms:400ms --json
+      electionlab run raft_log -n 3 --command 'leader@1s Propose value=7' -o 2.pre_vote=true
     """  # noqa: D301
     check_targets(plot=plot, trace=trace)
     actions = faults.actions()
     end_ms = duration_ms("--until", until) if until else None
     network = with_links(network, link)
+    chosen, options = with_node_options(protocol, nodes, option)
     cluster = Cluster(
-        protocol_of(protocol, nodes, option or []), network=network, machine=machine,
+        chosen, options=options, network=network, machine=machine,
         initial_leader=initial_leader, actions=[action for _, _, action in actions],
         one_leader_at_a_time=one_leader, seed=seed,
     )  # fmt: skip

@@ -12,10 +12,10 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
+from electionlab.cluster.trace import Trace
+
 if TYPE_CHECKING:
     import pandas as pd
-
-    from electionlab.cluster.trace import Trace
 
 _COLUMNS = {
     "asked_ms": "float64", "answered_ms": "float64", "node": "int64", "request": "str",

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from electionlab.cluster.trace import Trace
 
 # Routine messages and timers are shown only when they change something.
-_ROUTINE_NAMES = ("heartbeat", "ack")
+_ROUTINE_NAMES = ("heartbeat", "ack", "appendentries", "appendreply")
 # Rows that a routine step may have; any other says that something changed.
 _ROUTINE_ROWS = ("deliver", "drop", "timer", "send", "write", "wait")
 _NODE = re.compile(r"\b(node|leader|follows) (\d+)\b")
@@ -210,7 +210,9 @@ def measure_lines(cluster: Cluster) -> list[str]:
         )
         lines.append(f"Node {failover['leader']} lost at {failover['lost_ms']:.3f} ms: {values}")
     for kind, count in report["actions"].items():
-        if kind not in ("at", "when", "at_random"):
+        if kind == "command":
+            lines.append(f"Commands: {count['asked']} given, {count['effective']} reached a node")
+        elif kind not in ("at", "when", "at_random"):
             lines.append(
                 f"Fault {kind}: {count['asked']} requested, {count['effective']} took effect"
             )
