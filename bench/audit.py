@@ -1,50 +1,60 @@
-"""Times `electionlab audit` on a large log: python bench/audit.py [MEGABYTES].
+"""Times `electionlab audit` on large logs: python bench/audit.py [MEGABYTES].
 
-The log is the bundled example, followed by the lines of a troubled etcd server. A tenth of them are
-warnings that the audit has rules for.
+Each log is a real one, followed by endless repetitions of some of its lines at later times.
 """
 
 from __future__ import annotations
 
 import datetime
 import gzip
+import os
 import re
-import resource
 import subprocess
 import sys
 import tempfile
 import time
 from pathlib import Path
 
-from electionlab.real.audit.auditing import EXAMPLE
-from electionlab.real.logs.formats import ETCD
 from electionlab.real.logs.lines import first_time
+
+LOGS = Path(__file__).parents[1] / "tests/python/logs"
+#: For each kind of trouble, the capture and the lines that are repeated.
+TROUBLES = {
+    "etcd warns of a lost peer": ("etcd-3.7", "prober detected|lost TCP|inactive"),
+    "etcd campaigns": ("etcd-3.4", "new election|candidate at|became follower|Vote"),
+    "hashicorp/raft campaigns": ("hashicorp-text", "restarting|[^r] state|ower state|ailed to m"),
+    "ZooKeeper campaigns": ("zookeeper-3.9", "LOOKING|New election|FOLLOWING|Cannot open"),
+}
+
+
+def write(log: Path, real: Path, repeated: str, size: int) -> None:
+    """Extends a real log to about ``size`` bytes."""
+    lines = gzip.decompress(real.read_bytes()).decode().splitlines(keepends=True)
+    block = "".join([line for line in lines if re.search(repeated, line)][-30:])
+    parts = re.split(r"\d{4}.\d\d.\d\d.[\d:]{8}", block)
+    end = max(0, *map(first_time, lines))
+    at = datetime.datetime.fromtimestamp(end, datetime.timezone.utc)
+    with log.open("w", encoding="utf-8") as file:
+        file.writelines(lines)
+        for _ in range(size // len(block) + 1):
+            at += datetime.timedelta(seconds=10)
+            file.write(f"{at:%FT%T}".join(parts))
 
 
 def main(megabytes: int = 1000) -> None:
-    """Writes the log to a temporary folder, audits it, and prints the time and the memory."""
-    first, *others = sorted(EXAMPLE.iterdir(), reverse=True)
-    lines = gzip.decompress(first.read_bytes()).decode().splitlines(keepends=True)
-    routine = [line for line in lines if not any(word in line for word in ETCD.rules)]
-    warnings = [line for line in lines if re.search("prober detected|lost TCP|inactive", line)]
-    block = "".join((routine * 90)[:90] + (warnings * 10)[:10])
-    parts = re.split(r"\d{4}-\d\d-\d\dT[\d:]{8}", block)
-    at = datetime.datetime.fromtimestamp(first_time(lines[-1]), datetime.timezone.utc)
-    with tempfile.TemporaryDirectory() as folder:
-        log = Path(folder, "large.log")
-        with log.open("w", encoding="utf-8") as file:
-            file.writelines(lines)
-            for _ in range(megabytes * 10**6 // len(block) + 1):
-                at += datetime.timedelta(seconds=10)
-                file.write(f"{at:%FT%T}".join(parts))
-        began = time.monotonic()
-        output = subprocess.check_output(
-            [sys.executable, "-m", "electionlab", "audit", log, *others]
-        )
-        took = time.monotonic() - began
-    used = resource.getrusage(resource.RUSAGE_CHILDREN)
-    print(output.decode().splitlines()[0])
-    print(f"{took:.1f} s, {used.ru_utime + used.ru_stime:.1f} s of CPU, {used.ru_maxrss >> 10} MiB")
+    """Writes each log to a temporary folder, audits it, and prints the time and the memory."""
+    for trouble, (capture, repeated) in TROUBLES.items():
+        first, *others = sorted((LOGS / capture).glob("*.gz"))
+        with tempfile.TemporaryDirectory() as folder:
+            write(log := Path(folder, "large.log"), first, repeated, megabytes * 10**6)
+            began = time.monotonic()
+            command = [sys.executable, "-m", "electionlab", "audit", log, *others]
+            with subprocess.Popen(command, stdout=subprocess.DEVNULL) as child:
+                _, status, used = os.wait4(child.pid, 0)
+            took, cpu = time.monotonic() - began, used.ru_utime + used.ru_stime
+        if status:
+            sys.exit(f"{trouble}: the audit failed")
+        print(f"{trouble}: {took:.1f} s, {cpu:.1f} s of CPU, {used.ru_maxrss >> 10} MiB")
 
 
 if __name__ == "__main__":

@@ -107,12 +107,16 @@ class Format:
         name: The system's name.
         markers: Texts by which its logs are recognised.
         author: A pattern that finds the member who wrote a line, if the line says.
+        news: A pattern whose match changes when a member that does not lead gets a new leader.
         rules: The lines that matter.
     """
 
-    def __init__(self, name: str, markers: Sequence[str], author: str, *rules: Rule) -> None:
+    def __init__(
+        self, name: str, markers: Sequence[str], author: str, news: str, *rules: Rule
+    ) -> None:
         self.name = name
         self.markers = [marker.encode() for marker in markers]
+        self.news = re.compile(news.encode())
         self._author = re.compile(author)
         self.rules: dict[str, list[Rule]] = {}
         for rule in rules:

@@ -21,7 +21,9 @@ from electionlab.real.logs.lines import first_time
 
 #: How many lines with the same keyword are kept after a turning point, and before the next.
 KEPT = 200
-_TURNING_POINTS = {"won", "follows", "follower", "start"}
+_TURNING_POINTS = {"follows", "follower", "start"}
+#: How many turning points count under one leader. A member may rejoin or restart without end.
+_MOST_TURNS = 20
 _LONGEST_LINE = 8000
 _YEAR = re.compile(rb"(2\d\d\d)[-/]\d\d[-/]\d\d[T ]\d\d:")
 _EXCEPTION = re.compile(r"\bjavax?\.[\w.]{1,80}(?:Exception|Error)[^\"\\]{0,200}")
@@ -39,6 +41,7 @@ class Log:
     began: float = 0.0
     empty: bool = True
     damage: str = ""
+    thinned: bool = False
 
 
 def scan(name: str, blocks: Iterable[bytes]) -> Log:
@@ -59,6 +62,7 @@ def scan(name: str, blocks: Iterable[bytes]) -> Log:
     except OutsideError as error:
         log.damage = str(error)
     log.events = {form: scanner.finish() for form, scanner in scanners.items()}
+    log.thinned = any(scanner.thinned for scanner in scanners.values())
     return log
 
 
@@ -73,16 +77,21 @@ class _Scanner:
         self._held: dict[str, collections.deque[_Hit]] = collections.defaultdict(
             lambda: collections.deque(maxlen=KEPT)
         )
-        self._turning = {
-            word for word, rules in form.rules.items() if _TURNING_POINTS & {r.kind for r in rules}
-        }
+        self._turning, self._winning, self._telling = (
+            {word for word, rules in form.rules.items() if kinds & {rule.kind for rule in rules}}
+            for kinds in (_TURNING_POINTS, {"won"}, {"follows", "timeout"})
+        )
+        self._turns, self.thinned = 0, False
+        self._news: dict[str, bytes] = {}
 
     def read(self, block: bytes, first_line: int) -> None:
         if year := _YEAR.search(block, 0, 100_000):
             self._year = int(year[1])
         for hit in self._hits(block, first_line):
             word = hit[1]
-            if word in self._turning:
+            new_leader = word in self._winning or (word in self._telling and self._is_news(hit))
+            if new_leader or (word in self._turning and self._turns < _MOST_TURNS):
+                self._turns = 0 if new_leader else self._turns + 1
                 if self._parse(*hit):
                     self._release()
             elif self._counts[word] < KEPT:
@@ -114,8 +123,18 @@ class _Scanner:
             if end - start <= _LONGEST_LINE:
                 yield number, word, block[start:end], block[end + 1 : end + 400] if java else b""
 
+    def _is_news(self, hit: _Hit) -> bool:
+        """Whether a line tells of another leader than the last such line, without parsing it."""
+        _, word, line, _ = hit
+        found = self._form.news.search(line)
+        if not found or self._news.get(word) == found[1]:
+            return False
+        self._news[word] = found[1]
+        return True
+
     def _release(self) -> None:
         for hits in self._held.values():
+            self.thinned |= len(hits) == KEPT
             for hit in hits:
                 self._parse(*hit)
         self._held.clear()
