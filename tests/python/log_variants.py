@@ -5,15 +5,14 @@ from __future__ import annotations
 import datetime
 import json
 import math
-import re
 from collections.abc import Callable
 from pathlib import Path
 
 import electionlab as el
+from electionlab.real.drills import partial
 from electionlab.real.logs.lines import first_time
 
 Files = dict[str, list[str]]
-_TIME = re.compile(r"(\d{4})([-/])\d\d[-/]\d\d([T ])\d\d:\d\d:\d\d")
 
 
 def audit_of(files: Files, folder: Path) -> el.Audit:
@@ -37,12 +36,7 @@ def _utc(at: float) -> datetime.datetime:
 
 def shifted(lines: list[str], seconds: int) -> list[str]:
     """The log of a member whose clock is ahead."""
-
-    def moved(match: re.Match[str]) -> str:
-        form = f"%Y{match[2]}%m{match[2]}%d{match[3]}%H:%M:%S"
-        return _utc(first_time(match[0]) + seconds).strftime(form)
-
-    return [_TIME.sub(moved, line, count=1) for line in lines]
+    return [partial.shifted(line, seconds) for line in lines]
 
 
 def skewed(files: Files, offsets: tuple[int, ...] = (0, 7, -3600, 2, -1)) -> Files:

@@ -138,6 +138,20 @@ def test_a_log_that_begins_late_causes_no_wrong_answer(
                     assert causes.get(change.term) == "paused", (file, start)
 
 
+def test_a_gap_is_reported_and_the_sentence_asks_for_that_log(tmp_path: Path) -> None:
+    cut = next(change for change in whole("etcd-3.7").changes if change.cause == "isolated")
+    at = cut.at.timestamp()
+    audit = audit_of(without(files_of("etcd-3.7"), f"{cut.to}.log", at - 3, at + 0.1), tmp_path)
+    assert f"The log of {cut.to} lacks lines between" in " ".join(audit.notes)
+    (change,) = (change for change in audit.changes if change.term == cut.term)
+    assert f"complete log of {cut.to} for that time would settle it" in change.sentence
+
+
+@pytest.mark.parametrize("name", CAPTURES)
+def test_complete_logs_raise_no_suspicion(name: str) -> None:
+    assert not re.search("lacks lines|different clusters", " ".join(whole(name).notes))
+
+
 def test_a_missing_election_does_not_pass_on_its_cause(tmp_path: Path) -> None:
     killed = next(change for change in whole("nomad").changes if change.cause == "killed")
     at = killed.at.timestamp()
@@ -325,12 +339,48 @@ def test_bad_input_says_what_is_wrong(tmp_path: Path) -> None:
         el.audit(example=True, election_timeout_ms=0)
 
 
+def test_two_zookeeper_clusters_without_a_common_winner(tmp_path: Path) -> None:
+    ours, theirs = (replaced(files_of(f"zookeeper-{v}"), ".*Have quorum.*", "") for v in (3.9, 3.5))
+    with pytest.raises(ValueError, match=r"different clusters.*different votes"):
+        audit_of(ours | {"member1.log": theirs["member1.log"]}, tmp_path)
+    older = replaced(ours, "peerEpoch:0x", "peerEpoch:0x7")["member1.log"]
+    twin = shifted(ours["member1.log"], 100)
+    for lines, note in ((older, "no election in common"), (twin, "server 1 is off by 100.0 s")):
+        assert note in " ".join(audit_of(ours | {"member1.log": lines}, tmp_path).notes)
+
+
+def test_two_etcd_clusters_with_the_same_ids(tmp_path: Path) -> None:
+    line = "2024-04-29 15:54:38.1 I | raft: raft.node: {} elected leader {} at term 5"
+    with pytest.raises(ValueError, match=r"different clusters.*two leaders for term 5"):
+        audit_of({"a": [line.format("a", "c")], "b": [line.format("b", "a")]}, tmp_path)
+
+
 # --- size -----------------------------------------------------------------------------------------
 
 LATE = (
     '{{"ts":"2026-12-25T06:23:33.{:06}Z","caller":"etcdserver/raft.go:415","msg":"leader failed to '
     'send out heartbeat on time; took too long","exceeded-duration":"283ms"}}'
 )
+
+
+@pytest.mark.parametrize(
+    ("endless", "news"),
+    [
+        ("raft: a became follower at term {}", "raft.node: a elected leader b at term 9"),
+        ("raft.node: a elected leader b at term 8", "raft.node: a elected leader b at term 9"),
+        ("[INFO] raft: entering follower state", "[INFO] raft: election won: term=9"),
+        ("[myid:1] FOLLOWING - LEADER ELECTION TOOK", "[myid:1] Set the current epoch to 9"),
+    ],
+)
+def test_endless_campaigns_are_thinned_out_but_a_change_is_kept(endless: str, news: str) -> None:
+    kept = []
+    for count in (500, 5000):
+        lines = enumerate([endless] * count + [news] + [endless] * count)
+        text = "".join(f"2024-04-29 15:54:38.{n:06} {line.format(n)}\n" for n, line in lines)
+        (found,) = scan.scan("log", [text.encode()]).events.values()
+        assert count + 1 in [event.line for event in found]
+        kept.append(len(found))
+    assert kept[0] == kept[1]
 
 
 def test_a_longer_log_needs_no_more_parsing_or_memory(

@@ -4,12 +4,15 @@ from __future__ import annotations
 
 import re
 import subprocess
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
 import pytest
 from typer.testing import CliRunner
 
+import electionlab as el
+from electionlab.real.drills import partial
 from electionlab.real.drills.__main__ import app
 from electionlab.real.drills.score import CANNOT_TELL, CAUSES, judge
 
@@ -18,7 +21,7 @@ DOCS = Path(__file__).parents[2] / "docs"
 
 def entry(**changed: Any) -> dict[str, Any]:
     facts = {"at": "2001-09-09T01:46:42.000Z", "from": "member1", "to": "member2", "term": 4}
-    return {**facts, "cause": "killed", "sentence": "", **changed}
+    return {**facts, "cause": "killed", "sentence": "", "without_leader_ms": 2000, **changed}
 
 
 def verdicts(entries: list[dict[str, Any]], fault: str = "kill", system: str = "etcd") -> str:
@@ -80,9 +83,42 @@ def test_the_documented_table_is_the_one_that_is_scored(fault: str) -> None:
         assert accepted == {CAUSES[fault], *re.findall(r"`(\w+)`", cell)}, system
 
 
-def test_the_stored_captures_get_the_documented_score(tmp_path: Path) -> None:
-    subprocess.run(["tar", "xf", DOCS / "measured/faults.tar.xz", "-C", tmp_path], check=True)
-    result = CliRunner().invoke(app, ["score", str(tmp_path)])
+@pytest.fixture(scope="module")
+def stored(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    folder = tmp_path_factory.mktemp("faults")
+    subprocess.run(["tar", "xf", DOCS / "measured/faults.tar.xz", "-C", folder], check=True)
+    return folder
+
+
+def test_the_stored_captures_get_the_documented_score(stored: Path) -> None:
+    result = CliRunner().invoke(app, ["score", str(stored)])
     assert result.exit_code == 0, result.output
-    table = result.output[result.output.index("| system") : result.output.rindex("|")]
-    assert table in (DOCS / "audit_accuracy.md").read_text(encoding="utf-8"), result.output
+    tables = result.output[result.output.index("| system") : result.output.rindex("|")]
+    for table in tables.split("\n\n"):
+        assert table in (DOCS / "audit_accuracy.md").read_text(encoding="utf-8"), result.output
+
+
+@pytest.mark.parametrize("name", ["etcd-103", "hashicorp-202", "hashicorp-300", "zookeeper-300"])
+def test_partial_logs_get_the_right_cause_or_none(stored: Path, name: str) -> None:
+    result = CliRunner().invoke(app, ["partial", str(next(stored.rglob(name))), "--copies=1"])
+    right, unknown, _, *mistakes = map(int, result.output.splitlines()[-1].split("|")[2:-1])
+    assert (result.exit_code, mistakes) == (0, [0, 0, 0]), result.output
+    assert 2 * right > unknown > 0
+
+
+def test_mistakes_with_partial_logs_are_counted() -> None:
+    whole = el.audit(example=True)
+    truth = {
+        "system": "zookeeper",
+        "faults": [{"fault": "pause", "term_before": 2, "term_after": 3}],
+    }
+    cases: list[tuple[dict[str, Any], list[str]]] = [
+        ({}, ["right"]),
+        ({"cause": "unknown", "from_": None}, ["unknown"]),
+        ({"cause": "disk"}, ["wrong cause"]),
+        ({"from_": whole.members[2].id}, ["wrong leader"]),
+        ({"term": 9}, ["unlisted", "wrong leader"]),
+    ]
+    for changed, expected in cases:
+        part = replace(whole, changes=(replace(whole.changes[0], **changed),))
+        assert [verdict for _, verdict, _ in partial.judge(truth, whole, part)] == expected

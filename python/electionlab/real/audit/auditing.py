@@ -12,11 +12,13 @@ from pathlib import Path
 
 from electionlab.cluster.checks import above_zero, milliseconds, path_of, whole_number
 from electionlab.cluster.outside import log_blocks, shown
-from electionlab.real.audit.causes import judge
+from electionlab.real.audit.causes import after_unseen_leader, judge
 from electionlab.real.audit.clocks import Clock, align
 from electionlab.real.audit.entries import Change, Evidence, Member, iso
+from electionlab.real.audit.gaps import gaps_in
 from electionlab.real.audit.incident import Incident, Verdict
 from electionlab.real.audit.members import MOST_MEMBERS, record_of
+from electionlab.real.audit.mixing import check_one_history, doubts
 from electionlab.real.audit.result import Audit
 from electionlab.real.audit.settings import Settings, settings_at, settings_of, yardstick
 from electionlab.real.audit.terms import Term, complete, terms_of
@@ -71,13 +73,19 @@ def audit(
     )
     size = None if members is None else whole_number("members", members, 1, MOST_MEMBERS)
     files = _files(paths, example)
-    record = record_of([scan(name, log_blocks(path)) for name, path in files.items()])
+    logs = [scan(name, log_blocks(path)) for name, path in files.items()]
+    record = record_of(logs)
     record.size = size or record.size
     complete(record)
+    check_one_history(record)
     clocks = align(record)
+    record.notes += doubts(record, clocks)
+    record.gaps = {member: gaps_in(log, record.form) for member, log in record.logs.items()}
+    if not (record.unsigned.events or any(log.thinned for log in logs)):  # those leave gaps too
+        record.notes += _about_gaps(record)
     settings = settings_of(record, timeout, beat)
     terms = terms_of(record)
-    cases = [(case, judge(case)) for case in _incidents(record, terms, settings, clocks)]
+    cases = list(_incidents(record, terms, settings, clocks))
     usual = yardstick(record.form, settings, record.size)
     return Audit(
         system=record.form.name,
@@ -111,7 +119,7 @@ def _files(paths: Paths, example: bool) -> dict[str, Path]:
 
 def _incidents(
     record: Record, terms: list[Term], usual: Settings, clocks: dict[str, Clock]
-) -> Iterator[Incident]:
+) -> Iterator[tuple[Incident, Verdict]]:
     since = -math.inf
     for place, (old, new) in enumerate(itertools.pairwise(terms)):
         since = old.began.at if old.began else since
@@ -121,10 +129,12 @@ def _incidents(
             span = (since, next(later, math.inf))
             error = clocks.get(old.leader, Clock()).error(*span)
             case = Incident(record, old, new.began, span, settings, error)
-            if followed := case.unseen_leader():
+            if followed := case.unseen_leader() or case.last_before_lull():
                 span = (followed.at, span[1])
-                case = Incident(record, Term(0, "", None), new.began, span, settings, error)
-            yield case
+                later_case = Incident(record, Term(0, "", None), new.began, span, settings, error)
+                yield later_case, after_unseen_leader(case)
+            else:
+                yield case, judge(case)
 
 
 def _utc(at: float) -> datetime.datetime:
@@ -203,6 +213,13 @@ def _about_logs(record: Record) -> Iterator[str]:
         yield f"The logs give times in whole seconds, so durations are rough.{hint}"
     if roles and not any(event.zoned for event in roles):
         yield "The logs name no time zone, so their times are taken as UTC."
+
+
+def _about_gaps(record: Record) -> Iterator[str]:
+    for member, gaps in record.gaps.items():
+        if inner := [gap for gap in gaps if math.isfinite(gap[0])]:
+            start, end = (iso(_utc(at)) for at in min(inner))
+            yield f"The log of {record.called(member)} lacks lines between {start} and {end}."
 
 
 def _about_terms(record: Record, terms: list[Term]) -> Iterator[str]:

@@ -40,7 +40,40 @@ def judge(case: Incident) -> Verdict:
         _stopped_ticking, _overslept, network.quorum_lost, _timeout_too_short, network.slow,
         _deposed, network.cut,
     )  # fmt: skip
-    return next((verdict for rule in rules if (verdict := rule(case))), None) or _undecided(case)
+    verdict = next((verdict for rule in rules if (verdict := rule(case))), None)
+    if verdict and _has_the_logs_for(case, verdict):
+        return verdict
+    return _undecided(case) if case.has_all_logs() else _incomplete(case)
+
+
+def _has_the_logs_for(case: Incident, verdict: Verdict) -> bool:
+    """Some causes rest on what was not logged, so missing lines could hide another cause."""
+    if verdict.cause not in ("isolated", "oneway") or case.has_all_logs():
+        return True
+    # If the others went on without the leader, they were well, and the winner speaks for them.
+    return case.covered(case.old) and case.covered(case.new) and network.was_left_out(case)
+
+
+def _incomplete(case: Incident) -> Verdict:
+    what = f"It is not known why {case.name} stopped leading"
+    if case.exited("no_quorum"):
+        what = f"It is not known why no majority answered {case.name}, which made it step down"
+    return Verdict("unknown", f"{what}; {_needed(case)}", [case.first_doubt, case.exit])
+
+
+def after_unseen_leader(case: Incident) -> Verdict:
+    """The verdict if the logs may lack an election between the two of an incident."""
+    text = (
+        f"It is not known who led last, because the logs may lack an election after {case.name} "
+        f"stopped leading; {_needed(case)}"
+    )
+    return Verdict("unknown", text, [case.first_doubt, case.exit])
+
+
+def _needed(case: Incident) -> str:
+    missing = case.uncovered()
+    who = case.record.called(*missing) if missing else "all members"
+    return f"the complete log{'s' * (len(missing) != 1)} of {who} for that time would settle it"
 
 
 def _transfer(case: Incident) -> Event | None:
@@ -59,6 +92,7 @@ def _transfer(case: Incident) -> Event | None:
             polls = (after := log.first("pre_vote won retry", at)) and after.kind == "pre_vote"
             if not (timed_out or polls or case.exited("no_quorum")) and (
                 candidate.term == (case.term + 1 if case.term else case.won.term)
+                and (timer or candidate.term == case.won.term)
             ):
                 return candidate
     return None
@@ -72,10 +106,27 @@ def _handed_over(case: Incident) -> Verdict | None:
     if stop and (case.form is HASHICORP or stop.at < at + 2 * case.slack):
         text = f"{case.name} was told to stop, and handed over its leadership first"
         return Verdict("stopped", text, [stop, transfer], at)
-    gone = next((e for e in case.errors(at, at + 2) if CLOSED.search(e.detail)), None)
-    if gone and not case.witnessed:
+    if case.form is HASHICORP and not case.exited("follower"):
+        # A missing line about a timeout looks the same, but then the old leader would be away.
+        answers = case.record.all("reached", at, case.elected + 0.2 * case.timeout, case.old)
+        if not (case.old and answers) or case.doubts:
+            return None
+    gone = next((e for e in case.errors(case.elected, at + 2) if CLOSED.search(e.detail)), None)
+    if gone and not (case.witnessed or case.exit):
         text = f"{case.name} handed over its leadership and then closed its connections"
         return Verdict("stopped", text, [transfer, gone], at)
+    watched = any(
+        log.last("*", at + 2) and not case.record.has_gap(member, at, at + 2)
+        for member, log in case.record.logs.items()
+    )
+    if not (case.exit and case.witnessed) and (
+        case.errors(case.elected, at + 3) or not (watched or case.exit)
+    ):
+        text = (
+            f"{case.name} handed over its leadership, but it is not known whether it was about to "
+            "stop; its own log of that time would settle it"
+        )
+        return Verdict("unknown", text, [transfer], at)
     text = f"{case.name} handed over its leadership on request"
     if case.form is HASHICORP:
         text += f" ({case.record.called(transfer.member)} ran for election without timing out)"
@@ -110,6 +161,13 @@ def _process_ended(case: Incident) -> Verdict | None:
     hung_up = case.form is not ETCD or any("EOF" in event.detail for event in closed)
     if sum(signs) < 2 and not (closed and refusal and hung_up):
         return None
+    if (
+        case.form is ETCD
+        and closed
+        and closed[0].at > case.elected - case.timeout / 2
+        and not restart
+    ):
+        return None  # nobody waited for a timeout, so it may have handed over
     began = closed[0].at if closed and case.form is not HASHICORP else None
     evidence = [*closed[:1], case.first_doubt, restart or refusal]
     before = max(case.since, case.noticed - 3 * case.timeout)
@@ -236,6 +294,8 @@ def _overslept(case: Incident) -> Verdict | None:
         # It logs how long each follower has been silent, unless that is over three leases.
         logs = (case.own, case.record.unsigned)
         spans = [e.span for log in logs for e in log.all("silence", case.left - 0.2, case.left)]
+        if not spans and case.exit is case.own.events[0] and case.left < case.elected:
+            return None  # its log may begin just after those lines
         late = not spans or (
             min(spans) > 1.3 * case.settings.lease if case.settings.lease else late
         )
@@ -247,12 +307,14 @@ def _overslept(case: Incident) -> Verdict | None:
         )
         late = 2 * len(case.doubts) >= case.record.size and bool(unreachable) and not missed
     elif (
-        case.form is ZOOKEEPER and not late and woke.at > case.deadline() - case.settings.heartbeat
+        case.form is ZOOKEEPER
+        and not late
+        and min(woke.at, case.left) > case.deadline() - case.settings.heartbeat
     ):
         # Its own reads would have timed out when those of its followers did.
         late = all("timed out" in doubt.detail for doubt in case.doubts.values())
         late = late and bool(case.doubts) and woke.kind != "resigns" and "timed" not in woke.detail
-    elif case.form is ETCD and case.settings.source == "assumed":
+    elif case.form is ETCD and not case.knows_timeout():
         late = late and not case.exited("no_quorum")
     if not late or (case.form is ZOOKEEPER and case.closed()):  # a frozen process closes nothing
         return None
@@ -279,7 +341,7 @@ def _waits(case: Incident, timeout: Event) -> list[float]:
 
 def _timeout_too_short(case: Incident) -> Verdict | None:
     """Looks for a follower whose timeout leaves no room for the leader's heartbeat interval."""
-    if case.exited("no_quorum resigns"):
+    if case.exited("no_quorum resigns") or (case.form is ETCD and not case.knows_timeout()):
         return None
     record, beat = case.record, case.settings.heartbeat
     for timeout in record.all("timeout", case.left - 2 * case.timeout, case.left + case.slack)[
@@ -327,14 +389,31 @@ def _deposed(case: Incident) -> Verdict | None:
         and not case.own.all("silence", case.since, exit.at, member)
     ):
         return None  # a running leader would have missed that follower
+    if not away and case.doubts.get(member) and network.unevenly_late(case, member):
+        text = (
+            f"{record.called(member)} timed out and deposed {case.name}, but it is not known "
+            "whether its link was cut or slow; its network metrics would settle it"
+        )
+        return Verdict("unknown", text, [case.doubts[member], exit], exit.at)
+    if not (_timeout_seems_usual(case, member, rounds) and (away or case.has_all_logs())):
+        return _incomplete(case)
     how = "restarted" if away and away.kind == "start" else f"lost touch with {case.name}"
     text = f"{record.called(member)} {how} and raised its term, which deposed the healthy leader"
     text += "" if case.settings.pre_vote else " (PreVote prevents this)"
     return Verdict("disrupted", text, [away, *rounds[-1:], higher or exit], exit.at)
 
 
+def _timeout_seems_usual(case: Incident, member: str, rounds: list[Event]) -> bool:
+    """Whether the logs would have shown it if a member's timeout were too short."""
+    wait = settings_at(case.record, case.settings, member, case.left).timeout
+    if wait <= 0.2 and not case.own.first("election" if case.form is ETCD else "won"):
+        return False  # the leader may have the default heartbeat interval of 100 ms
+    if rounds and not case.record.log(member).first("timeout", before=rounds[-1].at):
+        return False
+    return bool(rounds and case.covered(member)) or (case.form is ETCD and case.has_all_logs())
+
+
 def _undecided(case: Incident) -> Verdict:
-    missing = [member for member in case.others if member not in case.record.logs]
     if case.exit and case.exit.kind == "resigns" and "sufficient" not in case.exit.detail:
         what = f"It is not known why {case.name} gave up its leadership"
         need = "the exceptions just before that in its log"
@@ -344,8 +423,7 @@ def _undecided(case: Incident) -> Verdict:
             "whether the network or its followers stalled"
         )
         need = "the followers' CPU, disk and network metrics"
-        need = f"the logs of {case.record.called(*missing)}" if missing else need
-    elif case.own.first("asked", case.noticed - case.slack, case.noticed + 0.1 + case.slack):
+    elif case.own.first("asked", case.noticed - case.slack, case.noticed + 0.03 + case.slack):
         what = (
             f"{case.name} was running and receiving, but it is not known whether its disk or the "
             "network held up its heartbeats"

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import dataclasses
+import itertools
 import math
 import re
 from collections.abc import Sequence
@@ -71,7 +72,7 @@ class Incident:
         self.witnessed = self._reaches_back()
         if self.exit and not self._is_seamless(self.exit):
             self.exit, self.witnessed = None, False
-        if not self.exit and record.all("asked answer reached", self.noticed, self.until, self.old):
+        if not self.exit and record.all("asked answer reached", self.noticed, peer=self.old):
             self.witnessed = False  # it lived on, so its log was cut off
 
     @property
@@ -82,6 +83,42 @@ class Incident:
     def exited(self, kinds: str) -> Event | None:
         """`exit`, if it is of one of these kinds."""
         return self.exit if self.exit and self.exit.kind in kinds.split() else None
+
+    @property
+    def onset(self) -> float:
+        """When the first line tells of the trouble."""
+        return min(self.noticed, self.left)
+
+    def covered(self, member: str) -> bool:
+        """Whether a member's log seems complete for the incident, so that its silence counts."""
+        events = self.record.log(member).events
+        end = min(self.elected, self.onset + 20 * self.timeout)
+        if not events or self.record.has_gap(member, self.onset - self.timeout, end):
+            return False
+        last = max(self.elected, self.left if member == self.old else 0)
+        if self._first_line(member) > last + self.slack + 0.1 * self.timeout:
+            return False
+        if events[-1].at > end - self.slack - 0.1 * self.timeout:
+            return True
+        if self.form is HASHICORP:  # a follower may have nothing to say, unlike a candidate
+            role = self.record.log(member).last("follower timeout candidate won")
+            heard = self.record.all("asked timeout", events[-1].at + self.timeout, peer=member)
+            waits = not role or role.kind == "follower" or role.at > end - 2.1 * self.timeout
+            return waits and not heard
+        return not self.record.all("asked answer reached", end - self.slack, peer=member)
+
+    def uncovered(self) -> list[str]:
+        """The members whose logs are missing or incomplete for the incident."""
+        return [member for member in self.record.members if not self.covered(member)]
+
+    def has_all_logs(self) -> bool:
+        """Whether the log of every voter seems complete for the incident."""
+        return sum(map(self.covered, self.record.logs)) >= self.record.size
+
+    def knows_timeout(self) -> bool:
+        """Whether etcd's timeout is certain. One that was logged only later may be a new one."""
+        logged = self.record.all("election", before=self.elected)
+        return self.settings.source == "given" or bool(logged)
 
     def _exit(self) -> Event | None:
         # hashicorp/raft may report a higher term long after the term that it concerned.
@@ -108,16 +145,21 @@ class Incident:
         )
         return doubt if doubt and doubt.kind == "timeout" else None
 
+    def _first_line(self, member: str) -> float:
+        first = self.record.log(member).events[0]
+        quiet = first_time(first.text) - self.record.beginnings[first.file]
+        return first.at - (quiet if quiet > 0 else 0)
+
     def _reaches_back(self) -> bool:
         if not self.own.events:
             return False
-        first = self.own.events[0]
-        quiet = first_time(first.text) - self.record.beginnings[first.file]
-        began = first.at - (quiet if quiet > 0 else 0)
+        began = self._first_line(self.old)
         return began < self.noticed - self.timeout or bool(self.own.first("won", before=self.left))
 
     def _is_seamless(self, exit: Event) -> bool:
         """Whether a leader of this term can write that line next. If not, lines are missing."""
+        if exit.kind != "stop" and self.record.has_gap(self.old, exit.at - 1e-6, exit.at):
+            return False
         if self.own.first("won leader", self.since + 30, exit.at) and self.since > -math.inf:
             return False
         if self.new == self.old and exit.at > self.elected + self.slack:
@@ -133,13 +175,24 @@ class Incident:
         if self.form is HASHICORP and role and (role.kind, role.term) != ("won", self.term):
             return False
         if self.form is ETCD:
+            lost = self.own.first("lost follows timeout", exit.at)
+            if exit.kind == "higher" and not (
+                lost and (lost.kind, lost.peer) == ("lost", self.old)
+            ):
+                return False
             follower = self.own.first("follower", exit.at)
             stated = re.search(r"\[term: (\d{1,18})\]", exit.text)
             terms = {"start": exit.term, "higher": stated and int(stated[1])}
             terms["no_quorum"] = follower.term if follower else self.term
             right = not self.term or terms.get(exit.kind, self.term) == self.term
             return right and exit.kind not in ("follower", "candidate")
+        if exit.kind == "start" and not self.own.last("won", before=exit.at):
+            return exit.at > self.noticed - 4 * self.timeout  # or else it came before this term
         if exit.kind == "follower":
+            if exit.at > self.elected + self.slack and self.record.all(
+                "asked", self.noticed, exit.at + self.timeout / 2, self.old
+            ):
+                return False  # it had already stepped down and run for election
             logs = (self.own, self.record.unsigned)
             tidies_up = any(log.first("aborts higher", exit.at - 1, exit.at + 1) for log in logs)
             return self.form is HASHICORP and (tidies_up or exit.at < self.elected + self.slack)
@@ -192,6 +245,31 @@ class Incident:
                     return None if self.settings.source == "assumed" else follower
         return None
 
+    def last_before_lull(self) -> Event | None:
+        """The last line before a period in which the missing logs may hide another leader."""
+        if not self.term or self.won.term == self.term + 1:
+            return None
+        log = self.record.log(self.won.member)
+        if self.form is HASHICORP and (ran := log.last("candidate", before=self.elected)):
+            before = log.last("timeout retry follower", before=ran.at)
+            if before and before.kind == "follower":  # whoever led the term before handed over
+                return ran
+            late = log.events[0].kind != "asked" and self._first_line(ran.member) > self.onset
+            if late and self.new not in (self.old, *self.doubts):
+                return ran
+        if self.has_all_logs():
+            return None
+        if not self.covered(self.won.member):
+            return self.won
+        if self.form is not HASHICORP:  # whoever saw the election would have seen the other one
+            seen = self.form is ETCD and (self.won.member != self.old or self.new == self.old)
+            return None if seen and not log.first("start", self.onset, self.elected) else self.won
+        tries = self.record.all("timeout retry no_quorum", self.onset - 1e-6, self.elected)
+        if not (self.exit or self.doubts):
+            return self.won
+        pairs = itertools.pairwise([*tries, self.won])
+        return next((a for a, b in pairs if b.at - a.at > 3 * self.timeout), None)
+
     def errors(self, after: float, before: float) -> list[Event]:
         """The others' failures to talk to the old leader."""
         return self.record.all("link probe", after, before, self.old) if self.old else []
@@ -223,13 +301,19 @@ class Incident:
 
     def deliveries(self, sender: str, receiver: str, before: float) -> list[tuple[Event, float]]:
         """The vote requests that arrived in the incident, each with its least possible delay."""
-        after = max(self.since, min(self.noticed, self.left) - 2 * self.slack)
+        after = max(self.since, self.onset - 2 * self.slack)
         found = []
         for asked in self.record.log(receiver).all("asked", after, before, sender):
             sent = self.record.log(sender).last("candidate pre_vote", before=asked.at + self.slack)
+            if sent and self._is_cut(sender, sent.at, asked.at - self.slack - 0.1 * self.timeout):
+                continue  # it may have asked again since
             unknown = 0.0 if self.form is ETCD and asked.at < self.left else math.nan
             found.append((asked, asked.at - sent.at if sent else unknown))
         return found
+
+    def _is_cut(self, member: str, after: float, before: float) -> bool:
+        ended = self.record.log(member).events[-1].at < before
+        return after < before and (ended or self.record.has_gap(member, after, before))
 
     def prompt(self, sender: str, receiver: str, before: float) -> Event | None:
         """The first vote request that arrived without delay."""
@@ -245,6 +329,8 @@ class Incident:
             began = self.noticed - self.timeout * (1 if self.form is ZOOKEEPER else 1.25)
             if self.exited("no_quorum") and self.form is HASHICORP and self.left <= self.noticed:
                 began = self.left - (self.settings.lease or self.timeout / 2)
+            elif self.exited("no_quorum") and self.form is ETCD and self.left <= self.noticed:
+                began = self.left - 1.5 * self.timeout  # it takes one to two timeouts to notice
             elif self.exited("no_quorum resigns"):
                 began = min(began, self.left - self.timeout)
         if (
@@ -257,7 +343,7 @@ class Incident:
 
     def split_votes(self) -> list[Event]:
         """The lines which show that candidates blocked each other in a term that nobody won."""
-        after = max(self.since, min(self.noticed, self.left) - self.slack)
+        after = max(self.since, self.onset - self.slack)
         found = self.record.all("split", after, self.elected)
         if self.form is ETCD:
             ran = self.record.all("candidate", after, self.elected)

@@ -202,6 +202,10 @@ def _sign_by_elimination(pieces: list[Piece], known: set[str]) -> None:
     todo = [p for p in alone if not p[0].member or (known and p[0].member not in known)]
     done = [piece for piece in alone if piece not in todo]
 
+    # Without a list of the servers, an even number of them are probably the peers of one author.
+    listed = any(e.kind == "start" and _SERVER.search(e.text) for piece in pieces for e in piece)
+    all_known = len(known) > 2 and (listed or len(known) % 2 == 1)
+
     def author(piece: Piece) -> str:
         meanwhile = [p for p in done if p[0].at < piece[-1].at and piece[0].at < p[-1].at]
         for other in meanwhile:  # two exports of one log may overlap
@@ -221,9 +225,7 @@ def _sign_by_elimination(pieces: list[Piece], known: set[str]) -> None:
     while todo:
         piece = next(filter(author, todo), None) or max(todo, key=len)
         member = author(piece) or piece[0].member
-        if len(known) > 2 and known <= {
-            e.peer for e in piece if e.kind in _ABOUT_OTHERS - {"timeout"}
-        }:
+        if all_known and known <= {e.peer for e in piece if e.kind in _ABOUT_OTHERS - {"timeout"}}:
             raise ValueError(
                 f"{shown(piece[0].file, 200)}: mixes lines of several members that do not say "
                 "who wrote them; pass one file per member, or keep a prefix that names the host"
@@ -307,7 +309,7 @@ def _check_one_cluster(record: Record) -> None:
         addresses = {address for _, address in _SERVER.findall(start.text)}
         if len(addresses) > 1 and (index := re.search(r"\bindex\W+(\d+)", start.text)):
             first, known = firsts.setdefault(index[1], (start, addresses))
-            if first.member != start.member and not known & addresses:
+            if (first.member, first.file) != (start.member, start.file) and not known & addresses:
                 raise mixed(f"{first.file} and {start.file} list entirely different servers")
     if record.form is not ZOOKEEPER:  # whose members are numbered alike in every cluster
         circles = {m: {m, *(e.peer for e in log.events)} - {""} for m, log in record.logs.items()}

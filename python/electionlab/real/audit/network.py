@@ -23,7 +23,7 @@ def quorum_lost(case: Incident) -> Verdict | None:
     down = {member: sign for member in case.others if (sign := _down(case, member))}
     stalled = {m: sign for m in case.others if m not in down and (sign := _stalled(case, m))}
     heard = case.own.all("asked heard", case.left, case.elected, case.new)
-    if _left_out(case) and (case.form is HASHICORP or not heard):
+    if was_left_out(case) and (case.form is HASHICORP or not heard):
         stalled = {}  # followers that merely woke up would have reached it
     if stalled and _lagging(case):
         stalled = {}  # late heartbeats also put off their timeouts
@@ -49,7 +49,7 @@ def _down(case: Incident, member: str) -> Event | None:
         return last
     refusal = case.refusal(member, max(case.since, at - case.timeout), at + case.timeout)
     restart = log.last("start", at - 30, case.elected + 30)
-    if refusal and restart and case.form is HASHICORP and not _left_out(case):
+    if refusal and restart and case.form is HASHICORP and not was_left_out(case):
         return restart  # this holds even if the clocks could not be aligned
     alive = log.first("timeout retry asked voted behind follows start", at - case.slack)
     if alive:
@@ -68,8 +68,10 @@ def _stalled(case: Incident, member: str) -> Event | None:
         return stall
     log = case.record.log(member)
     timeout = max(case.timeout, settings_at(case.record, case.settings, member, case.left).timeout)
+    if case.form is ETCD and not case.knows_timeout():
+        timeout = max(timeout, 1.0)  # it may still have had the default
     doubt = case.doubts.get(member)
-    if not log.events or (doubt and doubt.at < case.left):
+    if not case.covered(member) or (doubt and doubt.at < case.left):
         return None
     if burst := _woke_with_backlog(case, member):
         return burst
@@ -136,6 +138,12 @@ def _lagging(case: Incident) -> _Delays:
     return []
 
 
+def unevenly_late(case: Incident, sender: str) -> bool:
+    """Whether a member's requests arrived late at different times, which no repair explains."""
+    firsts = [link[0] for link in _late_requests(case, case.elected) if link[0][0].peer == sender]
+    return _spread(case, firsts) > 0.3
+
+
 def _slow_rounds(case: Incident) -> _Delays:
     """The slow round trips of a hashicorp/raft winner, by its own clock."""
     log = case.record.log(case.new)
@@ -150,7 +158,7 @@ def _slow_rounds(case: Incident) -> _Delays:
 
 def slow(case: Incident) -> Verdict | None:
     """Messages kept arriving, but late."""
-    if case.record.all("link start", min(case.noticed, case.left) - case.timeout, case.elected):
+    if case.record.all("link start", case.onset - case.timeout, case.elected):
         return None
     late = _lagging(case)
     if not late and case.stepped_down() and _back_in_touch(case) < case.elected + 2 * case.timeout:
@@ -180,7 +188,9 @@ def cut(case: Incident) -> Verdict | None:
         end = min(end, case.elected)
     heard = _first([case.prompt(m, case.old, case.elected + 2 * case.slack) for m in side])
     spoke = _first([case.prompt(case.old, m, end) for m in side])
-    left_out = _left_out(case)
+    left_out = was_left_out(case) and not case.own.first(
+        "heard", case.left, case.elected + case.slack
+    )
     evidence = [case.first_doubt, case.exit]
     got_through = case.form is ZOOKEEPER and any(
         case.deliveries(case.old, member, case.elected) for member in side
@@ -194,7 +204,8 @@ def cut(case: Incident) -> Verdict | None:
         return Verdict("oneway", text, [*evidence, heard, broken])
     if not case.stepped_down():
         return _briefly_cut(case) if left_out and not heard else None
-    if _unanswered(case, spoke) or (left_out and not heard and (spoke or _kept_following(case))):
+    deaf = left_out and not heard and (spoke or _kept_following(case))
+    if deaf or _unanswered(case, spoke) or _only_its_reads_failed(case):
         text = f"The others still heard {case.name}, but their answers did not reach it"
         return Verdict("oneway", text, [*evidence, spoke])
     closed = case.closed()
@@ -237,6 +248,17 @@ def _unanswered(case: Incident, request: Event | None) -> bool:
     return all(e.peer == case.old for e in received) and case.own.first(ALIVE, end) is not None
 
 
+def _only_its_reads_failed(case: Incident) -> bool:
+    """Whether the streams to an etcd leader broke, while those to its followers kept working."""
+    return (
+        case.form is ETCD
+        and case.noticed >= case.left
+        and case.has_all_logs()
+        and not case.errors(case.left - 2 * case.timeout, case.elected + case.timeout)
+        and 2 * sum(_link_failed(case, member) for member in case.others) >= case.record.size
+    )
+
+
 def _kept_following(case: Incident) -> bool:
     """Whether etcd's followers timed out so late that they must have had heartbeats to the end."""
     requests = case.record.all("asked", case.left - 2 * case.timeout, case.elected)
@@ -259,7 +281,7 @@ def _sided_with_old(case: Incident, member: str) -> bool:
     return not joined or joined.at > case.elected + 0.2 * case.timeout + case.slack
 
 
-def _left_out(case: Incident) -> bool:
+def was_left_out(case: Incident) -> bool:
     """Whether the election took place without the old leader."""
     slack = 0.05 if case.form is HASHICORP else case.slack  # there, the winner logs both times
     return _back_in_touch(case) > case.elected + 0.2 * case.timeout + slack
@@ -306,6 +328,8 @@ def _broken_link(case: Incident) -> Event | None:
     etcd's connections have heartbeats of their own, and time out after five seconds.
     """
     end = min(case.noticed + 5.5, case.until - case.timeout)
+    if again := case.own.all("timeout", case.elected + case.timeout, end, case.new):
+        end = again[0].at - case.timeout  # it lost the new leader too, which is another fault
     for error in case.errors(case.noticed - 2 * case.timeout, end):
         ends = (case.own, case.record.log(error.member))
         then = [log.first("start stop reached", error.at - 0.5) for log in ends]

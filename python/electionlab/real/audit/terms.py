@@ -5,10 +5,11 @@ from __future__ import annotations
 import dataclasses
 import re
 
-from electionlab.real.audit.members import mixed
 from electionlab.real.audit.timeline import Record, Timeline
 from electionlab.real.logs.events import Event
 from electionlab.real.logs.formats import HASHICORP, ZOOKEEPER
+
+_LOOKING = re.compile(r"n\.state:LOOKING|LOOKING \(n")
 
 
 @dataclasses.dataclass
@@ -32,7 +33,7 @@ def complete(record: Record) -> None:
         if record.form is HASHICORP:
             _complete_hashicorp(log)
         elif record.form is ZOOKEEPER:
-            _complete_zookeeper(log)
+            _complete_zookeeper(log, record.size)
         else:
             for timeout in log.all("timeout"):
                 lost = log.first("lost follower timeout", timeout.at, timeout.at + 1)
@@ -41,19 +42,24 @@ def complete(record: Record) -> None:
             candidate = log.last("candidate won", won.at - 60, won.at)
             if candidate and candidate.kind == "candidate":
                 won.term = max(won.term, candidate.term)  # old versions omit it
-    winners: dict[int, Event] = {}
-    for won in record.all("won"):
-        other = winners.setdefault(won.term, won)
-        if won.term and (other.member != won.member or abs(other.at - won.at) > 1):
-            raise mixed(
-                f"term {won.term} is won both at {other.file}:{other.line} and at "
-                f"{won.file}:{won.line}"
-            )
+    if record.form is ZOOKEEPER:
+        _believe_winners(record)
 
-    if record.form is ZOOKEEPER:  # the winner's own word is better than a follower's ballots
-        for event in record.all("follows timeout"):
-            if event.term in winners:
-                event.peer = winners[event.term].member
+
+def _believe_winners(record: Record) -> None:
+    """A ZooKeeper leader's own word is better than what a follower's ballots suggest."""
+    winners = {won.term: won.member for won in record.all("won")}
+    for member, log in record.logs.items():
+        agrees = [
+            e.peer == winners[e.term] for e in log.all("follows") if e.peer and e.term in winners
+        ]
+        if 2 * sum(agrees) <= len(agrees) > 0:
+            record.notes.append(
+                f"The log of {record.called(member)} disagrees with the others about who led, so "
+                "lines are missing or the logs are from different clusters."
+            )
+        for event in log.all("follows timeout"):
+            event.peer = winners.get(event.term, event.peer)
 
 
 def _complete_hashicorp(log: Timeline) -> None:
@@ -78,15 +84,32 @@ def ballot(event: Event) -> tuple[int, ...]:
     return (fields.get("state") == "LEADING", *numbers)
 
 
-def _complete_zookeeper(log: Timeline) -> None:
+def _outcome(votes: list[Event], size: int) -> tuple[int, ...]:
+    """The ballot that a member settled on, given the notifications that it received."""
+    cast = [(ballot(vote), vote) for vote in votes]
+    own = [vote for vote, line in cast if line.peer == line.member]
+    last = own[-1] if own else max(vote for vote, _ in cast)
+    for leads in dict.fromkeys(vote for vote, _ in reversed(cast) if vote[0]):
+        backers = {
+            line.peer for vote, line in cast
+            if vote[4] == leads[4]
+            and (vote[1] == leads[1] == last[1] or not _LOOKING.search(line.detail))
+        }  # fmt: skip
+        if 2 * len(backers) > size:  # a leader without a majority is stale
+            return leads
+    return last
+
+
+def _complete_zookeeper(log: Timeline, size: int) -> None:
     for follows in log.all("follows"):
         stated = follows.term
         decided = log.last("follower", before=follows.at)
         looking = decided and log.last("asks", before=decided.at)
         if decided and looking and (votes := log.all("asked", looking.at, decided.at)):
-            latest = {vote.peer: ballot(vote) for vote in votes}
-            leads, _, epoch, _, leader = max(latest.values())
+            leads, _, epoch, _, leader = _outcome(votes, size)
             follows.peer, follows.term = str(leader), min(epoch + (not leads), 2**32)
+            if follows.peer == follows.member or stated > epoch + 1:
+                follows.peer = ""  # these votes may belong to an earlier election
         after = log.first("epoch asks", follows.at)
         if stated:
             follows.term = stated
@@ -130,6 +153,8 @@ def terms_of(record: Record) -> list[Term]:
 
 def _leader_before(record: Record, first: Event) -> str | None:
     """Who led when the logs begin: an id, "" for somebody unknown, or None for nobody."""
+    if first.term == 1 or (first.term == 2 and record.form is not ZOOKEEPER):
+        return None  # the Raft systems spend term 1 on their initial configuration
     if lost := record.all("lost", before=first.at):
         return lost[-1].peer
     winner = first.member if first.kind == "won" else first.peer
@@ -137,7 +162,13 @@ def _leader_before(record: Record, first: Event) -> str | None:
         limit = first.at + 60 * (member != winner)  # a paused leader notices its successor late
         ended = log.first("no_quorum resigns aborts won chosen start timeout", before=limit)
         if ended and ended.kind in ("no_quorum", "resigns", "aborts"):
-            return member
+            if votes := log.all("asked", ended.at, ended.at + 2, member):  # they state its epoch
+                # A server also resigns if it was chosen but never got to lead.
+                led = "sufficient" in ended.detail or ended.at > first.at
+                return member if led and ballot(votes[0])[2] == first.term - 1 else ""
+            rivals = len(record.logs) < record.size or record.all("won", first.at, ended.at)
+            unsure = rivals or log.events[0].at > first.at + 1 or record.gaps[member]
+            return "" if ended.at > first.at + 1 and unsure else member
     for log in record.logs.values():
         began = log.first("timeout candidate start follower", before=first.at)
         if began and record.form is ZOOKEEPER and began.kind == "timeout":

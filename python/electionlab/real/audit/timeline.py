@@ -68,6 +68,7 @@ class Record:
         size: The number of voting members.
         notes: What the reader should know about the input.
         beginnings: The first time in each file.
+        gaps: For each member, the periods in which its log lacks lines.
     """
 
     form: Format
@@ -78,6 +79,7 @@ class Record:
     size: int
     notes: list[str]
     beginnings: dict[str, float]
+    gaps: dict[str, list[tuple[float, float]]] = dataclasses.field(default_factory=dict)
 
     def log(self, member: str) -> Timeline:
         """A member's events. There are none if its log is missing."""
@@ -89,6 +91,10 @@ class Record:
         """Like `Timeline.all`, for all logs together."""
         logs = (*self.logs.values(), self.unsigned)
         return sorted((e for log in logs for e in log.all(kinds, after, before, peer)), key=time_of)
+
+    def has_gap(self, member: str, after: float, before: float) -> bool:
+        """Whether a known gap in a member's log reaches into this period."""
+        return any(start < before and after < end for start, end in self.gaps.get(member, ()))
 
     def name(self, member: str) -> str:
         """A member's name, or else its id, safe to print."""

@@ -10,8 +10,8 @@ from typing import Annotated
 import typer
 
 from electionlab.real import NotInstalledError, ServerError
-from electionlab.real.drills import plan
-from electionlab.real.drills.score import CORRECT, JUDGED, Finding, score, table
+from electionlab.real.drills import partial, plan
+from electionlab.real.drills.score import CORRECT, JUDGED, Finding, outage_table, score, table
 
 app = typer.Typer(help="Breaks real clusters, and checks what the audit makes of their logs.")
 Folder = Annotated[Path, typer.Argument(help="Where the captures go.", file_okay=False)]
@@ -42,6 +42,7 @@ def run(
     folder: Folder,
     faults: Annotated[int, typer.Option(min=1, help="How many must change the leader.")] = 200,
     seed: Annotated[int, typer.Option(help="The seed of each system's first cluster.")] = 0,
+    brief: Annotated[bool, typer.Option(help="Use brief faults and other timeouts.")] = False,
 ) -> None:
     """Injects faults into one new cluster after another, saves the logs and scores them."""
     effective: list[int] = []
@@ -49,7 +50,7 @@ def run(
     def work(system: str) -> None:
         seeds = itertools.count(seed)
         while sum(effective) < faults:
-            effective.append(plan.break_cluster(system, next(seeds), folder))
+            effective.append(plan.break_cluster(system, next(seeds), folder, brief))
             typer.echo(f"{sum(effective)} of {faults} faults", err=True)
 
     _for_each_system(work)
@@ -65,12 +66,17 @@ def healthy(
     score_saved([folder])
 
 
-@app.command("score")
-def score_saved(folders: list[Path]) -> None:
-    """Scores saved captures. Fails if fewer than 95 % are correct or a change is invented."""
+def _captures(folders: list[Path]) -> list[Path]:
     captures = sorted(file.parent for folder in folders for file in folder.rglob("truth.json"))
     if not captures:
         raise typer.BadParameter(f"folders={list(map(str, folders))}: must contain a truth.json")
+    return captures
+
+
+@app.command("score")
+def score_saved(folders: list[Path]) -> None:
+    """Scores saved captures. Fails if fewer than 95 % are correct or a change is invented."""
+    captures = _captures(folders)
     findings: list[Finding] = []
     for capture in captures:
         for finding in score(capture):
@@ -79,8 +85,28 @@ def score_saved(folders: list[Path]) -> None:
                 typer.echo(f"{capture.name}: {finding.verdict}: {finding.fault}: {finding.detail}")
     counts = collections.Counter(finding.verdict for finding in findings)
     correct, judged = sum(counts[v] for v in CORRECT), sum(counts[v] for v in JUDGED)
+    if judged:
+        typer.echo(f"{outage_table(findings)}\n")
     typer.echo(f"{table(findings)}\n{correct} of {judged} correct in {len(captures)} clusters")
     if 100 * correct < 95 * judged or counts["invented"]:
+        raise typer.Exit(1)
+
+
+@app.command("partial")
+def score_partial(
+    folders: list[Path],
+    copies: Annotated[int, typer.Option(min=1, help="Per capture and kind of damage.")] = 5,
+    seed: Annotated[int, typer.Option(help="The seed of the first copy.")] = 0,
+) -> None:
+    """Scores damaged copies of saved captures. Fails if over 1 % of the answers are wrong."""
+    findings: list[Finding] = []
+    for capture in _captures(folders):
+        findings += partial.score(capture, range(seed, seed + copies))
+    mistakes = [finding for finding in findings if finding.verdict in partial.MISTAKES]
+    for finding in mistakes:
+        typer.echo(f"{finding.verdict}: {finding.fault}: {finding.detail}")
+    typer.echo(table(findings, ("damage", *partial.VERDICTS), partial.DAMAGES))
+    if 100 * len(mistakes) > sum(finding.verdict != "unlisted" for finding in findings):
         raise typer.Exit(1)
 
 

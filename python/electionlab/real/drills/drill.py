@@ -31,10 +31,11 @@ class Drill:
         leaders: Each term that was seen to have a leader, with the member and the time (Unix, s).
         faults: Each injected fault, with its times and the terms before and after it.
         timeout_s: How long a follower waits for its leader. Faults last a multiple of this.
+        brief: Whether faults end early, without waiting for a new leader.
     """
 
-    def __init__(self, cluster: Cluster, seed: int) -> None:
-        self.cluster, self.random = cluster, random.Random(seed)
+    def __init__(self, cluster: Cluster, seed: int, brief: bool = False) -> None:
+        self.cluster, self.random, self.brief = cluster, random.Random(seed), brief
         self.members = list(range(1, cluster.nodes + 1))
         self.leaders: list[dict[str, Any]] = []
         self.faults: list[dict[str, Any]] = []
@@ -95,10 +96,14 @@ class Drill:
 
     def _hold(self, timeouts: float = 5) -> None:
         """Waits for a new leader for at most this many timeouts, and then a little longer."""
-        end = time.monotonic() + timeouts * self.timeout_s
-        while self.term == self.faults[-1]["term_before"] and time.monotonic() < end:
-            self.watch(_POLL_S)
-        self.watch(self.random.uniform(0.2, 4))
+        if self.brief:
+            at_once = self.faults[-1]["fault"] in ("kill", "stop")
+            self.watch(0 if at_once else self.random.uniform(1.1, 2.5) * self.timeout_s)
+        else:
+            end = time.monotonic() + timeouts * self.timeout_s
+            while self.term == self.faults[-1]["term_before"] and time.monotonic() < end:
+                self.watch(_POLL_S)
+            self.watch(self.random.uniform(0.2, 4))
         self.faults[-1] |= {"repaired": time.time(), "term_at_repair": self.term}
 
     def _take_away(self, nodes: list[int], how: Callable[[int], int], timeouts: float = 30) -> None:
@@ -239,7 +244,13 @@ def _client(cluster: Cluster) -> Iterator[Callable[[int], object]]:
 
 
 def capture(
-    cluster: Cluster, faults: Iterable[str], folder: Path, seed: int, healthy_s: float = 0
+    cluster: Cluster,
+    faults: Iterable[str],
+    folder: Path,
+    seed: int,
+    healthy_s: float = 0,
+    *,
+    brief: bool = False,
 ) -> Drill:
     """Starts a cluster, leaves it alone for ``healthy_s``, injects the faults and saves the result.
 
@@ -248,7 +259,7 @@ def capture(
         ServerError: The cluster did not start or recover. What happened until then is saved.
     """
     folder.mkdir(parents=True)
-    drill = Drill(cluster, seed)
+    drill = Drill(cluster, seed, brief)
     with cluster, drill.writing():
         try:
             drill.settle()

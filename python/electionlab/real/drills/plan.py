@@ -27,12 +27,14 @@ def faults_for(system: str, seed: int) -> list[str]:
     return sorted(faults, key=lambda fault: fault == "short_timeout")  # it is never repaired
 
 
-def cluster_for(system: str, seed: int) -> Cluster:
+def cluster_for(system: str, seed: int, brief: bool = False) -> Cluster:
     """Consecutive seeds vary the number of members, PreVote and the log format."""
     common: dict[str, Any] = {"nodes": 5 if seed % 3 == 2 else 3, "write_delay_ms": 0}
     if system == "zookeeper":
-        return ZooKeeperEnsemble(tick_ms=400, **common)
+        return ZooKeeperEnsemble(tick_ms=300 if brief else 400, **common)
     common["pre_vote"] = seed % 2 == 0
+    if brief:
+        common["election_ms"] = (500, 1500, 700)[seed % 3]
     if system == "hashicorp":
         return HashicorpCluster(json_logs=seed % 4 >= 2, **common)
     cluster = EtcdCluster(**common)
@@ -41,10 +43,11 @@ def cluster_for(system: str, seed: int) -> Cluster:
     return cluster
 
 
-def break_cluster(system: str, seed: int, folder: Path) -> int:
+def break_cluster(system: str, seed: int, folder: Path, brief: bool = False) -> int:
     """Injects every fault once into a new cluster, and returns how many changed the leader."""
     folder /= f"{system}-{seed}"
-    drill = capture(cluster_for(system, seed), faults_for(system, seed), folder, seed)
+    faults = [fault for fault in faults_for(system, seed) if not brief or fault != "short_timeout"]
+    drill = capture(cluster_for(system, seed, brief), faults, folder, seed, brief=brief)
     return sum(fault["term_after"] > fault["term_before"] for fault in drill.faults)
 
 

@@ -10,6 +10,8 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
+import numpy as np
+
 from electionlab.real.audit.auditing import audit
 from electionlab.real.logs.lines import first_time
 
@@ -48,12 +50,18 @@ _SLACK_S = 0.5
 
 @dataclasses.dataclass(frozen=True)
 class Finding:
-    """The verdict on one fault, or on a leader change that no fault explains."""
+    """The verdict on one fault, or on a leader change that no fault explains.
 
-    system: str
+    Attributes:
+        group: Its row in the table, which is a system or a kind of damage.
+        error_ms: By how much ``without_leader_ms`` is too long, if the truth can tell.
+    """
+
+    group: str
     fault: str
     verdict: str
     detail: str = ""
+    error_ms: float | None = None
 
 
 def _names(truth: Record, member: int) -> list[str]:
@@ -85,19 +93,39 @@ def _may_look_isolated(truth: Record, kind: str) -> bool:
     return CAUSES[kind] == "oneway" and (stalls or truth["system"] == "hashicorp")
 
 
+def fault_of(truth: Record, term: int) -> Record | None:
+    """The fault that led to a term. A short timeout lasts until the end."""
+    fault = next((f for f in reversed(truth["faults"]) if f["term_before"] < term), None)
+    lasts = fault and (term <= fault["term_after"] or fault["fault"] == "short_timeout")
+    return fault if lasts else None
+
+
+def fitting_causes(truth: Record, fault: Record, entry: Record, first: bool) -> list[str]:
+    """The causes that are not wrong for an entry, which is the first after the fault or not."""
+    allowed = [CAUSES[fault["fault"]], "unknown"]
+    if _may_look_isolated(truth, fault["fault"]) and "one direction" in entry["sentence"]:
+        allowed.append("isolated")
+    # A member that returns after the repair may depose the new leader.
+    if not first and entry["term"] > fault.get("term_at_repair", math.inf):
+        allowed.append("disrupted")
+    return allowed
+
+
+def _error_ms(fault: Record, entries: Sequence[Record]) -> float | None:
+    """Compares the first outage with the time from the injection to the election."""
+    if not entries or CAUSES[fault["fault"]] in ("timeout", "disrupted"):
+        return None  # the leader keeps working for an unknown time after such a fault begins
+    true = first_time(entries[0]["at"]) - fault["began"]
+    return float(entries[0]["without_leader_ms"] - 1e3 * true)
+
+
 def _verdict(truth: Record, fault: Record, terms: set[int], entries: Sequence[Record]) -> str:
     """Judges all entries for one fault, given the terms in which a new leader was seen."""
     if not terms and not entries:
         return "harmless"
     kind, system = fault["fault"], truth["system"]
     for number, entry in enumerate(entries):
-        allowed = [CAUSES[kind], "unknown"]
-        if _may_look_isolated(truth, kind) and "one direction" in entry["sentence"]:
-            allowed.append("isolated")
-        # A member that returns after the repair may depose the new leader.
-        if number > 0 and entry["term"] > fault.get("term_at_repair", math.inf):
-            allowed.append("disrupted")
-        if entry["cause"] not in allowed:
+        if entry["cause"] not in fitting_causes(truth, fault, entry, number == 0):
             return "wrong"
     if terms - {entry["term"] for entry in entries}:
         return "missed"
@@ -116,26 +144,26 @@ def judge(truth: Record, changes: Sequence[Record]) -> Iterator[Finding]:
     reported: dict[int, Record] = {}
     for entry in changes:
         if entry["term"] in reported or entry["term"] <= (1 if system == "zookeeper" else 2):
-            yield Finding(system, "none", "invented", _describe([entry]))
+            yield Finding(system, "none", "invented", describe([entry]))
         elif entry["term"] > first:  # nobody was watching while the cluster started
             reported[entry["term"]] = entry
     for fault in truth["faults"]:
-        last = math.inf if fault["fault"] == "short_timeout" else fault["term_after"]
-        during = {term for term in (*seen, *reported) if fault["term_before"] < term <= last}
+        during = {term for term in (*seen, *reported) if fault_of(truth, term) is fault}
         entries = [reported.pop(term) for term in sorted(during) if term in reported]
         verdict = _verdict(truth, fault, seen & during, entries)
-        detail = f"member {fault['leader']} led term {fault['term_before']}; {_describe(entries)}"
-        yield Finding(system, fault["fault"], verdict, detail)
+        detail = f"member {fault['leader']} led term {fault['term_before']}; {describe(entries)}"
+        yield Finding(system, fault["fault"], verdict, detail, _error_ms(fault, entries))
         seen -= during
     for term in sorted({*seen, *reported}):
         if term not in reported:
             yield Finding(system, "none", "missed", f"no entry for term {term}")
         else:
             verdict = "unprovoked" if term in seen else "invented"
-            yield Finding(system, "none", verdict, _describe([reported[term]]))
+            yield Finding(system, "none", verdict, describe([reported[term]]))
 
 
-def _describe(entries: Iterable[Record]) -> str:
+def describe(entries: Iterable[Record]) -> str:
+    """Some entries in one line."""
     each = ("term {term} at {at}: {from} to {to}, {cause}".format_map(entry) for entry in entries)
     return "; ".join(each) or "no entry"
 
@@ -146,10 +174,30 @@ def score(folder: Path) -> list[Finding]:
     return list(judge(truth, audit(sorted(folder.glob("member*"))).summary()["changes"]))
 
 
-def table(findings: Sequence[Finding]) -> str:
-    """Counts the verdicts for each system, as a Markdown table."""
-    rows = [["system", *VERDICTS], ["---"] * (1 + len(VERDICTS))]
-    for system in (*CANNOT_TELL, "all"):
-        counts = collections.Counter(f.verdict for f in findings if system in (f.system, "all"))
-        rows.append([system, *(str(counts[verdict]) for verdict in VERDICTS)])
-    return "\n".join(f"| {' | '.join(row)} |" for row in rows)
+def table(
+    findings: Sequence[Finding],
+    columns: Sequence[str] = ("system", *VERDICTS),
+    groups: Iterable[str] = CANNOT_TELL,
+) -> str:
+    """Counts the verdicts for each group, as a Markdown table."""
+    rows = []
+    for group in (*groups, "all"):
+        counts = collections.Counter(f.verdict for f in findings if group in (f.group, "all"))
+        rows.append([group, *(counts[verdict] for verdict in columns[1:])])
+    return _markdown(columns, rows)
+
+
+def outage_table(findings: Sequence[Finding]) -> str:
+    """How far ``without_leader_ms`` is from the truth for each system, as a Markdown table."""
+    rows = []
+    for system in CANNOT_TELL:
+        errors = [abs(f.error_ms) for f in findings if f.group == system and f.error_ms is not None]
+        if errors:
+            sizes = (f"{size:.0f} ms" for size in np.percentile(errors, (50, 90, 100)))
+            rows.append([system, len(errors), *sizes])
+    return _markdown(("system", "outages", "median error", "90th percentile", "largest"), rows)
+
+
+def _markdown(head: Sequence[str], rows: Iterable[Sequence[object]]) -> str:
+    lines = (head, ["---"] * len(head), *rows)
+    return "\n".join(f"| {' | '.join(map(str, line))} |" for line in lines)
