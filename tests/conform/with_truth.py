@@ -1,16 +1,23 @@
 """Compares `electionlab conform` with the truth; docs/conform.md has the results.
 
 python tests/conform/with_truth.py lab 440    # storms of the lab's own Raft
+python tests/conform/with_truth.py text 60    # such storms as text logs
 python tests/conform/with_truth.py etcd 200   # runs of etcd's library; needs the extra "go"
 python tests/conform/with_truth.py bugs 50    # the same, with bugs planted in a copy of it
+python tests/conform/with_truth.py cuts 1     # recorded runs without each single line in turn
+python tests/conform/with_truth.py museum 10  # the exhibits, with lines left out
+python tests/conform/with_truth.py lies 200   # recorded runs with one falsified field
+python tests/conform/with_truth.py tiny 2000  # random text logs, also judged by brute force
 """
 
 from __future__ import annotations
 
 import collections
+import gzip
 import json
 import os
 import random
+import re
 import shutil
 import subprocess
 import sys
@@ -19,11 +26,17 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
+import brute_force
+
 import electionlab as el
 from electionlab.real import golang
 from electionlab.studies.storm import KINDS, storm
 
 DRIVER = Path(__file__).with_name("driver")
+#: Recorded with the driver. A trace with a bug ends at the event that shows the bug.
+TRACES = Path(__file__).with_name("traces")
+#: The shares of lines that are left out of runs with mistakes.
+SHARES = (0.02, 0.1, 0.3)
 VARIANTS: list[dict[str, Any]] = [
     {},
     {"pre_vote": True, "check_quorum": True},
@@ -99,7 +112,7 @@ BUGS = {
 }  # fmt: skip
 
 
-def stormy_run(seed: int, ms: float = 3000) -> el.Trace:
+def stormy_run(seed: int, ms: float = 3000, same_members: bool = False) -> el.Trace:
     """Runs one variant of either Raft under the random faults that it is meant to survive."""
     draw = random.Random(seed)
     options = dict(VARIANTS[seed // 2 % len(VARIANTS)])
@@ -109,12 +122,52 @@ def stormy_run(seed: int, ms: float = 3000) -> el.Trace:
         options |= {"snapshot_threshold": draw.choice([0, 3]), "max_entries": draw.choice([1, 64])}
     protocol = (el.RaftLog if seed % 2 else el.Raft)(nodes, **options)
     faults = storm(protocol, nodes, [kind for kind in KINDS if kind not in spared], ms, seed)
+    if same_members:
+        faults = [x for x in faults if not re.search("Voter|Learner|Member", x.get("command", ""))]
     slow = [el.set_disk(node, draw.choice([0, 30])) for node in range(1, nodes + 1)]
     cluster = el.Cluster(
-        protocol, seed=seed, actions=[*slow, *faults], initial_leader=draw.choice([None, 1])
-    )
+        protocol, seed=seed, actions=[*slow, *faults], initial_leader=draw.choice([None, 1]),
+        write_mode=draw.choice(["blocking", "pipelined"]),
+    )  # fmt: skip
     cluster.run(until=ms)
     return cluster.trace
+
+
+def as_text(trace: el.Trace, folder: Path) -> list[str]:
+    """Repeats a run of `RaftLog`, and prints the nodes' true states as a student would."""
+    trace.save(folder / "run.jsonl")
+    cluster = el.Cluster.load(folder / "run.jsonl")
+    lines: list[str] = []
+    before: dict[int, list[str]] = {}
+    for step in range(1, int(trace.columns["step"][-1]) + 1):
+        cluster.seek(step)
+        for name, node in enumerate(cluster.nodes, start=1):
+            log, now = node.log or (), ["start"]
+            if node.role in ("follower", "candidate", "leader"):
+                state = (
+                    f"term={node['current_term']} vote={node['voted_for'] or -1} "
+                    f"last_index={len(log)} last_term={log[-1].term if log else 0}"
+                )
+                now = [f"{node.role} {state}", f"commit index={node['commit_index']} {state}"]
+            if now != before.get(name):
+                lines += [f"{step} INFO S{name} {event}" for event in now]
+            before[name] = now
+    return lines
+
+
+def lines_of(path: Path) -> list[str]:
+    return gzip.decompress(path.read_bytes()).decode().splitlines()
+
+
+def judged(lines: list[str], folder: Path, **options: Any) -> el.Conformance:
+    (folder / "record").write_text("\n".join(lines), encoding="utf-8")
+    return el.conform(folder / "record", **options)
+
+
+def sampled(lines: list[str], share: float, seed: int) -> list[str]:
+    """Leaves out a share of the lines, but never the header of a lab trace."""
+    draw = random.Random(seed)
+    return [line for line in lines if draw.random() > share or "electionlab-trace" in line]
 
 
 def damaged(lines: list[str], seed: int) -> Iterator[tuple[str, list[str]]]:
@@ -124,7 +177,7 @@ def damaged(lines: list[str], seed: int) -> Iterator[tuple[str, list[str]]]:
     body = lines[len(header) :]
     yield "complete", lines
     share = draw.choice([0.02, 0.1, 0.5, 0.9])
-    yield "lines left out", header + [line for line in body if draw.random() > share]
+    yield "lines left out", sampled(lines, share, seed)
 
     def thinned(fields: dict[str, Any]) -> dict[str, Any]:
         needed = ("tag", "event", "name", "nid")
@@ -141,11 +194,10 @@ def damaged(lines: list[str], seed: int) -> Iterator[tuple[str, list[str]]]:
 
 def _accepts(records: Iterator[list[str]], folder: Path) -> bool:
     verdicts: collections.Counter[tuple[str, str, str]] = collections.Counter()
-    path, events = folder / "record", 0
+    events = 0
     for seed, lines in enumerate(records):
         for how, kept in damaged(lines, seed):
-            path.write_text("\n".join(kept), encoding="utf-8")
-            result = el.conform(path)
+            result = judged(kept, folder)
             verdicts[how, result.missing, result.verdict] += 1
             events += result.events * (how == "complete")
             if result.verdict == "invalid":
@@ -183,19 +235,114 @@ def _with_bugs(folder: Path) -> Path:
     return golang.build(source, tags=["with_tla"])
 
 
+def _text(runs: int, folder: Path) -> bool:
+    verdicts: collections.Counter[str] = collections.Counter()
+    for seed in range(runs):
+        trace = stormy_run(2 * len(VARIANTS) * seed + 1, same_members=True)
+        lines = as_text(trace, folder)
+        verdicts[judged(lines, folder, servers=trace.nodes).verdict] += 1
+        for share in SHARES:
+            kept = sampled(lines, share, seed)
+            verdicts[judged(kept, folder, servers=trace.nodes, missing="restarts").verdict] += 1
+    print(verdicts)
+    return set(verdicts) == {"valid"}
+
+
+def _refused_with_gaps(records: list[list[str]], folder: Path) -> str:
+    counts = (
+        sum(bool(judged(sampled(lines, share, n), folder).rule) for n, lines in enumerate(records))
+        for share in SHARES
+    )
+    return " | ".join(map(str, counts))
+
+
+def _bugs(runs: int, folder: Path) -> bool:
+    program, caught = _with_bugs(folder), True
+    for bug, (rule, *_) in BUGS.items():
+        results = {path: el.conform(path) for path in _drive(program, folder, runs, bug)}
+        named = collections.Counter(result.rule or result.verdict for result in results.values())
+        others = {name: count for name, count in named.items() if name not in (rule, "valid")}
+        refused = [path.read_text().splitlines() for path, r in results.items() if r.rule == rule]
+        gaps = _refused_with_gaps(refused, folder)
+        print(f"| {bug} | `{rule}` | {named[rule]} | {gaps} |", others or "", flush=True)
+        caught &= named[rule] > 0
+    return caught
+
+
+def _museum(samples: int, folder: Path) -> bool:
+    records = []
+    for exhibit in el.museum.EXHIBITS.values():
+        if "raft" in exhibit.broken.name:
+            found = exhibit.check(exhibit.broken)
+            trace = el.museum.Shown(exhibit, found, found).run.cluster().trace
+            if el.conform(trace).rule:  # the simulator's own verdicts must not help
+                records += [[x for x in trace.file_lines() if '"violation"' not in x]] * samples
+    print(f"of {len(records)}:", _refused_with_gaps(records, folder))
+    return True
+
+
+def _cuts(length: int, folder: Path) -> bool:
+    verdicts: collections.Counter[str] = collections.Counter()
+    for path in sorted(TRACES.glob("allowed_*")):
+        lines = lines_of(path)[:1000]
+        for cut in range(0, len(lines), length):
+            result = judged(lines[:cut] + lines[cut + length :], folder)
+            verdicts[result.verdict] += 1
+            if result.rule:
+                print(f"{path.name}, line {cut + 1}: {result}")
+    print(verdicts)
+    return "invalid" not in verdicts
+
+
+def _lies(count: int, folder: Path) -> bool:
+    starts = [lines_of(path)[:400] for path in sorted(TRACES.glob("allowed_*"))]
+    draw, records = random.Random(0), []
+    for _ in range(count):
+        lines, place = draw.choice(starts), draw.randrange(40, 300)
+        row = json.loads(lines[place])
+        event = row["event"]
+        fields = [(event, "log"), (event, "role"), *((event["state"], x) for x in event["state"])]
+        fields += [(event["msg"], x) for x in ("term", "index", "reject") if "msg" in event]
+        owner, name = draw.choice(fields)
+        if name == "role":
+            owner[name] = "StateCandidate" if owner[name] == "StateLeader" else "StateLeader"
+        elif name == "vote":
+            owner[name] = str(int(owner[name]) % 3 + 1)
+        else:
+            owner[name] = not owner[name] if name == "reject" else owner[name] + 3
+        records.append([*lines[:place], json.dumps(row), *lines[place + 1 :]])
+    for missing in (None, "nothing"):
+        print(f"{missing=}:", sum(bool(judged(x, folder, missing=missing).rule) for x in records))
+    print("with gaps:", _refused_with_gaps(records, folder))
+    return True
+
+
+def _tiny(count: int, folder: Path) -> bool:
+    verdicts: collections.Counter[tuple[bool, str]] = collections.Counter()
+    for seed in range(count):
+        log = brute_force.random_log(seed, 2 if seed % 20 else 3)
+        result = judged(list(map(str, log)), folder, servers=3)
+        verdicts[brute_force.allowed(log), result.verdict] += 1
+    print("(allowed, verdict):", verdicts)
+    return (True, "invalid") not in verdicts
+
+
 def main(what: str, runs: int, folder: Path) -> bool:
     if what == "lab":
-        return _accepts((list(stormy_run(seed).file_lines()) for seed in range(runs)), folder)
+        traces = (stormy_run(seed, same_members=seed % 3 == 0) for seed in range(runs))
+        return _accepts((list(trace.file_lines()) for trace in traces), folder)
     if what == "etcd":
         paths = _drive(golang.build(DRIVER, tags=["with_tla"]), folder, runs)
         return _accepts((path.read_text().splitlines() for path in paths), folder)
-    program, caught = _with_bugs(folder), True
-    for bug, (rule, *_) in BUGS.items():
-        named = collections.Counter(el.conform(p).rule for p in _drive(program, folder, runs, bug))
-        others = {name: count for name, count in named.items() if name not in (rule, None)}
-        print(f"| {bug} | `{rule}` | {named[rule]} |", others or "", flush=True)
-        caught &= named[rule] > 0
-    return caught
+    others = {
+        "bugs": _bugs,
+        "museum": _museum,
+        "cuts": _cuts,
+        "lies": _lies,
+        "tiny": _tiny,
+        "text": _text,
+    }
+    return others[what](runs, folder)
 
 
 if __name__ == "__main__":

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import gzip
 import json
 import re
 from collections.abc import Callable
@@ -12,15 +11,13 @@ from typing import Any
 import pytest
 from support import ROOT
 from typer.testing import CliRunner
-from with_truth import BUGS, VARIANTS, damaged, stormy_run
+from with_truth import BUGS, TRACES, VARIANTS, damaged, judged, lines_of, main, sampled, stormy_run
 
 import electionlab as el
 from electionlab.cli import app
 from electionlab.real.conform import EXAMPLE, model
-from electionlab.real.conform.rules import RULES
+from electionlab.real.conform.rules import RULES, Budget
 
-#: Recorded with tests/conform/driver. A trace with a bug ends at the event that shows the bug.
-TRACES = ROOT / "tests/conform/traces"
 PAGE = (ROOT / "docs/conform.md").read_text(encoding="utf-8")
 MUSEUM = {
     name: rule
@@ -32,15 +29,7 @@ Judge = Callable[..., el.Conformance]
 
 @pytest.fixture
 def judge(tmp_path: Path) -> Judge:
-    def judged(lines: list[str], **options: Any) -> el.Conformance:
-        (tmp_path / "record").write_text("\n".join(lines), encoding="utf-8")
-        return el.conform(tmp_path / "record", **options)
-
-    return judged
-
-
-def lines_of(path: Path) -> list[str]:
-    return gzip.decompress(path.read_bytes()).decode().splitlines()
+    return lambda lines, **options: judged(lines, tmp_path, **options)
 
 
 def printed(events: str) -> list[str]:
@@ -56,7 +45,7 @@ def assert_accepted(judge: Judge, lines: list[str], seed: int) -> None:
 
 @pytest.mark.parametrize("seed", range(2 * len(VARIANTS)))
 def test_storms_of_the_labs_raft_are_accepted(judge: Judge, seed: int) -> None:
-    assert_accepted(judge, list(stormy_run(seed).file_lines()), seed)
+    assert_accepted(judge, list(stormy_run(seed, same_members=seed % 3 == 0).file_lines()), seed)
 
 
 @pytest.mark.parametrize("seed", [0, 8, 11])
@@ -84,6 +73,71 @@ def test_the_museum_is_judged_as_the_page_says(name: str) -> None:
     result = el.conform(el.museum.Shown(exhibit, found, found).run.cluster().trace)
     assert (result.rule or result.verdict) == MUSEUM[name]
     assert ("only the simulator" in result.sentence) == (name == "install-ignores-members")
+
+
+@pytest.mark.parametrize(
+    "bug", ["double vote", "commit of an old term", "vote for a stale log", "commit beyond the log"]
+)
+def test_planted_bugs_are_refused_despite_gaps(judge: Judge, bug: str) -> None:
+    *lines, last = lines_of(TRACES / (bug.replace(" ", "_") + ".ndjson.gz"))
+    assert judge([*sampled(lines, 0.1, 0), last], missing="events").rule == BUGS[bug][0]
+
+
+@pytest.mark.parametrize(("what", "count"), [("tiny", 60), ("text", 2)])
+def test_allowed_text_logs_are_accepted(what: str, count: int, tmp_path: Path) -> None:
+    assert main(what, count, tmp_path)
+
+
+def test_no_single_missing_line_leads_to_an_accusation(judge: Judge) -> None:
+    lines = lines_of(TRACES / "allowed_11.ndjson.gz")[:170]
+    records = [lines[:cut] + lines[cut + 1 :] for cut in range(len(lines))]
+    by_verdict = {judge(record).verdict: record for record in records}
+    assert set(by_verdict) == {"valid", "unknown"}
+    assert judge(by_verdict["unknown"], missing="nothing").verdict == "invalid"
+    assert judge(by_verdict["unknown"], missing="events").verdict == "valid"
+
+
+def test_the_search_names_the_votes_that_it_supplies(judge: Judge) -> None:
+    result = judge(printed("0 candidate term=2; 1 start; 2 leader term=2"), servers=3)
+    assert result.explanation == ("server 2 can have won term 2 with unrecorded votes from {1}",)
+
+
+def test_the_first_event_is_found_far_from_its_evidence(judge: Judge) -> None:
+    idle = "2 commit index=0; " * 3100
+    lines = printed(f"0 candidate term=2; 2 leader term=2; {idle}1 candidate term=2")
+    result = judge([*lines, *printed("1 follower term=1")], servers=3)
+    assert (result.rule, result.line) == ("leader_has_quorum", len(lines))
+
+
+def test_a_search_without_steps_gives_up(judge: Judge, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(Budget, "BASE", 0)
+    assert judge(printed("0 leader term=2"), servers=3).verdict == "unknown"
+
+
+def test_ignored_members_are_refused_once_the_node_acts_on_them(judge: Judge) -> None:
+    protocol = el.RaftLog(3, mutations=["install_ignores_members"], snapshot_threshold=1)
+    cluster = el.Cluster(protocol, seed=1, initial_leader=1)
+    cluster.settle()
+    cluster.crash(3, restart_after_ms=400)
+    for member in (3, 2):
+        cluster.command(1, "AddLearner", member=member)
+        cluster.run_for(100)
+    cluster.run(until=700)
+    cluster.crash(1)
+    cluster.run(until=1200)
+    lines = [line.replace('"violation"', '"note"') for line in cluster.trace.file_lines()]
+    assert judge(lines).rule == "only_voters_run"
+
+
+def test_mixed_clusters_and_missing_members_are_pointed_out(judge: Judge) -> None:
+    lines = lines_of(TRACES / "allowed_11.ndjson.gz")[:170]
+    for second in (lines, [re.sub(r'"([1-5])"', r'"1\1"', line) for line in lines]):
+        result = judge(lines + second)
+        assert result.verdict == "unknown"
+        assert "a second cluster seems to begin" in result.sentence
+    assert "{4} have no lines" in judge([x for x in lines if '"nid":"4"' not in x]).assumption
+    with pytest.raises(ValueError, match="a second trace begins"):
+        judge(2 * list(el.Cluster(el.Raft(3), seed=1).trace.file_lines()))
 
 
 def test_the_page_lists_every_rule() -> None:
@@ -158,6 +212,29 @@ def test_a_node_that_lost_its_disk_may_stay_silent() -> None:
          "leader_completeness"),
         ("0 candidate term=3 last_term=1 last_index=9; 1 grant term=3 to=0 last_term=2 "
          "last_index=2", "vote_for_up_to_date_log"),
+        # Server 0 must have run for election, so it cannot supply the missing vote.
+        ("1 grant term=2 to=0; 2 leader term=2", "leader_has_quorum"),
+        # Server 1 can vote after its line, unless that line already follows the election.
+        ("0 candidate term=2; 2 leader term=2; 1 follower term=2 vote=-1", "valid"),
+        ("0 candidate term=2; 1 accept term=2 vote=-1 from=2 leader_term=2", "leader_has_quorum"),
+        ("0 candidate term=2; 1 follower term=1 last_term=1 last_index=5; "
+         "2 candidate term=2 last_term=1 last_index=4; 2 leader term=2", "leader_has_quorum"),
+        # Here an unrecorded leader of term 3 can have overwritten the entry of server 1.
+        ("0 candidate term=4; 1 follower term=2 last_term=2 last_index=1; "
+         "2 candidate term=4 last_term=1 last_index=4; 2 leader term=4", "valid"),
+        ("0 candidate term=2; 1 candidate term=2; 2 candidate term=2; "
+         "0 follower term=3 last_term=2 last_index=1", "leader_has_quorum"),
+        ("0 follower term=2 vote=-1; 0 leader term=2", "leader_has_quorum"),
+        ("0 commit term=2 index=5; 1 follower term=2 last_index=4; 2 follower term=3 last_index=4",
+         "valid"),
+        ("0 commit term=2 index=5; 1 follower term=3 last_index=4; 2 follower term=3 last_index=4",
+         "commit_has_quorum"),
+        ("0 candidate term=3 last_term=2 last_index=5; 0 leader term=3; 0 commit term=3 index=1; "
+         "0 commit term=3 index=5", "commit_in_own_term"),
+        ("0 candidate term=3 last_term=2 last_index=5; 0 leader term=3; "
+         "1 follower term=4 last_term=3 last_index=5", "log_matching"),
+        ("0 commit term=3 index=2 last_term=3 last_index=2; "
+         "1 candidate term=4 last_term=2 last_index=9; 1 leader term=4", "leader_completeness"),
         ("0 Not granting vote to S1 at T7; 0 Leader, checking heartbeats", "unknown"),
     ],
 )  # fmt: skip

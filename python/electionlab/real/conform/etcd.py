@@ -28,6 +28,7 @@ _KINDS = {
     "MsgAppResp": "AppendReply", "MsgHeartbeat": "Heartbeat", "MsgHeartbeatResp": "HeartbeatReply",
     "MsgSnap": "InstallSnapshot",
 }  # fmt: skip
+_EVENTS = {"ChangeConf": "change", "BecomeLeader": "elected"}
 #: The events at which a longer log first shows.
 _GROWS = ("SendAppendEntriesResponse", "ApplyConfChange")
 #: Events that react to a reply: its kind, and the events that the library writes just before.
@@ -73,12 +74,43 @@ def read(lines: Iterable[bytes]) -> Record:
         )
     servers = in_order(set(reader.names.values()))
     record = Record("etcd", reader.events, servers, replayable=reader.replayable)
-    if len(reader.gaps) > _FEW_GAPS or not reader.replayable:
+    if len(reader.gaps) > _FEW_GAPS or reader.may_hide_restart or not reader.replayable:
         record.missing = "restarts"
     elif reader.gaps:
         record.missing = "events"
     record.gap = min(reader.gaps, default=None)
+    if line := _second_cluster(reader.events):
+        advice = "so give each cluster a file of its own"
+        record.doubt = line, f"a second cluster seems to begin at line {line}, {advice}"
     return record
+
+
+def _second_cluster(events: list[Event]) -> int:
+    """The line at which unrelated voters appear or all servers start from scratch, or 0."""
+    members: set[str] = set()
+    active: set[str] = set()
+    started: dict[str, int] = {}
+    blank: set[str] = set()
+    for e in events:
+        if e.message:
+            if e.voters and members and members.isdisjoint(e.voters[0] + e.voters[1]):
+                return e.line
+            members.update(*e.voters or ())
+            active.add(e.server)
+            started.pop(e.server, None)
+            blank.discard(e.server)
+        elif e.kind == "restart" and e.server in active:
+            started.setdefault(e.server, e.line)
+            if e.term == 0:
+                blank.add(e.server)
+            if len(blank) == len(active) > 1:
+                return min(started.values())
+    return 0
+
+
+def _answers(reply: Message, request: Message) -> bool:
+    votes = reply.kind == "VoteReply", request.kind == "VoteRequest"
+    return reply.receiver == request.sender and votes[0] == votes[1]
 
 
 class _Reader:
@@ -88,11 +120,12 @@ class _Reader:
         self.events: list[Event] = []
         self.names = {"0": NOBODY}
         self.gaps: list[tuple[int, str]] = []
-        self.replayable = True
+        self.replayable, self.may_hide_restart = True, False
         self._voters: dict[Any, Voters] = {}
         self._starting: set[str] = set()
         self._previous: dict[str, Event] = {}
-        self._unanswered: dict[str, bool] = {}  # whether the request needs an answer
+        self._unanswered: dict[str, tuple[Message, bool]] = {}  # and whether it needs an answer
+        self._highest_commit = 0
         self._sent: set[Message] = set()
         #: The positive replies that have not arrived, by kind, receiver and term.
         self._in_flight: dict[tuple[Any, ...], set[Message]] = collections.defaultdict(set)
@@ -109,7 +142,7 @@ class _Reader:
         fields, time = row["event"], row.get("ts")
         name, state = fields["name"], fields.get("state") or {}
         e = Event(
-            line, self._name(fields["nid"]), "change" if name == "ChangeConf" else "state",
+            line, self._name(fields["nid"]), _EVENTS.get(name, "state"),
             time if isinstance(time, (int, float)) else None, number(state, "term"),
             _ROLES.get(fields.get("role")), self._name(state["vote"]) if "vote" in state else None,
             number(state, "commit"), number(fields, "log"),
@@ -135,6 +168,7 @@ class _Reader:
             ):
                 self.gaps.append((line, "reacts to an answer that no line receives"))
         self._last_name[e.server] = name
+        self._highest_commit = max(self._highest_commit, e.commit or 0)
         self.events.append(e)
 
     def _lacks_field(self, e: Event) -> None:
@@ -182,15 +216,15 @@ class _Reader:
         if e.kind == "receive":
             if m not in self._sent:
                 self.gaps.append((e.line, "receives a message that no earlier line sends"))
-            if self._unanswered.pop(e.server, False):
+            if self._unanswered.pop(e.server, (m, False))[1]:
                 self.gaps.append((e.line, "follows a request that has no answer"))
             if not m.kind.endswith("Reply"):
                 is_current = m.term >= (e.term or 0) and e.role != "leader"
-                self._unanswered[e.server] = m.kind in FROM_LEADER and is_current
+                self._unanswered[e.server] = m, m.kind in FROM_LEADER and is_current
         elif m.kind.endswith("Reply") and m.receiver != e.server:
-            if e.server not in self._unanswered:
+            request, _ = self._unanswered.pop(e.server, (None, False))
+            if request is None or not _answers(m, request):
                 self.gaps.append((e.line, "answers a request that no line receives"))
-            self._unanswered.pop(e.server, None)
         self._sent.add(m)
         if m.ok and m.sender != m.receiver:
             replies = self._in_flight[m.kind, m.receiver, m.term]
@@ -215,14 +249,19 @@ class _Reader:
         elif before is None:
             if e.role != "follower":
                 self.gaps.append((e.line, "begins in the middle of a run"))
-        elif (e.last or 0) > (before.last or 0) and name not in _GROWS:
-            self.gaps.append((e.line, "shows entries that no event appended"))
-        elif e.voters != before.voters and "ApplyConfChange" not in (
-            name,
-            self._last_name[e.server],
-        ):
-            self.gaps.append((e.line, "shows voters that no event introduced"))
-        elif not name.startswith("Become") and role != "StatePreCandidate":
+        elif change := self._unannounced(before, e, name, role):
+            self.gaps.append((e.line, f"shows {change} that no event announced"))
+            lost = e.role != before.role or e.voters != before.voters
+            self.may_hide_restart |= lost and e.role == "follower"
+
+    def _unannounced(self, before: Event, e: Event, name: str, role: str | None) -> str:
+        if name not in _GROWS and (e.last or 0) > (before.last or 0):
+            return "entries"
+        if e.voters != before.voters and "ApplyConfChange" not in (name, self._last_name[e.server]):
+            return "voters"
+        if not name.startswith("Become") and role != "StatePreCandidate":
             newer = (e.term or 0) > (before.term or 0) and e.role != "leader"
             if newer or e.role != before.role:
-                self.gaps.append((e.line, "shows a new term or role that no event announced"))
+                return "a new term or role"
+        catches_up = (before.commit or 0) < (e.commit or 0) <= self._highest_commit
+        return "a commit" if catches_up and name not in (*_GROWS, "Commit") else ""

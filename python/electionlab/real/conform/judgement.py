@@ -9,7 +9,8 @@ import json
 import os
 import re
 import textwrap
-from typing import TYPE_CHECKING, Any, Literal
+from collections.abc import Iterable
+from typing import TYPE_CHECKING, Any, Literal, NamedTuple
 
 from electionlab.cluster import outside
 from electionlab.cluster.checks import no_such, path_of, whole_number
@@ -18,11 +19,11 @@ from electionlab.cluster.protocols import Protocol
 from electionlab.cluster.trace import FORMAT, Trace
 from electionlab.real.conform import etcd, lab, text
 from electionlab.real.conform.excerpt import Excerpt
-from electionlab.real.conform.facts import Facts
-from electionlab.real.conform.model import MOST_SERVERS, Quorums
+from electionlab.real.conform.model import MOST_SERVERS
 from electionlab.real.conform.record import Event, Record
 from electionlab.real.conform.replay import Replay
-from electionlab.real.conform.rules import RULES, BrokenRuleError
+from electionlab.real.conform.rules import RULES, BrokenRuleError, Budget, OutOfStepsError, listed
+from electionlab.real.conform.search import explain
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -36,6 +37,11 @@ MISSING = {
 _MOST_BYTES = 256_000_000
 #: A large gap shows within this many lines.
 _NEAR = 200
+#: The rules that even a small gap can seem to break before it leaves a sign.
+_LIKE_GAPS = (
+    "commit_has_quorum", "commit_in_own_term", "commit_follows_leader", "terms_come_from_elections",
+    "leader_has_quorum", "log_matching", "message_was_sent",
+)  # fmt: skip
 
 
 @dataclasses.dataclass(frozen=True, kw_only=True)
@@ -50,6 +56,7 @@ class Conformance:
         sentence: The reason for the verdict.
         protects: The promise that the checker reports once breaking this rule does harm, if any.
         evidence: The text of that line and of the line that it contradicts, by line number.
+        explanation: For a valid record with gaps, the elections that need unrecorded votes.
         events: The number of events in the record.
         format: "etcd", "electionlab" or "text".
         missing: What the record was allowed to leave out; see `conform`.
@@ -63,6 +70,7 @@ class Conformance:
     sentence: str
     protects: str | None = None
     evidence: dict[int, str] = dataclasses.field(default_factory=dict, repr=False)
+    explanation: tuple[str, ...] = dataclasses.field(default=(), repr=False)
     events: int
     format: str
     missing: str
@@ -199,41 +207,79 @@ def _read(data: bytes, pattern: text.Pattern | None, servers: int | None) -> Rec
     return text.read(lines, pattern or text.read_pattern("mit"), servers)
 
 
-def _first_broken(record: Record, missing: str) -> tuple[Event, BrokenRuleError] | None:
-    for _, group in itertools.groupby(record.events, lambda e: e.kind == "reset"):
-        events = list(group)
-        replays = missing == "nothing" and record.replayable
-        judge = Replay(record) if replays else Facts(record, events, missing)
-        for e in events:
-            try:
-                judge.judge(e)
-            except BrokenRuleError as broken:
-                return e, broken
-    for e in record.events:
-        if e.kind == "broken":
-            deed = "breaks a promise in a part of its state that only the simulator could see"
-            return e, BrokenRuleError(e.detail, deed)
-    return None
+class _Finding(NamedTuple):
+    """What a judge has found while it assumed that `missing` may be missing.
+
+    Attributes:
+        doubt: A reason why there is no verdict, even if a rule seems to be broken.
+        certain_at: The line at which a replay stopped.
+    """
+
+    missing: str
+    broken: BrokenRuleError | None = None
+    doubt: str = ""
+    explanation: tuple[str, ...] = ()
+    certain_at: int = 0
 
 
-def _broken_before_gap(record: Record, gap: int) -> tuple[Event, BrokenRuleError] | None:
-    """Judges the start of a trace as complete, because a mistake can later look like a gap."""
-    end = gap if record.missing == "events" else gap - _NEAR
-    if record.format != "etcd" or not record.replayable:
+def _replay(record: Record, events: Iterable[Event], lenient: bool) -> _Finding:
+    replay = Replay(record, lenient)
+    for e in events:
+        try:
+            replay.judge(e)
+        except BrokenRuleError as broken:
+            # Once a mistake is certain, its earlier occurrences need no other explanation.
+            same = (first for first in replay.excused if first.rule == broken.rule)
+            return _Finding("nothing", next(same, broken.by(e.server, e.line)), certain_at=e.line)
+    if not replay.excused:
+        return _Finding("nothing")
+    doubt = (
+        "enough replies were in flight, so the trace may just lack their arrival; pass "
+        "--missing nothing if it is complete, or --missing events if it is not"
+    )
+    return _Finding("nothing", replay.excused[0], doubt)
+
+
+def _search(record: Record, missing: str) -> _Finding:
+    budget, explanation = Budget(len(record.events)), []
+    try:
+        for reset, events in itertools.groupby(record.events, lambda e: e.kind == "reset"):
+            explanation += [] if reset else explain(record, list(events), missing, budget)
+    except BrokenRuleError as broken:
+        return _Finding(missing, broken)
+    except OutOfStepsError:
+        return _Finding(missing, doubt="the search ran out of steps, so judge the record in parts")
+    return _Finding(missing, explanation=tuple(explanation))
+
+
+def _mistake_before_gap(record: Record) -> _Finding | None:
+    """Replays a trace up to its first sign of a gap, because a mistake can later look like one."""
+    if record.gap is None or not record.replayable:
         return None
-    start = dataclasses.replace(record, events=[e for e in record.events if e.line < end])
-    found = _first_broken(start, "nothing")
-    return None if found is None or _gap_explains(record, *found) else found
+    sign = record.gap[0]
+    found = _replay(record, (e for e in record.events if e.line < sign), lenient=True)
+    if found.broken is None or found.doubt:
+        return None
+    suspect = record.missing == "restarts" or found.broken.rule in _LIKE_GAPS
+    return None if suspect and sign - found.certain_at <= _NEAR else found
 
 
-def _gap_explains(record: Record, leader: Event, broken: BrokenRuleError) -> bool:
-    """Whether a gap that left no sign could hide what an accused server seems to lack."""
-    if broken.rule != "leader_has_quorum" or leader.voters is None:
-        return broken.rule.startswith(("commit_has", "commit_in", "commit_follows", "terms_come"))
-    sent = (e.message for e in record.events if e.message and e.line < leader.line)
-    wanted = "VoteReply", leader.server, leader.term, True
-    granted = frozenset(m.sender for m in sent if (m.kind, m.receiver, m.term, m.ok) == wanted)
-    return Quorums.of(record).wins(leader.server, leader.voters, granted)
+def _find(record: Record, asked: str | None) -> _Finding:
+    missing = asked or record.missing
+    if obstacle := _obstacle(record):
+        return _Finding(missing, doubt=obstacle)
+    # Unlike the lab's traces, those of etcd do not say whether they are complete.
+    guessed = asked is None and record.format == "etcd"
+    if guessed and (found := _mistake_before_gap(record)):
+        return found
+    if missing == "nothing" and record.replayable:
+        found = _replay(record, record.events, guessed)
+    else:
+        found = _search(record, missing)
+    if not found.broken and (e := next((e for e in record.events if e.kind == "broken"), None)):
+        deed = "breaks a promise in a part of its state that only the simulator could see"
+        return _Finding(missing, BrokenRuleError(e.detail, deed).by(e.server, e.line))
+    return found
 
 
 def _obstacle(record: Record) -> str:
@@ -248,41 +294,45 @@ def _obstacle(record: Record) -> str:
     return ""
 
 
+def _assumption(record: Record, asked: str | None, found: _Finding) -> str:
+    words = MISSING[found.missing]
+    if record.gap and not asked and found.missing != "nothing":
+        words += " (line {} {})".format(*record.gap)
+    silent = set(record.servers) - {e.server for e in record.events}
+    if silent and record.format == "etcd":
+        words += outside.shown(f"; the servers {listed(silent)} have no lines in the file")
+    restarted = found.broken and found.broken.rule.endswith("never_decreases")
+    if restarted and record.format == "text" and not asked:
+        words += "; if the server restarted or an old instance still prints, use --missing restarts"
+    return words
+
+
 def _judge(record: Record, asked: str | None, data: bytes) -> Conformance:
-    missing, obstacle, found = asked or record.missing, _obstacle(record), None
-    gap = None if asked else record.gap
-    if not obstacle:
-        if gap and (found := _broken_before_gap(record, gap[0])):
-            missing, gap = "nothing", None
-        else:
-            found = _first_broken(record, missing)
-    events = [e for e in record.events if e.kind != "reset"]
+    missing, broken, doubt, explanation, _ = found = _find(record, asked)
+    lines = [e.line for e in record.events if e.kind != "reset"]
     about: dict[str, Any] = {
-        "events": len(events), "format": record.format, "missing": missing, "_record": record,
-        "assumption": MISSING[missing] + (f" (line {gap[0]} {gap[1]})" if gap else ""),
+        "events": len(lines), "format": record.format, "missing": missing, "_record": record,
+        "assumption": _assumption(record, asked, found),
     }  # fmt: skip
-    if obstacle:
-        return Conformance(verdict="unknown", sentence=obstacle, **about)
-    if found is None:
-        sentence = f"none of the {len(events):,} events contradicts Raft or another event"
+    if broken is None:
+        if doubt:
+            return Conformance(verdict="unknown", sentence=doubt, **about)
+        sentence = f"the search found votes, logs and an order that fit all {len(lines):,} events"
         if missing == "nothing" and record.replayable:
-            sentence = f"Raft allows all {len(events):,} events"
-        return Conformance(verdict="valid", sentence=sentence, **about)
-    e, broken = found
-    sentence = outside.shown(f"server {e.server} {broken.deed}", 600)
-    if record.format == "text" and broken.rule.endswith("never_decreases") and not asked:
-        about["assumption"] += (
-            "; if the server restarted or an old instance still prints, use --missing restarts"
-        )
-    if record.doubt:
-        sentence = f"at line {e.line}, {sentence}; however, {record.doubt}"
+            sentence = f"Raft allows all {len(lines):,} events"
+        return Conformance(verdict="valid", sentence=sentence, explanation=explanation, **about)
+    sentence = outside.shown(f"server {broken.server} {broken.deed}", 600)
+    if record.doubt and broken.line >= record.doubt[0]:
+        doubt = record.doubt[1]
+    if doubt:
+        sentence = f"at line {broken.line}, {sentence}; however, {doubt}"
         return Conformance(verdict="unknown", sentence=sentence, **about)
     evidence = {
         number: outside.shown(line.decode(errors="replace").strip())
         for number, line in enumerate(io.BytesIO(data), start=1)
-        if number in (broken.earlier, e.line)
+        if number in (broken.earlier, broken.line)
     }
     return Conformance(
-        verdict="invalid", event=events.index(e), line=e.line, rule=broken.rule, sentence=sentence,
-        protects=RULES[broken.rule], evidence=evidence, **about,
+        verdict="invalid", event=lines.index(broken.line), line=broken.line, rule=broken.rule,
+        sentence=sentence, protects=RULES[broken.rule], evidence=evidence, **about,
     )  # fmt: skip

@@ -36,6 +36,7 @@ _NOTE = re.compile(
     r"|returns the state at entry (?P<answer>\d+)"
     r"|grants its vote in term \d+ to node (?P<vote>\d+)"
 )
+_CHANGE = re.compile("AddVoter|AddLearner|RemoveMember|ChangeVoters")
 _ROLES = ("follower", "candidate", "leader")
 
 
@@ -53,6 +54,8 @@ def read(header: dict[str, Any], lines: Iterable[bytes]) -> Record:
                 row = json.loads(text.decode())
             except (ValueError, RecursionError):
                 continue  # the count of rows reveals it
+            if "format" in row:
+                raise ValueError("a second trace begins here; each run needs a file of its own")
             if "checksum" not in row:
                 rows += 1
                 reader.add(line, row)
@@ -65,6 +68,11 @@ def read(header: dict[str, Any], lines: Iterable[bytes]) -> Record:
         record.gap = 1, f"announces more or fewer rows than the {rows:,} in the file"
     if record.gap:
         record.missing = "restarts"
+        if '"action": "duplicate"' in json.dumps(header):
+            # If the original's row is missing, a late copy looks like a new message.
+            for e in record.events:
+                if e.kind == "send":
+                    e.kind, e.message = "state", None
     return record
 
 
@@ -114,7 +122,12 @@ class _Reader:
         self.record = _beginning(header)
         setup = json.dumps(header)
         if re.search(r'"action": "(set_state|send)"', setup):
-            self.record.doubt = "states or messages in this run were made by hand"
+            self.record.doubt = 1, "states or messages in this run were made by hand"
+        self._static_logs = self.record.fixed  # as in the election-only Raft
+        if self.record.voters and "journal" in header:
+            self.record.fixed |= not _CHANGE.search(setup)
+        #: The row of each server's latest delivery, which shows its state after that step.
+        self._delivered: dict[str, dict[str, Any]] = {}
         self._durable = {"VoteReply", "AppendReply", "AppendEntries"}
         if '"vote_requests_wait_for_disk": false' not in setup:
             self._durable.add("VoteRequest")
@@ -147,7 +160,7 @@ class _Reader:
             return
         if not self._fill(e, kind, row):
             return
-        if self.record.fixed:
+        if self._static_logs:
             log = self.record.disks[e.server].log
             e.last, e.last_term = log.last, log.term_at(log.last)
         if e.server in self._retired and e.term:
@@ -163,6 +176,8 @@ class _Reader:
                 e.role, e.term = row["role"], number(row, "epoch") or None
             if kind == "leader" and e.server not in self._won:
                 self._gap(e.line, "lacks the note that belongs to it")
+        if kind == "deliver":
+            self._delivered[e.server] = row
         if kind in ("send", "deliver"):
             return self._message(e, kind == "send", row)
         if kind == "note":
@@ -187,7 +202,7 @@ class _Reader:
             if "lose_disk true" in row.get("text", ""):
                 writes[:] = [(0, -1)]
             e.kind, e.detail = "restart", writes[-1][1]
-            if e.detail == -1 and not self.record.fixed:
+            if e.detail == -1 and not self._static_logs:
                 e.kind = "crash"
                 self._retired.setdefault(e.server, e)
         return e.kind != "state"
@@ -199,6 +214,11 @@ class _Reader:
         if found is None or found.lastgroup is None:
             return False
         what, value = found.lastgroup, int(found[found.lastgroup])
+        after = row if what in ("last", "change") else self._delivered.get(e.server, {})
+        if "step" in row and row["step"] == after.get("step"):
+            leads = row.get("role") == after.get("role") == "leader"
+            if leads or after is not row:
+                e.term, e.role = number(after, "epoch") or None, "leader" if leads else None
         if what in _ROLES:
             e.role, e.term = what, value
             if what == "leader":

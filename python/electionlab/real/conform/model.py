@@ -1,8 +1,9 @@
 """Asks the engine's Raft what a server may do.
 
 Each question puts one node of an `electionlab.RaftLog` cluster into a state, gives it one input and
-looks at the result. Raft's rules only compare terms and indexes, so a question replaces them with
-their ranks. A long record then asks just a few hundred different questions, and these are cached.
+looks at the result, or at the promises that the engine finds broken. Raft's rules only compare
+terms and indexes, so a question replaces them with their ranks. A long record then asks just a few
+hundred different questions, and these are cached.
 """
 
 from __future__ import annotations
@@ -52,6 +53,25 @@ def _adopts(term: int) -> bool:
 def adopts(own: int, term: int) -> bool:
     """Whether a server ends up in the term of a message that it handles."""
     return _adopts(_rank(term, own))
+
+
+@_cached
+def leads_on() -> bool:
+    """Whether a leader still leads after it has adopted a newer term."""
+    cluster = _leader(True, False)
+    _give(cluster, "HeartbeatReply", 2, 1, term=3)
+    return cluster.node(1).role == "leader"
+
+
+@_cached
+def becomes(before: str, role: str) -> bool:
+    """Whether a server can take another role within a term, given the input that leads to it."""
+    cluster = _prepared(RaftLog(2), 1, current_term=2, role=before, voted_for=1, votes=[1])
+    if role == "leader":
+        _give(cluster, "VoteReply", 2, 1, term=2, granted=True)
+    else:
+        _give(cluster, "TimeoutNow" if role == "candidate" else "Heartbeat", 2, 1, term=2)
+    return (cluster.node(1).role, cluster.node(1).epoch) == (role, 2)
 
 
 @_cached
@@ -108,6 +128,56 @@ def appends(own: Log, leaders: Log, message: Message) -> Appended | None:
     if answer is None:
         return None
     return Appended(leaders.prefix(end) if answer[0] else own, points[answer[1]], points[answer[2]])
+
+
+@_cached
+def _moves_commit(commit: int) -> bool:
+    cluster = _prepared(RaftLog(2), 1, current_term=2, log=_entries([2, 2, 2]), commit_index=2)
+    _give(cluster, "AppendEntries", 2, 1, term=2, commit=commit, previous={"term": 2, "index": 3})
+    return bool(cluster.node(1)["commit_index"] == commit)
+
+
+def moves_commit(own: int, commit: int) -> bool:
+    """Whether a follower takes over its leader's commit index."""
+    return _moves_commit(_rank(commit, own))
+
+
+def commits_old_entry() -> bool:
+    """Whether a leader commits an entry of an earlier term just because everybody has it."""
+    return bool(Quorums(("1", "2"), '"majority"').commits("1", (("1", "2"), ()), (1, 1)))
+
+
+@_cached
+def _keeps(promise: str, *nodes: tuple[str, int, tuple[int, ...], int]) -> bool:
+    """Whether the engine's promise holds for nodes with these roles, terms, logs and commits."""
+    cluster = _prepared(RaftLog(2), 1, current_term=1)
+    for node, (role, term, log, commit) in enumerate(nodes, start=1):
+        cluster.set_state(
+            node, role=role, leader=node * (role == "leader"), current_term=term,
+            log=_entries(log), commit_index=commit,
+        )  # fmt: skip
+    return all(violation["invariant"] != promise for violation in cluster.violations)
+
+
+def may_share_term() -> bool:
+    """Whether two servers may lead the same term."""
+    return _keeps("one_leader_per_epoch", ("leader", 2, (), 0), ("leader", 2, (), 0))
+
+
+def may_lead(commit_term: int, term: int, has_entry: bool) -> bool:
+    """Whether a server may lead a term, with or without an entry that some term has committed."""
+    leader = "leader", _rank(term, commit_term), (1,) * has_entry, 0
+    return _keeps("leader_completeness", ("follower", 2, (1,), 1), leader)
+
+
+def may_both_commit(same: bool) -> bool:
+    """Whether two servers may commit the same entry, or different entries, at one index."""
+    return _keeps("state_machine_safety", ("follower", 2, (2,), 1), ("follower", 2, (1 + same,), 1))
+
+
+def may_commit(commit: int, last: int) -> bool:
+    """Whether a server may have a commit index, given the length of its log."""
+    return _keeps("no_committed_entry_lost", ("follower", 2, (2, 2), _rank(commit, last)))
 
 
 def _leader(established: bool, changing: bool) -> Cluster:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import bisect
 import dataclasses
+import functools
 from typing import Any, NamedTuple
 
 #: The voters, and the outgoing voters during a joint change.
@@ -61,6 +62,17 @@ class Log(NamedTuple):
         return index
 
 
+class Entry(NamedTuple):
+    """The term and index of an entry, and the line that reveals it."""
+
+    term: int
+    at: int
+    line: int
+
+    def __str__(self) -> str:
+        return f"entry {self.at} of term {self.term}"
+
+
 class Message(NamedTuple):
     """A message, named as in `electionlab.RaftLog`. A field is None if the record omits it.
 
@@ -85,6 +97,11 @@ class Message(NamedTuple):
     commit: int | None = None
     number: int | None = None
 
+    @property
+    def acknowledges(self) -> bool:
+        """Whether the message tells a leader that entries are stored."""
+        return self.kind == "AppendReply" and bool(self.ok and self.at)
+
 
 FROM_LEADER = ("AppendEntries", "Heartbeat", "InstallSnapshot")
 
@@ -97,7 +114,7 @@ class Event:
         kind: "send", "receive", "crash", "restart", "write" (begins a write), "stored" (ends one),
             "change" (of members), "accept" or "discard" (entries), "apply", "read" (without asking
             the others), "answer" (to any read), "broken" (the simulator reports a promise),
-            "reset" (a new cluster begins), or just "state".
+            "reset" (a new cluster begins), "elected" (before it appends anything), or just "state".
         time: Only orders the events in pictures.
         last: The index of the server's last entry.
         durable: Whether the message leaves only after the sender's state is on its disk.
@@ -120,6 +137,21 @@ class Event:
     message: Message | None = None
     durable: bool = False
     detail: Any = None
+
+    @property
+    def log_end(self) -> Entry | None:
+        """The server's last entry, if the line shows both its term and its index."""
+        m, term, index = self.message, self.last_term, self.last
+        if m and m.kind == "VoteRequest" and self.kind == "send":
+            term, index = m.at_term, m.at
+        return None if term is None or index is None else Entry(term, index, self.line)
+
+    @property
+    def length(self) -> int | None:
+        """The length of the server's log, if the line shows or implies it."""
+        if self.kind == "discard":
+            return max(0, int(self.detail) - 1)
+        return end.at if self.last is None and (end := self.log_end) else self.last
 
 
 class Disk(NamedTuple):
@@ -146,7 +178,7 @@ class Record:
         disks: The initial disks, unless the events show them.
         leader: The server that leads from the start.
         commit: The initial commit index.
-        doubt: A reason why a broken rule may not be the servers' fault.
+        doubt: The line from which on a broken rule may not be the servers' fault, and why.
     """
 
     format: str
@@ -161,7 +193,12 @@ class Record:
     disks: dict[str, Disk] = dataclasses.field(default_factory=dict)
     leader: str = NOBODY
     commit: int = 0
-    doubt: str = ""
+    doubt: tuple[int, str] | None = None
+
+    @functools.cached_property
+    def first_term(self) -> int:
+        """The last term that needs no election. etcd bootstraps a cluster in term 1."""
+        return max([1, *(disk.term for disk in self.disks.values())])
 
 
 def number(fields: dict[str, Any], name: str) -> int | None:

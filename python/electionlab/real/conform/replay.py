@@ -7,6 +7,7 @@ commit late. It is accused only if it does something that the model would not do
 from __future__ import annotations
 
 import dataclasses
+from collections.abc import Callable
 from typing import NamedTuple
 
 from electionlab.real.conform import model, rules
@@ -51,28 +52,46 @@ class _Server:
     writes: dict[int, Disk] = dataclasses.field(default_factory=dict)  # by line
     request: _Request | None = None
     granted: set[str] = dataclasses.field(default_factory=set)
+    in_flight: set[Message] = dataclasses.field(default_factory=set)  # positive replies to it
     #: As leader: its term, its first own entry, its latest change, and the acknowledgements.
     led: int | None = None
     first_own: int = 0
     change: int = 0
     matched: dict[str, int] = dataclasses.field(default_factory=dict)
 
+    def count(self, m: Message) -> None:
+        self.in_flight.discard(m)
+        if m.ok and m.term == self.term:
+            if m.kind == "VoteReply":
+                self.granted.add(m.sender)
+            elif m.kind == "AppendReply":
+                self.matched[m.sender] = max(self.matched.get(m.sender, 0), m.at or 0)
+
     def changed(self, line: int) -> None:
         self.storage.states.append(Disk(self.term, self.vote, self.log, line))
 
 
 class Replay:
-    """Judges the events of a complete record, which must be in their true order."""
+    """Judges the events of a complete record, which must be in their true order.
 
-    def __init__(self, record: Record) -> None:
-        self._record = record
+    Args:
+        record: The record that has these events.
+        lenient: Whether a vote or an acknowledgement may have arrived without a line that says so.
+
+    Attributes:
+        excused: The accusations that were dropped for this reason.
+    """
+
+    def __init__(self, record: Record, lenient: bool) -> None:
+        self._record, self._lenient = record, lenient
+        self.excused: list[BrokenRuleError] = []
         self._quorums = model.Quorums.of(record)
         self._servers: dict[str, _Server] = {}
         self._queued: dict[Message, Queued] = {}
         self._leaders: dict[int, tuple[str, int]] = {}
         #: Each time that the committed log grew: the leader's term, the log and the event.
         self._commits: list[tuple[int, Log, Event]] = []
-        self._highest_term = 1  # etcd bootstraps a cluster in term 1
+        self._highest_term = record.first_term
         for name, disk in record.disks.items():
             s = self._add(name, disk, min(record.commit, disk.log.last))
             if name == record.leader:
@@ -124,7 +143,7 @@ class Replay:
     def _new_term(self, s: _Server, e: Event, term: int) -> None:
         if not model.adopts(s.term, term):
             raise rules.older_term(term, s.term, s.term_line)
-        if s.role == e.role == "leader":
+        if s.role == e.role == "leader" and not model.leads_on():
             deed = f"moves from term {s.term} to term {term} without stepping down as leader"
             raise BrokenRuleError("leader_keeps_its_term", deed, s.term_line)
         runs = e.role != "follower"
@@ -164,31 +183,45 @@ class Replay:
             s.changed(e.line)
 
     def _new_role(self, s: _Server, e: Event, role: str) -> None:
-        if role == "candidate":
-            deed = f"runs for election without raising its term {s.term}"
-            raise BrokenRuleError("terms_come_from_elections", deed, s.term_line)
         if role == "leader":
             self._win(s, e)
+        elif not model.becomes(s.role, role):
+            raise rules.same_term(role, s.term, s.role, s.term_line)
         s.role = role
 
     def _win(self, s: _Server, e: Event) -> None:
         first, line = self._leaders.setdefault(s.term, (s.name, e.line))
-        if first != s.name:
+        if first != s.name and not model.may_share_term():
             raise rules.second_leader(s.term, first, line)
-        if s.role != "candidate":
-            deed = f"acts as the leader of term {s.term}, although it is a follower"
-            raise BrokenRuleError("leader_has_quorum", deed, s.term_line)
+        if not model.becomes(s.role, "leader"):
+            raise rules.same_term("leader", s.term, s.role, s.term_line)
+        self._needs_quorum(s, e, lambda: self._count_votes(s))
+        for term, log, commit in reversed(self._commits):
+            if not model.may_lead(term, s.term, s.log.agrees(log, log.last)):
+                raise rules.incomplete_leader(s.term, log.last, commit)
+            if term < s.term:
+                break
+        s.led, s.first_own, s.change, s.matched = s.term, s.log.last + 1, 0, {}
+
+    def _count_votes(self, s: _Server) -> None:
         voters = self._voters(s)
         if voters and not self._quorums.wins(s.name, voters, frozenset(s.granted)):
             votes = listed({s.name, *s.granted})
             deed = f"leads term {s.term} with the votes of {votes}, {no_quorum(voters)}"
             raise BrokenRuleError("leader_has_quorum", deed, s.term_line)
-        for term, log, commit in reversed(self._commits):
-            if term < s.term:
-                if not s.log.agrees(log, log.last):
-                    raise rules.incomplete_leader(s.term, log.last, commit)
-                break
-        s.led, s.first_own, s.change, s.matched = s.term, s.log.last + 1, 0, {}
+
+    def _needs_quorum(self, s: _Server, e: Event, count: Callable[[], None]) -> None:
+        """Counts the replies that have arrived, and if need be also those in flight."""
+        try:
+            count()
+        except BrokenRuleError as broken:
+            for m in list(s.in_flight) if self._lenient else ():
+                s.count(m)
+            try:
+                count()
+            except BrokenRuleError:
+                raise broken from None
+            self.excused.append(broken.by(s.name, e.line))
 
     # --- logs -------------------------------------------------------------------------------------
 
@@ -243,7 +276,7 @@ class Replay:
         accepted = self._accept(s, e) if s.role != "leader" and commit > s.commit else None
         rules.check_commit(commit, s.commit, s.log.last)
         if s.role == "leader":
-            self._count_replicas(s, commit)
+            self._needs_quorum(s, e, lambda: self._count_replicas(s, commit))
         elif accepted is None or commit > accepted.commit:
             allowed = max(s.commit, accepted.commit if accepted else 0)
             deed = f"commits entry {commit}, but leaders have confirmed its log only to {allowed}"
@@ -251,7 +284,7 @@ class Replay:
         s.commit = commit
         _, log, earlier = self._commits[-1] if self._commits else (0, Log(), e)
         index = min(commit, log.last)
-        if not s.log.agrees(log, index):
+        if not model.may_both_commit(s.log.agrees(log, index)):
             deed = f"commits a different entry {index} than server {earlier.server} did"
             raise BrokenRuleError(
                 "state_machine_safety", f"{deed} {at(earlier.line)}", earlier.line
@@ -290,11 +323,7 @@ class Replay:
             raise BrokenRuleError(rule, deed, line)
         self._servers[m.sender].storage.arrived(queued, e.line)
         s.request = _Request(m, e.line, queued.log, s.log, s.commit)
-        if m.ok and m.term == s.term:
-            if m.kind == "VoteReply":
-                s.granted.add(m.sender)
-            elif m.kind == "AppendReply":
-                s.matched[m.sender] = max(s.matched.get(m.sender, 0), m.at or 0)
+        s.count(m)
 
     def _send(self, s: _Server, e: Event, m: Message) -> None:
         if m.kind in FROM_LEADER and s.led != s.term:
@@ -302,22 +331,17 @@ class Replay:
         elif m.kind.endswith("Reply") and m.receiver != s.name:
             self._reply(s, e, m)
         if claim := self._false_claim(s, m):
-            deed = f"sends server {m.receiver} a message ({m.kind}) with {claim}"
-            raise BrokenRuleError("message_matches_state", deed)
+            raise rules.false_message(m, claim)
+        if m.ok and m.receiver in self._servers:
+            self._servers[m.receiver].in_flight.add(m)
         # If equal messages are queued, an arrival proves only that the first one could leave.
         if m not in self._queued or self._queued[m].lost:
             self._queued[m] = s.storage.queue(e.line, e.durable)
 
     def _false_claim(self, s: _Server, m: Message) -> str:
-        if m.term != s.term:
-            return f"term {m.term}, but it is in term {s.term}"
-        if m.kind.endswith("Reply"):
-            return ""
+        if claim := rules.false_claim(m, s.term, max(s.commit, s.restored_commit), s.log.last):
+            return claim
         index = m.at or 0
-        if (m.commit or 0) > max(s.commit, s.restored_commit):
-            return f"the commit index {m.commit}, but its own is {s.commit}"
-        if index + m.entries > s.log.last or (m.kind == "VoteRequest" and index != s.log.last):
-            return f"the last index {index + m.entries}, but its log ends at entry {s.log.last}"
         if m.at_term is not None and s.log.term_at(index) not in (None, m.at_term):
             return f"term {m.at_term} for entry {index}, which is from term {s.log.term_at(index)}"
         return ""

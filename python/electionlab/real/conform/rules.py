@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from electionlab.real.conform.record import NOBODY, Event, Voters, in_order
+from electionlab.real.conform import model
+from electionlab.real.conform.record import NOBODY, Event, Message, Voters, in_order
 
 #: Each rule, and the promise that the checker or the museum reports once breaking it does harm.
 RULES = {
@@ -44,11 +45,49 @@ class BrokenRuleError(Exception):
         rule: A key of `RULES`.
         deed: What the event's server does, as a sentence without its subject.
         earlier: The line that the event contradicts, or 0.
+        server: The subject of `deed`, if it may be another server.
+        line: The event's line.
     """
 
     def __init__(self, rule: str, deed: str, earlier: int = 0) -> None:
         super().__init__(deed)
         self.rule, self.deed, self.earlier = rule, deed, earlier
+        self.server: str | None = None
+        self.line = 0
+
+    def by(self, server: str | None, line: int = 0) -> BrokenRuleError:
+        """Fills in `server` and `line`."""
+        self.server, self.line = server, line
+        return self
+
+
+class OutOfStepsError(Exception):
+    """The search has used up its `Budget`."""
+
+
+class Budget:
+    """Limits a search by steps rather than by time, so that all machines give the same verdict."""
+
+    #: What it costs to look at one event once.
+    PER_EVENT = 10
+    #: The steps that every record gets, in addition to those for its events.
+    BASE = 3_000_000
+
+    def __init__(self, events: int) -> None:
+        self._left = self.BASE + 3 * self.PER_EVENT * events
+        self._paid: set[object] = set()
+
+    def spend(self, steps: int = 1) -> None:
+        """Raises `OutOfStepsError` if that many steps are not left."""
+        self._left -= steps
+        if self._left < 0:
+            raise OutOfStepsError
+
+    def spend_once(self, question: object, steps: int) -> None:
+        """Pays for a question whose answer is cached."""
+        if question not in self._paid:
+            self._paid.add(question)
+            self.spend(steps)
 
 
 def at(line: int) -> str:
@@ -81,6 +120,35 @@ def second_vote(term: int, to: str, first: str, line: int) -> BrokenRuleError:
     return BrokenRuleError("one_vote_per_term", deed, line)
 
 
+def same_term(role: str, term: int, before: str, line: int) -> BrokenRuleError:
+    """A server becomes candidate or leader without a new election."""
+    if role == "candidate":
+        deed = f"runs for election without raising its term {term}"
+        return BrokenRuleError("terms_come_from_elections", deed, line)
+    deed = f"acts as the leader of term {term}, although it is a {before}"
+    return BrokenRuleError("leader_has_quorum", deed, line)
+
+
+def false_claim(m: Message, term: int | None, commit: int | None, last: int | None) -> str:
+    """Says what a message claims although its sender's state is different, if anything."""
+    if term not in (None, m.term):
+        return f"term {m.term}, but it is in term {term}"
+    if m.kind.endswith("Reply") and not m.acknowledges:
+        return ""
+    if commit is not None and (m.commit or 0) > commit:
+        return f"the commit index {m.commit}, but its own is {commit}"
+    end = (m.at or 0) + m.entries
+    if last is not None and (end > last or (m.kind == "VoteRequest" and m.at not in (None, last))):
+        return f"the last index {end}, but its log ends at entry {last}"
+    return ""
+
+
+def false_message(m: Message, claim: str) -> BrokenRuleError:
+    """A message misstates its sender's state."""
+    deed = f"sends server {m.receiver} a message ({m.kind}) with {claim}"
+    return BrokenRuleError("message_matches_state", deed)
+
+
 def second_leader(term: int, first: str, line: int) -> BrokenRuleError:
     """A server leads a term that already has a leader."""
     deed = f"leads term {term}, but server {first} led the same term {at(line)}"
@@ -91,7 +159,7 @@ def stale_log(to: str, theirs: tuple[int, int], own: tuple[int, int], line: int)
     """A server votes for a candidate whose log is behind. Logs are given as (term, index)."""
     deed = (
         f"votes for server {to}, whose log ends with entry {theirs[1]} of term {theirs[0]}, "
-        f"although its own log ends with entry {own[1]} of term {own[0]}"
+        f"although its own log reaches entry {own[1]} of term {own[0]}"
     )
     return BrokenRuleError("vote_for_up_to_date_log", deed, line)
 
@@ -110,9 +178,9 @@ def incomplete_leader(term: int, index: int, commit: Event) -> BrokenRuleError:
 
 def check_commit(commit: int, before: int, last: int | None) -> None:
     """Checks the range of a commit index."""
-    if commit < before:
+    if commit != before and not model.moves_commit(before, commit):
         deed = f"lowers its commit index from {before} to {commit} without a restart"
         raise BrokenRuleError("commit_never_decreases", deed)
-    if last is not None and commit > last:
+    if last is not None and not model.may_commit(commit, last):
         deed = f"has the commit index {commit}, but its log ends at entry {last}"
         raise BrokenRuleError("commit_within_log", deed)
