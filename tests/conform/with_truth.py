@@ -123,7 +123,7 @@ def stormy_run(seed: int, ms: float = 3000, same_members: bool = False) -> el.Tr
     protocol = (el.RaftLog if seed % 2 else el.Raft)(nodes, **options)
     faults = storm(protocol, nodes, [kind for kind in KINDS if kind not in spared], ms, seed)
     if same_members:
-        faults = [x for x in faults if not re.search("Voter|Learner|Member", x.get("command", ""))]
+        faults = [x for x in faults if not re.search("Voter|Learner|Member", str(dict(x)))]
     slow = [el.set_disk(node, draw.choice([0, 30])) for node in range(1, nodes + 1)]
     cluster = el.Cluster(
         protocol, seed=seed, actions=[*slow, *faults], initial_leader=draw.choice([None, 1]),

@@ -97,6 +97,17 @@ def test_no_single_missing_line_leads_to_an_accusation(judge: Judge) -> None:
     assert judge(by_verdict["unknown"], missing="events").verdict == "valid"
 
 
+@pytest.mark.parametrize(
+    ("name", "cut", "verdict"),
+    [("repeated_vote", 79, "unknown"), ("ignored_request", 112, "valid")],
+)
+def test_an_older_message_is_not_mistaken_for_a_missing_one(
+    judge: Judge, name: str, cut: int, verdict: str
+) -> None:
+    lines = lines_of(TRACES / f"{name}.ndjson.gz")
+    assert judge(lines[:cut] + lines[cut + 1 :]).verdict == verdict
+
+
 def test_the_search_names_the_votes_that_it_supplies(judge: Judge) -> None:
     result = judge(printed("0 candidate term=2; 1 start; 2 leader term=2"), servers=3)
     assert result.explanation == ("server 2 can have won term 2 with unrecorded votes from {1}",)

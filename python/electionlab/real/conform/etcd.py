@@ -108,11 +108,6 @@ def _second_cluster(events: list[Event]) -> int:
     return 0
 
 
-def _answers(reply: Message, request: Message) -> bool:
-    votes = reply.kind == "VoteReply", request.kind == "VoteRequest"
-    return reply.receiver == request.sender and votes[0] == votes[1]
-
-
 class _Reader:
     """Collects the events, and the signs that some are missing."""
 
@@ -127,6 +122,7 @@ class _Reader:
         self._unanswered: dict[str, tuple[Message, bool]] = {}  # and whether it needs an answer
         self._highest_commit = 0
         self._sent: set[Message] = set()
+        self._requests: set[tuple[bool, str, str, int]] = set()
         #: The positive replies that have not arrived, by kind, receiver and term.
         self._in_flight: dict[tuple[Any, ...], set[Message]] = collections.defaultdict(set)
         self._last_name: dict[str, str] = {}
@@ -223,12 +219,23 @@ class _Reader:
                 self._unanswered[e.server] = m, m.kind in FROM_LEADER and is_current
         elif m.kind.endswith("Reply") and m.receiver != e.server:
             request, _ = self._unanswered.pop(e.server, (None, False))
-            if request is None or not _answers(m, request):
+            if request is None or not self._answers(m, request):
                 self.gaps.append((e.line, "answers a request that no line receives"))
+        elif not m.kind.endswith("Reply"):
+            self._requests.add((m.kind == "VoteRequest", m.sender, m.receiver, m.term))
         self._sent.add(m)
         if m.ok and m.sender != m.receiver:
             replies = self._in_flight[m.kind, m.receiver, m.term]
             (replies.add if e.kind == "send" else replies.discard)(m)
+
+    def _answers(self, reply: Message, request: Message) -> bool:
+        """Whether a reply belongs to a request, rather than to one whose line is missing."""
+        votes = reply.kind == "VoteReply"
+        if reply.receiver != request.sender or votes != (request.kind == "VoteRequest"):
+            return False
+        if reply.term == request.term or (reply.kind == "AppendReply" and not reply.at):
+            return True
+        return (votes, request.sender, request.receiver, reply.term) not in self._requests
 
     def _follow(self, e: Event, name: str, role: str | None) -> None:
         """Recognises restarts, and changes of state whose own event is missing."""

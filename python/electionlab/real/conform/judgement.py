@@ -234,7 +234,7 @@ def _replay(record: Record, events: Iterable[Event], lenient: bool) -> _Finding:
     if not replay.excused:
         return _Finding("nothing")
     doubt = (
-        "enough replies were in flight, so the trace may just lack their arrival; pass "
+        "the trace may just lack the line that sends or receives a reply, so pass "
         "--missing nothing if it is complete, or --missing events if it is not"
     )
     return _Finding("nothing", replay.excused[0], doubt)

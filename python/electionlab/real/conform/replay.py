@@ -76,7 +76,7 @@ class Replay:
 
     Args:
         record: The record that has these events.
-        lenient: Whether a vote or an acknowledgement may have arrived without a line that says so.
+        lenient: Whether a reply may have arrived, or been repeated, without a line that says so.
 
     Attributes:
         excused: The accusations that were dropped for this reason.
@@ -320,7 +320,10 @@ class Replay:
                 raise BrokenRuleError("message_was_sent", deed + "never sent it")
             rule, what, line = queued.lost
             deed += f"had to store {what} first, but restarted without it at line {line}"
-            raise BrokenRuleError(rule, deed, line)
+            broken = BrokenRuleError(rule, deed, line).by(s.name, e.line)
+            if not (self._lenient and self._servers[m.sender].storage.could_repeat(m, line)):
+                raise broken
+            self.excused.append(broken)
         self._servers[m.sender].storage.arrived(queued, e.line)
         s.request = _Request(m, e.line, queued.log, s.log, s.commit)
         s.count(m)

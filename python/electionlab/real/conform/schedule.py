@@ -239,7 +239,7 @@ class Schedule:
         options = [setting.voters] if setting.voters else sorted(campaign.voters)
         if not options:
             return
-        self._budget.spend(5 * Budget.PER_EVENT)
+        self._budget.spend(10 * Budget.PER_EVENT)
         recorded, gaps = setting.supporters[term, leader], {}
         for voter in {s for new, old in options for s in new + old} - {leader}:
             if refusal := self._refusal(voter, term, leader):

@@ -7,9 +7,10 @@ certainly stored if a message that had to wait for it has arrived.
 
 from __future__ import annotations
 
+import bisect
 import dataclasses
 
-from electionlab.real.conform.record import NOBODY, Disk, Log
+from electionlab.real.conform.record import NOBODY, Disk, Log, Message
 from electionlab.real.conform.rules import BrokenRuleError, at
 
 
@@ -51,6 +52,16 @@ class Storage:
         if queued.needs > self._stored:
             self._stored = queued.needs
             self._proof = f" before its message of line {queued.line} arrived at line {line}"
+
+    def could_repeat(self, reply: Message, line: int) -> bool:
+        """Whether the server has been in a state since a line in which it could send this reply."""
+        grants = reply.kind == "VoteReply" and reply.ok
+        last = (reply.at or 0) if reply.acknowledges else 0
+        since = self.states[bisect.bisect(self.states, line, key=lambda state: state.line) :]
+        return any(
+            s.term == reply.term and s.log.last >= last and (s.vote == reply.receiver or not grants)
+            for s in since
+        )
 
     def find_log(self, last: int) -> Log | None:
         """The log of this length that a restart restores, or None if it was never that long.
