@@ -269,6 +269,7 @@ def test_an_unrecorded_restart_or_a_new_test_explains_a_second_vote(judge: Judge
         ("GET /index.html", {}, "no line matches the pattern"),
         ('{"level":"info"}', {}, "-tags=with_tla"),
         ('{"tag":"trace","event":[]}', {}, "line 1: must have an object 'event'"),
+        ('{"tag":"trace","event":{"name":"Ready","nid":"1","conf":[["0"],[]]}}', {}, "voter '0'"),
         ("1 VOTE S1 leader term=x", {}, "line 1: term='x': must be a whole number"),
         ("1 VOTE S1 grant term=1 to=2", {"servers": 1}, "servers=1: must be at least the 2"),
         ("x", {"protocol": "zab"}, "protocol='zab': must be 'raft'"),

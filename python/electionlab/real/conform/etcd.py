@@ -149,6 +149,8 @@ class _Reader:
         if new:
             key = tuple(new), tuple(old or ())
             if key not in self._voters:
+                if "0" in key[0] + key[1]:
+                    raise ValueError("conf has the voter '0': must list the ids of servers")
                 self._voters[key] = tuple(map(self._name, new)), tuple(map(self._name, key[1]))
             e.voters = self._voters[key]
         if None in (e.term, e.role, e.vote, e.commit, e.last):
