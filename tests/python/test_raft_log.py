@@ -96,3 +96,37 @@ def test_symmetry_and_stale_messages_shrink_the_search() -> None:
     plain = states()
     assert plain / 6 <= states(symmetry=True) < plain / 5.5
     assert states(drop_stale=True, debug=True) < plain
+
+
+@pytest.mark.parametrize("raft", [el.Raft, el.RaftLog])
+def test_a_late_reply_does_not_end_the_promise_behind_a_lease(raft: Any) -> None:
+    cluster = el.Cluster(raft(3, reads="lease"), seed=1)
+    cluster.settle()
+    for node in (1, 2):
+        cluster.fire(node, "election")
+    cluster.delay("VoteRequest", 5000, 2, 3)
+    cluster.deliver("VoteRequest", 1, 3)
+    cluster.deliver("VoteReply", 3, 1)
+    cluster.run_for(60)
+    cluster.cut(1, 3, both_ways=True)
+    assert cluster.run({"role": "candidate", "node": 3}, within_ms=1000)
+    cluster.deliver("VoteRequest", 2, 3)
+    cluster.deliver("VoteReply", 3, 2)
+    assert cluster.node(2).epoch == 2
+    cluster.deliver("VoteRequest", 3, 2)
+    cluster.command(1, "Read")
+    assert cluster.node(1)["more"]["reads"]["answered"] == 1  # the lease holds
+    assert not cluster.node(2)["voted_for"]
+
+
+@pytest.mark.parametrize("raft", [el.Raft, el.RaftLog])
+@pytest.mark.parametrize("part", ["non_voters", "witnesses"])
+def test_counting_ticks_does_not_make_a_learner_or_a_witness_run(raft: Any, part: str) -> None:
+    ticks = {"timeout_policy": "quantised", "leader_stickiness": True, "stickiness_by_ticks": True}
+    cluster = el.Cluster(raft(3, **ticks, **{part: [3]}), seed=1, initial_leader=1)
+    cluster.settle()
+    cluster.send("VoteReply", 2, 3, term=2)
+    cluster.settle()
+    cluster.isolate(3)
+    cluster.run_for(1000)
+    assert (cluster.node(3).role, cluster.node(3).epoch) == ("follower", 2)

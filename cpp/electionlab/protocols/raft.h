@@ -328,6 +328,7 @@ struct RaftElection : RaftMessages {
             s.memory.more.withholds_until = {};
         }
     }
+    EL_COLD static bool withholds_vote(const State& s, const Context& ctx, Term term);
     EL_COLD static void heard_follower(State& s, const Context& ctx, NodeId from);
     EL_COLD static void heard_reply(State& s, const Context& ctx, NodeId from, Term term, Effects&);
     EL_COLD static bool waits_for_better(State& s, const Context& ctx, Effects& effects);

@@ -84,8 +84,7 @@ void RaftElection<P>::on_message(State& s, const Context& ctx, NodeId from, cons
                                  Effects& effects) {
     const auto receive = [&]<class Kind>(const Kind& m) {
         if constexpr (std::same_as<Kind, VoteRequest>) {  // thesis, 4.2.3
-            if (m.term > s.disk.current_term && ctx.options.variants.withholds_votes() &&
-                hears_leader(s, ctx)) {
+            if (ctx.options.variants.withholds_votes() && withholds_vote(s, ctx, m.term)) {
                 effects.note("ignores the request from node {} because there is still a leader",
                              from);
                 return doubt_leader(s, ctx, from);
@@ -271,6 +270,9 @@ void RaftElection<P>::adopt_term(State& s, const Context& ctx, Term term, Effect
     s.memory.leader = no_node;
     if (ctx.options.variants.stickiness_by_ticks) {
         forget_leader(s, ctx);
+        if (!times_out(s, ctx)) {  // its timer was only counting the ticks since the last heartbeat
+            effects.cancel_timer(Timer::election);
+        }
         await_leader(s, ctx, effects);  // etcd counts anew in each term
     }
 }

@@ -17,6 +17,16 @@ bool RaftElection<P>::hears_leader(const State& s, const Context& ctx) {
            (s.memory.more.withholds && ctx.clock < s.memory.more.withholds_until);
 }
 
+// The node may have learned of the candidate's term from another message, such as a late reply.
+// The previous leader's lease still relies on it then.
+template <class P>
+bool RaftElection<P>::withholds_vote(const State& s, const Context& ctx, Term term) {
+    const bool is_undecided = term == s.disk.current_term && s.disk.voted_for == no_node &&
+                              s.memory.leader == no_node;
+    const bool guards_lease = is_undecided && ctx.options.variants.reads == ReadPolicy::lease;
+    return (term > s.disk.current_term || guards_lease) && hears_leader(s, ctx);
+}
+
 // A newer term does not end it: a lease may depend on the silence that was promised.
 template <class P>
 void RaftElection<P>::heard_leader(State& s, const Context& ctx, Effects& effects) {
