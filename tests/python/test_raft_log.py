@@ -130,3 +130,14 @@ def test_counting_ticks_does_not_make_a_learner_or_a_witness_run(raft: Any, part
     cluster.isolate(3)
     cluster.run_for(1000)
     assert (cluster.node(3).role, cluster.node(3).epoch) == ("follower", 2)
+
+
+def test_a_witness_can_join_later() -> None:
+    cluster = warm(3, voters=[1, 2], witnesses=[3])
+    cluster.command(1, "AddVoter", member=3)
+    cluster.run_for(200)
+    cluster.crash(1)
+    cluster.run_for(2000)
+    assert cluster.leader == 2
+    with pytest.raises(ValueError, match=r"^voters=\[3\]: must include a node that is not a"):
+        el.RaftLog(3, voters=[3], witnesses=[3])

@@ -46,6 +46,16 @@ void RaftLogOptions::validate(NodeId nodes) const {
     }
     RaftLogOptions prepared = *this;
     prepared.prepare(nodes);
+    // A witness may join later, so it need not be a voter yet.
+    RaftVariants::check_nodes(variants.witnesses, nodes, "witnesses");
+    std::erase_if(prepared.variants.witnesses,
+                  [&](NodeId node) { return !prepared.first_members.has_voter(node); });
+    const auto may_lead = [&](NodeId node) { return variants.may_lead(node); };
+    if (!voters.empty() && (variants.priorities.empty() || variants.priorities.size() == nodes) &&
+        std::none_of(voters.begin(), voters.end(), may_lead)) {
+        invalid("voters", show(to_value(voters)),
+                "must include a node that is not a witness and has a priority above 0");
+    }
     prepared.RaftOptions::validate(nodes);
 }
 
