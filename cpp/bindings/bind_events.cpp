@@ -1,6 +1,11 @@
 // Events that have happened, and events that may happen next.
 #include <pybind11/pybind11.h>
 
+#include <map>
+#include <string>
+#include <tuple>
+#include <utility>
+
 #include "convert.h"
 #include "electionlab/sim/action.h"
 #include "module.h"
@@ -90,11 +95,61 @@ std::uint64_t hash_of_pending(const BoundPending& e) {
     return hash;
 }
 
+// --- pickling ---
+
+// The fields that a pickle stores as whole numbers.
+auto numbers_of(Event& e) {
+    return std::tie(e.step, e.at.ns, e.kind, e.detail, e.node, e.peer, e.message, e.view.role,
+                    e.view.leader, e.view.epoch);
+}
+auto numbers_of(PendingEvent& e) {
+    return std::tie(e.kind, e.at.ns, e.waits, e.node, e.peer, e.message, e.copy, e.sent.ns);
+}
+
+template <class Bound>
+py::tuple reduce(Bound e, const Value& fields) {
+    py::list numbers;
+    std::apply([&](auto... each) { (numbers.append(static_cast<std::int64_t>(each)), ...); },
+               numbers_of(e.event));
+    return py::make_tuple(
+        py::module_::import("electionlab._core").attr("_restore_event"),
+        py::make_tuple(std::same_as<Bound, BoundPending>, numbers,
+                       std::string(message_name(*e.description, e.event.message_kind)),
+                       std::string(timer_name(*e.description, e.event.timer)), to_python(fields)));
+}
+
+// The protocol may not be loaded here, so the event gets a description with just its two names.
+py::object restore_event(bool is_pending, const py::list& numbers, const std::string& message,
+                         const std::string& timer, const py::object& fields) {
+    static std::map<std::pair<std::string, std::string>, Description> descriptions;
+    Description& names = descriptions[{message, timer}];
+    if (names.timers.empty()) {
+        names.messages.push_back({message, {}});
+        names.timers.push_back(timer);
+    }
+    std::size_t next = 0;
+    const auto read = [&]<class Number>(Number& number) {
+        number = static_cast<Number>(py::cast<std::int64_t>(numbers[next++]));
+    };
+    const auto filled = [&](auto event) {
+        std::apply([&](auto&... each) { (read(each), ...); }, numbers_of(event));
+        event.message_kind = message.empty() ? -1 : 0;
+        event.timer = timer.empty() ? -1 : 0;
+        return event;
+    };
+    if (!is_pending) {
+        return py::cast(BoundEvent{filled(Event{}), &names});
+    }
+    PendingEvent pending = filled(PendingEvent{});
+    pending.fields = from_python(fields, "fields");
+    return py::cast(BoundPending{std::move(pending), &names});
+}
+
 }  // namespace
 
 py::object pending_list(const std::vector<PendingEvent>& events, const Description& description);
 
-void bind_events(py::module_& m) {
+static void bind_past_event(py::module_& m) {
     using B = BoundEvent;
     py::class_<B>(m, "Event", py::custom_type_setup(made_by_the_engine_only),
                   "One step of a cluster: what happened, where, and the node's view after it.")
@@ -151,8 +206,13 @@ void bind_events(py::module_& m) {
         .def(
             "__eq__", [](const B& a, const B& b) { return same(a, b); }, py::is_operator())
         .def("__hash__", [](const B& e) { return static_cast<py::ssize_t>(hash_of_event(e) >> 1); })
+        .def("__reduce__", [](const B& e) { return reduce(e, Value{}); })
         .def("__repr__", &event_repr);
+}
 
+void bind_events(py::module_& m) {
+    bind_past_event(m);
+    m.def("_restore_event", &restore_event, "Rebuilds a pickled Event or PendingEvent.");
     using Q = BoundPending;
     py::class_<Q>(m, "PendingEvent", py::custom_type_setup(made_by_the_engine_only),
                   "Something that may happen next: a message in flight, an armed timer, a "
@@ -207,6 +267,7 @@ void bind_events(py::module_& m) {
             "__eq__", [](const Q& a, const Q& b) { return same_pending(a, b); }, py::is_operator())
         .def("__hash__",
              [](const Q& e) { return static_cast<py::ssize_t>(hash_of_pending(e) >> 1); })
+        .def("__reduce__", [](const Q& e) { return reduce(e, e.event.fields); })
         .def("__repr__", [](const Q& e) {
             std::string text =
                 "PendingEvent(kind='" + std::string(enum_name(e.event.kind)) + "', at_ms=" +

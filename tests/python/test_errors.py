@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import copy
 import math
 from collections.abc import Callable
 from typing import Any
@@ -455,8 +454,6 @@ def test_what_only_a_cluster_makes(kind: Any) -> None:
     for make in (kind, lambda: kind.__new__(kind), lambda: object.__new__(kind)):
         with pytest.raises(TypeError, match=r"only a cluster can create|is not safe"):
             make()
-    with pytest.raises(TypeError):
-        copy.copy(settled(el.Raft(3)).step())
 
 
 @pytest.mark.parametrize(

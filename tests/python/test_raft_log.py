@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import pickle
 from typing import Any
 
 import pytest
@@ -141,3 +142,13 @@ def test_a_witness_can_join_later() -> None:
     assert cluster.leader == 2
     with pytest.raises(ValueError, match=r"^voters=\[3\]: must include a node that is not a"):
         el.RaftLog(3, voters=[3], witnesses=[3])
+
+
+def test_events_can_be_pickled() -> None:
+    cluster = warm(3)
+    events: list[Any] = [cluster.command(1, "Propose", value=7), cluster.pause(3)]
+    for _ in range(8):
+        events += [*cluster.pending, cluster.step()]
+    assert {"action", "deliver", "timer", "message", "waiting"} <= {e.kind for e in events}
+    for event, copy in zip(events, pickle.loads(pickle.dumps(events)), strict=True):
+        assert (copy, hash(copy), repr(copy)) == (event, hash(event), repr(event))
