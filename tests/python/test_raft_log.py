@@ -152,3 +152,20 @@ def test_events_can_be_pickled() -> None:
     assert {"action", "deliver", "timer", "message", "waiting"} <= {e.kind for e in events}
     for event, copy in zip(events, pickle.loads(pickle.dumps(events)), strict=True):
         assert (copy, hash(copy), repr(copy)) == (event, hash(event), repr(event))
+
+
+def test_the_checker_finds_endless_elections() -> None:
+    bounds = el.Bounds(epoch=2, copies=1)
+    result = el.check_eventually(el.RaftLog(2), lambda state: bool(state.leaders), bounds=bounds)
+    assert result.shift > 0
+
+
+def test_the_terms_of_entries_shift_with_all_others() -> None:
+    def has_committed(state: Any) -> bool:
+        return bool(state.nodes[0]["log"][-1]["committed"])
+
+    # The bound counts from the oldest entry, so it allows the election in term 6.
+    raft = el.RaftLog(1, logs=[[5]])
+    result = el.check_eventually(raft, has_committed, bounds=el.Bounds(epoch=2, copies=1))
+    assert result.prefix is None
+    assert not result.bounds_hit

@@ -42,8 +42,8 @@ bool Epochs::shifts_by(Epoch by, Situation situation, Outcome expected) {
 
 // Whether some are 0: what counts on from there is another matter.
 bool Epochs::has_none(const Situation& situation) const {
-    const auto any_is_0 = [](const std::vector<Epoch*>& epochs) {
-        return std::any_of(epochs.begin(), epochs.end(), [](const Epoch* epoch) { return *epoch == 0; });
+    const auto any_is_0 = [](const std::vector<Epoch>& epochs) {
+        return std::any_of(epochs.begin(), epochs.end(), [](Epoch epoch) { return epoch == 0; });
     };
     return any_is_0(subject_.epochs(situation.node)) ||
            (situation.message && any_is_0(subject_.epochs(*situation.message)));

@@ -15,17 +15,15 @@ public:
     template <class Thing>
     [[nodiscard]] Epoch least(const Thing& thing) const {
         Epoch least = 0;
-        for (const Epoch* epoch : subject_.epochs(thing)) {
-            least = *epoch != 0 && (least == 0 || *epoch < least) ? *epoch : least;
+        for (const Epoch epoch : subject_.epochs(thing)) {
+            least = epoch != 0 && (least == 0 || epoch < least) ? epoch : least;
         }
         return least;
     }
     /// Makes all that are not 0 greater.
     template <class Thing>
     void raise(Thing& thing, Epoch by) const {
-        for (Epoch* epoch : subject_.epochs(thing)) {
-            *epoch += *epoch != 0 ? by : 0;
-        }
+        subject_.raise_epochs(thing, by);
     }
     /// Whether the node would do the same if all epochs were greater, found out by running the handler
     /// again. Throws if that is not so though none is 0: then they are no epochs.

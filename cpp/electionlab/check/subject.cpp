@@ -81,8 +81,8 @@ std::vector<Instant*> Subject::instants(const KeptMessage& message) const {
     return found;
 }
 
-std::vector<Epoch*> Subject::epochs(const KeptNode& node) const {
-    std::vector<Epoch*> found;
+std::vector<Epoch> Subject::epochs(const KeptNode& node) const {
+    std::vector<Epoch> found;
     if (protocol.has().epochs) {
         protocol.find_epochs(Part::disk, disk(node), found);
         protocol.find_epochs(Part::memory, memory(node), found);
@@ -92,12 +92,23 @@ std::vector<Epoch*> Subject::epochs(const KeptNode& node) const {
     return found;
 }
 
-std::vector<Epoch*> Subject::epochs(const KeptMessage& message) const {
-    std::vector<Epoch*> found;
+std::vector<Epoch> Subject::epochs(const KeptMessage& message) const {
+    std::vector<Epoch> found;
     if (protocol.has().epochs) {
         protocol.find_epochs(Part::message, const_cast<void*>(message.message.get()), found);
     }
     return found;
+}
+
+void Subject::raise_epochs(KeptNode& node, Epoch by) const {
+    protocol.raise_epochs(Part::disk, disk(node), by);
+    protocol.raise_epochs(Part::memory, memory(node), by);
+    protocol.raise_epochs(Part::disk, stable(node), by);
+    protocol.raise_epochs(Part::disk, told(node), by);
+}
+
+void Subject::raise_epochs(KeptMessage& message, Epoch by) const {
+    protocol.raise_epochs(Part::message, message.message.get(), by);
 }
 
 std::uint64_t Subject::hash(const KeptNode& node) const {

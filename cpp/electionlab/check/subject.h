@@ -74,8 +74,10 @@ public:
     [[nodiscard]] std::vector<Instant*> instants(const KeptNode& node) const;
     [[nodiscard]] std::vector<Instant*> instants(const KeptMessage& message) const;
     /// The same for what the protocol says are epochs.
-    [[nodiscard]] std::vector<Epoch*> epochs(const KeptNode& node) const;
-    [[nodiscard]] std::vector<Epoch*> epochs(const KeptMessage& message) const;
+    [[nodiscard]] std::vector<Epoch> epochs(const KeptNode& node) const;
+    [[nodiscard]] std::vector<Epoch> epochs(const KeptMessage& message) const;
+    void raise_epochs(KeptNode& node, Epoch by) const;
+    void raise_epochs(KeptMessage& message, Epoch by) const;
 
     /// Of everything that is compared.
     [[nodiscard]] std::uint64_t hash(const KeptNode& node) const;

@@ -128,7 +128,9 @@ public:
     // --- what the checker asks besides: where in a value something lies, in the order of its fields ---
     enum class Part : std::uint8_t { disk, memory, message };
     virtual void find_instants(Part part, void* value, std::vector<Instant*>& found) const = 0;
-    virtual void find_epochs(Part part, void* value, std::vector<Epoch*>& found) const = 0;
+    virtual void find_epochs(Part part, void* value, std::vector<Epoch>& found) const = 0;
+    /// Adds `by` to each of those epochs that is not 0.
+    virtual void raise_epochs(Part, void* /*value*/, Epoch /*by*/) const {}
     /// Node i is called names[i - 1] from now on; of protocols that may be `symmetric`.
     virtual void rename(Part part, void* value, std::span<const NodeId> names) const = 0;
     [[nodiscard]] virtual bool is_symmetric(const void* options) const = 0;

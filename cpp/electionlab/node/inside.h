@@ -65,6 +65,8 @@ void for_each_epoch(T& value, Visit&& visit) {
         if (value) {
             for_each_epoch<P>(*value, visit);
         }
+    } else if constexpr (!std::is_const_v<T> && requires { value.last_index(); }) {  // a Log
+        value.rewrite([&](auto& entry) { for_each_epoch<P>(entry, visit); });
     } else if constexpr (detail::is_list<Plain>) {
         for (auto& item : value) {
             for_each_epoch<P>(item, visit);

@@ -218,10 +218,18 @@ public:
         });
     }
     void find_epochs([[maybe_unused]] Part part, [[maybe_unused]] void* value,
-                     [[maybe_unused]] std::vector<Epoch*>& found) const override {
+                     [[maybe_unused]] std::vector<Epoch>& found) const override {
+        if constexpr (HasEpochFields<P>) {
+            visit_part(part, value, [&](const auto& known) {
+                for_each_epoch<P>(known, [&](Epoch epoch) { found.push_back(epoch); });
+            });
+        }
+    }
+    void raise_epochs([[maybe_unused]] Part part, [[maybe_unused]] void* value,
+                      [[maybe_unused]] Epoch by) const override {
         if constexpr (HasEpochFields<P>) {
             visit_part(part, value, [&](auto& known) {
-                for_each_epoch<P>(known, [&](Epoch& epoch) { found.push_back(&epoch); });
+                for_each_epoch<P>(known, [&](Epoch& epoch) { epoch += epoch != 0 ? by : 0; });
             });
         }
     }

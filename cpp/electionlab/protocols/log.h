@@ -60,7 +60,7 @@ public:
     }
     /// Keeps the first `count` entries.
     void truncate(std::int64_t count) { *this = prefix(count); }
-    /// Calls change(entry) on every entry. The checker uses this to rename nodes.
+    /// Calls change(entry) on every entry. The checker uses this to rename nodes and shift terms.
     template <class Change>
     void rewrite(const Change& change) {
         for (Entry& entry : std::exchange(*this, {}).after(0)) {

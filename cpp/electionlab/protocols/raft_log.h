@@ -199,6 +199,10 @@ struct RaftLog : RaftMessages {
     static WriteRules write_rules(const Options& options);
     static constexpr std::array<Promise<RaftLog>, 3> invariants();
     static std::vector<Property<RaftLog>> properties();
+    /// Every term, including those of entries.
+    static constexpr bool is_epoch(std::string_view, std::string_view field) {
+        return field == "current_term" || field == "term" || field == "next_term";
+    }
     static bool symmetric(const Options& options);
     static bool is_stale(const State& s, const Context& ctx, const Message& message);
     static std::optional<std::string> why_no_leader(const Options& options,
