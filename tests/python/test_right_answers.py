@@ -456,6 +456,26 @@ def test_a_worse_vote_cannot_silence_the_best_one() -> None:
     assert cluster.agreed
 
 
+@pytest.mark.parametrize("shortest_ms", [40, 320, 400])
+def test_two_worse_votes_cannot_take_turns_to_silence_the_best_one(shortest_ms: int) -> None:
+    """Node 5 hears a vote every 200 ms, which is less than it waits before it repeats its own."""
+    cluster = el.Cluster(
+        el.Zab(5, min_notification_interval_ms=shortest_ms),
+        seed=1,
+        actions=[el.at(0, el.partition([1, 2], [3], [4], [5]))],
+    )
+    cluster.run(until=3000)
+    for node in (3, 4, 5):
+        cluster.crash(node)
+    cluster.restart(5)
+    cluster.run_for(90)
+    cluster.fire(1, "notification")
+    cluster.run_for(200)
+    cluster.heal()
+    cluster.fire(2, "notification")
+    assert cluster.run_until_leader(1510, agreed=True)
+
+
 @pytest.mark.parametrize("detector", ["fixed", "phi"])
 def test_early_heartbeats_are_not_followed_by_silence(detector: str) -> None:
     cluster = el.Cluster(el.Heartbeat(3, detector=detector), seed=1, initial_leader=1)

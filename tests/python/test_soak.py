@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import dataclasses
 import itertools
 from pathlib import Path
 
@@ -10,7 +11,8 @@ import pytest
 import electionlab as el
 from electionlab._core import run_scenario
 from electionlab.studies import soaked
-from electionlab.studies.soak import _storms
+from electionlab.studies.agreement import PROMISED
+from electionlab.studies.soak import _play, _storms
 from electionlab.studies.storm import KINDS
 
 #: Another one tries other storms.
@@ -50,6 +52,29 @@ def test_no_agreement_in_time_is_a_failure() -> None:
     found = el.soak(el.Raft(3), faults=2000, seed=SEED, within_ms=0.001)
     assert {failure.broken for failure in found.failures} == {"agreement"}
     assert "no agreement within the time" in found.failures[0].scenario
+
+
+def test_only_a_later_epoch_excuses_a_zab_node_from_following() -> None:
+    limited = PROMISED["zab"].known_limit
+    assert limited is not None
+    for epoch in (0, 1, 2):
+        zab = el.Zab(3, histories=[(epoch, 0, 0), (0, 0, 0), (0, 0, 0)])
+        cluster = el.Cluster(zab, seed=1, actions=[el.at(0, el.isolate(1))])
+        assert not limited(cluster)  # no leader
+        cluster.run(until=1000)
+        assert limited(cluster) == (epoch == 2)
+        cluster.heal()
+        cluster.run_for(3000)
+        assert limited(cluster) == (epoch == 2) != cluster.agreed
+
+
+def test_a_known_limit_is_counted_apart_from_failures() -> None:
+    zab = el.Zab(3, histories=[(2, 0, 0), (0, 0, 0), (0, 0, 0)])
+    storm = next(_storms([zab], None, None, SEED, False))
+    storm = dataclasses.replace(storm, faults=(el.at(0, el.crash(1)),), initial_leader=None)
+    found = _play(iter([storm]), 1, 1, 1, lambda *_: None)
+    assert (found.runs, found.broken, found.limited) == (1, 0, 1)
+    assert "1 did not agree because of a known limit" in str(found)
 
 
 def test_a_seed_fixes_a_soak() -> None:

@@ -9,6 +9,7 @@ import math
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NamedTuple
 
+from electionlab.cluster.cluster import Cluster
 from electionlab.cluster.protocols import Protocol
 from electionlab.cluster.user_protocol import UserProtocol
 
@@ -61,6 +62,16 @@ def _multi_paxos(o: Options, n: int, storm_ms: float) -> float:
 
 def _viewstamped(o: Options, n: int, storm_ms: float) -> float:
     return float(o["primary_timeout_ms"] + 5 * D + 4 * o["view_change_timeout_ms"])
+
+
+def _ahead_of_the_leader(cluster: Cluster) -> bool:
+    """Whether Zab has a leader, and all who do not follow it have accepted a later epoch."""
+    nodes = [cluster.node(node) for node in range(1, cluster.actors + 1)]
+    leaders = [node for node in nodes if node.role == "leader"]
+    if len(leaders) != 1:
+        return False
+    outside = [node for node in nodes if node.leader != leaders[0].node]
+    return bool(outside) and all(node.epoch > leaders[0].epoch for node in outside)
 
 
 def _zab(o: Options, n: int, storm_ms: float) -> float:
@@ -117,10 +128,13 @@ class Promised(NamedTuple):
     Attributes:
         within_ms: All agree so long after the end of a storm: of options, nodes, and its length.
         spared: Kinds of faults against which the page promises nothing.
+        known_limit: Whether a cluster is in a state from which the real system does not recover
+            either, and which the page describes.
     """
 
     within_ms: Callable[[Options, int, float], float]
     spared: tuple[str, ...] = DISK
+    known_limit: Callable[[Cluster], bool] | None = None
 
 
 PROMISED: dict[str, Promised] = {
@@ -138,7 +152,7 @@ PROMISED: dict[str, Promised] = {
     "invitation": Promised(_invitation),
     "multi_paxos": Promised(_multi_paxos),
     "viewstamped": Promised(_viewstamped),
-    "zab": Promised(_zab),
+    "zab": Promised(_zab, known_limit=_ahead_of_the_leader),
     "lease": Promised(_lease),
     "kubernetes": Promised(_kubernetes),
     "etcd": Promised(_etcd),

@@ -67,6 +67,7 @@ class _Outcome(NamedTuple):
     faults: Counter[str]
     agreed_ms: float
     end_ms: float
+    limited: bool
 
 
 @dataclasses.dataclass(frozen=True)
@@ -132,7 +133,12 @@ class _Storm:
                 broken = ""
         if violations := cluster.violations:
             broken = violations[0]["invariant"]
-        return _Outcome(broken, faults, agreed_ms, cluster.now)
+        limited = broken == "agreement" and self._at_known_limit(cluster)
+        return _Outcome("" if limited else broken, faults, agreed_ms, cluster.now, limited)
+
+    def _at_known_limit(self, cluster: Cluster) -> bool:
+        promised = isinstance(self.protocol, Protocol) and PROMISED.get(self.protocol.name)
+        return bool(promised and promised.known_limit and promised.known_limit(cluster))
 
     def outcomes(self, runs: int) -> list[_Outcome]:
         """Plays the storm several times. Reusing the cluster saves parsing the faults again."""
@@ -223,6 +229,8 @@ class Soak:
         agreed_ms: The longest time from the end of a storm until all nodes agreed.
         bound_ms: The time that was allowed for this in the largest cluster.
         failures: The first few failed runs, shrunk.
+        limited: The number of runs that ended without agreement because of a known limit of the
+            real system. Only Zab has one; see docs/soak.md.
     """
 
     runs: int
@@ -232,6 +240,7 @@ class Soak:
     agreed_ms: float
     bound_ms: float
     failures: tuple[Failure, ...]
+    limited: int = 0
 
     @property
     def figures(self) -> dict[str, Any]:
@@ -245,7 +254,7 @@ class Soak:
             f"{_total(self.faults):,} faults in {self.hours:,.1f} simulated hours ({kinds}); "
             f"{self.broken:,} of {self.runs:,} runs broke a promise; agreement took at most "
             f"{self.agreed_ms:,.0f} ms ({self.bound_ms:,.0f} allowed)"
-        )
+        ) + (f"; {self.limited:,} did not agree because of a known limit" if self.limited else "")
 
 
 def _leader_of(protocol: AnyProtocol, node: int) -> int | None:
@@ -296,7 +305,7 @@ def _play(
     each = max(1, min(RUNS, wanted // _FAULTS_PER_RUN))
     faults = Counter(dict.fromkeys((*_INJECTED.values(), "lost disks"), 0))
     failures: list[Failure] = []
-    runs = broken = 0
+    runs = broken = limited = 0
     hours = agreed_ms = bound_ms = 0.0
     with ThreadPoolExecutor(threads) as pool:
         apply: Any = pool.map if threads > 1 else map
@@ -313,11 +322,12 @@ def _play(
                     faults.update(outcome.faults)
                     hours += outcome.end_ms / 3.6e6
                     broken += bool(outcome.broken)
+                    limited += outcome.limited
                     if not outcome.broken:
                         agreed_ms = max(agreed_ms, outcome.agreed_ms)
                     elif len(failures) < most_failures:
                         failures.append(played.shrunk(trial, outcome.broken))
-    return Soak(runs, hours, dict(faults), broken, agreed_ms, bound_ms, tuple(failures))
+    return Soak(runs, hours, dict(faults), broken, agreed_ms, bound_ms, tuple(failures), limited)
 
 
 def soak(
