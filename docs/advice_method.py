@@ -74,12 +74,14 @@ def compare(case: Case) -> tuple[float, int]:
     model = system.model(case.members, *case.setting)
     costs = Costs(system.family, model, conditions, trials=2000, seed=0)
     per_month = costs.network_formula()
-    per_month += sum(costs.of_stalls(each, lasting=False).usual.value for each in stalls)
+    per_month += sum(costs.of_stalls(each).usual.value for each in stalls)
+    # The runs are long, because etcd needs a few terms to settle in one with long timeouts.
+    horizon_ms = case.hours * 3_600_000 / len(conditions.leaders) / 2
     runs = el.sweep(
         model.protocol, {"experiment.leader": conditions.leaders},
-        experiment=el.experiments.schedule([], until="horizon", horizon_ms=360_000),
+        experiment=el.experiments.schedule([], until="horizon", horizon_ms=horizon_ms),
         network=conditions.network(), machine=el.Machine(write_delay_ms=fsync.delay), faults=faults,
-        trials=10 * case.hours // len(conditions.leaders), threads=1, progress=False,
+        trials=2, threads=1, progress=False,
     )  # fmt: skip
     counted = runs.column("leaderships") - 1
     if case.system == "etcd":

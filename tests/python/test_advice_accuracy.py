@@ -21,8 +21,8 @@ def test_the_advice_agrees_with_the_measurements(quantity: str, cases: int) -> N
 
 
 def test_the_advice_knows_that_etcd_keeps_its_timeouts_for_a_term() -> None:
-    real, _, advised = accuracy.equal_pauses()
-    assert max(real, advised.value) < 10
+    real, simulated, advised = accuracy.equal_pauses()
+    assert max(real, simulated, advised.value) < 10
     assert advised.high > 30  # a new term is still at risk
 
 

@@ -89,8 +89,9 @@ struct RaftOptions {
                "Time between a leader's heartbeats; above 0.");
         option("timeout_policy", self.timeout_policy,
                "How a timeout is drawn from its range: each time the timer is set (the paper), "
-               "once per start, at each tick past the minimum, as a whole number of ticks (etcd), "
-               "or each time and rounded to whole ticks (LogCabin).");
+               "once per start, at each tick past the minimum, as a whole number of ticks, each "
+               "time and rounded to whole ticks (LogCabin), or as a whole number of ticks once per "
+               "term (etcd).");
         option("tick_ms", self.tick, "Length of a tick for the policies with ticks; above 0.");
         option("retry_interval_ms", self.retry_interval,
                "How often a candidate resends its request to nodes that have not answered. With 0, "

@@ -79,7 +79,7 @@ struct RaftVariants {
                "A node ignores vote requests while it leads, and for the minimum of "
                "election_timeout_ms after it last heard from the leader (4.2.3).");
         option("stickiness_by_ticks", self.stickiness_by_ticks,
-               "For the policy 'quantised': a node counts its own ticks, rather than elapsed time, "
+               "For the quantised policies: a node counts its own ticks, rather than elapsed time, "
                "to decide how long to withhold votes and PreVotes. It withholds them only while it "
                "knows a leader, as in etcd.");
         option("reads", self.reads,

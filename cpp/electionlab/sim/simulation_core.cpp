@@ -608,13 +608,11 @@ std::int64_t SimulationCore::configured_drift(NodeId node) const {
 }
 
 // A span of the node's own clock, drawn by the less common policies.
-Duration SimulationCore::draw_by_policy(const TimerSpec& spec, RandomStream stream,
-                                        RandomStream once, std::uint32_t draws,
-                                        std::uint32_t incarnation, NodeId node,
+Duration SimulationCore::draw_by_policy(const TimerSpec& spec, std::uint64_t word, NodeId node,
                                         Instant clock) const {
     switch (spec.policy) {
-        case TimeoutPolicy::drawn_once:
-            return {uniform_integer(once.word(incarnation), spec.min.ns, spec.max.ns)};
+        case TimeoutPolicy::drawn_once: return {uniform_integer(word, spec.min.ns, spec.max.ns)};
+        case TimeoutPolicy::quantised_per_term:
         case TimeoutPolicy::quantised: {
             // The timer counts the node's ticks, which run whatever it does: the first comes early.
             const std::int64_t tick = spec.tick.ns;
@@ -623,20 +621,19 @@ Duration SimulationCore::draw_by_policy(const TimerSpec& spec, RandomStream stre
             const std::int64_t local = clock.ns - phase;
             const std::int64_t into_tick = ((local % tick) + tick) % tick;
             const std::int64_t ticks =
-                uniform_integer(stream.word(draws), spec.min.ns / tick, spec.max.ns / tick);
+                uniform_integer(word, spec.min.ns / tick, spec.max.ns / tick);
             return {ticks * tick - into_tick};
         }
         case TimeoutPolicy::rounded: {
             const std::int64_t tick = spec.tick.ns;
-            const auto drawn = uniform_integer(stream.word(draws), spec.min.ns, spec.max.ns);
+            const auto drawn = uniform_integer(word, spec.min.ns, spec.max.ns);
             return {(drawn + tick / 2) / tick * tick};
         }
         default: {  // redrawn_each_tick
-            const std::uint64_t own = stream.word(draws);
             const std::int64_t span = spec.max.ns - spec.min.ns;
             for (std::int64_t past = spec.tick.ns, tick = 1;; past += spec.tick.ns, ++tick) {
-                const auto word = RandomStream{own}.word(static_cast<std::uint64_t>(tick));
-                if (past > uniform_integer(word, 0, span)) {
+                const auto own = RandomStream{word}.word(static_cast<std::uint64_t>(tick));
+                if (past > uniform_integer(own, 0, span)) {
                     return {spec.min.ns + past};
                 }
             }

@@ -280,9 +280,8 @@ protected:
     [[nodiscard]] Instant after_local(NodeId node, Duration local) const;
     [[nodiscard]] std::int64_t configured_drift(NodeId node) const;
     // A span of the node's own clock, which shows `clock`, by one of the less common policies.
-    [[nodiscard]] Duration draw_by_policy(const TimerSpec& spec, RandomStream stream,
-                                          RandomStream once, std::uint32_t draws,
-                                          std::uint32_t incarnation, NodeId node,
+    // `word` is the random number that decides it.
+    [[nodiscard]] Duration draw_by_policy(const TimerSpec& spec, std::uint64_t word, NodeId node,
                                           Instant clock) const;
 
     // --- small things ---

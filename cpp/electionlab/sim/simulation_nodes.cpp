@@ -159,9 +159,14 @@ void Simulation::seed_timeouts(NodeId node) {
 Duration Simulation::draw_timeout(NodeId node, std::uint32_t timer, NodeId about,
                                   const TimerSpec& spec, std::uint32_t draws) const {
     const NodeId source = timeout_source(node);
-    return draw_by_policy(spec, timer_stream(Purpose::timer, source, timer, about),
-                          timer_stream(Purpose::timer, source, timer + 128, about), draws,
-                          slots_[node - 1].incarnation, node, clock(node));
+    const bool per_term = spec.policy == TimeoutPolicy::quantised_per_term;
+    const bool kept = per_term || spec.policy == TimeoutPolicy::drawn_once;
+    std::uint64_t word = timer_stream(Purpose::timer, source, kept ? timer + 128 : timer, about)
+                             .word(kept ? slots_[node - 1].incarnation : draws);
+    if (per_term) {
+        word = RandomStream{word}.word(static_cast<std::uint64_t>(views_[node - 1].epoch));
+    }
+    return draw_by_policy(spec, word, node, clock(node));
 }
 
 void Simulation::handle_restart(NodeId node) {

@@ -95,7 +95,7 @@ presets: Mapping[str, Preset] = _Presets(
             options={
                 "election_timeout_ms": (1000, 1900),
                 "heartbeat_interval_ms": 100,
-                "timeout_policy": "quantised",
+                "timeout_policy": "quantised_per_term",
                 "tick_ms": 100,
                 "pre_vote": True,
                 "check_quorum": True,
@@ -108,8 +108,8 @@ presets: Mapping[str, Preset] = _Presets(
             "- 1, 1000 to 1900 ms; CheckQuorum, and votes withheld for T ticks; "
             "ReadOnlySafe",
             differs="a voting follower refuses a PreVote only if CheckQuorum is on, as it always "
-            "is in etcd; a leader's CheckQuorum timeout is T of its own ticks; a follower draws "
-            "its timeout once per term, and keeps it while asking for PreVotes; with a log, "
+            "is in etcd; a leader's CheckQuorum timeout is T of its own ticks; a member also "
+            "draws a new timeout when it returns to following within a term; with a log, "
             "etcd's leader sends entries while it writes them, but the model's writes them first",
         ),
         "hashicorp_raft": Preset(

@@ -77,7 +77,7 @@ class Raft(Protocol):
         nodes: The number of members, from 1 to 10000.
         election_timeout_ms: Range of the election timeout, including both ends. Should exceed the heartbeat interval. Default (150, 300).
         heartbeat_interval_ms: Time between a leader's heartbeats; above 0. Default 50.
-        timeout_policy: How a timeout is drawn from its range: each time the timer is set (the paper), once per start, at each tick past the minimum, as a whole number of ticks (etcd), or each time and rounded to whole ticks (LogCabin). One of 'redrawn', 'drawn_once', 'redrawn_each_tick', 'quantised', 'rounded'. Default 'redrawn'.
+        timeout_policy: How a timeout is drawn from its range: each time the timer is set (the paper), once per start, at each tick past the minimum, as a whole number of ticks, each time and rounded to whole ticks (LogCabin), or as a whole number of ticks once per term (etcd). One of 'redrawn', 'drawn_once', 'redrawn_each_tick', 'quantised', 'rounded', 'quantised_per_term'. Default 'redrawn'.
         tick_ms: Length of a tick for the policies with ticks; above 0. Default 1.
         retry_interval_ms: How often a candidate resends its request to nodes that have not answered. With 0, it never does. Default 0.
         logs: The end of each node's log as (last term, last index), starting with node 1. (0, 0) is an empty log. By default, all logs are empty. Default ().
@@ -86,7 +86,7 @@ class Raft(Protocol):
         check_quorum: A leader steps down when no quorum has answered its heartbeats for a quorum timeout (6.2). Default False.
         quorum_timeout_ms: How often a leader with check_quorum checks who has answered, and how long a handover may take. With 0, the minimum of election_timeout_ms is used. Default 0.
         leader_stickiness: A node ignores vote requests while it leads, and for the minimum of election_timeout_ms after it last heard from the leader (4.2.3). Default False.
-        stickiness_by_ticks: For the policy 'quantised': a node counts its own ticks, rather than elapsed time, to decide how long to withhold votes and PreVotes. It withholds them only while it knows a leader, as in etcd. Default False.
+        stickiness_by_ticks: For the quantised policies: a node counts its own ticks, rather than elapsed time, to decide how long to withhold votes and PreVotes. It withholds them only while it knows a leader, as in etcd. Default False.
         reads: How a leader answers the command Read: after a confirming round of heartbeats, under a lease (votes are then withheld as with leader_stickiness), or unchecked. One of 'confirmed', 'lease', 'unchecked'. Default 'confirmed'.
         clock_drift_bound_ppm: The assumed bound on clock drift, in parts per million; 0 to 999999. Leases are shortened accordingly. Default 0.
         priorities: Each node's priority, starting with node 1; all equal if empty. A node below the target priority neither runs for election nor gets votes. The target falls while there is no leader. A node with priority 0 never runs. Default ().
@@ -819,7 +819,7 @@ class RaftLog(Protocol):
         nodes: The number of members, from 1 to 64.
         election_timeout_ms: Range of the election timeout, including both ends. Should exceed the heartbeat interval. Default (150, 300).
         heartbeat_interval_ms: Time between a leader's heartbeats; above 0. Default 50.
-        timeout_policy: How a timeout is drawn from its range: each time the timer is set (the paper), once per start, at each tick past the minimum, as a whole number of ticks (etcd), or each time and rounded to whole ticks (LogCabin). One of 'redrawn', 'drawn_once', 'redrawn_each_tick', 'quantised', 'rounded'. Default 'redrawn'.
+        timeout_policy: How a timeout is drawn from its range: each time the timer is set (the paper), once per start, at each tick past the minimum, as a whole number of ticks, each time and rounded to whole ticks (LogCabin), or as a whole number of ticks once per term (etcd). One of 'redrawn', 'drawn_once', 'redrawn_each_tick', 'quantised', 'rounded', 'quantised_per_term'. Default 'redrawn'.
         tick_ms: Length of a tick for the policies with ticks; above 0. Default 1.
         retry_interval_ms: How often a candidate resends its request to nodes that have not answered. With 0, it never does. Default 0.
         terms: Each node's initial term, starting with node 1. It must be at least the last term in the node's log, which is also the default. Default ().
@@ -827,7 +827,7 @@ class RaftLog(Protocol):
         check_quorum: A leader steps down when no quorum has answered its heartbeats for a quorum timeout (6.2). Default False.
         quorum_timeout_ms: How often a leader with check_quorum checks who has answered, and how long a handover may take. With 0, the minimum of election_timeout_ms is used. Default 0.
         leader_stickiness: A node ignores vote requests while it leads, and for the minimum of election_timeout_ms after it last heard from the leader (4.2.3). Default False.
-        stickiness_by_ticks: For the policy 'quantised': a node counts its own ticks, rather than elapsed time, to decide how long to withhold votes and PreVotes. It withholds them only while it knows a leader, as in etcd. Default False.
+        stickiness_by_ticks: For the quantised policies: a node counts its own ticks, rather than elapsed time, to decide how long to withhold votes and PreVotes. It withholds them only while it knows a leader, as in etcd. Default False.
         reads: How a leader answers the command Read: after a confirming round of heartbeats, under a lease (votes are then withheld as with leader_stickiness), or unchecked. One of 'confirmed', 'lease', 'unchecked'. Default 'confirmed'.
         clock_drift_bound_ppm: The assumed bound on clock drift, in parts per million; 0 to 999999. Leases are shortened accordingly. Default 0.
         priorities: Each node's priority, starting with node 1; all equal if empty. A node below the target priority neither runs for election nor gets votes. The target falls while there is no leader. A node with priority 0 never runs. Default ().

@@ -300,6 +300,33 @@ TEST_CASE(
     }
 }
 
+TEST_CASE("timeouts: quantised per term keeps its number of ticks until the term changes",
+          "[sim][timeout]") {
+    const std::int64_t tick = 10'000'000;
+    const auto ticks = [&](std::int64_t at, std::int64_t due) {
+        return (due - at + tick - 1) / tick;
+    };
+    const auto drawn = timeouts("quantised_per_term", 10, 200, 1);
+    for (const auto& [at, due] : drawn) {
+        REQUIRE(ticks(at, due) == ticks(drawn[0].first, drawn[0].second));
+    }
+
+    // A node without a majority starts a new term at every timeout.
+    Story s("raft", 2, Dict{{"timeout_policy", "quantised_per_term"}, {"tick_ms", 10}},
+            Dict{{"seed", 1}}, false);
+    s.for_ms(1);
+    s.crash(1);
+    std::map<std::int64_t, int> counts;
+    std::map<std::int64_t, double> shares;
+    for (int terms = 0; terms < 1600;) {
+        if (const Event& event = s->step(); event.kind == RowKind::timer) {
+            ++counts[ticks(event.at.ns, s.due_ns(2, "election"))];
+            shares[15 + terms++ % 16] = 1.0 / 16;
+        }
+    }
+    CHECK(chi_square(counts, shares, 1600) < 37.7);
+}
+
 TEST_CASE("timeouts: quantised ticks run on the node's own clock", "[sim][timeout][clock]") {
     const auto drawn = timeouts(
         "quantised", 10, 200, 1,

@@ -175,11 +175,8 @@ class Costs:
 
     # --- stalls -----------------------------------------------------------------------------------
 
-    def of_stalls(self, stalls: Stalls, *, lasting: bool = True) -> Rate:
-        """Simulates stalls of each length, and weights the outcomes by how often that occurs.
-
-        With ``lasting``, etcd's followers keep their timeouts for a term, as real ones do.
-        """
+    def of_stalls(self, stalls: Stalls) -> Rate:
+        """Simulates stalls of each length, and weights the outcomes by how often that occurs."""
         per_month, length = stalls.per_hour * HOURS_PER_MONTH, stalls.length
         longest = 1.2 * self.model.longest_ms + 4 * (self._slowest_ms + self.conditions.fsync.p99)
         top = math.ceil(math.log(longest / self.model.patience_ms, _CLASS_RATIO))
@@ -210,7 +207,7 @@ class Costs:
             return Rate(Estimate(0.0, 0.0, 0.0, 0, 0), 0.0)
         rates = np.sum(outcomes, axis=0)
         mean = _mean(rates)
-        average = _with_lasting_timeouts if lasting and self.family == "etcd" else np.mean
+        average = _with_lasting_timeouts if self.family == "etcd" else np.mean
         value = min(mean.value, float(average(rates)))
         low = mean.low * (value / mean.value) if value else 0.0
         usual = dataclasses.replace(mean, value=value, low=low, high=mean.high + unseen)

@@ -201,8 +201,9 @@ class Advice:
             ])  # fmt: skip
         widths = [max(map(len, column)) for column in zip(*cells, strict=True)]
         lines = ["  ".join(map(str.ljust, line, widths)).rstrip() for line in cells]
-        key = f"Setting: {'/'.join(default)} (* default). Intervals are in parentheses."
-        return "\n".join([*lines, "", key])
+        key = f"Setting: {'/'.join(default)} (* default)."
+        intervals = "Intervals are in parentheses, unless both ends round to the value shown."
+        return "\n".join([*lines, "", key, intervals])
 
     def __repr__(self) -> str:
         lines = [f"{SYSTEMS[self.system].title} with {self.members} members", "", self.table, ""]
