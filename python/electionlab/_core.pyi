@@ -84,6 +84,8 @@ class Event:
         ...
     def __hash__(self) -> int:
         ...
+    def __reduce__(self) -> tuple[typing.Any, ...]:
+        ...
     def __repr__(self) -> str:
         ...
     @property
@@ -158,6 +160,8 @@ class PendingEvent:
     def __eq__(self, arg0: object) -> bool:
         ...
     def __hash__(self) -> int:
+        ...
+    def __reduce__(self) -> tuple[typing.Any, ...]:
         ...
     def __repr__(self) -> str:
         ...
@@ -439,6 +443,10 @@ class Session:
         """
         The index of the current branch.
         """
+def _restore_event(arg0: bool, arg1: list[typing.Any], arg2: str, arg3: str, arg4: typing.Any) -> typing.Any:
+    """
+    Rebuilds a pickled Event or PendingEvent.
+    """
 def catalog() -> list[typing.Any]:
     """
     Every protocol of the engine as a dictionary: name, title, source, assumptions, cost, weaknesses, clock, epochs, majority, fails_over, max_nodes, messages, commands, timers, peer_timers, disk, memory, options, promises, properties.

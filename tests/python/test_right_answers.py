@@ -485,6 +485,21 @@ def test_early_heartbeats_are_not_followed_by_silence(detector: str) -> None:
     assert not cluster.run(lambda c: not c.agreed, within_ms=2000)
 
 
+@pytest.mark.parametrize("between", ["pause", "crash", "nothing"])
+def test_a_busy_node_takes_commands_in_the_order_in_which_they_came(between: str) -> None:
+    cluster = el.Cluster(el.Kubernetes(1), seed=1, machines={1: el.Machine(processing_ms=100)})
+    cluster.run(until=50)  # the node is busy with the API server's first reply
+    (free_ms,) = (event.at_ms for event in cluster.pending if event.kind == "waiting")
+    cluster.act(el.at(free_ms if between == "nothing" else 60, el.command(1, "Run")))
+    cluster.command(1, "Cancel")
+    if between == "pause":
+        cluster.pause(1, resume_after_ms=1)
+    elif between == "crash":  # this loses the waiting command
+        cluster.crash(1, restart_after_ms=1)
+    cluster.run(until=1000)
+    assert cluster.run_until_leader(30_000)
+
+
 # --- shrinking ------------------------------------------------------------------------------------
 
 

@@ -118,6 +118,7 @@ struct Action {
     NodeId about = no_node;                     ///< whom the timer is about
     std::string command{};                      ///< command: its name
     Value fields{};                             ///< command, send, set_state, set_options
+    bool waited = false;  ///< of a command: it was put off because its node was busy
     Duration duration{};                        ///< delay: by how much; tick, set_timer, start
     std::optional<Duration> clock_offset{};     ///< set_clock: to so much ahead of true time
     std::optional<std::int64_t> drift_ppb{};    ///< set_clock: from now on so much faster

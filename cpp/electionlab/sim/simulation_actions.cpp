@@ -304,11 +304,22 @@ bool Simulation::command(NodeId node, const Action& action) {
     if (!has_.commands || !slot.up || slot.paused) {
         return false;
     }
-    if (slot.busy_until > now_) {
+    // A new command lines up behind those that already wait, so that it cannot overtake them.
+    Instant turn = std::max(slot.busy_until, now_);
+    bool behind = false;
+    for (auto s = scheduled_.rbegin(); !action.waited && s != scheduled_.rend() && s->at <= turn; ++s) {
+        if (s->waits_for(node)) {
+            turn = s->at;
+            behind = true;
+            break;
+        }
+    }
+    if (behind || turn > now_) {
         Action when_free = action;
+        when_free.waited = true;
         when_free.target = Target::node;
         when_free.node = node;
-        schedule(slot.busy_until, std::make_shared<const Action>(std::move(when_free)));
+        schedule(turn, std::make_shared<const Action>(std::move(when_free)));
         --counts_.asked[static_cast<std::size_t>(ActionKind::command)];  // counted when it is taken up
         return false;
     }

@@ -44,6 +44,11 @@ protected:
         NodeId trigger = no_node;
         int plan = -1;
         std::uint32_t episode = 0;   // of a repair: the crash or pause of the node that it ends
+
+        /// Whether this is a command that waits until the node is free.
+        [[nodiscard]] bool waits_for(NodeId node) const {
+            return action && action->waited && action->node == node;
+        }
     };
 
     std::uint64_t key_ = 0;  // of this trial's random streams

@@ -223,6 +223,9 @@ bool Simulation::crash(NodeId node) {
     if (slot.disk_ready > now_) {  // messages wait for it
         hold_unsent(node);
     }
+    if (!scheduled_.empty() && slot.busy_until >= now_) {
+        std::erase_if(scheduled_, [&](const Scheduled& s) { return s.waits_for(node); });
+    }
     slot.up = false;
     slot.busy_until = slot.disk_ready = now_;
     for (std::size_t i = 0; i < layout_.per_node(); ++i) {
