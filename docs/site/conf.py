@@ -140,7 +140,13 @@ def show_debuggers(app: Any, tree: nodes.document, page: str) -> None:
     for cell in list(tree.findall(nodes.container)):
         if cell.get("nb_element") == "cell_code":
             last_line = cell[0].astext().strip().rpartition("\n")[2]
-            if address := addresses.get(last_line):
+            address = addresses.get(last_line)
+            if not address and (made := re.fullmatch(r"(el\.Cluster\(.*\))\.debug\(\)", last_line)):
+                address = f"{Path(page).name}.html"
+                cluster = eval(made[1], {"el": el})  # a line of our own notebook
+                cluster.run(until=0)
+                cluster.trace.to_html(Path(app.outdir) / "runs" / address, view="full")
+            if address:
                 frame = f'<iframe class="run" src="../runs/{address}" title="A live run"></iframe>'
                 cell[1:] = [nodes.raw("", frame, format="html")]
 

@@ -143,7 +143,7 @@ private:
         std::vector<Transition> transitions;
         std::unordered_map<std::uint64_t, bool> reached;  // the goal, by key
         for (Index at = 0; at < nodes_.size(); ++at) {
-            if (at % 4096 == 0 && !goes_on(at)) {
+            if (at % 1024 == 0 && !goes_on(at)) {
                 result_.interrupted = true;
                 return;
             }

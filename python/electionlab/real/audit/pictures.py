@@ -11,15 +11,21 @@ from matplotlib.dates import AutoDateLocator, num2date
 from matplotlib.figure import Figure
 
 from electionlab.cluster.observed import ObservedTrace
-from electionlab.look import style
+from electionlab.look import sizes, style
 from electionlab.real.audit.entries import Change
 
 _RED = "#B3261E"
 _MOST_LABELS = 24
 
 
+@sizes.sized
 def plot_changes(
-    trace: ObservedTrace, changes: Sequence[Change], title: str, ax: Axes | None
+    trace: ObservedTrace,
+    changes: Sequence[Change],
+    title: str,
+    *,
+    ax: Axes | None,
+    size: sizes.Size | None,
 ) -> Axes:
     """Draws the roles over the time of day, and shades the periods without a leader."""
     ax = trace.plot_roles(ax=ax, title=title)

@@ -19,6 +19,8 @@ if TYPE_CHECKING:
     import pandas as pd
     from matplotlib.axes import Axes
 
+    from electionlab.look.sizes import Size
+
 _COLUMNS = ("at", "from", "to", "term", "without_leader_ms", "cause", "sentence", "evidence")
 #: With more changes than this, the picture would be unreadable.
 _MOST_DRAWN = 100
@@ -117,19 +119,27 @@ class Audit:
         index = whole_number("change", change, 0, len(self.changes) - 1)
         return self._views.trace(index, index)
 
-    def plot(self, change: int | None = None, *, ax: Axes | None = None) -> Axes:
-        """Draws the members' roles and the causes, for all changes or for the one of this index."""
+    def plot(
+        self, change: int | None = None, *, ax: Axes | None = None, size: Size | None = None
+    ) -> Axes:
+        """Draws the members' roles and the causes.
+
+        Args:
+            change: The index of the one change to draw, or None for all.
+            ax: Axes to draw on, or None for a new figure.
+            size: The format of a new figure: "screen" (the default), "paper" or "slide".
+        """
         from electionlab.real.audit.pictures import plot_changes
 
         if change is None:
             total = seconds(sum(one.without_leader_ms for one in self.changes) / 1e3)
             title = f"The cluster has no working leader for {total} in all"
             return plot_changes(
-                self.trace, self.changes, title if self.changes else self.headline, ax
+                self.trace, self.changes, title if self.changes else self.headline, ax=ax, size=size
             )
         trace, one = self.trace_of(change), self.changes[change]
         title = f"{one.to} takes over after {one.outage} without a leader"
-        return plot_changes(trace, [one], title, ax)
+        return plot_changes(trace, [one], title, ax=ax, size=size)
 
     def to_html(self, path: str | os.PathLike[str]) -> None:
         """Writes a report as a single page without scripts, to attach to an incident."""

@@ -28,6 +28,8 @@ from electionlab.real.conform.search import explain
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
 
+    from electionlab.look.sizes import Size
+
 #: What a record may leave out.
 MISSING = {
     "nothing": "the record is complete",
@@ -103,17 +105,18 @@ class Conformance:
         """Up to 2,000 events that lead to the verdict, one per millisecond."""
         return self._excerpt(2000).trace
 
-    def plot(self, *, ax: Axes | None = None, events: int = 24) -> Axes:
+    def plot(self, *, ax: Axes | None = None, events: int = 24, size: Size | None = None) -> Axes:
         """Draws a space-time diagram around the refused event, or else of the end of the run.
 
         Args:
             ax: Axes to draw on, or None for a new figure.
             events: How many events to show before each line of `evidence`; 1 to 1000.
+            size: The format of a new figure: "screen" (the default), "paper" or "slide".
         """
         from electionlab.real.conform.pictures import plot_excerpt
 
         excerpt = self._excerpt(whole_number("events", events, 1, 1000))
-        return plot_excerpt(excerpt, self._headline, ax)
+        return plot_excerpt(excerpt, self._headline, ax=ax, size=size)
 
     def to_html(self, path: str | os.PathLike[str]) -> None:
         """Writes a debugger page of `trace`, which opens at the refused event."""

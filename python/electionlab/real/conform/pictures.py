@@ -7,11 +7,12 @@ import math
 from matplotlib.axes import Axes
 
 from electionlab.cluster import history
-from electionlab.look import style
+from electionlab.look import sizes, style
 from electionlab.real.conform.excerpt import Excerpt
 
 
-def plot_excerpt(excerpt: Excerpt, title: str, ax: Axes | None) -> Axes:
+@sizes.sized
+def plot_excerpt(excerpt: Excerpt, title: str, *, ax: Axes | None, size: sizes.Size | None) -> Axes:
     """Draws an excerpt with the record's line numbers in place of times."""
     ax = excerpt.trace.plot(
         ax=ax, start_ms=0.01, title=title, logs=False, late_after_ms=math.inf, labels="none"
