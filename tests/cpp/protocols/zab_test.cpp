@@ -204,10 +204,17 @@ TEST_CASE("zab: an unheard vote is repeated at intervals that double up to a lim
     }
     node.receive(1, Told{vote_for(1), 1, Peer::looking});
     CHECK(node.effects.timers().empty());  // at the limit, a vote does not postpone the repetition
-    Node early = looking(2);
-    early.expire(Zab::Timer::notification);
-    early.receive(1, Told{vote_for(1), 1, Peer::looking});
-    CHECK(armed_ms(early, Zab::Timer::notification) == 80);
+}
+
+TEST_CASE("zab: only a new vote postpones a repetition, and only the first", "[zab][fle][liveness]") {
+    Node node = looking(3);
+    node.receive(1, Told{vote_for(1), 1, Peer::looking});
+    CHECK(armed_ms(node, Zab::Timer::notification) == 40);
+    node.receive(1, Told{vote_for(1), 1, Peer::looking});
+    CHECK(node.effects.timers().empty());
+    node.expire(Zab::Timer::notification);
+    node.receive(2, Told{vote_for(2), 1, Peer::looking});
+    CHECK(node.effects.timers().empty());
 }
 
 TEST_CASE("zab: an older vote of a sender does not replace its newer one", "[zab][fle]") {
