@@ -73,11 +73,22 @@ def run_of(name: str) -> el.Cluster:
     return cluster
 
 
+#: The clusters that notebooks open in the debugger, as their cells spell them.
+NOTEBOOK_RUNS = {
+    "log": "el.Cluster(el.RaftLog(nodes=3), seed=1, initial_leader=1)",
+    "membership": "el.Cluster(el.RaftLog(nodes=4, voters=[1, 2, 3]), seed=1, initial_leader=1)",
+}
+
+
 def add_runs(app: Any) -> None:
     """Writes one page with the runs of all protocols, so that they share one engine."""
     folder = Path(app.outdir) / "runs"
     folder.mkdir(parents=True, exist_ok=True)
     runs = {name: run_of(name).trace for name in el.PROTOCOLS}
+    for name, code in NOTEBOOK_RUNS.items():
+        cluster = eval(code, {"el": el})
+        cluster.run(until=100)
+        runs[name] = cluster.trace
     write_runs(folder / "protocols.html", "A live election", runs)
 
 
@@ -135,18 +146,14 @@ def show_stories(app: Any, page: str, source: list[str]) -> None:
 def show_debuggers(app: Any, tree: nodes.document, page: str) -> None:
     """Replaces the output of a notebook's debugger cell with the site's live page of that run."""
     addresses = {"el.Cluster(el.Raft(nodes=5), seed=7).debug()": "protocols.html#run=raft"}
+    for name, code in NOTEBOOK_RUNS.items():
+        addresses[f"{code}.debug()"] = f"protocols.html#run={name}"
     for number, name in enumerate(el.stories.STORIES, 1):
         addresses[f"el.stories.{name}().debug()"] = f"stories.html#{number}"
     for cell in list(tree.findall(nodes.container)):
         if cell.get("nb_element") == "cell_code":
             last_line = cell[0].astext().strip().rpartition("\n")[2]
-            address = addresses.get(last_line)
-            if not address and (made := re.fullmatch(r"(el\.Cluster\(.*\))\.debug\(\)", last_line)):
-                address = f"{Path(page).name}.html"
-                cluster = eval(made[1], {"el": el})  # a line of our own notebook
-                cluster.run(until=0)
-                cluster.trace.to_html(Path(app.outdir) / "runs" / address, view="full")
-            if address:
+            if address := addresses.get(last_line):
                 frame = f'<iframe class="run" src="../runs/{address}" title="A live run"></iframe>'
                 cell[1:] = [nodes.raw("", frame, format="html")]
 
