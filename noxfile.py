@@ -274,7 +274,8 @@ def run_ctest(session: nox.Session, name: str, compiler: str, flags: str, *optio
     say(f"C++ tests: {Path(compiler).name} {flags} {' '.join(options)}")
     configure(session, name, compiler, flags, *options)
     run(session, "cmake", "--build", f"build/{name}", "-j", JOBS)
-    all_cases(session, name)
+    if "--build-only" not in session.posargs:
+        all_cases(session, name)
 
 
 def all_cases(session: nox.Session, name: str) -> None:

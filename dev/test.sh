@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # The README's second command: installs what the tests need and is missing, and runs them.
 #
-#   dev/test.sh            all: cpp sanitize python lint
+#   dev/test.sh            all: cpp python lint sanitize
 #   dev/test.sh TASK...    only these, of: cpp sanitize golden python lint
 #
 # The tasks themselves stand in noxfile.py: `.venv/bin/nox -l` tells what each does.
@@ -86,12 +86,22 @@ with sync_playwright() as play: print(play.chromium.executable_path)')
     export CHROMIUM
 }
 
+# The other tasks often leave a core idle, so the sanitized tests are compiled meanwhile, at the
+# lowest priority. If that fails, the task itself compiles again and shows the error.
+build_sanitized_meanwhile() {
+    set -m  # a process group of its own, so that the compilers can be stopped with it
+    nice -n 19 "$venv/bin/python" -m nox -s sanitize -- --build-only </dev/null >/dev/null 2>&1 &
+    sanitized=$!
+    set +m
+    trap '[ -z "$sanitized" ] || kill -- "-$sanitized" 2>/dev/null || true' EXIT
+}
+
 [ $# -gt 0 ] || set -- all
 tasks=()
 for task in "$@"; do
     case $task in
         cpp | sanitize | golden | python | lint) tasks+=("$task") ;;
-        all) tasks+=(cpp sanitize python lint) ;;
+        all) tasks+=(cpp python lint sanitize) ;;
         *) fail "no task '$task'; there are: cpp sanitize golden python lint all" ;;
     esac
 done
@@ -101,6 +111,7 @@ setup_build
 once nox pip_install nox
 if has_task python; then setup_real_servers; fi
 if has_task cpp || has_task sanitize || has_task golden; then setup_cpp_tests; fi
+if has_task sanitize && [ "${tasks[0]}" != sanitize ]; then build_sanitized_meanwhile; fi
 if has_task python || has_task lint; then
     setup_test_packages
     has_task cpp || setup_package
@@ -114,6 +125,12 @@ if has_task python; then
 fi
 
 rm -f build/passed
-"$venv/bin/python" -m nox --stop-on-first-error --sessions "${tasks[@]}"
+for task in "${tasks[@]}"; do
+    if [ "$task" = sanitize ] && [ -n "${sanitized:-}" ]; then
+        wait "$sanitized" || true
+        sanitized=
+    fi
+    "$venv/bin/python" -m nox -s "$task"
+done
 ran=$(paste -sd, build/passed)
 say "all passed in $((SECONDS / 60)) min $((SECONDS % 60)) s: ${ran//,/, }"

@@ -63,6 +63,8 @@ def browser() -> Iterator[Any]:
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     """Marks what a test needs, and retries tests that wait for other processes up to twice."""
+    # This one compiles for two minutes. At the end, it would leave the other workers idle.
+    items.sort(key=lambda item: item.name != "test_a_rebuilt_module_matches_the_native_engine")
     for item in items:
         if "browser" in getattr(item, "fixturenames", ()):
             item.add_marker(pytest.mark.browser)
