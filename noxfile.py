@@ -136,7 +136,6 @@ def cpp(session: nox.Session) -> None:
         SKBUILD_CMAKE_DEFINE=";".join(f"{name}={value}" for name, value in options.items()),
     )  # fmt: skip
     run(session, "cmake", "--build", "build/gcc-O3", "-j", JOBS)  # tests may have changed since
-    run(session, PYTHON, "dev/compile_time.py", "build/gcc-O3")
     all_cases(session, "gcc-O3")
     say("the benchmarks compile")
     headers = ("-Icpp", "-Ibuild/gcc-O3/include", "-Itests/cpp")

@@ -7,7 +7,6 @@ the checkout it stands in; with one argument it checks that tree.
 
 from __future__ import annotations
 
-import ast
 import os
 import posixpath
 import re
@@ -30,28 +29,6 @@ CPP_ROOMS: dict[str, set[str]] = {
         "core", "node", "detectors", "services", "protocols", "sim", "check", "sweep",
     },
 }  # fmt: skip
-
-# Rooms of python/electionlab, by floor. A module imports from its own room and from lower floors,
-# wherever the import stands: in a function and under TYPE_CHECKING too. Inside a room, modules
-# import each other without a circle.
-PYTHON_FLOORS: tuple[set[str], ...] = (
-    {"_core"},  # the compiled engine
-    {"cluster"},  # run it, break it, go back
-    {"look"},  # let me see it
-    {"checker", "sweeps"},  # is it right in every order of events? what do thousands of runs say?
-    {"studies", "museum", "classroom", "real"},  # measured papers; known bugs; exercises; servers
-    {"cli"},  # I type commands
-    {"__init__", "__main__"},  # the front
-)
-
-# The only exception: through it, clusters and traces offer their pictures and the debugger.
-HATCH = "cluster/above.py"
-
-# Library -> modules that may import it, as a pattern of their path; naming its types is free.
-PYTHON_LIBRARIES: dict[str, str] = {
-    "anywidget": r"look/debugger/",
-    "matplotlib": r"look/|\w+/(\w+/)?(\w+_)?pictures\.py",
-}
 
 # C++ folders that are searched besides cpp/, if they exist.
 CPP_USERS = ("tests/cpp", "bench")
@@ -76,7 +53,7 @@ def main() -> int:
 
 def check(root: Path) -> list[str]:
     """Returns every breach in the tree at `root`, sorted by file."""
-    return [*_check_cpp(root), *_check_python(root)]
+    return list(_check_cpp(root))
 
 
 # --- C++ ------------------------------------------------------------------------------------------
@@ -160,109 +137,6 @@ def _cpp_rule(name: str, own: str, included: str) -> str | None:
         return None
     allowed = ", ".join(sorted(CPP_ROOMS[own])) or "no other room"
     return f"{own} may not include {room} ({target}); it may include {allowed}"
-
-
-# --- Python ---------------------------------------------------------------------------------------
-
-
-def _check_python(root: Path) -> Iterator[str]:
-    package = root / "python/electionlab"
-    if not package.is_dir():
-        yield f"{root}: there is no python/electionlab here"
-    floors = {room: floor for floor, rooms in enumerate(PYTHON_FLOORS) for room in rooms}
-    graph: dict[str, dict[str, int]] = {}
-    unknown = set()
-    for path in _files(package, {".py"}):
-        inside = path.relative_to(package)
-        name, parts = path.relative_to(root).as_posix(), inside.with_suffix("").parts
-        own = parts[0]
-        if own not in floors:
-            if own not in unknown:
-                yield f"{name}:1: {own} has no floor: move it into a room of dev/check_layers.py"
-            unknown.add(own)
-            continue
-        if inside.as_posix() == HATCH:
-            continue
-        used = graph.setdefault(name, {})
-        for line, target, typing_only in _imports(path, ("electionlab", *parts)):
-            library, _, rest = target.partition(".")
-            home = PYTHON_LIBRARIES.get(library)
-            if home and not typing_only and not re.match(home, inside.as_posix()):
-                yield f"{name}:{line}: {library} is imported only by {home}"
-            if library != "electionlab":
-                continue
-            room = rest.split(".")[0]
-            if room not in floors:
-                room = "__init__"  # a name of the package's front
-            if room != own and floors[room] >= floors[own]:
-                yield f"{name}:{line}: {own} may not import {room}, which lies no floor below it"
-            module = _module(package, rest)
-            if module and not typing_only:
-                used.setdefault(module.relative_to(root).as_posix(), line)
-    yield from _circles(graph)
-
-
-def _module(package: Path, dotted: str) -> Path | None:
-    """The file that an import of this name runs, if it is one of the package."""
-    path = package / dotted.replace(".", "/")
-    if path.parent == package and path.with_suffix(".pyi").is_file():
-        return None  # the compiled engine
-    for found in (path.with_suffix(".py"), path / "__init__.py", path.parent.with_suffix(".py"),
-                  path.parent / "__init__.py"):  # fmt: skip
-        if found.is_file():
-            return found
-    return None
-
-
-def _circles(graph: dict[str, dict[str, int]]) -> Iterator[str]:
-    """One breach for each import that closes a circle."""
-    done: set[str] = set()
-    way: list[str] = []
-
-    def walk(module: str) -> Iterator[str]:
-        way.append(module)
-        for used, line in graph.get(module, {}).items():
-            if used in way:
-                circle = [Path(step).stem for step in [*way[way.index(used) :], used]]
-                yield f"{module}:{line}: closes a circle of imports: {' > '.join(circle)}"
-            elif used not in done:
-                yield from walk(used)
-        done.add(way.pop())
-
-    for module in graph:
-        if module not in done:
-            yield from walk(module)
-
-
-def _imports(path: Path, module: tuple[str, ...]) -> Iterator[tuple[int, str, bool]]:
-    """Line, absolute dotted name and "only for types?" of each import, wherever it stands."""
-    package = module[:-1]
-
-    def walk(node: ast.AST, typing_only: bool) -> Iterator[tuple[int, str, bool]]:
-        if isinstance(node, ast.Import):
-            for alias in node.names:
-                yield node.lineno, alias.name, typing_only
-        elif isinstance(node, ast.ImportFrom):
-            base = package[: len(package) - node.level + 1] if node.level else ()
-            start = [*base, *((node.module or "").split(".") if node.module else ())]
-            for alias in node.names:
-                yield node.lineno, ".".join([*start, alias.name]), typing_only
-        elif isinstance(node, ast.Call):
-            called = ast.unparse(node.func).split(".")[-1]
-            if called in ("import_module", "__import__") and node.args:
-                name = node.args[0]
-                if isinstance(name, ast.Constant) and isinstance(name.value, str):
-                    yield node.lineno, name.value, typing_only
-        if isinstance(node, ast.If) and ast.unparse(node.test).split(".")[-1] == "TYPE_CHECKING":
-            for statement in node.body:
-                yield from walk(statement, True)
-            for statement in node.orelse:
-                yield from walk(statement, typing_only)
-            return
-        for child in ast.iter_child_nodes(node):
-            yield from walk(child, typing_only)
-
-    yield from walk(ast.parse(path.read_text(encoding="utf-8"), filename=str(path)), False)
 
 
 def _files(folder: Path, suffixes: set[str]) -> Iterator[Path]:

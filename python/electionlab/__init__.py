@@ -14,20 +14,7 @@ from pathlib import Path
 from typing import Any
 
 from electionlab.cluster.extras import name_missing_extras
-from electionlab.cluster.renamed import add_moved_modules, warn
 
-#: Functions and modules by their old names, which work for one release.
-_RENAMED = {"clock": "set_clock", "disk": "set_disk", "link": "set_link"}
-_MOVED = {
-    "fig16": "studies.fig16",
-    "formulas": "sweeps.formulas",
-    "gallery": "classroom.cases",
-    "plot": "look",
-    "real.observed": "cluster.observed",
-    "scenarios": "sweeps.experiments",
-    "settings": "",
-}
-add_moved_modules(__name__, _MOVED)
 name_missing_extras(__name__)
 
 
@@ -68,11 +55,6 @@ def __getattr__(name: str) -> Any:
             globals()[other] = getattr(__import__(homes[other], fromlist=[other]), other)
         explain_calls(__name__, set(opened) & set(public))
         return globals()[name]
-    if name in _RENAMED:
-        warn(f"electionlab.{name}", f"electionlab.{_RENAMED[name]}")
-        return __getattr__(_RENAMED[name])
-    if name == "published":
-        raise AttributeError("electionlab.published is now docs/published.py in the repository")
     from electionlab._core import closest
 
     near = closest(name, __dir__())

@@ -49,15 +49,6 @@ def test_an_action_has_one_name() -> None:
     assert {*ACTIONS, "at", "when", "at_random"} == functions
 
 
-@pytest.mark.parametrize(("old", "new"), [("clock", "set_clock"), ("disk", "set_disk")])
-def test_old_names_of_actions_warn_and_work(old: str, new: str) -> None:
-    cluster = settled(el.Raft(3))
-    entries = {"offset_ms": 5} if old == "clock" else {"write_delay_ms": 5}
-    with pytest.warns(DeprecationWarning, match=f"'{old}' is now '{new}'"):
-        event = cluster.act({"action": old, "node": 1, **entries})
-    assert event.action == new
-
-
 # --- all of it is recorded ------------------------------------------------------------------------
 
 DONE: dict[str, Callable[[el.Cluster], Any]] = {

@@ -17,7 +17,6 @@ from typing import Any
 
 from electionlab.cluster.calls import explain_calls
 from electionlab.cluster.checks import no_such, whole_number
-from electionlab.cluster.renamed import warn
 
 
 @dataclasses.dataclass(frozen=True)
@@ -251,13 +250,6 @@ def hint(name: str) -> None:
         print(f"the solution is in docs/solutions/{int(name.split('.')[0]):02}.md")
     else:
         print(f"hint {number} of {len(hints)}: {hints[number - 1]}")
-
-
-def __getattr__(name: str) -> Any:
-    if name == "grade":
-        warn("electionlab.exercises.grade", "electionlab.exercises.judge")
-        return judge
-    raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
 
 
 __all__ = [

@@ -25,7 +25,6 @@ from electionlab.cluster.checks import meant, no_such, truth
 from electionlab.cluster.network import Delay, Link, Machine, Network
 from electionlab.cluster.outside import DEEPEST, OutsideError, check_depth, read_text
 from electionlab.cluster.protocols import make_protocol
-from electionlab.cluster.renamed import warn
 from electionlab.sweeps import experiments, samplers
 from electionlab.sweeps.formulas import FORMULAS
 from electionlab.sweeps.result import Sweep
@@ -191,10 +190,6 @@ def sweep_arguments(document: Mapping[str, Any]) -> dict[str, Any]:
     Raises:
         ValueError: An entry is unknown or bad; the message names it.
     """
-    if "scenario" in document:
-        warn("scenario", "experiment")
-        document = {**document, "experiment": document["scenario"]}
-        del document["scenario"]
     for name in document:
         if name not in _ENTRIES:
             raise ValueError(

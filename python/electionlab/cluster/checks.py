@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 import os
 import re
+import sys
 from collections.abc import Iterable
 from pathlib import Path
 from typing import Any, TypeVar
@@ -105,3 +106,11 @@ def truth(name: str, value: Any) -> bool:
     if not isinstance(value, bool) and type(value).__name__ != "bool":
         raise ValueError(f"{name}={value!r}: must be True or False")
     return bool(value)
+
+
+def user_stacklevel() -> int:
+    """The ``stacklevel`` with which a warning points to the code that uses this package."""
+    frame, level = sys._getframe(1), 1
+    while frame.f_back and frame.f_globals.get("__name__", "").partition(".")[0] == "electionlab":
+        frame, level = frame.f_back, level + 1
+    return level

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, Literal, SupportsIndex, SupportsInt, cast
 
 from electionlab import _core
 from electionlab._core import Event, PendingEvent
-from electionlab.cluster import above, actions
+from electionlab.cluster import actions
 from electionlab.cluster.actions import Action, NodeLike
 from electionlab.cluster.checks import end_of_span, milliseconds, truth, whole_number
 from electionlab.cluster.interventions import Interventions
@@ -24,7 +24,6 @@ from electionlab.cluster.protocols import (
     make_protocol,
     options_by_node,
 )
-from electionlab.cluster.renamed import property_now, warn
 from electionlab.cluster.trace import Trace
 from electionlab.cluster.user_protocol import UserProtocol, by_field
 
@@ -32,7 +31,7 @@ if TYPE_CHECKING:
     from matplotlib.axes import Axes
     from typing_extensions import Self
 
-    from electionlab.cluster.above import Debugger
+    from electionlab.look.debugger.widget import Debugger
 
 # What the methods of this class call; not for users, and not offered to them.
 _ENGINE_METHODS = {
@@ -43,8 +42,6 @@ _ENGINE_METHODS = {
 
 #: The default limit on the number of events in a run.
 DEFAULT_MAX_EVENTS = 10_000_000
-#: Kinds of actions by their old names, which work for one release.
-_OLD_KINDS = {"clock": "set_clock", "disk": "set_disk", "link": "set_link", "plan": "at_random"}
 
 
 def _seed_of(seed: Any) -> int:
@@ -58,9 +55,6 @@ def _seed_of(seed: Any) -> int:
 def _checked_action(action: Any) -> dict[str, Any]:
     if not isinstance(action, Mapping):
         raise ValueError(f"action={action!r}: must be an action such as el.crash(1)")
-    kind = action.get("action")
-    if isinstance(kind, str) and kind in _OLD_KINDS:
-        warn(f"the action {kind!r}", repr(_OLD_KINDS[kind]))
     return dict(action)
 
 
@@ -106,7 +100,7 @@ def make_config(
 def _state(name: str, text: str) -> Any:
     """A property that the engine has as a method."""
     ask = getattr(_core.Cluster, name)
-    return property(lambda cluster: property_now(ask(cluster), f"cluster.{name}"), doc=text)
+    return property(ask, doc=text)
 
 
 class Cluster(Interventions, _core.Cluster):
@@ -494,7 +488,9 @@ class Cluster(Interventions, _core.Cluster):
             TraceError: The file is truncated, altered, not a trace, or in another format version.
             ValueError: ``path`` is not a path.
         """
-        return cast("Self", above.files.load_cluster(path, protocol=protocol, cluster_type=cls))
+        from electionlab.cluster import files
+
+        return cast("Self", files.load_cluster(path, protocol=protocol, cluster_type=cls))
 
     def __reduce__(self) -> tuple[Any, ...]:
         if not self.records:
@@ -644,8 +640,10 @@ class Cluster(Interventions, _core.Cluster):
             )
         names = ("node", "kind", "role", "leader", "epoch")
         head = "<tr>" + "".join(f"<th>{name}</th>" for name in names) + "</tr>"
+        from electionlab import look
+
         return (
-            f"<div><b>{html.escape(repr(self))}</b><br>{above.look.cluster_html(self)}"
+            f"<div><b>{html.escape(repr(self))}</b><br>{look.cluster_html(self)}"
             f"<details><summary>{self.actors:,} nodes</summary>"
             f"<table>{head}{''.join(rows)}</table></details></div>"
         )
@@ -679,17 +677,23 @@ class Cluster(Interventions, _core.Cluster):
             ValueError: The run is not recorded, or an argument is out of range.
             ModuleNotFoundError: The extra ``notebook`` is not installed.
         """
-        return above.debugger.show(
+        from electionlab.look import debugger
+
+        return debugger.show(
             self, positions=positions, height=height, bookmarks=bookmarks, view=view
         )
 
     def plot(self, *, ax: Axes | None = None, **options: Any) -> Axes:
         """Draws the nodes in a ring, with roles, votes and messages; see `electionlab.look`."""
-        return above.look.plot_cluster(self, ax=ax, **options)
+        from electionlab import look
+
+        return look.plot_cluster(self, ax=ax, **options)
 
     def plot_logs(self, *, ax: Axes | None = None, **options: Any) -> Axes:
         """Draws the members' logs as rows of coloured cells; see `electionlab.look.plot_logs`."""
-        return above.look.plot_logs(self, ax=ax, **options)
+        from electionlab import look
+
+        return look.plot_logs(self, ax=ax, **options)
 
 
 __all__: Sequence[str] = ["Cluster", "Leader", "Metrics", "NoLeader", "Node", "make_config"]

@@ -13,10 +13,9 @@ from collections.abc import Mapping
 from typing import Any, ClassVar
 
 from electionlab import _core
-from electionlab.cluster.checks import no_such, path_of, whole_number
+from electionlab.cluster.checks import no_such, path_of, user_stacklevel, whole_number
 from electionlab.cluster.network import Resource, plain
 from electionlab.cluster.quorums import Quorum
-from electionlab.cluster.renamed import outside
 
 
 class Protocol:
@@ -50,7 +49,7 @@ class Protocol:
         given = given_options(options)
         self.options: dict[str, Any] = _core.check_options(self.engine_name, self.nodes, given)
         for warning in _core.option_warnings(self.engine_name, self.nodes, self.options):
-            warnings.warn(warning, stacklevel=outside())
+            warnings.warn(warning, stacklevel=user_stacklevel())
 
     def __repr__(self) -> str:
         defaults = {o["name"]: o["default"] for o in self.about["options"]}

@@ -18,10 +18,8 @@ from typing import TYPE_CHECKING, Any, Literal
 import numpy.typing as npt
 
 from electionlab import _core
-from electionlab.cluster import above
 from electionlab.cluster.actions import Action
 from electionlab.cluster.checks import path_of
-from electionlab.cluster.renamed import property_now
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -158,8 +156,10 @@ class Trace:
         lines = [html.escape(self._core.line(row)) for row in range(min(shown, len(self)))]
         more = len(self) - len(lines)
         tail = f"\n… {more:,} more rows" if more > 0 else ""
+        from electionlab import look
+
         return (
-            f"<div><b>{html.escape(repr(self))}</b><br>{above.look.trace_html(self)}"
+            f"<div><b>{html.escape(repr(self))}</b><br>{look.trace_html(self)}"
             f"<details><summary>{len(self):,} rows</summary>"
             f"<pre style='line-height:1.25;overflow-x:auto'>{chr(10).join(lines)}{tail}</pre>"
             f"</details></div>"
@@ -168,7 +168,7 @@ class Trace:
     @property
     def hash(self) -> str:
         """A hash of all rows as 16 hex digits. Equal runs have equal hashes on any machine."""
-        return property_now(self._core.hash(), "trace.hash")  # type: ignore[no-any-return]
+        return self._core.hash()  # type: ignore[no-any-return]
 
     def row(self, index: int) -> dict[str, Any]:
         """Returns one row as a dictionary with names instead of codes, as in a trace file.
@@ -287,11 +287,15 @@ class Trace:
                 the message says which.
             OSError: The file cannot be read.
         """
-        return above.files.load_trace(path, protocol=protocol)
+        from electionlab.cluster import files
+
+        return files.load_trace(path, protocol=protocol)
 
     def replay(self) -> Cluster:
         """Replays the run and returns a new cluster at its end, ready to step or undo."""
-        return above.cluster.Cluster._from_recipe(self.recipe, self._about.get("object"))
+        from electionlab.cluster import cluster
+
+        return cluster.Cluster._from_recipe(self.recipe, self._about.get("object"))
 
     def __reduce__(self) -> tuple[Any, ...]:
         return _replayed, (self.recipe, self._about.get("object"))
@@ -327,13 +331,17 @@ class Trace:
             ValueError: A position refers to an unknown node or is not two finite numbers, or a
                 bookmark refers to an unknown event.
         """
-        above.debugger.write_html(
+        from electionlab.look import debugger
+
+        debugger.write_html(
             self, path, title=title, positions=positions, bookmarks=bookmarks, view=view
         )
 
     def plot(self, *, ax: Axes | None = None, **options: Any) -> Axes:
         """Draws the space-time diagram; see `electionlab.look.plot_space_time`."""
-        return above.look.plot_space_time(self, ax=ax, **options)
+        from electionlab import look
+
+        return look.plot_space_time(self, ax=ax, **options)
 
     def animate(self, path: str | os.PathLike[str] | None = None, **options: Any) -> str:
         """Renders the run as an animated SVG; see `electionlab.look.animation_svg`.
@@ -352,15 +360,21 @@ class Trace:
         target = None if path is None else path_of("path", path)
         if target is not None and target.suffix.lower() != ".svg":
             raise ValueError(f"path={str(target)!r}: must end in .svg")
-        text = above.look.animation_svg(self, **options)
+        from electionlab import look
+
+        text = look.animation_svg(self, **options)
         if target is not None:
             target.write_text(text, encoding="utf-8")
         return text
 
     def plot_roles(self, *, ax: Axes | None = None, **options: Any) -> Axes:
         """Draws each node's role over time; see `electionlab.look.plot_roles`."""
-        return above.look.plot_roles(self, ax=ax, **options)
+        from electionlab import look
+
+        return look.plot_roles(self, ax=ax, **options)
 
 
 def _replayed(recipe: dict[str, Any], protocol: Any) -> Trace:
-    return above.cluster.Cluster._from_recipe(recipe, protocol).trace
+    from electionlab.cluster import cluster
+
+    return cluster.Cluster._from_recipe(recipe, protocol).trace

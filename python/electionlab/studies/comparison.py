@@ -14,7 +14,6 @@ from typing import TYPE_CHECKING, Any
 from electionlab.cluster.checks import above_zero, whole_number
 from electionlab.cluster.progress import counted
 from electionlab.cluster.protocols import PROTOCOLS, Protocol
-from electionlab.cluster.renamed import Renamed
 from electionlab.cluster.user_protocol import UserProtocol
 from electionlab.studies.comparable import NODES, TIMEOUT_MS, Subject, comparable
 from electionlab.studies.faults import FAULTS
@@ -67,10 +66,6 @@ class Comparison:
         self.trials = plan.trials
         self.hours = plan.hours
         self._by_key = {(c.protocol, c.measure, c.fault, c.nodes): c for c in self.measurements}
-
-    cells = Renamed("measurements")
-    cell = Renamed("measurement")
-    frame = Renamed("to_frame()")
 
     def to_frame(self) -> pd.DataFrame:
         """Returns one row per measurement, with the columns of `Measurement`."""

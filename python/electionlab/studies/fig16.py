@@ -25,7 +25,6 @@ import numpy.typing as npt
 from electionlab.cluster.calls import explain_calls
 from electionlab.cluster.network import DelayLike, Machine, Network, exponential, hyperexponential
 from electionlab.cluster.protocols import make_protocol
-from electionlab.cluster.renamed import warn
 from electionlab.sweeps.experiments import leader_crash
 from electionlab.sweeps.result import Sweep
 from electionlab.sweeps.sweep import sweep
@@ -359,11 +358,6 @@ class Fig16:
                 }
             )
         return pd.DataFrame(lines)
-
-    def table(self) -> str:
-        """The same as `str`, under its old name."""
-        warn("Fig16.table()", "str()")
-        return str(self)
 
     def __str__(self) -> str:
         times = ("mean ms", "median ms", "99 % ms", "max ms")

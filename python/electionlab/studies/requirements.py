@@ -15,7 +15,6 @@ from electionlab.cluster.cluster import Cluster
 from electionlab.cluster.network import Machine, Network
 from electionlab.cluster.progress import counted
 from electionlab.cluster.protocols import Protocol
-from electionlab.cluster.renamed import Renamed
 from electionlab.cluster.user_protocol import UserProtocol
 from electionlab.studies.comparable import DELAY_MS, TIMEOUT_MS, Subject, actors_of
 from electionlab.studies.faults import FAULTS, FaultContext
@@ -196,9 +195,6 @@ class Requirements:
         self.protocol = protocol
         self.measurements = measurements
         self.effects = effects
-
-    cells = Renamed("measurements")
-    frame = Renamed("to_frame()")
 
     def to_frame(self) -> pd.DataFrame:
         """Returns one row per measurement, with the columns of `Measurement`."""

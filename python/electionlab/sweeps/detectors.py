@@ -23,7 +23,6 @@ import numpy.typing as npt
 from electionlab.cluster.checks import milliseconds
 from electionlab.cluster.network import Machine, Network, lognormal
 from electionlab.cluster.protocols import make_protocol
-from electionlab.cluster.renamed import Renamed, warn
 from electionlab.sweeps import intervals as _intervals
 from electionlab.sweeps.experiments import watch
 from electionlab.sweeps.formulas import NfdQuality, nfd_s_quality
@@ -138,16 +137,9 @@ class DetectorCurve:
 
         return draw_detector_curve(self, ax=ax, size=size)
 
-    frame = Renamed("figures")
-
     def to_frame(self) -> pd.DataFrame:
         """Returns `figures`, a DataFrame."""
         return self.figures
-
-    def table(self) -> str:
-        """Deprecated: use `str` instead."""
-        warn("DetectorCurve.table()", "str()")
-        return str(self)
 
     def __str__(self) -> str:
         lines = [

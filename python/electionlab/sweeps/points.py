@@ -18,7 +18,6 @@ from electionlab.cluster.checks import meant, whole_number
 from electionlab.cluster.cluster import Cluster, make_config
 from electionlab.cluster.network import Delay, Link, Machine, Network, plain
 from electionlab.cluster.protocols import OptionsByNode, Protocol, make_protocol, options_by_node
-from electionlab.cluster.renamed import warn
 from electionlab.cluster.user_protocol import UserProtocol
 from electionlab.cluster.user_protocol import plain as plain_state
 from electionlab.sweeps.experiments import Experiment, check_parameters
@@ -257,9 +256,6 @@ def _point_work(base: Base, values: Mapping[str, Any]) -> tuple[Work, dict[str, 
     whole: dict[str, Any] = {}
     for name, value in values.items():
         prefix, dot, rest = name.partition(".")
-        if prefix == "scenario":
-            warn(name, f"experiment{dot}{rest}")
-            prefix, name = "experiment", f"experiment{dot}{rest}"
         if dot and prefix in under and rest:
             under[prefix][rest] = value
         elif name in ("network", "machine", "experiment", "faults", "options"):

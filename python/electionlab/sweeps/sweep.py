@@ -22,7 +22,6 @@ from electionlab.cluster.checks import above_zero, no_such, path_of, truth, whol
 from electionlab.cluster.network import Machine, Network
 from electionlab.cluster.progress import Counted, counted, ctrl_c
 from electionlab.cluster.protocols import OptionsByNode, Protocol
-from electionlab.cluster.renamed import renamed_arguments
 from electionlab.cluster.user_protocol import UserProtocol
 from electionlab.sweeps import experiments
 from electionlab.sweeps.chunks import FLAGS, LAST_S, POLL_S, Columns, Progress, Runner, size_of
@@ -71,7 +70,6 @@ class Precision:
             whole_number("max_trials", self.max_trials, 1, 10**9)
 
 
-@renamed_arguments(scenario="experiment")
 def sweep(
     protocol: Protocol | UserProtocol,
     over: Mapping[str, Any] | Sequence[Mapping[str, Any]] = (),
