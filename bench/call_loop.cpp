@@ -15,7 +15,8 @@ int main() {
     auto config = std::make_shared<SimulationConfig>();
     config->seed = 1;
     config->initial_leader = 1;
-    Simulation simulation(find_protocol("raft").protocol(), std::make_shared<RaftOptions>(), 5, config);
+    Simulation simulation(find_protocol("raft").protocol(), std::make_shared<RaftOptions>(), 5,
+                          config);
     for (std::int64_t events = 0; std::cin >> events;) {
         const std::clock_t start = std::clock();
         simulation.run(Instant::never(), events);

@@ -4,8 +4,6 @@
 //
 // T is the highest term, variant one of base, loss, dup, restart and amnesia (which is searched to
 // its end, past the violation). Wrong counts of states end the program with an error.
-#include <sys/resource.h>
-
 #include <cstdint>
 #include <cstdio>
 #include <cstdlib>
@@ -13,9 +11,12 @@
 #include <memory>
 #include <string>
 
-#include "check/reference_model.h"
+#include <sys/resource.h>
+
 #include "electionlab/check/protocol_rules.h"
 #include "electionlab/check/search.h"
+
+#include "check/reference_model.h"
 
 namespace {
 
@@ -32,10 +33,10 @@ struct Expected {
 
 // Counted by other programs: tests/python/test_reference_model.py, bench/peers.
 constexpr Expected all_expected[] = {
-    {"base", 1, false, 1111},     {"base", 1, true, 205},      {"loss", 1, false, 1396},
-    {"loss", 1, true, 255},       {"dup", 1, false, 197},      {"dup", 1, true, 41},
-    {"restart", 1, false, 5138},  {"restart", 1, true, 911},   {"amnesia", 1, false, 8798},
-    {"amnesia", 1, true, 1521},   {"base", 2, false, 3365561},
+    {"base", 1, false, 1111},    {"base", 1, true, 205},      {"loss", 1, false, 1396},
+    {"loss", 1, true, 255},      {"dup", 1, false, 197},      {"dup", 1, true, 41},
+    {"restart", 1, false, 5138}, {"restart", 1, true, 911},   {"amnesia", 1, false, 8798},
+    {"amnesia", 1, true, 1521},  {"base", 2, false, 3365561},
 };
 
 std::int64_t peak_bytes() {
@@ -90,7 +91,8 @@ int main(int argc, char** argv) {
     for (const Expected& e : all_expected) {
         if (variant == e.variant && terms == e.terms && what.symmetry == e.symmetry &&
             result.states != e.states) {
-            std::fprintf(stderr, "%lld states, not %lld\n", number(result.states), number(e.states));
+            std::fprintf(stderr, "%lld states, not %lld\n", number(result.states),
+                         number(e.states));
             return 1;
         }
     }

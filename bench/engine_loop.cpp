@@ -1,7 +1,7 @@
 // The engine's loop beside bare event loops that do the same queue operations with a trivial
 // handler, interleaved in one run: the ratio is the figure, absolute speeds swing with the machine.
-// The loops have the engine's own queue, the standard library's binary heap, and a calendar queue; the
-// limit is the fastest of them.
+// The loops have the engine's own queue, the standard library's binary heap, and a calendar queue;
+// the limit is the fastest of them.
 //
 //     engine_loop [rounds [milliseconds of one measurement]]
 #include <algorithm>
@@ -39,22 +39,22 @@ double rate(double ms, const std::function<std::int64_t()>& work) {
 }
 
 class BinaryHeap {
-public:
+ public:
     [[nodiscard]] const QueueKey& top() const { return heap_.top(); }
     void pop() { heap_.pop(); }
     void push(QueueKey key) { heap_.push(key); }
 
-private:
+ private:
     struct Later {
         bool operator()(const QueueKey& a, const QueueKey& b) const { return b.before(a); }
     };
     std::priority_queue<QueueKey, std::vector<QueueKey>, Later> heap_;
 };
 
-/// Brown's calendar (1988), for delays that are known beforehand: a ring of days that is longer than
-/// the longest delay, each day a sorted chain. It would not do for timers of any length.
+/// Brown's calendar (1988), for delays that are known beforehand: a ring of days that is longer
+/// than the longest delay, each day a sorted chain. It would not do for timers of any length.
 class Calendar {
-public:
+ public:
     explicit Calendar(std::uint32_t pending) : chain_(pending) {
         while ((std::int64_t{10'000'000} >> day_bits_) > pending) {
             ++day_bits_;
@@ -82,7 +82,7 @@ public:
         *at = key.slot();
     }
 
-private:
+ private:
     static constexpr std::uint32_t none = ~std::uint32_t{0};
     struct Link {
         QueueKey key;
@@ -97,7 +97,7 @@ private:
 /// The limit: take the earliest event, touch its body, draw a delay, put the next event in.
 template <class Queue>
 class BareLoop {
-public:
+ public:
     explicit BareLoop(std::uint32_t pending, Queue queue = {})
         : queue_(std::move(queue)), bodies_(pending) {
         for (std::uint32_t slot = 0; slot < pending; ++slot) {
@@ -117,7 +117,7 @@ public:
     /// The same for all queues after the same number of events: they keep one order.
     [[nodiscard]] std::uint64_t check() const { return check_; }
 
-private:
+ private:
     void push(Instant now, std::uint32_t slot) {
         const Duration delay{uniform_integer(stream_.word(order_), 5'000'000, 10'000'000)};
         queue_.push(QueueKey::make(now + delay, order_++, slot));
@@ -184,7 +184,8 @@ struct Race {
             ratio.values.push_back(rates[0].values[i] / rates[best].values[i]);
         }
         std::printf("\n  engine / %s: %.2f (%.2f to %.2f), goal %.1f\n", names[best],
-                    ratio.quantile(0.5), ratio.quantile(0), ratio.quantile(1), nodes == 5 ? 0.6 : 0.4);
+                    ratio.quantile(0.5), ratio.quantile(0), ratio.quantile(1),
+                    nodes == 5 ? 0.6 : 0.4);
     }
 
     NodeId nodes;
@@ -239,8 +240,10 @@ int main(int argc, char** argv) {
         hundred.round(ms);
         thousand.round(ms);
     }
-    std::printf("Heartbeats, invariants on, not recorded, beside bare event loops; one thread, %d "
-                "interleaved rounds:\nmillions of events a second, median (range)\n", rounds);
+    std::printf(
+        "Heartbeats, invariants on, not recorded, beside bare event loops; one thread, %d "
+        "interleaved rounds:\nmillions of events a second, median (range)\n",
+        rounds);
     five.print();
     hundred.print();
     thousand.print();

@@ -2,13 +2,13 @@
 // and whether it took exactly the messages that the order asks for.
 //
 //     ring_election [nodes [shuffle]]
-#include <sys/resource.h>
-
 #include <chrono>
 #include <cstdint>
 #include <cstdio>
 #include <cstdlib>
 #include <vector>
+
+#include <sys/resource.h>
 
 #include "electionlab/catalog/catalog.h"
 #include "electionlab/protocols/id_ring.h"

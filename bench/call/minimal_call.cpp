@@ -1,10 +1,10 @@
 // The least that a call from Python can cost which returns a small struct through pybind11: the
 // measure for Cluster.step().
-#include <pybind11/pybind11.h>
-#include <pybind11/stl.h>
-
 #include <cstdint>
 #include <optional>
+
+#include <pybind11/pybind11.h>
+#include <pybind11/stl.h>
 
 namespace {
 
@@ -16,7 +16,7 @@ struct Small {
 };
 
 class Loop {
-public:
+ public:
     std::optional<Small> step() {
         ++last_.number;
         last_.at_ns += 1000;
@@ -26,7 +26,7 @@ public:
     }
     [[nodiscard]] std::int64_t number() const { return last_.number; }
 
-private:
+ private:
     Small last_;
 };
 

@@ -3,14 +3,14 @@
 //
 //     figure16 TRIALS [delay_ms [write_ms [seed [low_ms [high_ms [FILE]]]]]]
 //
-// Five servers have just handled a heartbeat; the leader crashes within the next half of the minimum
-// timeout. Two of the four survivors have shorter logs. A trial ends when all four name a new
-// leader. A message takes `delay_ms`, a durable write `write_ms`, in which its server handles
+// Five servers have just handled a heartbeat; the leader crashes within the next half of the
+// minimum timeout. Two of the four survivors have shorter logs. A trial ends when all four name a
+// new leader. A message takes `delay_ms`, a durable write `write_ms`, in which its server handles
 // nothing. FILE gets the times since the crash as doubles, in ms.
 //
-// What it may leave out because latencies are constant and a round trip is short beside a heartbeat:
-// messages to the dead, answers to heartbeats, a second heartbeat, and a heap: what is under way is
-// nearly sorted, so the next event is found at the end of an array.
+// What it may leave out because latencies are constant and a round trip is short beside a
+// heartbeat: messages to the dead, answers to heartbeats, a second heartbeat, and a heap: what is
+// under way is nearly sorted, so the next event is found at the end of an array.
 #include <array>
 #include <chrono>
 #include <cstdint>
@@ -27,7 +27,7 @@ constexpr bool has_long_log[survivors] = {true, true, false, false};
 
 /// Steele, Lea and Flood's SplitMix64.
 class Random {
-public:
+ public:
     explicit Random(std::uint64_t seed) : state_(seed) {}
     Nanoseconds between(Nanoseconds low, Nanoseconds high) {
         __extension__ using Wide = unsigned __int128;
@@ -35,7 +35,7 @@ public:
         return low + static_cast<Nanoseconds>(static_cast<Wide>(next()) * span >> 64);
     }
 
-private:
+ private:
     std::uint64_t next() {
         std::uint64_t z = state_ += 0x9e3779b97f4a7c15ULL;
         z = (z ^ (z >> 30)) * 0xbf58476d1ce4e5b9ULL;
@@ -57,7 +57,7 @@ struct Event {
 
 /// Events to come, the latest first. Newcomers are nearly always among the latest.
 class Line {
-public:
+ public:
     void clear() { first_ = last_ = room / 2; }
     [[nodiscard]] Nanoseconds next() const { return first_ == last_ ? never : events_[first_].at; }
     Event pop() { return events_[first_++]; }
@@ -72,7 +72,7 @@ public:
         events_[hole] = event;
     }
 
-private:
+ private:
     static constexpr std::size_t room = 256;
     void compact() {
         if (first_ == 0) {
@@ -96,7 +96,7 @@ struct Server {
 };
 
 class Experiment {
-public:
+ public:
     Experiment(Nanoseconds delay, Nanoseconds write, Nanoseconds low, Nanoseconds high,
                std::uint64_t seed)
         : delay_(delay), write_(write), low_(low), high_(high), random_(seed) {}
@@ -121,12 +121,13 @@ public:
         }
     }
 
-private:
+ private:
     void expire(int self) {
         Server& s = servers_[self];
         now_ = s.timeout;
         if (s.busy_until > now_) {  // it waits its turn, and lapses if it is set anew meanwhile
-            line_.push({s.busy_until, s.armed, Kind::timeout, nobody, static_cast<std::int8_t>(self)});
+            line_.push(
+                {s.busy_until, s.armed, Kind::timeout, nobody, static_cast<std::int8_t>(self)});
             s.timeout = never;
         } else {
             stand(s, self);
@@ -196,7 +197,8 @@ private:
                     arm(s);
                 }
                 s.busy_until = writes ? now_ + write_ : s.busy_until;
-                tell(e.to, e.from, grants ? Kind::granted : Kind::refused, now_ + (writes ? write_ : 0));
+                tell(e.to, e.from, grants ? Kind::granted : Kind::refused,
+                     now_ + (writes ? write_ : 0));
                 return false;
             case Kind::granted:
                 if (s.role == Role::candidate && e.term == s.term && ++s.votes == votes_needed) {
@@ -216,7 +218,8 @@ private:
                 }
                 break;
             case Kind::refused:
-            case Kind::timeout: break;
+            case Kind::timeout:
+                break;
         }
         s.busy_until = writes ? now_ + write_ : s.busy_until;
         return false;
@@ -241,7 +244,9 @@ Nanoseconds from_ms(double ms) { return static_cast<Nanoseconds>(ms * 1e6); }
 }  // namespace
 
 int main(int argc, char** argv) {
-    const auto number = [&](int i, double otherwise) { return argc > i ? std::atof(argv[i]) : otherwise; };
+    const auto number = [&](int i, double otherwise) {
+        return argc > i ? std::atof(argv[i]) : otherwise;
+    };
     const auto trials = static_cast<std::size_t>(number(1, 1'000'000));
     Experiment experiment(from_ms(number(2, 5)), from_ms(number(3, 0)), from_ms(number(5, 150)),
                           from_ms(number(6, 300)), static_cast<std::uint64_t>(number(4, 1)));
@@ -259,8 +264,7 @@ int main(int argc, char** argv) {
                 sum / static_cast<double>(trials));
     if (argc > 7) {
         std::FILE* file = std::fopen(argv[7], "wb");
-        if (file == nullptr ||
-            std::fwrite(times.data(), sizeof(double), trials, file) != trials ||
+        if (file == nullptr || std::fwrite(times.data(), sizeof(double), trials, file) != trials ||
             std::fclose(file) != 0) {
             std::perror(argv[7]);
             return 1;

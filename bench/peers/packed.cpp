@@ -3,8 +3,6 @@
 // descending order. What is kept of a state is its fingerprint, its number and its parent's.
 //
 //     packed T          prints: states, transitions, terminal states, seconds, peak bytes
-#include <sys/resource.h>
-
 #include <bit>
 #include <chrono>
 #include <cstdint>
@@ -13,9 +11,12 @@
 #include <ctime>
 #include <vector>
 
+#include <sys/resource.h>
+
 namespace {
 
-__extension__ typedef unsigned __int128 State;  // bytes 0 to 11: messages, 0 where there is none; above: nodes
+__extension__ typedef unsigned __int128
+    State;  // bytes 0 to 11: messages, 0 where there is none; above: nodes
 constexpr int messages_end = 96;
 
 enum Role : unsigned { follower, candidate, leader };
@@ -108,7 +109,7 @@ std::uint64_t fingerprint(State s) {
 }
 
 class Visited {
-public:
+ public:
     void prefetch(std::uint64_t f) const { __builtin_prefetch(&fingerprints_[f >> shift_]); }
     /// Whether it was not there yet; then its number is the last one.
     bool add(std::uint64_t f, std::uint32_t parent) {
@@ -128,7 +129,7 @@ public:
     }
     [[nodiscard]] std::size_t size() const { return parents_.size(); }
 
-private:
+ private:
     void grow() {
         const auto old = std::move(fingerprints_);
         const auto old_numbers = std::move(numbers_);
@@ -221,11 +222,12 @@ int main(int argc, char** argv) {
     const std::chrono::duration<double> seconds = std::chrono::steady_clock::now() - start;
     rusage usage{};
     getrusage(RUSAGE_SELF, &usage);
-    std::printf("states %zu transitions %llu terminal %llu seconds %.6f cpu_seconds %.6f "
-                "peak_bytes %lld\n",
-                visited.size(), static_cast<unsigned long long>(transitions),
-                static_cast<unsigned long long>(terminal), seconds.count(),
-                static_cast<double>(std::clock()) / CLOCKS_PER_SEC,
-                static_cast<long long>(usage.ru_maxrss) * 1024);
+    std::printf(
+        "states %zu transitions %llu terminal %llu seconds %.6f cpu_seconds %.6f "
+        "peak_bytes %lld\n",
+        visited.size(), static_cast<unsigned long long>(transitions),
+        static_cast<unsigned long long>(terminal), seconds.count(),
+        static_cast<double>(std::clock()) / CLOCKS_PER_SEC,
+        static_cast<long long>(usage.ru_maxrss) * 1024);
     return violations == 0 ? 0 : 1;
 }

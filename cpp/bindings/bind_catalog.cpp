@@ -1,12 +1,13 @@
 // The catalogue: which protocols there are, and what each is made of.
+#include <span>
+
 #include <pybind11/pybind11.h>
 #include <pybind11/stl.h>
 
-#include <span>
-
-#include "convert.h"
 #include "electionlab/catalog/catalog.h"
 #include "electionlab/catalog/loaded.h"
+
+#include "convert.h"
 #include "module.h"
 
 namespace py = pybind11;
@@ -127,10 +128,12 @@ void bind_catalog(py::module_& m) {
     m.def(
         "check_options",
         [](const std::string& protocol, NodeId nodes, const py::dict& options) {
-            return to_python(find_protocol(protocol).check_options(from_python(options, "options"), nodes));
+            return to_python(
+                find_protocol(protocol).check_options(from_python(options, "options"), nodes));
         },
         py::arg("protocol"), py::arg("nodes"), py::arg("options"),
-        "The options of a protocol with defaults filled in.\n\nRaises:\n    ValueError: An option is "
+        "The options of a protocol with defaults filled in.\n\nRaises:\n    ValueError: An option "
+        "is "
         "unknown or out of range; the message names it, its value and what is allowed.");
     m.def(
         "option_warnings",

@@ -1,8 +1,4 @@
 // The checker: every order of events to a bound, with the interpreter's lock released.
-#include <pybind11/functional.h>
-#include <pybind11/pybind11.h>
-#include <pybind11/stl.h>
-
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -12,11 +8,16 @@
 #include <utility>
 #include <vector>
 
-#include "convert.h"
+#include <pybind11/functional.h>
+#include <pybind11/pybind11.h>
+#include <pybind11/stl.h>
+
 #include "electionlab/catalog/catalog.h"
 #include "electionlab/check/check.h"
 #include "electionlab/check/draws.h"
 #include "electionlab/core/errors.h"
+
+#include "convert.h"
 #include "module.h"
 #include "python_protocol.h"
 
@@ -29,7 +30,7 @@ using Named = std::pair<std::string, py::function>;
 
 // States as a predicate in Python sees them; each state of a node is made once.
 class Worlds {
-public:
+ public:
     py::object object(const check::Space& space, check::World world) {
         py::tuple nodes(space.actors());
         for (NodeId node = 1; node <= space.actors(); ++node) {
@@ -48,18 +49,19 @@ public:
         return py::make_tuple(nodes, py::tuple(messages), space.partition_text(world));
     }
 
-private:
+ private:
     using Map = std::unordered_map<std::uint32_t, py::object>;
     template <class Make>
     static py::object known(Map& map, std::uint32_t id, Make&& make) {
         const auto place = map.find(id);
-        return place != map.end() ? place->second : map.emplace(id, to_python(make(id))).first->second;
+        return place != map.end() ? place->second
+                                  : map.emplace(id, to_python(make(id))).first->second;
     }
     Map nodes_, messages_;
 };
 
 class BoundReport {
-public:
+ public:
     BoundReport(const py::object& protocol, std::int64_t nodes, const py::dict& options,
                 const py::dict& request, const std::vector<Named>& always,
                 const std::vector<Named>& sometimes, const std::optional<py::function>& progress,
@@ -77,8 +79,8 @@ public:
             return entry.make_rules(chosen, members, asked);
         };
         const NodeId actors = make({})->actors();
-        auto read = check::Request::from_value(from_python(request, "request"), description, members,
-                                               actors);
+        auto read = check::Request::from_value(from_python(request, "request"), description,
+                                               members, actors);
         const auto add = [&](const std::vector<Named>& from, std::vector<check::Predicate>& to) {
             for (const auto& [title, function] : from) {
                 to.push_back({title, predicate(function)});
@@ -100,9 +102,13 @@ public:
                 return false;
             }
             return !progress ||
-                   py::cast<bool>(py::bool_((*progress)(to_python(Value::Dict{
-                       {"states", p.states}, {"transitions", p.transitions}, {"depth", p.depth},
-                       {"frontier", p.frontier}, {"bytes", p.bytes}, {"seconds", p.seconds}}))));
+                   py::cast<bool>(
+                       py::bool_((*progress)(to_python(Value::Dict{{"states", p.states},
+                                                                   {"transitions", p.transitions},
+                                                                   {"depth", p.depth},
+                                                                   {"frontier", p.frontier},
+                                                                   {"bytes", p.bytes},
+                                                                   {"seconds", p.seconds}}))));
         };
         read.rules.shifts = eventually.has_value();
         auto rules = make(read.rules);
@@ -132,7 +138,8 @@ public:
     }
 
     [[nodiscard]] py::object result(bool liveness) const {
-        py::dict all = to_python(liveness ? report_->liveness_value() : report_->to_value()).cast<py::dict>();
+        py::dict all =
+            to_python(liveness ? report_->liveness_value() : report_->to_value()).cast<py::dict>();
         all["failure"] = failure_;
         all["by_signal"] = by_signal_;
         if (by_signal_) {
@@ -181,7 +188,7 @@ public:
         return py::make_tuple(to_python(report_->path_value(path)), list);
     }
 
-private:
+ private:
     // Made, called and let go of with the lock only.
     static std::shared_ptr<py::function> hold(const py::function& function) {
         return {new py::function(function), [](py::function* f) {
@@ -191,15 +198,16 @@ private:
     }
     std::function<bool(const check::Space&, check::World, check::World)> step_predicate(
         const py::function& function) {
-        return [held = hold(function), worlds = worlds_](
-                   const check::Space& space, check::World before, check::World after) {
+        return [held = hold(function), worlds = worlds_](const check::Space& space,
+                                                         check::World before, check::World after) {
             const py::gil_scoped_acquire acquire;
-            return py::cast<bool>(py::bool_(
-                (*held)(worlds->object(space, before), worlds->object(space, after))));
+            return py::cast<bool>(
+                py::bool_((*held)(worlds->object(space, before), worlds->object(space, after))));
         };
     }
     std::function<bool(const check::Space&, check::World)> predicate(const py::function& function) {
-        return [held = hold(function), worlds = worlds_](const check::Space& space, check::World world) {
+        return [held = hold(function), worlds = worlds_](const check::Space& space,
+                                                         check::World world) {
             const py::gil_scoped_acquire acquire;
             return py::cast<bool>(py::bool_((*held)(worlds->object(space, world))));
         };

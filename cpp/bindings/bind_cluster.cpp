@@ -1,19 +1,20 @@
 // The running cluster: stepping, faults, history, looking.
-#include <pybind11/functional.h>
-#include <pybind11/pybind11.h>
-#include <pybind11/stl.h>
-#include <pybind11/typing.h>
-
 #include <algorithm>
 #include <optional>
 #include <utility>
 #include <variant>
 
-#include "busy.h"
-#include "convert.h"
+#include <pybind11/functional.h>
+#include <pybind11/pybind11.h>
+#include <pybind11/stl.h>
+#include <pybind11/typing.h>
+
 #include "electionlab/catalog/catalog.h"
 #include "electionlab/core/errors.h"
 #include "electionlab/sim/endless_instant.h"
+
+#include "busy.h"
+#include "convert.h"
 #include "module.h"
 #include "python_protocol.h"
 #include "stretch.h"
@@ -34,8 +35,8 @@ py::object event_object(const Event& event, const Description& description) {
         nullptr, nullptr));
 }
 
-std::unique_ptr<Cluster> make(const py::object& protocol, std::int64_t nodes, const py::dict& options,
-                              const py::dict& config, bool record) {
+std::unique_ptr<Cluster> make(const py::object& protocol, std::int64_t nodes,
+                              const py::dict& options, const py::dict& config, bool record) {
     const auto [in_python, entry] = choose_protocol(protocol);
     if (const NodeId most = entry.describe().about.most_nodes; nodes < 1 || nodes > most) {
         invalid("nodes", std::to_string(nodes),
@@ -55,12 +56,14 @@ NodeId check_node(const Cluster& cluster, const py::handle& node, const char* na
         return find_node(cluster, Value(py::cast<std::string>(node)));
     }
     const bool whole = PyIndex_Check(node.ptr()) != 0 && !PyBool_Check(node.ptr());
-    const auto index = py::reinterpret_steal<py::object>(whole ? PyNumber_Index(node.ptr()) : nullptr);
+    const auto index =
+        py::reinterpret_steal<py::object>(whole ? PyNumber_Index(node.ptr()) : nullptr);
     int overflow = 1;
     const long long number = index ? PyLong_AsLongLongAndOverflow(index.ptr(), &overflow) : 0;
     PyErr_Clear();
     if (overflow != 0 || number < 1 || number > cluster.actors()) {
-        invalid(name, py::repr(node), "must be a node from 1 to " + std::to_string(cluster.actors()));
+        invalid(name, py::repr(node),
+                "must be a node from 1 to " + std::to_string(cluster.actors()));
     }
     return static_cast<NodeId>(number);
 }
@@ -137,7 +140,8 @@ bool run(Cluster& cluster, std::optional<double> until_ms, std::int64_t max_step
 py::object forked(const py::object& cluster) {
     auto copy = cluster.cast<const Cluster&>().fork();
     PyTypeObject* const type = Py_TYPE(cluster.ptr());
-    const auto made = py::reinterpret_steal<py::object>(type->tp_new(type, py::tuple().ptr(), nullptr));
+    const auto made =
+        py::reinterpret_steal<py::object>(type->tp_new(type, py::tuple().ptr(), nullptr));
     if (!made) {
         throw py::error_already_set();
     }
@@ -192,9 +196,10 @@ void refuse_others(py::class_<Cluster, Extra...>& cluster, const char* method, c
 }  // namespace
 
 void bind_cluster(py::module_& m) {
-    py::class_<Cluster> cluster(m, "Cluster",
-                        "A simulated cluster of any protocol. The class electionlab.Cluster adds "
-                        "checks and conveniences; use that one.");
+    py::class_<Cluster> cluster(
+        m, "Cluster",
+        "A simulated cluster of any protocol. The class electionlab.Cluster adds "
+        "checks and conveniences; use that one.");
     cluster
         .def(
             py::init(&make), py::arg("protocol"), py::arg("nodes"), py::arg("options"),

@@ -1,13 +1,14 @@
 // Events that have happened, and events that may happen next.
-#include <pybind11/pybind11.h>
-
 #include <map>
 #include <string>
 #include <tuple>
 #include <utility>
 
-#include "convert.h"
+#include <pybind11/pybind11.h>
+
 #include "electionlab/sim/action.h"
+
+#include "convert.h"
 #include "module.h"
 
 namespace py = pybind11;
@@ -16,11 +17,13 @@ namespace electionlab::bindings {
 namespace {
 
 std::string_view message_name(const Description& d, int kind) {
-    return kind < 0 ? std::string_view{} : std::string_view(d.messages[static_cast<std::size_t>(kind)].name);
+    return kind < 0 ? std::string_view{}
+                    : std::string_view(d.messages[static_cast<std::size_t>(kind)].name);
 }
 
 std::string_view timer_name(const Description& d, int timer) {
-    return timer < 0 ? std::string_view{} : std::string_view(d.timers[static_cast<std::size_t>(timer)]);
+    return timer < 0 ? std::string_view{}
+                     : std::string_view(d.timers[static_cast<std::size_t>(timer)]);
 }
 
 std::string ms_text(Instant t) {
@@ -34,7 +37,8 @@ bool same(const BoundEvent& a, const BoundEvent& b) {
     const Event &x = a.event, &y = b.event;
     return x.step == y.step && x.at == y.at && x.kind == y.kind && x.detail == y.detail &&
            x.node == y.node && x.peer == y.peer && x.message == y.message && x.view == y.view &&
-           message_name(*a.description, x.message_kind) == message_name(*b.description, y.message_kind) &&
+           message_name(*a.description, x.message_kind) ==
+               message_name(*b.description, y.message_kind) &&
            timer_name(*a.description, x.timer) == timer_name(*b.description, y.timer);
 }
 
@@ -49,8 +53,9 @@ std::uint64_t hash_of_event(const BoundEvent& e) {
 }
 
 std::string event_repr(const BoundEvent& e) {
-    std::string text = "Event(step=" + std::to_string(e.event.step) + ", at_ms=" + ms_text(e.event.at) +
-                       ", kind='" + std::string(enum_name(e.event.kind)) + "'";
+    std::string text = "Event(step=" + std::to_string(e.event.step) +
+                       ", at_ms=" + ms_text(e.event.at) + ", kind='" +
+                       std::string(enum_name(e.event.kind)) + "'";
     if (e.event.node != no_node) {
         text += ", node=" + std::to_string(e.event.node);
     }
@@ -58,13 +63,15 @@ std::string event_repr(const BoundEvent& e) {
         text += ", peer=" + std::to_string(e.event.peer);
     }
     if (e.event.message_kind >= 0) {
-        text += ", message_kind='" + std::string(message_name(*e.description, e.event.message_kind)) + "'";
+        text += ", message_kind='" +
+                std::string(message_name(*e.description, e.event.message_kind)) + "'";
     }
     if (e.event.timer >= 0) {
         text += ", timer='" + std::string(timer_name(*e.description, e.event.timer)) + "'";
     }
     if (e.event.kind == RowKind::action) {
-        text += ", action='" + std::string(enum_name(static_cast<ActionKind>(e.event.detail))) + "'";
+        text +=
+            ", action='" + std::string(enum_name(static_cast<ActionKind>(e.event.detail))) + "'";
     }
     if (e.event.node != no_node) {
         text += ", role='" + std::string(enum_name(e.event.view.role)) + "'";
@@ -81,7 +88,8 @@ bool same_pending(const BoundPending& a, const BoundPending& b) {
     const PendingEvent &x = a.event, &y = b.event;
     return x.kind == y.kind && x.at == y.at && x.node == y.node && x.peer == y.peer &&
            x.message == y.message && x.copy == y.copy && x.sent == y.sent && x.fields == y.fields &&
-           message_name(*a.description, x.message_kind) == message_name(*b.description, y.message_kind) &&
+           message_name(*a.description, x.message_kind) ==
+               message_name(*b.description, y.message_kind) &&
            timer_name(*a.description, x.timer) == timer_name(*b.description, y.timer);
 }
 
@@ -270,8 +278,8 @@ void bind_events(py::module_& m) {
         .def("__reduce__", [](const Q& e) { return reduce(e, e.event.fields); })
         .def("__repr__", [](const Q& e) {
             std::string text =
-                "PendingEvent(kind='" + std::string(enum_name(e.event.kind)) + "', at_ms=" +
-                (e.event.at == Instant::never() ? "None" : ms_text(e.event.at)) +
+                "PendingEvent(kind='" + std::string(enum_name(e.event.kind)) +
+                "', at_ms=" + (e.event.at == Instant::never() ? "None" : ms_text(e.event.at)) +
                 ", node=" + std::to_string(e.event.node);
             if (e.event.waits != WaitReason::none) {
                 text += ", waits='" + std::string(enum_name(e.event.waits)) + "'";

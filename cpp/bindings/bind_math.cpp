@@ -2,10 +2,11 @@
 #include <pybind11/numpy.h>
 #include <pybind11/pybind11.h>
 
-#include "convert.h"
 #include "electionlab/core/distribution.h"
 #include "electionlab/core/random.h"
 #include "electionlab/detectors/phi.h"
+
+#include "convert.h"
 #include "module.h"
 
 namespace py = pybind11;
@@ -23,7 +24,8 @@ void bind_math(py::module_& m) {
     m.def(
         "draw_distribution",
         [](const py::object& value, std::int64_t size, std::uint64_t seed) {
-            const auto d = Distribution::from_value(from_python(value, "distribution"), "distribution");
+            const auto d =
+                Distribution::from_value(from_python(value, "distribution"), "distribution");
             const auto stream = random_stream(trial_key(seed, 0), no_node, Purpose::scenario);
             py::array_t<double> out(size);
             auto* data = out.mutable_data();

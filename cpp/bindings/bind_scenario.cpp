@@ -1,10 +1,11 @@
 // Scenario files, run by the same code as in the C++ tests.
-#include <pybind11/pybind11.h>
-
 #include <chrono>
+
+#include <pybind11/pybind11.h>
 
 #include "electionlab/catalog/scenario.h"
 #include "electionlab/sim/watchdog.h"
+
 #include "module.h"
 #include "stretch.h"
 

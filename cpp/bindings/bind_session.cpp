@@ -1,12 +1,13 @@
 // The debugger's session over clusters that Python owns.
+#include <memory>
+
 #include <pybind11/pybind11.h>
 #include <pybind11/stl.h>
 
-#include <memory>
+#include "electionlab/debugger/session.h"
 
 #include "busy.h"
 #include "convert.h"
-#include "electionlab/debugger/session.h"
 #include "module.h"
 
 namespace py = pybind11;

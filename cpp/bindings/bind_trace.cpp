@@ -3,8 +3,9 @@
 #include <pybind11/pybind11.h>
 #include <pybind11/stl.h>
 
-#include "convert.h"
 #include "electionlab/sim/action.h"
+
+#include "convert.h"
 #include "module.h"
 
 namespace py = pybind11;
@@ -31,8 +32,8 @@ TraceRow row_at(const Trace& trace, py::ssize_t i) {
         i += size;
     }
     if (i < 0 || i >= size) {
-        throw py::index_error("row " + std::to_string(i) + " of a trace with " + std::to_string(size) +
-                              " rows");
+        throw py::index_error("row " + std::to_string(i) + " of a trace with " +
+                              std::to_string(size) + " rows");
     }
     return trace.row(static_cast<std::size_t>(i));
 }
@@ -48,9 +49,10 @@ void bind_trace(py::module_& m) {
             "columns",
             [](const Trace& trace) {
                 py::dict columns;
-                TraceColumns::for_each_column(trace.columns(), [&](const char* name, const auto& column) {
-                    columns[name] = view_array(column.data(), trace.size(), trace.keep_alive());
-                });
+                TraceColumns::for_each_column(
+                    trace.columns(), [&](const char* name, const auto& column) {
+                        columns[name] = view_array(column.data(), trace.size(), trace.keep_alive());
+                    });
                 return columns;
             },
             "All columns by name, as read-only NumPy arrays over the trace's own memory.")
@@ -76,10 +78,9 @@ void bind_trace(py::module_& m) {
             "json",
             [](const Trace& t, py::ssize_t i) { return Value(t.entry(row_at(t, i))).to_json(); },
             py::arg("row"), "A row as a line of a trace file.")
-        .def(
-            "hash", &Trace::hash_text,
-            "A hash of all rows, as 16 hexadecimal digits. Equal runs have equal hashes on every "
-            "machine.");
+        .def("hash", &Trace::hash_text,
+             "A hash of all rows, as 16 hexadecimal digits. Equal runs have equal hashes on every "
+             "machine.");
     m.attr("row_kinds") = names_of<RowKind>();
     m.attr("drop_reasons") = names_of<DropReason>();
     m.attr("action_kinds") = names_of<ActionKind>();

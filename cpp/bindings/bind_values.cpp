@@ -2,7 +2,6 @@
 #include <pybind11/pybind11.h>
 #include <pybind11/stl.h>
 
-#include "convert.h"
 #include "electionlab/catalog/catalog.h"
 #include "electionlab/core/names.h"
 #include "electionlab/core/node_set.h"
@@ -11,6 +10,8 @@
 #include "electionlab/services/resource.h"
 #include "electionlab/sim/config.h"
 #include "electionlab/sim/network.h"
+
+#include "convert.h"
 #include "module.h"
 #include "plain_copy.h"
 
@@ -21,7 +22,9 @@ namespace electionlab::bindings {
 void bind_values(py::module_& m) {
     m.def(
         "check_link",
-        [](const py::object& value) { (void)Link::from_value(from_python(value, "link"), Link{}, ""); },
+        [](const py::object& value) {
+            (void)Link::from_value(from_python(value, "link"), Link{}, "");
+        },
         py::arg("link"), "Raises ValueError if a link's settings are invalid.");
     m.def(
         "check_machine",
@@ -37,7 +40,9 @@ void bind_values(py::module_& m) {
         py::arg("resource"), "Raises ValueError if a resource's settings are invalid.");
     m.def(
         "closest",
-        [](const std::string& given, const std::vector<std::string>& names) { return closest(given, names); },
+        [](const std::string& given, const std::vector<std::string>& names) {
+            return closest(given, names);
+        },
         py::arg("given"), py::arg("names"),
         "The name that `given` is probably a misspelling of; empty if none is close.");
     m.def(
@@ -54,11 +59,13 @@ void bind_values(py::module_& m) {
             NodeSet<max_nodes> nodes;
             for (const NodeId node : votes) {
                 if (node < 1 || node > max_nodes) {
-                    invalid("votes", std::to_string(node), "must be from 1 to " + std::to_string(max_nodes));
+                    invalid("votes", std::to_string(node),
+                            "must be from 1 to " + std::to_string(max_nodes));
                 }
                 nodes.insert(node);
             }
-            return Quorum::from_value(from_python(quorum, "quorum"), "quorum").is_met(nodes, voters);
+            return Quorum::from_value(from_python(quorum, "quorum"), "quorum")
+                .is_met(nodes, voters);
         },
         py::arg("quorum"), py::arg("voters"), py::arg("votes"),
         "Whether these votes form a quorum. The number of voters matters for quorums that only "

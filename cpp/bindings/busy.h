@@ -1,10 +1,10 @@
 // Keeps Python from touching a cluster in the middle of an event.
 #pragma once
 
-#include <pybind11/pybind11.h>
-
 #include <mutex>
 #include <utility>
+
+#include <pybind11/pybind11.h>
 
 #include "electionlab/core/errors.h"
 #include "electionlab/sim/cluster.h"
@@ -14,7 +14,7 @@ namespace electionlab {
 // While a call is in progress a cluster is in between: another thread, or a handler of its own
 // protocol, must not touch it. An observer may: it is called between two events.
 class Busy {
-public:
+ public:
     explicit Busy(Cluster& cluster, Cluster::Use use = Cluster::Use::inside_event)
         : cluster_(cluster), before_(claim(cluster, use)) {}
     ~Busy() { cluster_.use = before_; }
@@ -26,7 +26,7 @@ public:
                 "another thread is running it, or one of its own protocol's handlers called it");
     }
 
-private:
+ private:
     static Cluster::Use claim(Cluster& cluster, Cluster::Use use) {
 #ifdef Py_GIL_DISABLED
         // Two threads may have come past `load` below at the same moment.

@@ -9,7 +9,7 @@ namespace electionlab::bindings {
 namespace {
 
 class Copier {
-public:
+ public:
     /// `owners`: how many refer to `value` if it is in one place only.
     py::object copy(PyObject* value, int depth, Py_ssize_t owners = 1) {
         if (is_atom(value)) {
@@ -32,7 +32,7 @@ public:
         return copied;
     }
 
-private:
+ private:
     static constexpr int most_depth = 50;
 
     static bool is_atom(PyObject* value) {
@@ -69,9 +69,8 @@ private:
         if (found != nullptr) {
             return found == Py_True;
         }
-        const py::object answer =
-            py::module_::import("electionlab.cluster.user_protocol")
-                .attr("is_record")(py::handle(type));
+        const py::object answer = py::module_::import("electionlab.cluster.user_protocol")
+                                      .attr("is_record")(py::handle(type));
         (*known)[py::handle(type)] = answer;
         return answer.ptr() == Py_True;
     }
@@ -81,8 +80,10 @@ private:
         if (!own) {
             return {};
         }
-        py::object copied = made(PyBaseObject_Type.tp_new(Py_TYPE(value), py::tuple().ptr(), nullptr));
-        const py::object all = copied ? made(PyObject_GenericGetDict(copied.ptr(), nullptr)) : copied;
+        py::object copied =
+            made(PyBaseObject_Type.tp_new(Py_TYPE(value), py::tuple().ptr(), nullptr));
+        const py::object all =
+            copied ? made(PyObject_GenericGetDict(copied.ptr(), nullptr)) : copied;
         return all && PyDict_Update(all.ptr(), own.ptr()) == 0 ? copied : py::object();
     }
     // Made from a list, as deepcopy does it: the order of a set's items depends on how it was made.

@@ -5,9 +5,9 @@
 
 namespace electionlab::bindings {
 
-/// What `copy.deepcopy` gives for None, truth values, numbers, text, and lists, tuples, sets, dicts and
-/// ordinary dataclasses of them. Null if there is anything else in `value`, or a number that a state
-/// may not hold: then Python has to decide.
+/// What `copy.deepcopy` gives for None, truth values, numbers, text, and lists, tuples, sets, dicts
+/// and ordinary dataclasses of them. Null if there is anything else in `value`, or a number that a
+/// state may not hold: then Python has to decide.
 pybind11::object copy_plain(pybind11::handle value);
 
 }  // namespace electionlab::bindings

@@ -6,22 +6,23 @@
 // Every call needs the interpreter's lock, which a cluster of such a protocol therefore keeps.
 #pragma once
 
-#include <pybind11/pybind11.h>
-
 #include <cstdint>
 #include <memory>
 #include <utility>
 
-#include "convert.h"
+#include <pybind11/pybind11.h>
+
 #include "electionlab/catalog/catalog.h"
 #include "electionlab/node/any_protocol.h"
 #include "electionlab/sim/cluster.h"
+
+#include "convert.h"
 
 namespace electionlab::bindings {
 
 /// A Python object as a value: compared with ==, hashed and printed by its plain form.
 class Object {
-public:
+ public:
     Object() = default;
     explicit Object(pybind11::object object) : object_(std::move(object)) {}
 
@@ -32,7 +33,7 @@ public:
     [[nodiscard]] std::uint64_t hash() const;
     friend bool operator==(const Object& a, const Object& b) { return a.get().equal(b.get()); }
 
-private:
+ private:
     pybind11::object object_;
 };
 
@@ -47,8 +48,8 @@ struct PythonMessage {
 
 /// What a user named or wrote.
 struct ChosenProtocol {
-    std::shared_ptr<const AnyProtocol> in_python;  ///< one written in Python; whatever is made of it
-                                                   ///< keeps it alive
+    std::shared_ptr<const AnyProtocol> in_python;  ///< one written in Python; whatever is made of
+                                                   ///< it keeps it alive
     CatalogEntry entry;
 };
 
@@ -64,7 +65,9 @@ namespace electionlab {
 
 template <>
 struct MessageTraits<bindings::PythonMessage> {
-    static std::size_t kind(const bindings::PythonMessage& m) { return static_cast<std::size_t>(m.kind); }
+    static std::size_t kind(const bindings::PythonMessage& m) {
+        return static_cast<std::size_t>(m.kind);
+    }
     static Value to_value(const bindings::PythonMessage& m) { return m.to_value(); }
     static std::uint64_t hash(const bindings::PythonMessage& m) {
         return mix64(m.fields.hash() + static_cast<std::uint64_t>(m.kind));

@@ -1,16 +1,16 @@
 // Long work of the engine in stretches of some 10 to 40 ms, so that Ctrl-C is heard.
 #pragma once
 
-#include <pybind11/pybind11.h>
-
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
 
+#include <pybind11/pybind11.h>
+
 namespace electionlab::bindings {
 
 class Stretch {
-public:
+ public:
     /// A stretch begins. Returns how many steps to make in it.
     std::int64_t begin() {
         began_ = Clock::now();
@@ -31,7 +31,7 @@ public:
         }
     }
 
-private:
+ private:
     using Clock = std::chrono::steady_clock;
     std::int64_t steps_ = 50;  // an event of a large cluster may take a millisecond
     Clock::time_point began_ = Clock::now();

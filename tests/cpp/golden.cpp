@@ -52,12 +52,11 @@ Value plan(const Value& action, double interval_ms) {
 Value random_node(const char* kind) { return Dict{{"action", kind}, {"node", "random"}}; }
 
 Value bad_links() {
-    return Dict{
-        {"one_way_delay_ms", Dict{{"kind", "lognormal"}, {"median_ms", 4}, {"sigma", 0.8}}},
-        {"loss_probability", 0.05},
-        {"duplicate_probability", 0.05},
-        {"reorder_probability", 0.1},
-        {"reorder_delay_ms", Dict{{"kind", "pareto"}, {"scale_ms", 8}, {"shape", 1.7}}}};
+    return Dict{{"one_way_delay_ms", Dict{{"kind", "lognormal"}, {"median_ms", 4}, {"sigma", 0.8}}},
+                {"loss_probability", 0.05},
+                {"duplicate_probability", 0.05},
+                {"reorder_probability", 0.1},
+                {"reorder_delay_ms", Dict{{"kind", "pareto"}, {"scale_ms", 8}, {"shape", 1.7}}}};
 }
 
 Value machines() {

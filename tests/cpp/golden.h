@@ -1,6 +1,6 @@
-// Golden runs of one protocol: the hash of each one's whole trace stands in tests/golden/<file>.txt.
-// After a change that is meant to move them, ELECTIONLAB_REWRITE_GOLDEN=1 core_tests [golden] writes
-// them anew.
+// Golden runs of one protocol: the hash of each one's whole trace stands in
+// tests/golden/<file>.txt. After a change that is meant to move them, ELECTIONLAB_REWRITE_GOLDEN=1
+// core_tests [golden] writes them anew.
 #pragma once
 
 #include <cstdint>

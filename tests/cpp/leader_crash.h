@@ -19,7 +19,7 @@ enum class Moment {
     during_elections,       ///< somebody, at any moment of the first elections
     after_first_heartbeat,  ///< a leader with the messages of its first step under way
     twice,                  ///< as many as may die, each as soon as it leads or somewhat later
-    heir,                   ///< the leader, then the highest live node or another in the next election
+    heir,  ///< the leader, then the highest live node or another in the next election
 };
 inline constexpr std::int64_t moments = 5;
 

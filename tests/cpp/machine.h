@@ -75,7 +75,7 @@ struct Machine {
     electionlab::State<P> state{};
     electionlab::Effects<Message> effects{};
 
-private:
+ private:
     [[nodiscard]] bool changes(Timer timer, bool set) const {
         for (const auto& change : effects.timers()) {
             if (change.timer == static_cast<std::uint32_t>(timer) && change.set == set) {

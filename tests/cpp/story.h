@@ -51,7 +51,7 @@ Value network(double delay_ms, const Value& more = Dict{});
 
 /// A cluster that a test tells a story about.
 class Story {
-public:
+ public:
     Story(std::string_view protocol, NodeId nodes, const Value& options = Dict{},
           const Value& config = Dict{}, bool record = true);
     explicit Story(std::unique_ptr<Cluster> cluster) : cluster_(std::move(cluster)) {}
@@ -120,7 +120,7 @@ public:
     /// The whole trace in words, for a failure's message.
     [[nodiscard]] std::string told() const;
 
-private:
+ private:
     std::unique_ptr<Cluster> cluster_;
 };
 

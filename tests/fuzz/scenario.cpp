@@ -1,9 +1,10 @@
 // libFuzzer's target: a scenario file runs or is refused with a reason, whatever is in it.
+#include "electionlab/catalog/scenario.h"
+
 #include <cstddef>
 #include <cstdint>
 #include <string_view>
 
-#include "electionlab/catalog/scenario.h"
 #include "electionlab/core/errors.h"
 
 namespace {

@@ -39,8 +39,9 @@ Value open_trace(const Value& request) {
                     Instant{file.integer("end_ns", 0, 0, INT64_MAX)});
     const Value hash = cluster->trace().hash_text();
     if (hash != header["hash"]) {
-        invalid("hash", show(header["hash"]), "the replay gives " + show(hash) +
-                ", so the trace was altered or comes from another version of the engine");
+        invalid("hash", show(header["hash"]),
+                "the replay gives " + show(hash) +
+                    ", so the trace was altered or comes from another version of the engine");
     }
     const Value reply = Value::Dict{{"hash", hash}, {"events", cluster->steps()}};
     cluster->seek(0);
@@ -118,8 +119,8 @@ EL_EXPORT(answer) const char* answer() {
 
 #ifdef EL_OLD_LIBRARY
 // Writes JavaScript's `value.toExponential()`, which has the fewest digits that identify the value.
-extern "C" __attribute__((import_module("page"), import_name("exponential")))
-void write_exponential(double value, char* text);
+extern "C" __attribute__((import_module("page"), import_name("exponential"))) void
+write_exponential(double value, char* text);
 
 // Trace hashes include this text, so it follows the standard exactly: the shorter of the fixed and
 // the scientific form, and the fixed one in a tie.

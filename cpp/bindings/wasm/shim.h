@@ -21,8 +21,8 @@ constexpr To bit_cast(const From& from) noexcept {
 
 namespace ranges {
 
-#define EL_OVER_RANGE(name)                                           \
-    constexpr auto name(auto&& range, const auto&... rest) {          \
+#define EL_OVER_RANGE(name)                                            \
+    constexpr auto name(auto&& range, const auto&... rest) {           \
         return std::name(std::begin(range), std::end(range), rest...); \
     }
 EL_OVER_RANGE(all_of)

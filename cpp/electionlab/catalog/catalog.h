@@ -1,5 +1,5 @@
-// Every protocol by name, ready to be run. The list stands in catalog.cpp; a new protocol adds one line
-// there.
+// Every protocol by name, ready to be run. The list stands in catalog.cpp; a new protocol adds one
+// line there.
 #pragma once
 
 #include <memory>
@@ -16,9 +16,10 @@
 
 namespace electionlab {
 
-/// A protocol and what can be done with it. Arguments are checked; `InvalidArgument` names a bad one.
+/// A protocol and what can be done with it. Arguments are checked; `InvalidArgument` names a bad
+/// one.
 class CatalogEntry {
-public:
+ public:
     /// `any` must outlive it. `large` is the same protocol with room for more than 64 members, if
     /// the first has none.
     explicit CatalogEntry(const AnyProtocol& any, const AnyProtocol* large = nullptr)
@@ -29,7 +30,8 @@ public:
     /// Checks options (a dictionary) for so many nodes and returns them whole, defaults filled in.
     Value check_options(const Value& options, NodeId nodes) const;
     /// What a user should know of options that are allowed; one sentence each.
-    [[nodiscard]] std::vector<std::string> option_warnings(const Value& options, NodeId nodes) const;
+    [[nodiscard]] std::vector<std::string> option_warnings(const Value& options,
+                                                           NodeId nodes) const;
     /// A cluster at time 0.
     [[nodiscard]] std::unique_ptr<Cluster> make_cluster(const Value& options, NodeId nodes,
                                                         const Value& config, bool record) const;
@@ -37,15 +39,15 @@ public:
     [[nodiscard]] RunnerFactory make_trials(const Value& options, NodeId nodes, const Value& config,
                                             Experiment experiment) const;
     /// What the checker explores: the same handlers.
-    [[nodiscard]] std::unique_ptr<check::Rules> make_rules(const Value& options, NodeId nodes,
-                                                           const check::RulesRequest& request) const;
+    [[nodiscard]] std::unique_ptr<check::Rules> make_rules(
+        const Value& options, NodeId nodes, const check::RulesRequest& request) const;
 
     /// What the engine runs with so many members.
     [[nodiscard]] const AnyProtocol& protocol(NodeId nodes = 1) const {
         return nodes <= small ? *protocol_ : *large_;
     }
 
-private:
+ private:
     static constexpr NodeId small = 64;
 
     [[nodiscard]] std::shared_ptr<const void> read_options(const Value& options, NodeId nodes,
@@ -62,7 +64,8 @@ std::span<const CatalogEntry> catalog();
 /// protocol's name and "_at_work".
 std::span<const CatalogEntry> catalog_at_work();
 
-/// The entry of that name in either list, or a loaded one (loaded.h); `InvalidArgument` lists the names of all protocols.
+/// The entry of that name in either list, or a loaded one (loaded.h); `InvalidArgument` lists the
+/// names of all protocols.
 const CatalogEntry& find_protocol(std::string_view name);
 
 }  // namespace electionlab

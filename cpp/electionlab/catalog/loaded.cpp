@@ -1,8 +1,5 @@
 #include "electionlab/catalog/loaded.h"
 
-#include <dlfcn.h>
-#include <unistd.h>
-
 #include <algorithm>
 #include <cstdlib>
 #include <deque>
@@ -13,6 +10,9 @@
 #include <map>
 #include <mutex>
 #include <set>
+
+#include <dlfcn.h>
+#include <unistd.h>
 
 #include "electionlab/core/errors.h"
 #include "electionlab/node/export.h"
@@ -36,8 +36,8 @@ std::string read_library(const std::string& path) {
     return content;
 }
 
-// The text is looked for in the file, because loading a library runs a part of it: nothing of one that
-// does not fit may run.
+// The text is looked for in the file, because loading a library runs a part of it: nothing of one
+// that does not fit may run.
 void check_library_version(const std::string& path, const std::string& content) {
     static constexpr std::string_view before = EL_LIBRARY_MARK;
     const std::size_t mark = content.find(before);
@@ -48,8 +48,9 @@ void check_library_version(const std::string& path, const std::string& content) 
     }
     const std::string version = content.c_str() + mark + before.size();
     if (version != EL_LIBRARY_VERSION) {
-        invalid("path", "'" + path + "'", "was compiled for " + version + ", but this is " +
-                EL_LIBRARY_VERSION "; compile it again with `electionlab build`");
+        invalid("path", "'" + path + "'",
+                "was compiled for " + version + ", but this is " +
+                    EL_LIBRARY_VERSION "; compile it again with `electionlab build`");
     }
 }
 
@@ -62,7 +63,8 @@ const AnyProtocol& open_library(const std::string& path) {
     return *reinterpret_cast<const AnyProtocol* (*)()>(make)();
 }
 
-// For the system, a path that it has loaded before is the same library, whatever the file holds now.
+// For the system, a path that it has loaded before is the same library, whatever the file holds
+// now.
 const AnyProtocol& open_copy(const std::string& path, const std::string& content) {
     std::string copy = path + ".XXXXXX";
     const int file = mkstemp(copy.data());
@@ -83,16 +85,18 @@ void check_library_name(const std::string& path, std::string_view name) {
     if (name.empty() || !std::all_of(name.begin(), name.end(), [](char c) {
             return c == '_' || (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9');
         })) {
-        invalid("path", "'" + path + "'", "its protocol is called '" + std::string(name) +
-                "', but about().name may only contain lowercase letters, digits and _");
+        invalid("path", "'" + path + "'",
+                "its protocol is called '" + std::string(name) +
+                    "', but about().name may only contain lowercase letters, digits and _");
     }
     const auto has_name = [&](const CatalogEntry& entry) {
         return entry.describe().about.name == name;
     };
     if (std::ranges::any_of(catalog(), has_name) ||
         std::ranges::any_of(catalog_at_work(), has_name)) {
-        invalid("path", "'" + path + "'", "its protocol is called '" + std::string(name) +
-                "', like a built-in protocol; give it another name in about()");
+        invalid("path", "'" + path + "'",
+                "its protocol is called '" + std::string(name) +
+                    "', like a built-in protocol; give it another name in about()");
     }
 }
 

@@ -12,7 +12,8 @@ namespace electionlab {
 ///
 /// Returns the name under which `find_protocol` knows exactly this build of it from then on; under
 /// its own name (`about().name`) it knows the build that was loaded last. `InvalidArgument` if the
-/// file holds no protocol, was compiled for another engine, or has the name of one in the catalogue.
+/// file holds no protocol, was compiled for another engine, or has the name of one in the
+/// catalogue.
 std::string load_protocol(const std::string& path);
 
 /// A loaded protocol by either name; nullptr if there is none.

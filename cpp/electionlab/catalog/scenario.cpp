@@ -16,7 +16,7 @@ namespace {
 // --- values -------------------------------------------------------------------------------------
 
 class ValueParser {
-public:
+ public:
     explicit ValueParser(std::string_view text) : text_(text) {}
 
     Value whole() {
@@ -28,7 +28,7 @@ public:
         return value;
     }
 
-private:
+ private:
     [[noreturn]] void fail() const {
         invalid("value", "'" + std::string(text_) + "'",
                 "must be a number, true, false, a word, \"text\", [list] or {\"key\": value}");
@@ -102,11 +102,13 @@ private:
         }
         const char* end = word.data() + word.size();
         std::int64_t whole = 0;
-        if (const auto r = std::from_chars(word.data(), end, whole); r.ec == std::errc() && r.ptr == end) {
+        if (const auto r = std::from_chars(word.data(), end, whole);
+            r.ec == std::errc() && r.ptr == end) {
             return whole;
         }
         double number = 0;
-        if (const auto r = std::from_chars(word.data(), end, number); r.ec == std::errc() && r.ptr == end) {
+        if (const auto r = std::from_chars(word.data(), end, number);
+            r.ec == std::errc() && r.ptr == end) {
             return number;
         }
         return word;
@@ -120,8 +122,8 @@ private:
 
 struct Directive {
     std::string name;
-    std::vector<std::string> words;                       // without "="
-    Value::Dict entries;                                  // key=value
+    std::vector<std::string> words;  // without "="
+    Value::Dict entries;             // key=value
 
     const Value* find(std::string_view key) const {
         for (const auto& [name_, value] : entries) {
@@ -181,7 +183,7 @@ Directive read_directive(std::string_view line) {
 // --- the run ------------------------------------------------------------------------------------
 
 class Runner {
-public:
+ public:
     explicit Runner(const NextStretch& next_stretch) : next_stretch_(next_stretch) {}
 
     [[nodiscard]] bool has_begun() const { return cluster_ != nullptr; }
@@ -194,7 +196,8 @@ public:
             return "";
         }
         if (cluster_ == nullptr) {
-            invalid("directive", "'" + d.name + "'", "a scenario begins with: cluster PROTOCOL nodes=N");
+            invalid("directive", "'" + d.name + "'",
+                    "a scenario begins with: cluster PROTOCOL nodes=N");
         }
         if (d.name == "step") {
             return step(d);
@@ -227,7 +230,7 @@ public:
         return "";
     }
 
-private:
+ private:
     /// So many steps were made: the caller is asked again when its stretch is over.
     void made(std::int64_t steps) {
         left_ -= steps;
@@ -238,7 +241,8 @@ private:
 
     void make(const Directive& d) {
         if (d.words.size() != 1) {
-            invalid("cluster", std::to_string(d.words.size()) + " words", "needs the name of a protocol");
+            invalid("cluster", std::to_string(d.words.size()) + " words",
+                    "needs the name of a protocol");
         }
         const CatalogEntry& entry = find_protocol(d.words[0]);
         Value::Dict options, config, network;
@@ -246,13 +250,15 @@ private:
         const auto check_nodes = [&](bool good, const std::string& given) {
             if (!good) {
                 invalid("nodes", given,
-                        "must be a whole number from 1 to " + std::to_string(entry.describe().about.most_nodes));
+                        "must be a whole number from 1 to " +
+                            std::to_string(entry.describe().about.most_nodes));
             }
         };
         for (const auto& [key, value] : d.entries) {
             if (key == "nodes") {
                 const auto* n = value.get_if<std::int64_t>();
-                check_nodes(n != nullptr && *n >= 1 && *n <= entry.describe().about.most_nodes, show(value));
+                check_nodes(n != nullptr && *n >= 1 && *n <= entry.describe().about.most_nodes,
+                            show(value));
                 nodes = static_cast<NodeId>(*n);
             } else if (key == "delay_ms") {
                 network.emplace_back("one_way_delay_ms", value);
@@ -435,7 +441,8 @@ private:
         for (NodeId node = 1; node <= cluster_->actors(); ++node) {
             const View view = cluster_->view(node);
             out += "node " + std::to_string(node) + ": " + std::string(enum_name(view.role));
-            out += view.leader != no_node ? ", leader " + std::to_string(view.leader) : ", no leader known";
+            out += view.leader != no_node ? ", leader " + std::to_string(view.leader)
+                                          : ", no leader known";
             out += epoch_suffix(cluster_->description().about, view.epoch) + "\n";
         }
         return out;

@@ -41,8 +41,8 @@ namespace electionlab {
 
 /// The scenario's text with every output replaced by what the engine prints. Equal to the input
 /// when the scenario holds. `InvalidArgument` names the line of a bad directive.
-std::string run_scenario(std::string_view text,
-                         const NextStretch& next_stretch = [] { return INT64_MAX; });
+std::string run_scenario(
+    std::string_view text, const NextStretch& next_stretch = [] { return INT64_MAX; });
 
 /// A value in the form of the directives; `InvalidArgument` when it is none.
 Value parse_value(std::string_view text);

@@ -1,5 +1,3 @@
-#include "electionlab/check/search.h"
-
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
@@ -10,6 +8,7 @@
 #include "electionlab/check/collector.h"
 #include "electionlab/check/crew.h"
 #include "electionlab/check/frontier.h"
+#include "electionlab/check/search.h"
 #include "electionlab/check/visited.h"
 #include "electionlab/core/errors.h"
 
@@ -18,21 +17,21 @@ namespace {
 
 // A transition that breaks something, or a state that does, or that somebody waited for.
 struct Find {
-    StateId from = no_state;         // no_state: the start itself
-    std::uint64_t fingerprint = 0;   // of the state it leads to
-    std::uint64_t bits = 0;          // invariants broken
-    std::uint64_t wanted = 0;        // `sometimes` that hold
+    StateId from = no_state;        // no_state: the start itself
+    std::uint64_t fingerprint = 0;  // of the state it leads to
+    std::uint64_t bits = 0;         // invariants broken
+    std::uint64_t wanted = 0;       // `sometimes` that hold
 };
 
-// What a thread found in a chunk of the frontier; where there are others, also the states that may be
-// new, in order.
+// What a thread found in a chunk of the frontier; where there are others, also the states that may
+// be new, in order.
 struct Findings {
     struct Candidate {
         std::uint64_t fingerprint;
         StateId parent;
-        std::uint32_t at;            // in `packed`
+        std::uint32_t at;  // in `packed`
         std::uint32_t length;
-        bool leads;                  // somebody does
+        bool leads;  // somebody does
     };
     std::vector<Candidate> candidates[Visited::parts];
     std::vector<std::uint8_t> packed;
@@ -53,7 +52,7 @@ struct Findings {
 };
 
 class BreadthFirst {
-public:
+ public:
     BreadthFirst(Space& space, const SearchSettings& settings)
         : space_(space),
           crew_(settings.threads),
@@ -73,7 +72,7 @@ public:
         return finish();
     }
 
-private:
+ private:
     static constexpr std::size_t batch = 64;  // chunks
     static constexpr std::size_t group = 8;   // states
 
@@ -165,8 +164,9 @@ private:
         Looking& own = looking_[static_cast<std::size_t>(thread)];
         const auto look_at_group = [&] {
             for (std::size_t i = 0; i < own.group.size(); ++i) {
-                look(own.group[i], i + 1 < own.group.size() ? own.group[i + 1].first
-                                                            : own.transitions.size(), own, f);
+                look(own.group[i],
+                     i + 1 < own.group.size() ? own.group[i + 1].first : own.transitions.size(),
+                     own, f);
             }
             own.group.clear();
             own.transitions.clear();
@@ -210,8 +210,9 @@ private:
         }
     }
 
-    // A thread that is alone need not list what it found: the table is its own. The outcome is that of
-    // several threads, so what is wrong with a state is told of each way that leads to it in a batch.
+    // A thread that is alone need not list what it found: the table is its own. The outcome is that
+    // of several threads, so what is wrong with a state is told of each way that leads to it in a
+    // batch.
     void take_now(StateId from, World world, const Transition& t, Looking& own, Findings& f) {
         const auto part = static_cast<std::uint32_t>(t.fingerprint % Visited::parts);
         const StateId id = visited_.next_id(part);
@@ -237,7 +238,8 @@ private:
         space_.build(world, t, own.built);
         const World next(own.built);
         if (all_.looks_at_states()) {
-            const Find find{from, t.fingerprint, space_.broken_since(world, next), all_.wanted_in(next)};
+            const Find find{from, t.fingerprint, space_.broken_since(world, next),
+                            all_.wanted_in(next)};
             if (find.bits != 0 || find.wanted != 0) {
                 f.finds.push_back(find);
             }
@@ -386,8 +388,8 @@ private:
     Frontier next_[Visited::parts];
     std::vector<std::pair<std::size_t, std::size_t>> pieces_;  // part and chunk
     std::vector<Findings> findings_;
-    std::vector<Find> finds_;          // of this level
-    const bool is_alone_;              // one thread does all
+    std::vector<Find> finds_;                            // of this level
+    const bool is_alone_;                                // one thread does all
     std::unordered_map<std::uint64_t, Find> found_now_;  // in this batch, by fingerprint; if alone
 };
 

@@ -30,9 +30,9 @@ struct Budget {
     std::uint8_t partitions = 0;
     /// Which partitions there may be: for each the groups; empty: every split in two.
     std::vector<std::vector<std::vector<NodeId>>> partition_family{};
-    bool one_way = false;               ///< also cuts from one group to the other only
-    bool heals = true;                  ///< a cut may end
-    bool cut_from_start = false;        ///< the first of the family is there from the start
+    bool one_way = false;         ///< also cuts from one group to the other only
+    bool heals = true;            ///< a cut may end
+    bool cut_from_start = false;  ///< the first of the family is there from the start
 
     static Budget from_value(const Value& value, NodeId actors);
 };
@@ -60,11 +60,11 @@ struct Timing {
 
 /// Where the exploration ends. What a bound cuts off is not explored, and the result says so.
 struct Bounds {
-    std::optional<Epoch> epoch{};          ///< no node goes beyond this term, ballot, ...
-    std::optional<std::int64_t> depth{};   ///< steps from the start
+    std::optional<Epoch> epoch{};            ///< no node goes beyond this term, ballot, ...
+    std::optional<std::int64_t> depth{};     ///< steps from the start
     std::optional<std::int64_t> messages{};  ///< in flight at once
-    /// Equal messages in flight on a link; a further one adds nothing. Without, a leader that repeats
-    /// its heartbeats has no end of states.
+    /// Equal messages in flight on a link; a further one adds nothing. Without, a leader that
+    /// repeats its heartbeats has no end of states.
     std::optional<std::int64_t> copies{};
     std::optional<std::int64_t> states{};
     std::optional<double> seconds{};

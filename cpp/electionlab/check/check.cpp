@@ -49,7 +49,8 @@ Kind one_of(Reader& in, std::string_view key, Kind otherwise) {
     return value_named<Kind>(in.name(key), in.text(key, enum_name(otherwise)));
 }
 
-std::vector<std::vector<std::vector<NodeId>>> family(Reader& in, std::string_view key, NodeId actors) {
+std::vector<std::vector<std::vector<NodeId>>> family(Reader& in, std::string_view key,
+                                                     NodeId actors) {
     std::vector<std::vector<std::vector<NodeId>>> all;
     const Value& given = in.take(key);
     if (given.is_null()) {
@@ -200,7 +201,9 @@ std::vector<Duration> clock_steps(const Value& given, Duration tick, NodeId acto
         }
         const auto* whole = (*pair)[1].get_if<std::int64_t>();
         const auto* real = (*pair)[1].get_if<double>();
-        const double rate = whole != nullptr ? static_cast<double>(*whole) : real != nullptr ? *real : 0;
+        const double rate = whole != nullptr  ? static_cast<double>(*whole)
+                            : real != nullptr ? *real
+                                              : 0;
         if (!(rate >= 0.5 && rate <= 1.5)) {
             refuse(item, "each rate must be from 0.5 to 1.5");
         }
@@ -334,10 +337,12 @@ Request Request::from_value(const Value& value, const Description& protocol, Nod
     request.search.stop_at_first = in.boolean("stop_at_first", true);
     request.search.order = one_of(in, "search", Order::breadth);
     request.search.exact = in.boolean("exact", false);
-    request.search.seed = static_cast<std::uint64_t>(in.integer("seed", 0, 0, std::int64_t{1} << 62));
+    request.search.seed =
+        static_cast<std::uint64_t>(in.integer("seed", 0, 0, std::int64_t{1} << 62));
     request.search.runs = in.integer("runs", 1000, 1, std::int64_t{1} << 40);
     request.space.drop_stale = in.boolean("drop_stale", false);
-    if (request.search.exact && (request.search.order != Order::breadth || request.space.symmetry)) {
+    if (request.search.exact &&
+        (request.search.order != Order::breadth || request.space.symmetry)) {
         invalid("exact", "true", "requires search='breadth' and cannot be combined with symmetry");
     }
 
@@ -353,7 +358,8 @@ Request Request::from_value(const Value& value, const Description& protocol, Nod
         return request;
     }
     const auto* list = asked.get_if<Value::List>();
-    std::vector<std::string> known{std::string(one_leader_per_epoch), std::string(one_leader_at_a_time)};
+    std::vector<std::string> known{std::string(one_leader_per_epoch),
+                                   std::string(one_leader_at_a_time)};
     for (const auto* names : {&protocol.promises, &protocol.properties}) {
         known.insert(known.end(), names->begin(), names->end());
     }
@@ -368,7 +374,8 @@ Request Request::from_value(const Value& value, const Description& protocol, Nod
             request.space.per_epoch = true;
         } else if (name != nullptr && *name == one_leader_at_a_time) {
             request.space.at_a_time = true;
-        } else if (name != nullptr && promise < static_cast<std::ptrdiff_t>(protocol.promises.size())) {
+        } else if (name != nullptr &&
+                   promise < static_cast<std::ptrdiff_t>(protocol.promises.size())) {
             request.space.promises |= std::uint64_t{1} << promise;
         } else if (name != nullptr &&
                    property < static_cast<std::ptrdiff_t>(protocol.properties.size())) {
@@ -392,9 +399,8 @@ Report::Report(std::unique_ptr<Rules> rules, Request request)
                     "this protocol, with these options, does not treat all nodes alike");
         }
         if (request_.space.timing || request_.space.budget.partitions != 0 ||
-            request_.space.budget.cut_from_start ||
-            !request_.space.always.empty() || !request_.space.between.empty() ||
-            !request_.search.sometimes.empty()) {
+            request_.space.budget.cut_from_start || !request_.space.always.empty() ||
+            !request_.space.between.empty() || !request_.search.sometimes.empty()) {
             invalid("symmetry", "true",
                     "cannot be combined with timing, or with partitions or predicates, "
                     "which refer to specific nodes");
@@ -453,16 +459,17 @@ Value Report::liveness_value() const {
         bounds_hit.emplace_back(name);
     }
     const auto& lasso = liveness_.counterexample;
-    return Value::Dict{{"states", liveness_.states},
-                       {"transitions", liveness_.transitions},
-                       {"exhausted", liveness_.exhausted},
-                       {"interrupted", liveness_.interrupted},
-                       {"bounds_hit", std::move(bounds_hit)},
-                       {"prefix", lasso ? path_value(lasso->prefix) : Value()},
-                       {"cycle", lasso ? path_value(lasso->cycle, count_ticks(lasso->prefix)) : Value()},
-                       {"shift", lasso ? lasso->shift : 0},
-                       {"clocks_show_ms", rules_->clocks_show().to_ms()},
-                       {"seconds", liveness_.seconds}};
+    return Value::Dict{
+        {"states", liveness_.states},
+        {"transitions", liveness_.transitions},
+        {"exhausted", liveness_.exhausted},
+        {"interrupted", liveness_.interrupted},
+        {"bounds_hit", std::move(bounds_hit)},
+        {"prefix", lasso ? path_value(lasso->prefix) : Value()},
+        {"cycle", lasso ? path_value(lasso->cycle, count_ticks(lasso->prefix)) : Value()},
+        {"shift", lasso ? lasso->shift : 0},
+        {"clocks_show_ms", rules_->clocks_show().to_ms()},
+        {"seconds", liveness_.seconds}};
 }
 
 std::int64_t Report::count_ticks(const Path& path) {
@@ -484,7 +491,8 @@ Value Report::step_value(const Step& step, std::int64_t ticks) const {
         case StepKind::drop_at_down:
         case StepKind::lose:
         case StepKind::duplicate:
-            dict.emplace_back("message", rules_->message_value_at(space_->message_of(step.what), ticks));
+            dict.emplace_back("message",
+                              rules_->message_value_at(space_->message_of(step.what), ticks));
             break;
         case StepKind::fire:
             dict.emplace_back("timer", rules_->timer_name(step.what));
@@ -511,7 +519,8 @@ Value Report::step_value(const Step& step, std::int64_t ticks) const {
             dict.emplace_back("fields", command.fields);
             break;
         }
-        default: break;
+        default:
+            break;
     }
     return dict;
 }
@@ -555,14 +564,14 @@ Value Report::to_value() const {
         levels.emplace_back(level);
     }
     for (const Violation& violation : result_.violations) {
-        violations.push_back(Value::Dict{{"invariant", violation.invariant},
-                                         {"steps", path_value(violation.path)},
-                                         {"state", space_->world_value(violation.path.worlds.back())}});
+        violations.push_back(
+            Value::Dict{{"invariant", violation.invariant},
+                        {"steps", path_value(violation.path)},
+                        {"state", space_->world_value(violation.path.worlds.back())}});
     }
     for (const Witness& witness : result_.witnesses) {
         witnesses.push_back(Value::Dict{
-            {"name", witness.name},
-            {"steps", witness.path ? path_value(*witness.path) : Value()}});
+            {"name", witness.name}, {"steps", witness.path ? path_value(*witness.path) : Value()}});
     }
     for (const std::string& name : result_.bounds_hit) {
         bounds_hit.emplace_back(name);

@@ -21,8 +21,8 @@ struct Request {
     SearchSettings search{};
     RulesRequest rules{};
 
-    /// `InvalidArgument` names the bad entry. Without "invariants" all that the protocol promises are
-    /// asked, and one leader per epoch if it has epochs. Commands are a list of
+    /// `InvalidArgument` names the bad entry. Without "invariants" all that the protocol promises
+    /// are asked, and one leader per epoch if it has epochs. Commands are a list of
     /// {"node": 1, "command": "Propose", "fields": {...}}.
     static Request from_value(const Value& value, const Description& protocol, NodeId members,
                               NodeId actors);
@@ -30,7 +30,7 @@ struct Request {
 
 /// A check that ended, with all that is needed to look at the states it tells of.
 class Report {
-public:
+ public:
     Report(std::unique_ptr<Rules> rules, Request request);
 
     /// Looks for a fair run in which `goal` never holds, instead.
@@ -53,7 +53,7 @@ public:
     [[nodiscard]] Path unrolled(int rounds);
     [[nodiscard]] Value to_value() const;
 
-private:
+ private:
     void add_bounds(std::vector<std::string>& bounds_hit) const;
     static std::int64_t count_ticks(const Path& path);
 

@@ -13,7 +13,7 @@ namespace electionlab::check {
 /// One thread at a time may look for things and add some; any may read those whose numbers it has.
 template <class T>
 class Collection {
-public:
+ public:
     /// The number of an equal thing; `hash` must be equal for equal things.
     [[nodiscard]] std::optional<std::uint32_t> find(std::uint64_t hash, const T& thing) const {
         for (std::size_t i = hash & mask(); table_[i].number != free; i = (i + 1) & mask()) {
@@ -40,7 +40,7 @@ public:
     }
     [[nodiscard]] const T& operator[](std::uint32_t number) const { return things_[number]; }
 
-private:
+ private:
     static constexpr std::uint32_t free = ~std::uint32_t{0};
     struct Entry {
         std::uint64_t hash = 0;

@@ -76,8 +76,8 @@ bool Collector::goes_on(std::int64_t states, std::int64_t frontier, std::int64_t
     if (has_all()) {
         stops_ = true;
     }
-    if (settings_.progress &&
-        !settings_.progress({states, result.transitions, result.depth, frontier, bytes, seconds()})) {
+    if (settings_.progress && !settings_.progress({states, result.transitions, result.depth,
+                                                   frontier, bytes, seconds()})) {
         result.interrupted = true;
         stops_ = true;
     }

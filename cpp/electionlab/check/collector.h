@@ -13,7 +13,7 @@
 namespace electionlab::check {
 
 class Collector {
-public:
+ public:
     Collector(const Space& space, const SearchSettings& settings);
 
     /// Whether states, and not only steps, are asked about.
@@ -38,7 +38,7 @@ public:
 
     SearchResult result;
 
-private:
+ private:
     /// All that was wanted was found, and no invariant is left to break.
     [[nodiscard]] bool has_all() const;
 

@@ -20,7 +20,7 @@ namespace electionlab::check {
 /// One part of the table. States with the same nodes must go to the same part, and only one thread
 /// at a time may use it.
 class Covering {
-public:
+ public:
     struct State {
         std::vector<std::uint32_t> world;  ///< emptied if a state of the same level covers it
         std::uint32_t parent = 0;
@@ -87,7 +87,7 @@ public:
                words_ * sizeof(std::uint32_t) + groups_.size() * 72;
     }
 
-private:
+ private:
     // Rules out most pairs of states without reading their messages.
     struct Summary {
         std::bitset<128> messages;  // each message sets one bit

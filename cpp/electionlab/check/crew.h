@@ -15,7 +15,7 @@ namespace electionlab::check {
 
 /// A few threads that do numbered pieces of work; the caller is one of them.
 class Crew {
-public:
+ public:
     explicit Crew(int threads) {
         for (int i = 1; i < threads; ++i) {
             threads_.emplace_back([this, i] { live(i); });
@@ -60,7 +60,7 @@ public:
         }
     }
 
-private:
+ private:
     void share(int thread) {
         for (;;) {
             const std::size_t piece = next_.fetch_add(1);

@@ -36,8 +36,9 @@ void Deadlines::set_timers(const std::vector<TimerChange>& changes, NodeId node,
             const Item& each = items_[item];
             return each.timer && each.node == node && (any || each.what == slot);
         };
-        words.erase(std::remove_if(words.begin() + static_cast<std::ptrdiff_t>(first), words.end(), is_it),
-                    words.end());
+        words.erase(
+            std::remove_if(words.begin() + static_cast<std::ptrdiff_t>(first), words.end(), is_it),
+            words.end());
     };
     if (all) {
         forget(0, true);

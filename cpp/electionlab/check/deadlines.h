@@ -17,7 +17,7 @@ namespace electionlab::check {
 
 /// Such things have numbers, and lie in states of the cluster by number.
 class Deadlines {
-public:
+ public:
     struct Item {
         bool timer = false;
         NodeId node = no_node;   ///< of a timer
@@ -36,12 +36,12 @@ public:
     /// The same thing, with another message.
     std::uint32_t with_message(std::uint32_t item, MessageId message);
     std::uint32_t after_tick(std::uint32_t item);
-    /// Arms and cancels the timers of a node, from `first` on in a state's words; `all`: those that it
-    /// had are gone.
+    /// Arms and cancels the timers of a node, from `first` on in a state's words; `all`: those that
+    /// it had are gone.
     void set_timers(const std::vector<TimerChange>& changes, NodeId node, bool all,
                     std::vector<std::uint32_t>& words, std::size_t first);
 
-private:
+ private:
     std::uint32_t number(bool timer, NodeId node, std::uint32_t what, std::int64_t least,
                          std::int64_t most);
     std::uint32_t armed(NodeId node, const TimerChange& change);

@@ -21,7 +21,8 @@ constexpr std::uint64_t unmix64(std::uint64_t z) {
 static_assert(unmix64(mix64(0x0123'4567'89ab'cdefULL)) == 0x0123'4567'89ab'cdefULL);
 
 /// A stream whose word `index` falls into part `choice` of `choices` equal parts of all words.
-constexpr RandomStream stream_with(std::uint64_t index, std::uint32_t choice, std::uint32_t choices) {
+constexpr RandomStream stream_with(std::uint64_t index, std::uint32_t choice,
+                                   std::uint32_t choices) {
     const std::uint64_t part = ~std::uint64_t{0} / choices;
     return {unmix64(part * choice + part / 2) - (index + 1) * golden_gamma};
 }

@@ -25,8 +25,8 @@ Expansion::Expansion(Space& space, World world, Space::Worker& worker, std::vect
         worker.locals[node - 1] = &local;
         all_go_out_ = all_go_out_ && !(space.dead_stay_dead_ && local.started && !local.up);
     }
-    is_direct_ = adds_up_ && all_go_out_ && space.hashes_.size() == 1 && !settings.bounds.messages &&
-                 !worker.takes_no_shortcuts;
+    is_direct_ = adds_up_ && all_go_out_ && space.hashes_.size() == 1 &&
+                 !settings.bounds.messages && !worker.takes_no_shortcuts;
     may_fall_ = used_.allows(StepKind::crash, budget_) || used_.allows(StepKind::reboot, budget_) ||
                 used_.allows(StepKind::pause, budget_) || used_.has_paused();
     space.sum_up(world, worker.sums);
@@ -92,8 +92,8 @@ void Expansion::look_at_in_flight() {
     const bool in_order = space_.settings_.network == NetworkKind::fifo;
     for (std::size_t k = 0; k < in_flight_.size(); ++k) {
         const std::uint32_t item = in_flight_[k];
-        const bool waits_for_another = k > 0 && (in_order ? same_link(in_flight_[k - 1], item)
-                                                          : in_flight_[k - 1] == item);
+        const bool waits_for_another =
+            k > 0 && (in_order ? same_link(in_flight_[k - 1], item) : in_flight_[k - 1] == item);
         if (!waits_for_another && (!timed_ || is_due(item))) {
             look_at_message(item);
         }
@@ -125,7 +125,8 @@ void Expansion::look_at_message(std::uint32_t item) {
     } else if (used_.allows(StepKind::lose, budget_)) {
         add({StepKind::lose, m.to, item}, nullptr, space_.item_hashes(item));
     }
-    if (!keeps_ && used_.allows(StepKind::duplicate, budget_) && !is_crowded(in_flight_.size() + 1)) {
+    if (!keeps_ && used_.allows(StepKind::duplicate, budget_) &&
+        !is_crowded(in_flight_.size() + 1)) {
         if (space_.is_copy_too_many(in_flight_, item)) {
             worker_.cut_off.copies = true;
         } else {
@@ -333,9 +334,9 @@ void Expansion::drop(const Step& step, const Reaction& reaction) {
         const auto is_too_many = [&](MessageId m) {
             return space_.is_copy_too_many(in_flight_, space_.sent(m));
         };
-        worker_.cut_off.copies = worker_.cut_off.copies ||
-                                 (space_.settings_.bounds.copies &&
-                                  std::any_of(sends.begin(), sends.end(), is_too_many));
+        worker_.cut_off.copies =
+            worker_.cut_off.copies || (space_.settings_.bounds.copies &&
+                                       std::any_of(sends.begin(), sends.end(), is_too_many));
         return;
     }
     const bool is_taken = step.kind == StepKind::deliver && !keeps_;
@@ -370,7 +371,8 @@ void Expansion::drop_from_flight(const Step& step, LocalId after, bool is_taken)
 }
 
 // Whether a message that is sent adds one to those in flight.
-bool Expansion::is_one_more(const Step& step, const Reaction& reaction, std::size_t send, bool is_taken) {
+bool Expansion::is_one_more(const Step& step, const Reaction& reaction, std::size_t send,
+                            bool is_taken) {
     const auto& most = space_.settings_.bounds.copies;
     if (!keeps_ && !most) {
         return true;

@@ -1,4 +1,5 @@
-// Every step that can be taken in one state, in a fixed order, with the fingerprint of where it leads.
+// Every step that can be taken in one state, in a fixed order, with the fingerprint of where it
+// leads.
 #pragma once
 
 #include <cstddef>
@@ -12,12 +13,12 @@ namespace electionlab::check {
 /// Most fingerprints are known without making the state: the sums of the state before, and what the
 /// step adds and takes away.
 class Expansion {
-public:
+ public:
     /// Steps are appended to `out`.
     Expansion(Space& space, World world, Space::Worker& worker, std::vector<Transition>& out);
     void run();
 
-private:
+ private:
     [[nodiscard]] NodeId first_to_start() const;
     // What can happen to what is in flight, to each node, and to the cluster.
     void deliver_all();
@@ -30,14 +31,15 @@ private:
     void cut_links();
     void judge(std::size_t first);
 
-    // A step that a node handles. Most add only what the handler did; the others are looked at in each
-    // way in which the node may draw by lot.
+    // A step that a node handles. Most add only what the handler did; the others are looked at in
+    // each way in which the node may draw by lot.
     EL_HOT void handle(const Step& step, Input input);
     EL_COLD void handle_fully(const Step& step, Input input, const Reactions::Entry& entry);
     void handle_once(Step step, std::uint32_t choice, const Reactions::Entry& entry);
     [[nodiscard]] bool are_new(const std::vector<MessageId>& sends) const;
     // Any other step, with what it puts into flight and takes out.
-    void add(const Step& step, const std::uint64_t* more = nullptr, const std::uint64_t* less = nullptr);
+    void add(const Step& step, const std::uint64_t* more = nullptr,
+             const std::uint64_t* less = nullptr);
     // The fingerprint of where it leads, if a node adds `delta`.
     void finish(Transition& transition, const std::uint64_t* delta);
     [[nodiscard]] std::uint64_t fingerprint_after(const Transition& transition,
@@ -63,11 +65,11 @@ private:
     const Budget& budget_;
     const Used used_;
     const bool timed_;
-    const bool keeps_;      // messages stay in flight when they arrive
-    const bool adds_up_;    // what a step adds and takes away is known without making the state
-    bool all_go_out_;       // whatever is sent gets into flight, unless it is one copy too many
-    bool is_direct_;        // and a plain reaction adds only what the handler did
-    bool may_fall_;         // nodes that are up
+    const bool keeps_;    // messages stay in flight when they arrive
+    const bool adds_up_;  // what a step adds and takes away is known without making the state
+    bool all_go_out_;     // whatever is sent gets into flight, unless it is one copy too many
+    bool is_direct_;      // and a plain reaction adds only what the handler did
+    bool may_fall_;       // nodes that are up
     bool time_may_pass_;
 };
 

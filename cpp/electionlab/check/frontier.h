@@ -12,7 +12,7 @@
 namespace electionlab::check {
 
 class Frontier {
-public:
+ public:
     static constexpr std::size_t chunk = 128;  ///< states
 
     /// `world` as `pack` wrote it.
@@ -28,7 +28,8 @@ public:
         std::vector<std::uint8_t>& out = last_chunk();
         out.insert(out.end(), packed.begin(), packed.end());
     }
-    /// Writes over `out`, which only grows; returns what was written: first the numbers given, if any.
+    /// Writes over `out`, which only grows; returns what was written: first the numbers given, if
+    /// any.
     template <class... Numbers>
     static std::span<const std::uint8_t> pack(World world, std::vector<std::uint8_t>& out,
                                               Numbers... numbers) {
@@ -73,7 +74,7 @@ public:
         count_ = 0;
     }
 
-private:
+ private:
     // Where the next state goes.
     std::vector<std::uint8_t>& last_chunk() {
         if (count_++ % chunk == 0) {

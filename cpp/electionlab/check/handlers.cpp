@@ -81,7 +81,8 @@ void Handlers::call(const Situation& situation, KeptNode& node, const ContextBas
             break;
         case InputKind::crash:
         case InputKind::pause:
-        case InputKind::resume: break;  // the protocol has no say
+        case InputKind::resume:
+            break;  // the protocol has no say
     }
 }
 
@@ -105,8 +106,8 @@ void Handlers::finish(const View& before, Outcome& outcome) {
         const bool tells_news = effects_->tells_news();
         const View after = subject_.view(node);
         if (tells_news || after != before) {
-            outcome.broken = protocol_.broken_promises(subject_.told(node), before,
-                                                       subject_.disk(node), after);
+            outcome.broken =
+                protocol_.broken_promises(subject_.told(node), before, subject_.disk(node), after);
         }
         if (tells_news || outcome.broken != 0) {
             disks.assign(subject_.told(node), subject_.disk(node));
@@ -160,7 +161,8 @@ bool Handlers::same(const Outcome& a, const Outcome& b) const {
                (!with_spans || (x.spec.min == y.spec.min && x.spec.max == y.spec.max));
     };
     return a.after == b.after && a.sends == b.sends &&
-           std::equal(a.timers.begin(), a.timers.end(), b.timers.begin(), b.timers.end(), same_timer);
+           std::equal(a.timers.begin(), a.timers.end(), b.timers.begin(), b.timers.end(),
+                      same_timer);
 }
 
 // --- draws by lot: the context has a stream of words, of which each is a choice ---

@@ -35,18 +35,19 @@ struct Outcome {
 };
 
 class Handlers {
-public:
+ public:
     Handlers(const Subject& subject, std::vector<GivenCommand> commands);
 
-    /// `on`: how much more than usual the node's clock shows. An outcome that is used again keeps its
-    /// memory.
+    /// `on`: how much more than usual the node's clock shows. An outcome that is used again keeps
+    /// its memory.
     void run(const Situation& situation, Outcome& outcome, Duration on = {});
     [[nodiscard]] Outcome run(const Situation& situation, Duration on = {}) {
         Outcome outcome;
         run(situation, outcome, on);
         return outcome;
     }
-    /// Whether nodes and messages are equal, and the timers set: their spans too where clocks count.
+    /// Whether nodes and messages are equal, and the timers set: their spans too where clocks
+    /// count.
     [[nodiscard]] bool same(const Outcome& a, const Outcome& b) const;
 
     /// Into how many equal parts each draw by lot is divided; 0: draws are not explored.
@@ -54,7 +55,7 @@ public:
     /// Whether the node drew in a way that is not explored.
     [[nodiscard]] bool draws_unseen(Situation situation, const Outcome& first);
 
-private:
+ private:
     [[nodiscard]] RandomStream stream(const KeptNode& node, std::uint32_t choice) const;
     [[nodiscard]] std::uint64_t lots_drawn(const KeptNode& node) const;
     void crash(KeptNode& node) const;

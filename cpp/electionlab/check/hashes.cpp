@@ -28,10 +28,12 @@ void Hashes::learn() {
         return hashes;
     };
     for (LocalId id = locals_.size(); id < rules_.local_count(); ++id) {
-        locals_.add(of_all_names([&](const auto& names) { return rules_.renamed_local(id, names); }));
+        locals_.add(
+            of_all_names([&](const auto& names) { return rules_.renamed_local(id, names); }));
     }
     for (MessageId id = messages_.size(); id < rules_.message_count(); ++id) {
-        messages_.add(of_all_names([&](const auto& names) { return rules_.renamed_message(id, names); }));
+        messages_.add(
+            of_all_names([&](const auto& names) { return rules_.renamed_message(id, names); }));
     }
 }
 

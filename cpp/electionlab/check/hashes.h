@@ -11,7 +11,7 @@
 namespace electionlab::check {
 
 class Hashes {
-public:
+ public:
     Hashes(Rules& rules, bool symmetry, const std::vector<NodeId>& pinned);
 
     /// Of each renaming; the first changes nothing.
@@ -27,7 +27,7 @@ public:
     /// Works out those of nodes and messages that are new; one thread at a time.
     void learn();
 
-private:
+ private:
     Rules& rules_;
     std::vector<std::vector<NodeId>> names_;
     StableArray<std::vector<std::uint64_t>> locals_;

@@ -15,7 +15,7 @@ namespace electionlab::check {
 
 /// Histories have numbers; number 0 is that nobody has led.
 class Histories {
-public:
+ public:
     using Names = std::vector<std::vector<NodeId>>;
 
     /// Hashes are told for each renaming of the nodes in `names`, which must outlive this.
@@ -31,7 +31,7 @@ public:
         return all_[history].hashes.data();
     }
 
-private:
+ private:
     struct History {
         EpochLeaders leaders;
         std::vector<std::uint64_t> hashes;

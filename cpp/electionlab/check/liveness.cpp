@@ -42,8 +42,9 @@ Step by_message(const Space& space, Step step) {
 }
 
 class LassoSearch {
-public:
-    LassoSearch(Space& space, const Predicate& goal, const std::function<bool(const Progress&)>& progress)
+ public:
+    LassoSearch(Space& space, const Predicate& goal,
+                const std::function<bool(const Progress&)>& progress)
         : space_(space),
           goal_(goal),
           progress_(progress),
@@ -73,11 +74,11 @@ public:
         return std::move(result_);
     }
 
-private:
+ private:
     struct Edge {
-        Index to;       // `nobody`: the goal, or what a bound cuts off
-        Step step;      // of a message: its number, not that of what is in flight
-        Epoch shift;    // by how much all epochs were lowered after it
+        Index to;     // `nobody`: the goal, or what a bound cuts off
+        Step step;    // of a message: its number, not that of what is in flight
+        Epoch shift;  // by how much all epochs were lowered after it
     };
     struct Node {
         std::vector<std::uint32_t> world;
@@ -148,10 +149,11 @@ private:
                 return;
             }
             const char* const bound =
-                bounds.states && static_cast<std::int64_t>(nodes_.size()) >= *bounds.states ? "states"
-                : bounds.memory_bytes && bytes() >= *bounds.memory_bytes                    ? "memory"
-                : bounds.seconds && at % 1024 == 0 && seconds() >= *bounds.seconds          ? "seconds"
-                                                                                            : nullptr;
+                bounds.states && static_cast<std::int64_t>(nodes_.size()) >= *bounds.states
+                    ? "states"
+                : bounds.memory_bytes && bytes() >= *bounds.memory_bytes           ? "memory"
+                : bounds.seconds && at % 1024 == 0 && seconds() >= *bounds.seconds ? "seconds"
+                                                                                   : nullptr;
             if (bound != nullptr) {
                 hit(bound);
                 for (Index rest = at; rest < nodes_.size(); ++rest) {
@@ -176,9 +178,10 @@ private:
             for (const Step& step : cut_steps_) {
                 nodes_[at].edges.push_back({nobody, by_message(space_, step), 0});
             }
-            for (const auto& [was_hit, name] :
-                 {std::pair{worker_.cut_off.epoch, "epoch"}, {worker_.cut_off.messages, "messages"},
-                  {worker_.cut_off.copies, "copies"}, {worker_.cut_off.elections, "elections"}}) {
+            for (const auto& [was_hit, name] : {std::pair{worker_.cut_off.epoch, "epoch"},
+                                                {worker_.cut_off.messages, "messages"},
+                                                {worker_.cut_off.copies, "copies"},
+                                                {worker_.cut_off.elections, "elections"}}) {
                 if (was_hit) {
                     hit(name);
                 }
@@ -247,8 +250,8 @@ private:
         }
     }
 
-    // Strongly connected components (Tarjan 1972, without recursion), the fair ones among them. First
-    // without steps that lower epochs; then `shifted`, those with such a step.
+    // Strongly connected components (Tarjan 1972, without recursion), the fair ones among them.
+    // First without steps that lower epochs; then `shifted`, those with such a step.
     void find_circle(bool shifted) {
         std::vector<Index> order(nodes_.size(), nobody), low(nodes_.size(), 0);
         std::vector<bool> on_stack(nodes_.size(), false);
@@ -306,7 +309,8 @@ private:
     // Whether the step must not wait forever. In a circle that raises epochs no message with an
     // epoch waits forever, or it would fall behind.
     [[nodiscard]] bool must_come(const Step& step, bool shifted) const {
-        const bool of_message = step.kind == StepKind::deliver || step.kind == StepKind::drop_at_down;
+        const bool of_message =
+            step.kind == StepKind::deliver || step.kind == StepKind::drop_at_down;
         return is_fair(step.kind) &&
                !(shifted && of_message && space_.rules().message(step.what).least_epoch != 0);
     }
@@ -349,11 +353,11 @@ private:
         make_circle(component, can, shifted);
     }
 
-    // A walk through the component that starts and ends in one state, and in which each fair step is
-    // taken or cannot be taken at some moment.
+    // A walk through the component that starts and ends in one state, and in which each fair step
+    // is taken or cannot be taken at some moment.
     void make_circle(const std::vector<Index>& component, const std::map<Label, std::size_t>& can,
                      bool shifted) {
-        const Index first = component.front();  // the nearest to the start
+        const Index first = component.front();            // the nearest to the start
         std::vector<std::pair<Index, const Edge*>> walk;  // from where, along which edge
         Index at = first;
         const auto stays = [&](const Edge& e) {
@@ -439,9 +443,8 @@ private:
         space_.raise(lasso.prefix.worlds.back(), raised_);
         for (std::size_t i = 1; i < way.size(); ++i) {
             const auto& edges = nodes_[way[i - 1]].edges;
-            go_along(lasso.prefix, *std::find_if(edges.begin(), edges.end(), [&](const Edge& e) {
-                return e.to == way[i];
-            }));
+            go_along(lasso.prefix, *std::find_if(edges.begin(), edges.end(),
+                                                 [&](const Edge& e) { return e.to == way[i]; }));
         }
         lasso.cycle.worlds.push_back(lasso.prefix.worlds.back());
         const Epoch before = raised_;
@@ -472,9 +475,10 @@ private:
             space_.raise(wanted, raised_ + edge.shift);
         }
         const std::uint64_t print = space_.fingerprint(wanted, other_);
-        const auto t = std::find_if(transitions.begin(), transitions.end(), [&](const Transition& each) {
-            return each.fingerprint == print && by_message(space_, each.step) == step;
-        });
+        const auto t =
+            std::find_if(transitions.begin(), transitions.end(), [&](const Transition& each) {
+                return each.fingerprint == print && by_message(space_, each.step) == step;
+            });
         if (t == transitions.end()) {
             no_epochs(space_);
         }
@@ -525,10 +529,12 @@ Path unroll(Space& space, const Lasso& lasso, int rounds) {
                 space.raise(wanted, raised);
             }
             const std::uint64_t print = space.fingerprint(wanted, other);
-            const auto t = std::find_if(transitions.begin(), transitions.end(), [&](const Transition& each) {
-                return each.fingerprint == print && each.step.kind == lasso.cycle.steps[i].kind &&
-                       each.step.node == lasso.cycle.steps[i].node;
-            });
+            const auto t =
+                std::find_if(transitions.begin(), transitions.end(), [&](const Transition& each) {
+                    return each.fingerprint == print &&
+                           each.step.kind == lasso.cycle.steps[i].kind &&
+                           each.step.node == lasso.cycle.steps[i].node;
+                });
             if (t == transitions.end()) {
                 no_epochs(space);
             }

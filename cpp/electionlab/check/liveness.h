@@ -20,14 +20,14 @@ namespace electionlab::check {
 
 struct Lasso {
     Path prefix;
-    Path cycle;       ///< from the prefix's last state back to it; without steps: the run ends there
+    Path cycle;  ///< from the prefix's last state back to it; without steps: the run ends there
     Epoch shift = 0;  ///< by how much the circle raises all epochs
 };
 
 struct LivenessResult {
-    std::int64_t states = 0;       ///< before the goal, the start included
+    std::int64_t states = 0;  ///< before the goal, the start included
     std::int64_t transitions = 0;
-    bool exhausted = false;        ///< all of them were seen
+    bool exhausted = false;  ///< all of them were seen
     bool interrupted = false;
     std::vector<std::string> bounds_hit;
     std::optional<Lasso> counterexample;
@@ -40,8 +40,9 @@ struct LivenessResult {
 ///
 /// Where a protocol tells which of its fields are epochs, states that differ by one shift of all of
 /// them are one, with the least at 1; a bound on epochs is then one on how far they are apart. Then
-/// `goal` must not depend on their numbers. What a node does that it would not do in higher epochs is
-/// cut off; and each circle found is gone along three times, in true epochs, before it is reported.
+/// `goal` must not depend on their numbers. What a node does that it would not do in higher epochs
+/// is cut off; and each circle found is gone along three times, in true epochs, before it is
+/// reported.
 LivenessResult search_lasso(Space& space, const Predicate& goal,
                             const std::function<bool(const Progress&)>& progress);
 

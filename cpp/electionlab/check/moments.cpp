@@ -5,11 +5,13 @@
 
 namespace electionlab::check {
 
-Moments::Moments(const Subject& subject, Handlers& handlers) : subject_(subject), handlers_(handlers) {
+Moments::Moments(const Subject& subject, Handlers& handlers)
+    : subject_(subject), handlers_(handlers) {
     if (subject.clocks && !subject.clocks->since_start) {
         const std::vector<Duration>& step = subject.clocks->step;
         counts_ = true;
-        many_rates_ = std::adjacent_find(step.begin(), step.end(), std::not_equal_to<>()) != step.end();
+        many_rates_ =
+            std::adjacent_find(step.begin(), step.end(), std::not_equal_to<>()) != step.end();
     }
 }
 
@@ -23,7 +25,8 @@ void Moments::age(KeptNode& node) const {
     }
 }
 
-void Moments::age(const Instants& instants, const std::vector<NodeId>& owners, NodeId otherwise) const {
+void Moments::age(const Instants& instants, const std::vector<NodeId>& owners,
+                  NodeId otherwise) const {
     for (std::size_t i = 0; i < instants.size(); ++i) {
         Instant& t = *instants[i];
         if (t.ns > 0 && !is_never(t)) {
@@ -99,7 +102,8 @@ std::int64_t Moments::moved(NodeId node, std::int64_t by) const {
 }
 
 Outcome Moments::run_moved(Situation situation, std::int64_t by) {
-    const auto move = [&](const Instants& instants, const std::vector<NodeId>& owners, NodeId otherwise) {
+    const auto move = [&](const Instants& instants, const std::vector<NodeId>& owners,
+                          NodeId otherwise) {
         for (std::size_t i = 0; i < instants.size(); ++i) {
             Instant& t = *instants[i];
             t.ns += t.ns > 0 && !is_never(t) ? moved(owner(owners, i, otherwise), by) : 0;
@@ -152,8 +156,9 @@ Outcome Moments::run_older(Situation situation, int way, std::int64_t oldest) {
         for (Instant* t : instants) {
             if (t->ns == 0) {
                 ++i;
-                t->ns = way == 0 ? -i : way == 1 ? -(seconds(1'000).ns + ms(977).ns * i)
-                                                 : -(seconds(1'000).ns + ms(977).ns * (oldest - i));
+                t->ns = way == 0   ? -i
+                        : way == 1 ? -(seconds(1'000).ns + ms(977).ns * i)
+                                   : -(seconds(1'000).ns + ms(977).ns * (oldest - i));
             }
         }
     };
@@ -196,7 +201,8 @@ bool Moments::same_settled(const Outcome& first, Outcome& again) const {
 
 std::int64_t Moments::count_oldest(const Situation& situation) const {
     const auto count = [](const Instants& instants) {
-        return std::count_if(instants.begin(), instants.end(), [](const Instant* t) { return t->ns == 0; });
+        return std::count_if(instants.begin(), instants.end(),
+                             [](const Instant* t) { return t->ns == 0; });
     };
     return count(subject_.instants(situation.node)) +
            (situation.message ? count(subject_.instants(*situation.message)) : 0);

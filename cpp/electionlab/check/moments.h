@@ -1,5 +1,5 @@
-// What clocks do: moments that nodes and messages keep fall behind them (see `Clocks`), and a handler
-// that asks more of its clock than how far back a moment is, is found out.
+// What clocks do: moments that nodes and messages keep fall behind them (see `Clocks`), and a
+// handler that asks more of its clock than how far back a moment is, is found out.
 #pragma once
 
 #include <cstddef>
@@ -12,7 +12,7 @@
 namespace electionlab::check {
 
 class Moments {
-public:
+ public:
     Moments(const Subject& subject, Handlers& handlers);
 
     /// Never, as an instant in a state may say.
@@ -20,8 +20,11 @@ public:
 
     /// Makes it what it is after a tick.
     void age(KeptNode& node) const;
-    void age(KeptMessage& message) const { age(subject_.instants(message), message.owners, message.from); }
-    /// Makes it what is kept: nothing is longer ago than the horizon. Returns whether time changes it.
+    void age(KeptMessage& message) const {
+        age(subject_.instants(message), message.owners, message.from);
+    }
+    /// Makes it what is kept: nothing is longer ago than the horizon. Returns whether time changes
+    /// it.
     bool settle(KeptNode& node) const;
     bool settle(KeptMessage& message) const;
 
@@ -36,7 +39,7 @@ public:
         return i < owners.size() ? owners[i] : otherwise;
     }
 
-private:
+ private:
     using Instants = std::vector<Instant*>;
 
     void age(const Instants& instants, const std::vector<NodeId>& owners, NodeId otherwise) const;
@@ -53,8 +56,8 @@ private:
 
     const Subject& subject_;
     Handlers& handlers_;
-    Outcome again_;            // of a second run; kept for its memory
-    bool counts_ = false;      // clocks go on, and show one time whenever something happens
+    Outcome again_;        // of a second run; kept for its memory
+    bool counts_ = false;  // clocks go on, and show one time whenever something happens
     bool many_rates_ = false;
     bool reads_clock_ = false;
 };

@@ -12,7 +12,7 @@
 namespace electionlab::check {
 
 class Partitions {
-public:
+ public:
     using Groups = std::vector<std::vector<NodeId>>;
 
     /// Those of the budget; every split in two if it names none. `InvalidArgument`: too many.
@@ -28,7 +28,7 @@ public:
     /// "1 2 | 3", or "1 2 -/-> 3".
     [[nodiscard]] std::string text(std::uint32_t number) const;
 
-private:
+ private:
     struct Partition {
         Groups groups;
         bool one_way = false;

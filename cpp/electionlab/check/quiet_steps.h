@@ -16,14 +16,14 @@ namespace electionlab::check {
 
 /// Each thread needs its own.
 class QuietSteps {
-public:
+ public:
     QuietSteps(Space& space, Space::Worker& worker, const SearchSettings& settings);
 
     /// Takes the quiet steps that put more messages in flight, and appends them to `taken` if
     /// given. Every message that was in flight is still in flight afterwards.
     void take(std::vector<std::uint32_t>& world, std::vector<Step>* taken = nullptr);
 
-private:
+ private:
     void take_one_round();
     void try_delivery(MessageId message);
     void try_step(const Step& step, Input input);
@@ -33,8 +33,8 @@ private:
     Space& space_;
     Space::Worker& worker_;
     const SearchSettings& settings_;
-    const bool keeps_;            // a message stays in flight when it arrives
-    const std::int64_t copies_;   // how many copies of a message are worth having
+    const bool keeps_;               // a message stays in flight when it arrives
+    const std::int64_t copies_;      // how many copies of a message are worth having
     std::vector<Transition> chain_;  // each step delivers a message that the previous one sends
     std::vector<Step> taken_;
     std::vector<std::uint32_t> world_, next_, in_flight_;

@@ -1,5 +1,5 @@
-// What nodes do on inputs, worked out once and looked up from then on; and what that adds to the sums
-// that fingerprints are made of.
+// What nodes do on inputs, worked out once and looked up from then on; and what that adds to the
+// sums that fingerprints are made of.
 #pragma once
 
 #include <cstddef>
@@ -19,7 +19,7 @@
 namespace electionlab::check {
 
 class Reactions {
-public:
+ public:
     /// What the searches ask of a reaction.
     struct Asked {
         std::vector<std::uint32_t> promise_bits;  ///< invariant of each promise; `not_asked`
@@ -41,7 +41,8 @@ public:
     struct alignas(32) Entry {
         std::uint64_t key = 0;
         const Known* known = nullptr;  ///< a free place has none
-        std::uint64_t delta = 0;  ///< without renamings, the message that the node was given taken away
+        std::uint64_t delta =
+            0;  ///< without renamings, the message that the node was given taken away
         std::uint32_t number = 0;
         /// Something arrived or fired; no draw, no bound, no claim, nothing broken.
         bool plain = false;
@@ -72,10 +73,12 @@ public:
         const Entry& entry = memo.entries_[memo.place_of(key_of(local, input))];
         return entry.known != nullptr ? entry : learn(local, input, memo);
     }
-    [[nodiscard]] const Reaction& operator[](std::uint32_t number) const { return all_[number].reaction; }
+    [[nodiscard]] const Reaction& operator[](std::uint32_t number) const {
+        return all_[number].reaction;
+    }
     [[nodiscard]] std::uint32_t size() const { return all_.size(); }
 
-private:
+ private:
     static std::uint64_t key_of(LocalId local, Input input) {
         return std::uint64_t{local} << 32 | static_cast<std::uint32_t>(input.kind) << 28 |
                input.choice << 24 | input.what;

@@ -17,7 +17,7 @@ namespace electionlab::check {
 namespace {
 
 class ReducedSearch {
-public:
+ public:
     ReducedSearch(Space& space, const SearchSettings& settings)
         : space_(space), crew_(settings.threads), all_(space, settings), result_(all_.result) {
         for (int i = 0; i < settings.threads; ++i) {
@@ -47,7 +47,7 @@ public:
         return all_.finish(states());
     }
 
-private:
+ private:
     static constexpr std::uint32_t part_count = 16;  // a state's id is index * part_count + part
     static constexpr std::size_t piece_size = 64;    // states
     static constexpr std::size_t batch_size = 32;    // pieces

@@ -29,7 +29,8 @@ KeptNode renamed(const Subject& subject, KeptNode node, std::span<const NodeId> 
     for (std::size_t slot = 0; slot < subject.timers.per_node(); ++slot) {
         if ((node.armed >> slot & 1) != 0) {
             const auto place = subject.timers.place(slot);
-            armed |= std::uint64_t{1} << subject.timers.slot_of_one(place.timer, name_of(place.about, names));
+            armed |= std::uint64_t{1}
+                     << subject.timers.slot_of_one(place.timer, name_of(place.about, names));
         }
     }
     node.armed = armed;

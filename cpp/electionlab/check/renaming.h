@@ -7,7 +7,8 @@
 
 namespace electionlab::check {
 
-[[nodiscard]] KeptNode renamed(const Subject& subject, KeptNode node, std::span<const NodeId> names);
+[[nodiscard]] KeptNode renamed(const Subject& subject, KeptNode node,
+                               std::span<const NodeId> names);
 [[nodiscard]] KeptMessage renamed(const Subject& subject, KeptMessage message,
                                   std::span<const NodeId> names);
 

@@ -51,15 +51,15 @@ struct Input {
 /// A state of a node, as the searches see it: a line of cache.
 struct alignas(64) LocalInfo {
     NodeId node = no_node;
-    View view;                 ///< as everybody outside sees it: down, paused, ...
+    View view;  ///< as everybody outside sees it: down, paused, ...
     bool up = false;
     bool paused = false;
-    bool started = false;      ///< at some time
-    bool ages = false;         ///< it looks at moments of a clock, so that time changes it
-    std::uint32_t ticks = 0;   ///< since the start, where clocks show it
-    Epoch least_epoch = 0;     ///< of those declared that are not 0; 0: none is
-    std::uint64_t armed = 0;   ///< a bit for each slot of a timer
-    std::uint64_t hash = 0;    ///< of everything, the node's number included
+    bool started = false;     ///< at some time
+    bool ages = false;        ///< it looks at moments of a clock, so that time changes it
+    std::uint32_t ticks = 0;  ///< since the start, where clocks show it
+    Epoch least_epoch = 0;    ///< of those declared that are not 0; 0: none is
+    std::uint64_t armed = 0;  ///< a bit for each slot of a timer
+    std::uint64_t hash = 0;   ///< of everything, the node's number included
 };
 
 struct MessageInfo {
@@ -68,7 +68,7 @@ struct MessageInfo {
     std::uint32_t kind = 0;
     bool ages = false;
     Epoch least_epoch = 0;
-    std::uint64_t hash = 0;    ///< of everything, sender and receiver included
+    std::uint64_t hash = 0;  ///< of everything, sender and receiver included
 };
 
 /// A command that a client may give once, at any moment.
@@ -80,28 +80,29 @@ struct GivenCommand {
 
 /// How the clocks of the nodes go on.
 ///
-/// A clock shows the same time whenever its node does something, the horizon; what goes on with each
-/// tick are the moments that nodes and messages keep: they fall behind. One that has fallen behind by
-/// the horizon stays there, at 0, so that states come to an end. That changes nothing as long as
-/// handlers only ask how far apart a moment and their clock are, and no further back than the horizon.
-/// Each handler is run again with all moments and clocks moved on, and with those at 0 moved back;
-/// where it then does something else, `reads_clock` tells so.
+/// A clock shows the same time whenever its node does something, the horizon; what goes on with
+/// each tick are the moments that nodes and messages keep: they fall behind. One that has fallen
+/// behind by the horizon stays there, at 0, so that states come to an end. That changes nothing as
+/// long as handlers only ask how far apart a moment and their clock are, and no further back than
+/// the horizon. Each handler is run again with all moments and clocks moved on, and with those at 0
+/// moved back; where it then does something else, `reads_clock` tells so.
 struct Clocks {
-    std::vector<Duration> step{};        ///< of each actor's clock, in a tick
-    Duration longest_delay{};            ///< of a message, on the fastest clock
-    std::optional<Duration> horizon{};   ///< without: from the protocol's options
-    bool since_start = false;            ///< instead: clocks show the time since the start
-    bool exact = true;                   ///< false: their rates are not known; none should be read
+    std::vector<Duration> step{};       ///< of each actor's clock, in a tick
+    Duration longest_delay{};           ///< of a message, on the fastest clock
+    std::optional<Duration> horizon{};  ///< without: from the protocol's options
+    bool since_start = false;           ///< instead: clocks show the time since the start
+    bool exact = true;                  ///< false: their rates are not known; none should be read
 };
 
 /// What the rules of a protocol depend on, besides its options and size.
 struct RulesRequest {
     NodeId initial_leader = no_node;
     std::vector<GivenCommand> commands{};
-    bool twice = false;  ///< each handler runs twice on equal inputs, to see whether it is deterministic
+    bool twice =
+        false;  ///< each handler runs twice on equal inputs, to see whether it is deterministic
     bool shifts = false;  ///< tell of each reaction whether it is the same in higher epochs
     std::optional<Clocks> clocks{};  ///< without, they stand at 0
-    Value options{};  ///< of single nodes: see `ClusterOptions::read`
+    Value options{};                 ///< of single nodes: see `ClusterOptions::read`
 };
 
 /// A timer that a handler set (`armed`) or cancelled.
@@ -117,15 +118,15 @@ struct Reaction {
     LocalId after = 0;
     std::vector<MessageId> sends{};
     std::vector<TimerChange> timers{};
-    std::uint64_t broken = 0;  ///< a bit for each promise that it broke
-    bool claims = false;       ///< it begins to lead, or to lead in another epoch
-    bool shifts = false;       ///< it would do the same if all epochs were greater by one number
-    std::uint32_t choices = 1; ///< by how many draws, all alike, the input might have gone
+    std::uint64_t broken = 0;   ///< a bit for each promise that it broke
+    bool claims = false;        ///< it begins to lead, or to lead in another epoch
+    bool shifts = false;        ///< it would do the same if all epochs were greater by one number
+    std::uint32_t choices = 1;  ///< by how many draws, all alike, the input might have gone
 };
 
 /// A protocol of some options and size. All of it may be called by several threads at once.
 class Rules {
-public:
+ public:
     Rules() = default;
     Rules(const Rules&) = delete;
     Rules& operator=(const Rules&) = delete;
@@ -170,8 +171,8 @@ public:
     [[nodiscard]] virtual NodeId timer_about(std::uint32_t slot) const = 0;
     /// Whether two executions of a handler on the same input differed.
     [[nodiscard]] virtual std::string nondeterminism() const = 0;
-    /// Whether a handler has done something else because its clock showed another time: see `Clocks`;
-    /// without them the clocks stand at 0.
+    /// Whether a handler has done something else because its clock showed another time: see
+    /// `Clocks`; without them the clocks stand at 0.
     [[nodiscard]] virtual bool reads_clock() const = 0;
     /// Whether a handler drew by lot in a way that is not explored.
     [[nodiscard]] virtual bool draws_unseen() const = 0;
@@ -183,7 +184,7 @@ public:
     [[nodiscard]] std::uint32_t local_count() const { return locals_.size(); }
     [[nodiscard]] std::uint32_t message_count() const { return messages_.size(); }
 
-protected:
+ protected:
     StableArray<LocalInfo> locals_;
     StableArray<MessageInfo> messages_;
 };

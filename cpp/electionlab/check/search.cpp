@@ -16,7 +16,7 @@ namespace {
 
 // Depth first, in the order of the steps or in one drawn by lot.
 class DepthFirst {
-public:
+ public:
     struct Limits {
         std::int64_t depth = -1;   // steps; -1: none
         std::int64_t states = -1;  // looked at; -1: none
@@ -105,7 +105,7 @@ public:
         return static_cast<std::int64_t>(sum);
     }
 
-private:
+ private:
     struct Frame {
         std::vector<std::uint32_t> world;
         std::vector<Transition> transitions;
@@ -202,7 +202,8 @@ Walk walk(Space& space, const Collector& all, RandomStream lot, std::int64_t dep
             run.ended = true;
             break;
         }
-        const Transition& t = transitions[scale_word(lot.word(run.steps.size()), transitions.size())];
+        const Transition& t =
+            transitions[scale_word(lot.word(run.steps.size()), transitions.size())];
         run.steps.push_back(t.step);
         next.clear();
         space.build(world, t, next);
@@ -301,8 +302,8 @@ SearchResult search_walks(Space& space, const SearchSettings& settings) {
 }
 
 // Holzmann, Joshi and Groce, "Swarm Verification Techniques", IEEE TSE 37(6), 2011: many small
-// searches that differ look further than one of the same cost. Members differ in the order of steps;
-// each generation goes twice as deep and looks at twice as many states.
+// searches that differ look further than one of the same cost. Members differ in the order of
+// steps; each generation goes twice as deep and looks at twice as many states.
 SearchResult search_swarm(Space& space, const SearchSettings& settings) {
     Collector all(space, settings);
     Crew crew(settings.threads);
@@ -478,13 +479,15 @@ SearchResult search_exactly(Space& space, const SearchSettings& settings) {
             }
             goes_on = !all.has_enough();
             if (at % 1024 == 0) {
-                goes_on = goes_on && all.goes_on(size(), size() - at, static_cast<std::int64_t>(bytes));
+                goes_on =
+                    goes_on && all.goes_on(size(), size() - at, static_cast<std::int64_t>(bytes));
             }
             if (goes_on && at == level_end && size() > at + 1) {
                 result.levels.push_back(size() - 1 - at);
                 result.depth = static_cast<std::int64_t>(result.levels.size()) - 1;
                 level_end = static_cast<std::uint32_t>(size() - 1);
-                if (space.settings().bounds.depth && result.depth >= *space.settings().bounds.depth) {
+                if (space.settings().bounds.depth &&
+                    result.depth >= *space.settings().bounds.depth) {
                     all.hit("depth");
                     goes_on = false;
                 }
@@ -503,10 +506,14 @@ SearchResult search_exactly(Space& space, const SearchSettings& settings) {
 
 SearchResult search(Space& space, const SearchSettings& settings) {
     switch (settings.order) {
-        case Order::breadth: break;
-        case Order::depth: return search_depth_first(space, settings);
-        case Order::walks: return search_walks(space, settings);
-        case Order::swarm: return search_swarm(space, settings);
+        case Order::breadth:
+            break;
+        case Order::depth:
+            return search_depth_first(space, settings);
+        case Order::walks:
+            return search_walks(space, settings);
+        case Order::swarm:
+            return search_swarm(space, settings);
     }
     if (settings.reduction != Reduction::none) {
         return search_reduced(space, settings);

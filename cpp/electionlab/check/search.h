@@ -42,10 +42,10 @@ struct SearchSettings {
     Order order = Order::breadth;
     /// Breadth first only: whole states are kept and compared, and none is taken for another.
     bool exact = false;
-    std::uint64_t seed = 0;         ///< of walks and swarms
-    std::int64_t runs = 1000;       ///< walks, or members of a swarm
-    int threads = 1;                ///< of breadth, walks and swarm
-    bool stop_at_first = true;      ///< the first violation ends the search
+    std::uint64_t seed = 0;     ///< of walks and swarms
+    std::int64_t runs = 1000;   ///< walks, or members of a swarm
+    int threads = 1;            ///< of breadth, walks and swarm
+    bool stop_at_first = true;  ///< the first violation ends the search
     std::vector<Predicate> sometimes{};
     /// Called now and then; false: stop, and return what is known.
     std::function<bool(const Progress&)> progress{};
@@ -59,7 +59,8 @@ struct SearchSettings {
 /// A run, from the start: its steps, and the state after each.
 struct Path {
     std::vector<Step> steps;
-    std::vector<std::vector<std::uint32_t>> worlds;  ///< one more than steps; the first is the start
+    std::vector<std::vector<std::uint32_t>>
+        worlds;  ///< one more than steps; the first is the start
 };
 
 struct Violation {
@@ -74,24 +75,25 @@ struct Witness {
 };
 
 struct SearchResult {
-    /// Different ones, the start included; of walks and swarms those looked at, again if seen again.
+    /// Different ones, the start included; of walks and swarms those looked at, again if seen
+    /// again.
     std::int64_t states = 0;
-    std::int64_t transitions = 0;  ///< steps that could be taken in them
-    std::int64_t terminal = 0;     ///< states in which none could
-    std::int64_t with_leader = 0;  ///< states in which a node acts as leader
-    std::int64_t depth = 0;        ///< of the last state found
+    std::int64_t transitions = 0;      ///< steps that could be taken in them
+    std::int64_t terminal = 0;         ///< states in which none could
+    std::int64_t with_leader = 0;      ///< states in which a node acts as leader
+    std::int64_t depth = 0;            ///< of the last state found
     std::vector<std::int64_t> levels;  ///< new states by distance from the start
     std::vector<Violation> violations;
     std::vector<Witness> witnesses;
     std::vector<std::string> bounds_hit;  ///< "epoch", "depth", ...: what was not explored, and why
-    bool exhausted = false;        ///< every state within the bounds was seen
-    bool interrupted = false;      ///< the caller said stop
-    std::int64_t peak_bytes = 0;   ///< of states, as kept
+    bool exhausted = false;               ///< every state within the bounds was seen
+    bool interrupted = false;             ///< the caller said stop
+    std::int64_t peak_bytes = 0;          ///< of states, as kept
     double seconds = 0;
     /// That two different states had one fingerprint, at most: n^2 / 2^65; 0 when exact.
     double omission_probability = 0;
-    std::int64_t collisions = 0;   ///< exact: fingerprints that several states had
-    bool shortest = false;         ///< no run found is longer than need be
+    std::int64_t collisions = 0;  ///< exact: fingerprints that several states had
+    bool shortest = false;        ///< no run found is longer than need be
     /// What a handler or a predicate threw; it ended the search.
     std::exception_ptr failure{};
 };

@@ -85,9 +85,9 @@ Reactions::Asked Space::name_invariants(const Description& protocol, const Space
     }
     const auto left = static_cast<std::int64_t>(Used::most_commands - settings.commands.size());
     if (settings.bounds.elections > left) {
-        invalid("bounds.elections", std::to_string(*settings.bounds.elections),
-                "plus the number of commands must be at most " +
-                    std::to_string(Used::most_commands));
+        invalid(
+            "bounds.elections", std::to_string(*settings.bounds.elections),
+            "plus the number of commands must be at most " + std::to_string(Used::most_commands));
     }
     return asked;
 }
@@ -99,14 +99,16 @@ std::vector<std::uint32_t> Space::initial(Worker& worker) {
     }
     for (NodeId node = 1; node <= actors_; ++node) {
         world[node - 1] = rules_.initial(node);
-        const Reaction& r = reactions_.find(world[node - 1], {InputKind::start}, worker.memo).known->reaction;
+        const Reaction& r =
+            reactions_.find(world[node - 1], {InputKind::start}, worker.memo).known->reaction;
         starts_by_step_ = starts_by_step_ || r.choices > 1;
     }
     if (starts_by_step_) {
         return world;
     }
     for (NodeId node = 1; node <= actors_; ++node) {
-        const Reaction& r = reactions_.find(world[node - 1], {InputKind::start}, worker.memo).known->reaction;
+        const Reaction& r =
+            reactions_.find(world[node - 1], {InputKind::start}, worker.memo).known->reaction;
         world[node - 1] = r.after;
         for (const MessageId m : r.sends) {
             const std::uint32_t item = sent(m);
@@ -120,7 +122,8 @@ std::vector<std::uint32_t> Space::initial(Worker& worker) {
             deadlines_->set_timers(r.timers, node, false, world, head_);
         }
         if (settings_.per_epoch && r.claims) {
-            world[actors_] = histories_.claim(world[actors_], rules_.local(r.after).view.epoch, node).history;
+            world[actors_] =
+                histories_.claim(world[actors_], rules_.local(r.after).view.epoch, node).history;
         }
     }
     sort_items(world, head_);

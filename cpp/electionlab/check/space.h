@@ -5,8 +5,8 @@
 // these parts, so that a step changes it by what it adds and takes away; with symmetry, the least
 // sum over all renamings of the nodes.
 //
-// A protocol that draws by lot at its start begins with nodes that have not started: they do so first,
-// in the order of their numbers, each in as many ways as it may draw.
+// A protocol that draws by lot at its start begins with nodes that have not started: they do so
+// first, in the order of their numbers, each in as many ways as it may draw.
 //
 // Which steps there are is in expansion.cpp, where one leads in successor.cpp.
 #pragma once
@@ -74,7 +74,7 @@ struct Transition {
     std::uint32_t reaction = 0;  ///< of the steps that a node handles
     bool is_election = false;    ///< it counts towards `Bounds::elections`
     std::uint64_t fingerprint = 0;
-    std::uint64_t broken = 0;    ///< a bit for each invariant that the step itself breaks
+    std::uint64_t broken = 0;  ///< a bit for each invariant that the step itself breaks
 };
 
 /// What a bound has cut off.
@@ -87,22 +87,22 @@ struct CutOff {
 };
 
 class Space {
-public:
+ public:
     Space(Rules& rules, SpaceSettings settings);
 
     /// What one thread needs for itself.
     class Worker {
-    public:
+     public:
         CutOff cut_off;
         bool ignores_epoch_bound = false;
         bool needs_fingerprints = true;  ///< if false, those of transitions may be missing
-        /// Makes every state that a step leads to, and its fingerprint from that: what is known without
-        /// is tested against it.
+        /// Makes every state that a step leads to, and its fingerprint from that: what is known
+        /// without is tested against it.
         bool takes_no_shortcuts = false;
         /// Where asked for: the steps that nodes or time would take but for a bound.
         std::vector<Step>* cut_steps = nullptr;
 
-    private:
+     private:
         friend class Space;
         friend class Expansion;
         friend class QuietSteps;
@@ -137,8 +137,8 @@ public:
     [[nodiscard]] bool time_was_over() const { return time_was_over_.load(); }
     /// A bit for each invariant that does not hold in this state.
     [[nodiscard]] std::uint64_t broken(World world) const;
-    /// The same after a step from a state that was asked: as long as no node changes, what depends on
-    /// nodes alone is not asked again, and told as if it held.
+    /// The same after a step from a state that was asked: as long as no node changes, what depends
+    /// on nodes alone is not asked again, and told as if it held.
     [[nodiscard]] std::uint64_t broken_since(World before, World world) const {
         const bool same = settings_.always.empty() &&
                           std::equal(before.begin(), before.begin() + actors_, world.begin());
@@ -172,13 +172,14 @@ public:
     /// By field, for people.
     [[nodiscard]] Value world_value(World world) const;
 
-private:
+ private:
     friend class Expansion;
     friend class Successor;
     friend class QuietSteps;
     friend class Covering;
 
-    static Reactions::Asked name_invariants(const Description& protocol, const SpaceSettings& settings,
+    static Reactions::Asked name_invariants(const Description& protocol,
+                                            const SpaceSettings& settings,
                                             std::vector<std::string>& names);
     [[nodiscard]] Used used(World world) const {
         return Used(world[actors_ + 1] | std::uint64_t{world[actors_ + 2]} << 32);
@@ -197,7 +198,9 @@ private:
     }
 
     // --- what is in flight ---
-    std::uint32_t sent(MessageId message) { return deadlines_ ? deadlines_->sent(message) : message; }
+    std::uint32_t sent(MessageId message) {
+        return deadlines_ ? deadlines_->sent(message) : message;
+    }
     [[nodiscard]] const std::uint64_t* item_hashes(std::uint32_t item) const {
         return deadlines_ ? &(*deadlines_)[item].hash : hashes_.message(item);
     }

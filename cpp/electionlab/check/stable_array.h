@@ -17,7 +17,7 @@ namespace electionlab::check {
 /// One thread at a time may add; any may read entries whose numbers it was given since.
 template <class T>
 class StableArray {
-public:
+ public:
     StableArray() = default;
     StableArray(const StableArray&) = delete;
     StableArray& operator=(const StableArray&) = delete;
@@ -50,7 +50,7 @@ public:
     }
     [[nodiscard]] std::uint32_t size() const { return size_.load(std::memory_order_acquire); }
 
-private:
+ private:
     struct Place {
         std::uint32_t block;
         std::uint32_t offset;

@@ -24,16 +24,16 @@ enum class StepKind : std::uint8_t {
     partition,
     heal,
     command,
-    tick,  ///< time passes, by one tick
-    start, ///< of nodes that draw by lot then
+    tick,   ///< time passes, by one tick
+    start,  ///< of nodes that draw by lot then
 };
 
 using electionlab::enum_name;
 constexpr std::string_view enum_name(StepKind kind) {
-    constexpr std::string_view names[] = {"deliver",       "arrive_in_vain", "lose",   "duplicate",
-                                          "fire",          "crash",          "restart", "restart_empty",
-                                          "reboot",        "pause",          "resume", "partition",
-                                          "heal",          "command",        "tick",   "start"};
+    constexpr std::string_view names[] = {"deliver", "arrive_in_vain", "lose",    "duplicate",
+                                          "fire",    "crash",          "restart", "restart_empty",
+                                          "reboot",  "pause",          "resume",  "partition",
+                                          "heal",    "command",        "tick",    "start"};
     return static_cast<std::size_t>(kind) < 16 ? names[static_cast<std::size_t>(kind)] : "";
 }
 

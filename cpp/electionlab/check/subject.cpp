@@ -36,8 +36,8 @@ Duration time_shown(const AnyProtocol& protocol, const void* options, const Opti
 
 }  // namespace
 
-Subject::Subject(const AnyProtocol& of, std::shared_ptr<const void> with, NodeId nodes, NodeId leader,
-                 std::optional<Clocks> time, const Value& by_node)
+Subject::Subject(const AnyProtocol& of, std::shared_ptr<const void> with, NodeId nodes,
+                 NodeId leader, std::optional<Clocks> time, const Value& by_node)
     : protocol(of),
       options(std::move(with)),
       own_options(ClusterOptions{&of, options.get(), nodes}.read(by_node)),
@@ -149,8 +149,12 @@ std::uint64_t Subject::hash(const KeptMessage& message) const {
 
 Subject::Context::Context(const Subject& subject, const KeptNode& node) {
     subject.protocol.make_context(at_, subject.options_of(node.node),
-                                  {node.node, subject.members, subject.actors, subject.initial_leader,
-                                   subject.clock(node), {}});
+                                  {node.node,
+                                   subject.members,
+                                   subject.actors,
+                                   subject.initial_leader,
+                                   subject.clock(node),
+                                   {}});
 }
 
 View Subject::view(const KeptNode& node) const {

@@ -1,4 +1,5 @@
-// The protocol that is explored, with its options and size; and what is kept of its nodes and messages.
+// The protocol that is explored, with its options and size; and what is kept of its nodes and
+// messages.
 #pragma once
 
 #include <cstddef>
@@ -18,13 +19,13 @@ namespace electionlab::check {
 /// A node between two inputs.
 struct KeptNode {
     NodeId node = no_node;
-    Box cell{};                     ///< see `NodeType`; what was told is of protocols with promises
-    std::uint64_t armed = 0;        ///< a bit for each slot of a timer
+    Box cell{};               ///< see `NodeType`; what was told is of protocols with promises
+    std::uint64_t armed = 0;  ///< a bit for each slot of a timer
     bool up = false;
     bool paused = false;
     bool started = false;
-    std::uint32_t ticks = 0;        ///< since the start, where clocks show it
-    std::vector<NodeId> owners{};   ///< where clocks differ: whose clock each moment is of
+    std::uint32_t ticks = 0;       ///< since the start, where clocks show it
+    std::vector<NodeId> owners{};  ///< where clocks differ: whose clock each moment is of
 
     friend bool operator==(const KeptNode&, const KeptNode&) = default;
 };
@@ -44,7 +45,7 @@ struct KeptMessage {
 
 /// What all who answer questions about a protocol look up.
 class Subject {
-public:
+ public:
     /// `options` must be validated; `InvalidArgument` if a node has more than 64 timers.
     Subject(const AnyProtocol& protocol, std::shared_ptr<const void> options, NodeId members,
             NodeId initial_leader, std::optional<Clocks> clocks, const Value& by_node);
@@ -56,7 +57,8 @@ public:
     const NodeId actors;
     const NodeId initial_leader;
     const std::optional<Clocks> clocks;
-    const Duration clocks_show;  ///< whenever something happens, unless they show the time since the start
+    const Duration
+        clocks_show;  ///< whenever something happens, unless they show the time since the start
     const TimerLayout timers;
 
     [[nodiscard]] const Description& description() const { return protocol.describe(); }
@@ -85,12 +87,12 @@ public:
 
     /// A context of the protocol's own type, for a handler of this node.
     class Context {
-    public:
+     public:
         Context(const Subject& subject, const KeptNode& node);
         ContextBase& operator*() { return *reinterpret_cast<ContextBase*>(at_); }
         const ContextBase& operator*() const { return *reinterpret_cast<const ContextBase*>(at_); }
 
-    private:
+     private:
         alignas(ValueType::alignment) std::byte at_[AnyProtocol::context_size];
     };
     /// What the node's clock shows.
@@ -101,7 +103,7 @@ public:
     /// As everybody outside sees it: down, paused, ...
     [[nodiscard]] View view(const KeptNode& node) const;
 
-private:
+ private:
     [[nodiscard]] const NodeType& type() const { return protocol.node_type(); }
     static void* cell(const KeptNode& node) { return const_cast<void*>(node.cell.get()); }
 };

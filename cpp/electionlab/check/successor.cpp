@@ -18,9 +18,9 @@ Successor::Successor(Space& space, World before, const Transition& transition,
       keeps_order_(!space.deadlines_ && space.settings_.network != NetworkKind::fifo) {}
 
 void Successor::make() {
-    const bool takes = step_.kind == StepKind::drop_at_down || step_.kind == StepKind::lose ||
-                       (step_.kind == StepKind::deliver &&
-                        space_.settings_.network != NetworkKind::duplicating);
+    const bool takes =
+        step_.kind == StepKind::drop_at_down || step_.kind == StepKind::lose ||
+        (step_.kind == StepKind::deliver && space_.settings_.network != NetworkKind::duplicating);
     if (takes) {
         copy_without(step_.what);
     } else {
@@ -70,7 +70,8 @@ void Successor::react(const Reaction& reaction) {
     }
     if (step_.kind == StepKind::crash && space_.dead_stay_dead_) {  // nobody will hear these
         forget([&](std::uint32_t item) {
-            return space_.is_message(item) && space_.rules_.message(space_.message_of(item)).to == node;
+            return space_.is_message(item) &&
+                   space_.rules_.message(space_.message_of(item)).to == node;
         });
     }
 }
@@ -104,7 +105,9 @@ void Successor::put(std::uint32_t item) {
     }
     out_.push_back(item);
     if (keeps_order_) {
-        const auto order = [&](std::uint32_t id) { return std::pair(space_.rules_.message(id).hash, id); };
+        const auto order = [&](std::uint32_t id) {
+            return std::pair(space_.rules_.message(id).hash, id);
+        };
         const auto own = order(item);
         std::uint32_t* place = &out_.back();
         for (; place != &out_[begin_ + space_.head_] && own < order(place[-1]); --place) {

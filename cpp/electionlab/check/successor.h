@@ -10,12 +10,13 @@
 namespace electionlab::check {
 
 class Successor {
-public:
+ public:
     /// The state is appended to `out`.
-    Successor(Space& space, World before, const Transition& transition, std::vector<std::uint32_t>& out);
+    Successor(Space& space, World before, const Transition& transition,
+              std::vector<std::uint32_t>& out);
     void make();
 
-private:
+ private:
     using Iterator = std::vector<std::uint32_t>::iterator;
 
     void react(const Reaction& reaction);

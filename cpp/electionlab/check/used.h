@@ -14,7 +14,7 @@
 namespace electionlab::check {
 
 class Used {
-public:
+ public:
     Used() = default;
     explicit constexpr Used(std::uint64_t bits) : bits_(bits) {}
 
@@ -47,11 +47,16 @@ public:
             case StepKind::fire:
             case StepKind::resume:
             case StepKind::tick:
-            case StepKind::start: return *this;
-            case StepKind::heal: return with(cut, 0);
-            case StepKind::command: return with(commands, get(commands) | std::uint64_t{1} << step.what);
-            case StepKind::partition: return counted(step.kind, budget).with_partition(step.what);
-            default: return counted(step.kind, budget);
+            case StepKind::start:
+                return *this;
+            case StepKind::heal:
+                return with(cut, 0);
+            case StepKind::command:
+                return with(commands, get(commands) | std::uint64_t{1} << step.what);
+            case StepKind::partition:
+                return counted(step.kind, budget).with_partition(step.what);
+            default:
+                return counted(step.kind, budget);
         }
     }
     [[nodiscard]] Used with_partition(std::uint32_t number) const { return with(cut, number + 1); }
@@ -74,7 +79,7 @@ public:
         return (get(commands) & ~other.get(commands)) == 0;
     }
 
-private:
+ private:
     struct Place {
         std::uint8_t shift, bits;
     };
@@ -83,28 +88,41 @@ private:
         std::uint8_t most;
     };
     static constexpr Place crashes{0, 5}, restarts{5, 5}, reboots{10, 5}, lost_disks{15, 5},
-        losses{20, 6}, duplicates{26, 6}, pauses{32, 5}, partitions{37, 5}, commands{42, most_commands},
-        cut{54, 10};
+        losses{20, 6}, duplicates{26, 6}, pauses{32, 5}, partitions{37, 5},
+        commands{42, most_commands}, cut{54, 10};
 
     static Count count_of(StepKind fault, const Budget& budget) {
         switch (fault) {
-            case StepKind::crash: return {crashes, budget.crashes};
-            case StepKind::restart: return {restarts, budget.restarts};
-            case StepKind::reboot: return {reboots, budget.reboots};
-            case StepKind::restart_empty: return {lost_disks, budget.lost_disks};
-            case StepKind::lose: return {losses, budget.losses};
-            case StepKind::duplicate: return {duplicates, budget.duplicates};
-            case StepKind::pause: return {pauses, budget.pauses};
-            case StepKind::partition: return {partitions, budget.partitions};
-            default: return {crashes, unlimited};
+            case StepKind::crash:
+                return {crashes, budget.crashes};
+            case StepKind::restart:
+                return {restarts, budget.restarts};
+            case StepKind::reboot:
+                return {reboots, budget.reboots};
+            case StepKind::restart_empty:
+                return {lost_disks, budget.lost_disks};
+            case StepKind::lose:
+                return {losses, budget.losses};
+            case StepKind::duplicate:
+                return {duplicates, budget.duplicates};
+            case StepKind::pause:
+                return {pauses, budget.pauses};
+            case StepKind::partition:
+                return {partitions, budget.partitions};
+            default:
+                return {crashes, unlimited};
         }
     }
     // May count too many once the bound is reached, because the bits of commands can follow.
     [[nodiscard]] int elections() const {
         return std::countl_one(get(commands) << (64 - most_commands));
     }
-    static constexpr std::uint64_t mask(Place place) { return (std::uint64_t{1} << place.bits) - 1; }
-    [[nodiscard]] std::uint64_t get(Place place) const { return bits_ >> place.shift & mask(place); }
+    static constexpr std::uint64_t mask(Place place) {
+        return (std::uint64_t{1} << place.bits) - 1;
+    }
+    [[nodiscard]] std::uint64_t get(Place place) const {
+        return bits_ >> place.shift & mask(place);
+    }
     [[nodiscard]] Used with(Place place, std::uint64_t value) const {
         return Used((bits_ & ~(mask(place) << place.shift)) | value << place.shift);
     }

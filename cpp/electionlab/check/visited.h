@@ -1,7 +1,7 @@
 // Which states were seen, by fingerprint, and from which state each was first reached.
 //
-// A state costs 12 bytes in a table that is filled to between 53 and 80 percent, and 4 for the state
-// before it: 19 to 27 bytes, everything included that a shortest path needs.
+// A state costs 12 bytes in a table that is filled to between 53 and 80 percent, and 4 for the
+// state before it: 19 to 27 bytes, everything included that a shortest path needs.
 #pragma once
 
 #include <algorithm>
@@ -22,7 +22,7 @@ inline constexpr StateId no_state = ~StateId{0};
 
 /// One part of the table; different threads may work on different parts.
 class VisitedPart {
-public:
+ public:
     VisitedPart() { resize(64); }
 
     /// Looks at fingerprints only: most of what is asked has been seen, and a number costs a second
@@ -78,7 +78,7 @@ public:
     }
     [[nodiscard]] std::size_t bytes() const { return size_ * 12 + parents_.size() * block * 4; }
 
-private:
+ private:
     static constexpr std::size_t block = 4096;
     static constexpr std::size_t in_line = 8;  // fingerprints in a line of cache
 
@@ -94,8 +94,8 @@ private:
         // The high word of a product: any size will do, and the low bits choose the part.
         return static_cast<std::size_t>(scale_word(fingerprint, size_));
     }
-    // Where a fingerprint is, or would be: what is there is free then. First round the line of cache,
-    // then in the next one.
+    // Where a fingerprint is, or would be: what is there is free then. First round the line of
+    // cache, then in the next one.
     EL_HOT std::size_t look_for(std::uint64_t fingerprint) const {
         std::size_t first = place(fingerprint);
         for (;;) {
@@ -139,10 +139,12 @@ private:
 
 /// All parts. A state's part is in the low bits of its fingerprint, and in those of its number.
 class Visited {
-public:
+ public:
     static constexpr std::uint32_t parts = 16;
 
-    [[nodiscard]] VisitedPart& part(std::uint64_t fingerprint) { return parts_[fingerprint % parts]; }
+    [[nodiscard]] VisitedPart& part(std::uint64_t fingerprint) {
+        return parts_[fingerprint % parts];
+    }
     [[nodiscard]] VisitedPart& at(std::uint32_t part) { return parts_[part]; }
     [[nodiscard]] StateId find(std::uint64_t fingerprint) const {
         return parts_[fingerprint % parts].find(fingerprint);
@@ -176,7 +178,7 @@ public:
         return sum;
     }
 
-private:
+ private:
     VisitedPart parts_[parts];
 };
 

@@ -8,7 +8,7 @@ namespace electionlab {
 
 template <class T>
 class CopiedList : public std::vector<T> {
-public:
+ public:
     using std::vector<T>::vector;
     CopiedList(const CopiedList&) = default;
     CopiedList(CopiedList&&) noexcept = default;

@@ -13,9 +13,9 @@
 namespace electionlab {
 namespace {
 
-constexpr std::array kind_names = {"constant", "uniform", "exponential", "normal",
-                                   "lognormal", "pareto", "hyperexponential", "empirical",
-                                   "percentiles"};
+constexpr std::array kind_names = {"constant",         "uniform",   "exponential",
+                                   "normal",           "lognormal", "pareto",
+                                   "hyperexponential", "empirical", "percentiles"};
 
 Duration rounded(double ns) {
     const double clamped = std::clamp(ns, 0.0, static_cast<double>(longest_duration.ns));
@@ -70,7 +70,8 @@ DurationRange range_from_ms(const Value& value, std::string_view name) {
     if (list->size() != 2) {
         invalid(std::string(name), show(value), "must be one number or a pair (min, max)");
     }
-    const DurationRange range{duration_from_ms((*list)[0], name), duration_from_ms((*list)[1], name)};
+    const DurationRange range{duration_from_ms((*list)[0], name),
+                              duration_from_ms((*list)[1], name)};
     if (range.min > range.max) {
         invalid(std::string(name), show(value), "must be a pair (min, max) with min <= max");
     }
@@ -184,14 +185,16 @@ Duration Distribution::draw_shaped(std::uint64_t word) const {
     const auto min = static_cast<double>(min_.ns);
     const auto other = static_cast<double>(other_.ns);
     switch (kind_) {
-        case Kind::exponential: return rounded(min - other * exact::log(u));
+        case Kind::exponential:
+            return rounded(min - other * exact::log(u));
         case Kind::normal:
             return std::max(min_, rounded(other + shape_ * exact::normal_quantile(u)));
         case Kind::lognormal:
-            return rounded(min + other * exact::exp(std::clamp(
-                                             shape_ * exact::normal_quantile(u), -600.0, 600.0)));
+            return rounded(min + other * exact::exp(std::clamp(shape_ * exact::normal_quantile(u),
+                                                               -600.0, 600.0)));
         case Kind::pareto:
-            return rounded(min + other * (exact::exp(std::min(-exact::log(u) / shape_, 600.0)) - 1));
+            return rounded(min +
+                           other * (exact::exp(std::min(-exact::log(u) / shape_, 600.0)) - 1));
         case Kind::hyperexponential: {
             // One word chooses the branch, and what is left of it is uniform within the branch.
             const bool in_tail = u < shape_;
@@ -216,16 +219,20 @@ Duration Distribution::draw_shaped(std::uint64_t word) const {
             return rounded(
                 exact::exp(std::clamp(logs[i] + sigma * (score - scores[i]), -600.0, 600.0)));
         }
-        default: return min_;
+        default:
+            return min_;
     }
 }
 
 Duration Distribution::highest() const {
     switch (kind_) {
-        case Kind::constant: return min_;
+        case Kind::constant:
+            return min_;
         case Kind::uniform:
-        case Kind::empirical: return other_;
-        default: return longest_duration;
+        case Kind::empirical:
+            return other_;
+        default:
+            return longest_duration;
     }
 }
 
@@ -245,13 +252,16 @@ std::uint64_t Distribution::hash() const {
 }
 
 bool operator==(const Distribution& a, const Distribution& b) {
-    return a.kind_ == b.kind_ && a.min_ == b.min_ && a.other_ == b.other_ && a.shape_ == b.shape_ && a.tail_ == b.tail_ &&
+    return a.kind_ == b.kind_ && a.min_ == b.min_ && a.other_ == b.other_ && a.shape_ == b.shape_ &&
+           a.tail_ == b.tail_ &&
            (a.table_ == b.table_ || (a.table_ && b.table_ && *a.table_ == *b.table_));
 }
 
 Value Distribution::to_value() const {
     Value::Dict dict{{"kind", kind_names[static_cast<std::size_t>(kind_)]}};
-    const auto add = [&](const char* name, Value value) { dict.emplace_back(name, std::move(value)); };
+    const auto add = [&](const char* name, Value value) {
+        dict.emplace_back(name, std::move(value));
+    };
     if (kind_ == Kind::constant) {
         add("ms", min_.to_ms());
         return dict;
@@ -274,8 +284,12 @@ Value Distribution::to_value() const {
     }
     add("min_ms", min_.to_ms());
     switch (kind_) {
-        case Kind::uniform: add("max_ms", other_.to_ms()); break;
-        case Kind::exponential: add("mean_ms", other_.to_ms()); break;
+        case Kind::uniform:
+            add("max_ms", other_.to_ms());
+            break;
+        case Kind::exponential:
+            add("mean_ms", other_.to_ms());
+            break;
         case Kind::normal:
             add("mean_ms", other_.to_ms());
             add("deviation_ms", shape_ / 1e6);

@@ -19,17 +19,17 @@ namespace electionlab {
 /// Every kind is drawn from a single word (inverse transform), so a draw never disturbs another.
 /// Results are whole nanoseconds, never below 0 and never above `longest_duration`.
 class Distribution {
-public:
+ public:
     enum class Kind : std::uint8_t {
-        constant,     ///< always `min`
-        uniform,      ///< min..max, both included
-        exponential,  ///< min + an exponential with the given mean
-        normal,       ///< mean and standard deviation, cut off below `min`
-        lognormal,    ///< min + exp(N(log median, sigma))
-        pareto,       ///< min + scale * (U^(-1/shape) - 1): heavy tail
+        constant,          ///< always `min`
+        uniform,           ///< min..max, both included
+        exponential,       ///< min + an exponential with the given mean
+        normal,            ///< mean and standard deviation, cut off below `min`
+        lognormal,         ///< min + exp(N(log median, sigma))
+        pareto,            ///< min + scale * (U^(-1/shape) - 1): heavy tail
         hyperexponential,  ///< min + an exponential, of a larger mean with the given probability
-        empirical,    ///< quantiles at equal steps of probability, linear between them
-        percentiles,  ///< log-normal between given percentiles, and beyond the outermost ones
+        empirical,         ///< quantiles at equal steps of probability, linear between them
+        percentiles,       ///< log-normal between given percentiles, and beyond the outermost ones
     };
 
     constexpr Distribution() = default;
@@ -46,9 +46,12 @@ public:
     /// The duration that belongs to a uniform word.
     [[nodiscard]] EL_HOT Duration draw(std::uint64_t word) const {
         switch (kind_) {
-            case Kind::constant: return min_;
-            case Kind::uniform: return {uniform_integer(word, min_.ns, other_.ns)};
-            default: return draw_shaped(word);
+            case Kind::constant:
+                return min_;
+            case Kind::uniform:
+                return {uniform_integer(word, min_.ns, other_.ns)};
+            default:
+                return draw_shaped(word);
         }
     }
     /// The same for a word of a stream, which is not drawn where nothing depends on it.
@@ -71,7 +74,7 @@ public:
 
     friend bool operator==(const Distribution& a, const Distribution& b);
 
-private:
+ private:
     struct Table;
 
     static Distribution read_percentiles(const Value& value, const std::string& name);
@@ -79,10 +82,11 @@ private:
 
     Kind kind_ = Kind::constant;
     Duration min_;
-    Duration other_;     // uniform: max; exponential: mean; normal: mean; lognormal: median; pareto: scale
-    double shape_ = 0;   // normal: deviation in ns; lognormal: sigma; pareto: shape;
-                         // hyperexponential: the tail's probability
-    Duration tail_;      // hyperexponential: the tail's mean
+    Duration
+        other_;  // uniform: max; exponential: mean; normal: mean; lognormal: median; pareto: scale
+    double shape_ = 0;  // normal: deviation in ns; lognormal: sigma; pareto: shape;
+                        // hyperexponential: the tail's probability
+    Duration tail_;     // hyperexponential: the tail's mean
     std::shared_ptr<const Table> table_{};  // empirical and percentiles
 };
 

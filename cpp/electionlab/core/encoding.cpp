@@ -21,10 +21,14 @@ std::string decode_text(const std::int64_t*& at) {
 // The kinds are those of `Value`'s variant, in its order.
 Value decode_any(const std::int64_t*& at) {
     switch (*at++) {
-        case 1: return *at++ != 0;
-        case 2: return *at++;
-        case 3: return std::bit_cast<double>(*at++);
-        case 4: return decode_text(at);
+        case 1:
+            return *at++ != 0;
+        case 2:
+            return *at++;
+        case 3:
+            return std::bit_cast<double>(*at++);
+        case 4:
+            return decode_text(at);
         case 5: {
             Value::List list;
             for (std::int64_t left = *at++; left > 0; --left) {
@@ -40,7 +44,8 @@ Value decode_any(const std::int64_t*& at) {
             }
             return dict;
         }
-        default: return {};
+        default:
+            return {};
     }
 }
 
@@ -48,14 +53,22 @@ Value decode_any(const std::int64_t*& at) {
 
 Value decode_field(const FieldInfo& info, const std::int64_t*& at) {
     switch (info.type) {
-        case FieldType::integer: return *at++;
-        case FieldType::boolean: return *at++ != 0;
-        case FieldType::enumeration: return info.names.at(static_cast<std::size_t>(*at++));
-        case FieldType::duration: return Duration{*at++}.to_ms();
-        case FieldType::record: return decode_fields(info.fields, at);
-        case FieldType::text: return decode_text(at);
-        case FieldType::any: return decode_any(at);
-        case FieldType::optional: return *at++ != 0 ? decode_field(info.fields.front(), at) : Value();
+        case FieldType::integer:
+            return *at++;
+        case FieldType::boolean:
+            return *at++ != 0;
+        case FieldType::enumeration:
+            return info.names.at(static_cast<std::size_t>(*at++));
+        case FieldType::duration:
+            return Duration{*at++}.to_ms();
+        case FieldType::record:
+            return decode_fields(info.fields, at);
+        case FieldType::text:
+            return decode_text(at);
+        case FieldType::any:
+            return decode_any(at);
+        case FieldType::optional:
+            return *at++ != 0 ? decode_field(info.fields.front(), at) : Value();
         case FieldType::node_list:
         case FieldType::list: {
             Value::List list;
@@ -89,9 +102,12 @@ void check_value(const FieldInfo& info, const Value& value, const std::string& n
             return need(whole != nullptr && *whole >= info.low && *whole <= info.high,
                         "must be a whole number from " + std::to_string(info.low) + " to " +
                             std::to_string(info.high));
-        case FieldType::boolean: return need(value.get_if<bool>() != nullptr, "must be true or false");
-        case FieldType::text: return need(value.get_if<std::string>() != nullptr, "must be text");
-        case FieldType::any: return;
+        case FieldType::boolean:
+            return need(value.get_if<bool>() != nullptr, "must be true or false");
+        case FieldType::text:
+            return need(value.get_if<std::string>() != nullptr, "must be text");
+        case FieldType::any:
+            return;
         case FieldType::enumeration: {
             const auto* text = value.get_if<std::string>();
             return need(text != nullptr && std::find(info.names.begin(), info.names.end(), *text) !=
@@ -121,7 +137,8 @@ void check_value(const FieldInfo& info, const Value& value, const std::string& n
                     check_value(info.fields.front(), item, name);
                 } else if (const auto* id = item.get_if<std::int64_t>();
                            id == nullptr || *id < info.low || *id > info.high) {
-                    invalid(name, show(item), "must be a node from 1 to " + std::to_string(info.high));
+                    invalid(name, show(item),
+                            "must be a node from 1 to " + std::to_string(info.high));
                 }
             }
             return;

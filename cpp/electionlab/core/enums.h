@@ -11,8 +11,8 @@ namespace electionlab {
 
 namespace detail {
 
-// The compiler spells the value in the name of this function; a number without a name it spells as one,
-// with the type before it in parentheses.
+// The compiler spells the value in the name of this function; a number without a name it spells as
+// one, with the type before it in parentheses.
 template <auto Value>
 constexpr std::string_view spelled() {
 #if defined(_MSC_VER) && !defined(__clang__)
@@ -54,9 +54,9 @@ inline constexpr auto value_names = []<std::size_t... Value>(std::index_sequence
 
 }  // namespace detail
 
-/// The name of a value, empty past the last one; values count up from 0. An enumeration whose values
-/// are called otherwise than they are spelled has a function of its own. It must not be a member of a
-/// class template: clang may not know the names of its values yet.
+/// The name of a value, empty past the last one; values count up from 0. An enumeration whose
+/// values are called otherwise than they are spelled has a function of its own. It must not be a
+/// member of a class template: clang may not know the names of its values yet.
 template <class Enum>
     requires std::is_enum_v<Enum>
 constexpr std::string_view enum_name(Enum value) {

@@ -11,7 +11,7 @@ namespace electionlab {
 
 /// A caller's mistake; the text names the parameter, the value and what is allowed.
 class InvalidArgument : public std::invalid_argument {
-public:
+ public:
     using std::invalid_argument::invalid_argument;
 };
 
@@ -22,7 +22,7 @@ public:
 
 /// Our own mistake. Thrown, so that a bug in the engine never takes the interpreter down.
 class EngineBug : public std::logic_error {
-public:
+ public:
     using std::logic_error::logic_error;
 };
 

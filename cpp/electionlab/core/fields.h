@@ -48,18 +48,17 @@
 #define EL_EQUAL_FIELD(Type, field) &&a.field == b.field
 
 /// Declares the fields of a struct, all of them, in printing order.
-#define EL_FIELDS(Type, ...)                                                         \
-    static constexpr std::string_view type_name = #Type;                             \
-    static constexpr std::size_t field_total =                                       \
-        0 EL_EACH(EL_COUNT_FIELD, Type __VA_OPT__(, ) __VA_ARGS__);                  \
-    template <class Self, class Visitor>                                             \
-    static constexpr void for_each_field([[maybe_unused]] Self& self,                \
-                                         [[maybe_unused]] Visitor&& visit) {         \
-        EL_EACH(EL_VISIT_FIELD, Type __VA_OPT__(, ) __VA_ARGS__)                     \
-    }                                                                                \
-    friend bool operator==([[maybe_unused]] const Type& a,                           \
-                           [[maybe_unused]] const Type& b) {                         \
-        return true EL_EACH(EL_EQUAL_FIELD, Type __VA_OPT__(, ) __VA_ARGS__);        \
+#define EL_FIELDS(Type, ...)                                                                 \
+    static constexpr std::string_view type_name = #Type;                                     \
+    static constexpr std::size_t field_total =                                               \
+        0 EL_EACH(EL_COUNT_FIELD, Type __VA_OPT__(, ) __VA_ARGS__);                          \
+    template <class Self, class Visitor>                                                     \
+    static constexpr void for_each_field([[maybe_unused]] Self& self,                        \
+                                         [[maybe_unused]] Visitor&& visit) {                 \
+        EL_EACH(EL_VISIT_FIELD, Type __VA_OPT__(, ) __VA_ARGS__)                             \
+    }                                                                                        \
+    friend bool operator==([[maybe_unused]] const Type& a, [[maybe_unused]] const Type& b) { \
+        return true EL_EACH(EL_EQUAL_FIELD, Type __VA_OPT__(, ) __VA_ARGS__);                \
     }
 
 namespace electionlab {
@@ -75,8 +74,11 @@ concept NamedEnum = std::is_enum_v<E> && requires(E e) {
 };
 
 template <class T>
-concept NodeIds = std::same_as<T, IdList> || std::same_as<T, std::vector<NodeId>> ||
-                  requires(const T& set) { set.words(); set.for_each([](NodeId) {}); };
+concept NodeIds =
+    std::same_as<T, IdList> || std::same_as<T, std::vector<NodeId>> || requires(const T& set) {
+        set.words();
+        set.for_each([](NodeId) {});
+    };
 
 /// A duration or an instant.
 template <class T>
@@ -126,9 +128,9 @@ constexpr std::size_t member_count() {
 
 /// What a field of a message or of a state may be.
 template <class T>
-concept FieldValue = HasFields<T> || NamedEnum<T> || std::integral<T> || TimeField<T> ||
-                     NodeIds<T> || std::same_as<T, std::string> || OpaqueField<T> ||
-                     detail::is_optional<T> || detail::is_list<T>;
+concept FieldValue =
+    HasFields<T> || NamedEnum<T> || std::integral<T> || TimeField<T> || NodeIds<T> ||
+    std::same_as<T, std::string> || OpaqueField<T> || detail::is_optional<T> || detail::is_list<T>;
 
 /// Fails to compile when T cannot be the type of a field, or has members that cannot.
 template <class T>
@@ -144,7 +146,8 @@ constexpr bool check_fields() {
         static_assert(check_field<std::remove_cvref_t<decltype(field)>>());
     };
     // Naming the function instantiates it, and with it the check of every field.
-    [[maybe_unused]] constexpr auto checked = &T::template for_each_field<const T, decltype(check)&>;
+    [[maybe_unused]] constexpr auto checked =
+        &T::template for_each_field<const T, decltype(check)&>;
     return true;
 }
 

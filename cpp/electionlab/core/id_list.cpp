@@ -21,7 +21,7 @@ struct IdList::Block {
 
 // One free list per power of two, per thread; a block freed by another thread just changes pools.
 class IdList::Pool {
-public:
+ public:
     ~Pool() {
         alive() = false;
         for (Block* block : free_) {
@@ -37,7 +37,8 @@ public:
         if (alive() && (block = of_thread().free_[size_class]) != nullptr) {
             of_thread().free_[size_class] = block->next_free;
         } else {
-            const std::size_t bytes = sizeof(Block) + (std::size_t{1} << size_class) * sizeof(NodeId);
+            const std::size_t bytes =
+                sizeof(Block) + (std::size_t{1} << size_class) * sizeof(NodeId);
             block = new (::operator new(bytes)) Block;
         }
         block->references.store(1, std::memory_order_relaxed);
@@ -55,7 +56,7 @@ public:
         of_thread().free_[block->size_class] = block;
     }
 
-private:
+ private:
     static Pool& of_thread() {
         static thread_local Pool pool;
         return pool;
@@ -105,9 +106,7 @@ std::span<const NodeId> IdList::ids() const {
                              : std::span<const NodeId>(block_->ids(), block_->size);
 }
 
-bool IdList::contains(NodeId node) const {
-    return std::find(begin(), end(), node) != end();
-}
+bool IdList::contains(NodeId node) const { return std::find(begin(), end(), node) != end(); }
 
 bool operator==(const IdList& a, const IdList& b) {
     return a.block_ == b.block_ || std::equal(a.begin(), a.end(), b.begin(), b.end());

@@ -14,7 +14,7 @@
 namespace electionlab {
 
 class IdList {
-public:
+ public:
     IdList() = default;
     IdList(std::initializer_list<NodeId> ids) : IdList(std::span(ids.begin(), ids.size())) {}
     explicit IdList(std::span<const NodeId> ids);
@@ -40,7 +40,7 @@ public:
 
     friend bool operator==(const IdList& a, const IdList& b);
 
-private:
+ private:
     struct Block;
     class Pool;
     static IdList make(std::span<const NodeId> ids, std::size_t size);

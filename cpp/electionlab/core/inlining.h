@@ -5,7 +5,7 @@
 #if defined(__GNUC__) && !defined(__wasm__)  // in a page, size matters more than speed
 #define EL_COLD [[gnu::noinline]]
 #define EL_HOT [[gnu::always_inline]] inline
-#define EL_FLAT [[gnu::flatten]]  // with all that it calls, except for what is cold
+#define EL_FLAT [[gnu::flatten]]               // with all that it calls, except for what is cold
 #define EL_SMALL [[gnu::cold, gnu::noinline]]  // runs only while setting up: optimised for size
 #else
 #define EL_SMALL

@@ -13,7 +13,7 @@ namespace electionlab {
 /// A set of node ids 1..MaxNodes. Trivially copyable; iterates in ascending order.
 template <std::size_t MaxNodes>
 class NodeSet {
-public:
+ public:
     static constexpr std::size_t capacity = MaxNodes;
 
     constexpr void insert(NodeId node) { words_[word(node)] |= bit(node); }
@@ -33,7 +33,8 @@ public:
     constexpr void for_each(Visitor&& visit) const {
         for (std::size_t i = 0; i < words_.size(); ++i) {
             for (std::uint64_t w = words_[i]; w != 0; w &= w - 1) {
-                visit(static_cast<NodeId>(i * 64 + static_cast<std::size_t>(std::countr_zero(w)) + 1));
+                visit(static_cast<NodeId>(i * 64 + static_cast<std::size_t>(std::countr_zero(w)) +
+                                          1));
             }
         }
     }
@@ -41,9 +42,11 @@ public:
 
     friend constexpr bool operator==(const NodeSet&, const NodeSet&) = default;
 
-private:
+ private:
     static constexpr std::size_t word(NodeId node) { return (node - 1) / 64; }
-    static constexpr std::uint64_t bit(NodeId node) { return std::uint64_t{1} << ((node - 1) % 64); }
+    static constexpr std::uint64_t bit(NodeId node) {
+        return std::uint64_t{1} << ((node - 1) % 64);
+    }
 
     std::array<std::uint64_t, (MaxNodes + 63) / 64> words_{};
 };

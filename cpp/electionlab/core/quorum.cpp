@@ -97,13 +97,14 @@ bool intersect(const Quorum& a, const Quorum& b, NodeId nodes) {
     }
     for (const auto& [listed, q] : {std::pair{&a, &b}, std::pair{&b, &a}}) {
         if (listed->kind == Quorum::Kind::listed) {
-            return std::all_of(listed->sets.begin(), listed->sets.end(), [&, against = q](const IdList& set) {
-                return all_touch(*against, set, nodes);
-            });
+            return std::all_of(
+                listed->sets.begin(), listed->sets.end(),
+                [&, against = q](const IdList& set) { return all_touch(*against, set, nodes); });
         }
     }
     if (a.weights == b.weights) {
-        const std::int64_t total = std::accumulate(a.weights.begin(), a.weights.end(), std::int64_t{0});
+        const std::int64_t total =
+            std::accumulate(a.weights.begin(), a.weights.end(), std::int64_t{0});
         if (a.needed + b.needed > total) {
             return true;
         }
@@ -128,7 +129,8 @@ void Quorum::validate(NodeId nodes, std::string_view name) const {
                         [](std::int64_t w) { return w < 0 || w > heaviest; })) {
             refuse("weights must be from 0 to 1000000000");
         }
-        if (needed < 1 || needed > std::accumulate(weights.begin(), weights.end(), std::int64_t{0})) {
+        if (needed < 1 ||
+            needed > std::accumulate(weights.begin(), weights.end(), std::int64_t{0})) {
             refuse("'needed' must be from 1 to the sum of the weights");
         }
     }
@@ -139,8 +141,7 @@ void Quorum::validate(NodeId nodes, std::string_view name) const {
             });
         };
         if (const auto [rows, columns] = sides_of(sets); rows * columns > nodes) {
-            invalid(std::string(name),
-                    show(Value::Dict{{"grid", Value::List{rows, columns}}}),
+            invalid(std::string(name), show(Value::Dict{{"grid", Value::List{rows, columns}}}),
                     "rows times columns must be at most the " + all + " nodes, but is " +
                         std::to_string(rows * columns));
         }
@@ -185,7 +186,8 @@ Quorum Quorum::from_value(const Value& value, std::string_view name) {
         q = at_least(in.integer("at_least", 0, 1, INT64_MAX));
     } else if (in.has("weights")) {
         std::vector<std::int64_t> given;
-        check_value(field_info<std::vector<std::int64_t>>(""), in.take("weights"), in.name("weights"));
+        check_value(field_info<std::vector<std::int64_t>>(""), in.take("weights"),
+                    in.name("weights"));
         electionlab::from_value(in.take("weights"), given);
         if (std::any_of(given.begin(), given.end(),
                         [](std::int64_t w) { return w < 0 || w > 1'000'000'000; })) {
@@ -196,8 +198,8 @@ Quorum Quorum::from_value(const Value& value, std::string_view name) {
         const Value& sides = in.take("grid");
         const auto* list = sides.get_if<Value::List>();
         const auto side = [&](std::size_t at) {
-            const auto* length = list != nullptr && list->size() == 2 ? (*list)[at].get_if<std::int64_t>()
-                                                                      : nullptr;
+            const auto* length =
+                list != nullptr && list->size() == 2 ? (*list)[at].get_if<std::int64_t>() : nullptr;
             if (length == nullptr || *length < 1 || *length > longest_side) {
                 invalid(in.name("grid"), show(sides),
                         "must be two numbers, rows and columns, from 1 to " +
@@ -220,13 +222,18 @@ Quorum Quorum::from_value(const Value& value, std::string_view name) {
 Value Quorum::to_value() const {
     Value::Dict dict;
     switch (kind) {
-        case Kind::majority: return enum_name(kind);
-        case Kind::at_least: dict.emplace_back("at_least", needed); break;
+        case Kind::majority:
+            return enum_name(kind);
+        case Kind::at_least:
+            dict.emplace_back("at_least", needed);
+            break;
         case Kind::weighted:
             dict.emplace_back("weights", electionlab::to_value(weights));
             dict.emplace_back("needed", needed);
             break;
-        case Kind::listed: dict.emplace_back("sets", electionlab::to_value(sets)); break;
+        case Kind::listed:
+            dict.emplace_back("sets", electionlab::to_value(sets));
+            break;
     }
     if (unsafe) {
         dict.emplace_back("unsafe", true);

@@ -70,7 +70,7 @@ struct Quorum {
     static Quorum from_value(const Value& value, std::string_view name);
     [[nodiscard]] Value to_value() const;
 
-private:
+ private:
     template <class Set>
     [[nodiscard]] bool is_met_otherwise(const Set& votes) const {
         if (kind == Kind::at_least) {
@@ -78,7 +78,8 @@ private:
         }
         if (kind == Kind::weighted) {
             std::int64_t weight = 0;
-            votes.for_each([&](NodeId node) { weight += node <= weights.size() ? weights[node - 1] : 0; });
+            votes.for_each(
+                [&](NodeId node) { weight += node <= weights.size() ? weights[node - 1] : 0; });
             return weight >= needed;
         }
         for (const IdList& set : sets) {

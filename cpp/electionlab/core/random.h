@@ -24,17 +24,17 @@ inline constexpr std::uint64_t golden_gamma = 0x9e3779b97f4a7c15ULL;
 
 /// What a stream is for. The numbers are part of every golden trace: append, never renumber.
 enum class Purpose : std::uint32_t {
-    network = 1,        ///< loss, duplication, delay and reordering of a node's messages
-    timer = 2,          ///< election timeouts and the like; plus the timer's number times 256
+    network = 1,  ///< loss, duplication, delay and reordering of a node's messages
+    timer = 2,    ///< election timeouts and the like; plus the timer's number times 256
     timer_lateness = 3,
     disk = 4,
     processing = 5,
     start = 6,
-    fault_plan = 7,         ///< `extra` is the plan's number
+    fault_plan = 7,  ///< `extra` is the plan's number
     fault_target = 8,
-    scenario = 9,       ///< choices of a trial: where in the heartbeat interval a leader crashes
+    scenario = 9,  ///< choices of a trial: where in the heartbeat interval a leader crashes
     clock = 10,
-    protocol = 11,      ///< what a protocol draws itself; `extra` counts the node's crashes
+    protocol = 11,  ///< what a protocol draws itself; `extra` counts the node's crashes
 };
 
 /// A stream of 64-bit words, keyed by who draws and what for.
@@ -52,7 +52,8 @@ constexpr std::uint64_t trial_key(std::uint64_t seed, std::uint64_t trial) {
     return mix64(mix64(seed + golden_gamma) ^ (trial * golden_gamma + 1));
 }
 
-/// The stream of (trial, node, purpose); `extra` (below 2^24) tells the streams of one purpose apart.
+/// The stream of (trial, node, purpose); `extra` (below 2^24) tells the streams of one purpose
+/// apart.
 constexpr RandomStream random_stream(std::uint64_t key, NodeId node, Purpose purpose,
                                      std::uint32_t extra = 0) {
     return {mix64(key ^ ((std::uint64_t{node} << 32 | std::uint64_t{extra} << 8 |

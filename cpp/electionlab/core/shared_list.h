@@ -16,7 +16,7 @@ namespace electionlab {
 
 template <class T>
 class SharedList {
-public:
+ public:
     using value_type = T;
 
     SharedList() = default;
@@ -36,14 +36,16 @@ public:
         if (items_ == nullptr || items_.use_count() != 1) {
             items_ = std::make_shared<std::vector<T>>(begin(), end());
         }
-        std::atomic_thread_fence(std::memory_order_acquire);  // others, in other threads, have read them
+        std::atomic_thread_fence(
+            std::memory_order_acquire);  // others, in other threads, have read them
         return *items_;
     }
 
     /// Whether it is certain without a look at the items that they are equal.
     [[nodiscard]] bool shares_with(const SharedList& other) const { return items_ == other.items_; }
     friend bool operator==(const SharedList& a, const SharedList& b) {
-        return a.shares_with(b) || (a.size() == b.size() && std::equal(a.begin(), a.end(), b.begin()));
+        return a.shares_with(b) ||
+               (a.size() == b.size() && std::equal(a.begin(), a.end(), b.begin()));
     }
     friend void from_value(const Value& value, SharedList& list) {
         std::vector<T> items;
@@ -51,7 +53,7 @@ public:
         list = std::move(items);
     }
 
-private:
+ private:
     std::shared_ptr<std::vector<T>> items_;
 };
 
@@ -63,7 +65,7 @@ inline constexpr bool is_list<SharedList<T>> = true;
 /// What was last made of a list: many who ask the same of one list share the answer.
 template <class T, class Made>
 class LastMade {
-public:
+ public:
     template <class Make>
     const Made& of(const SharedList<T>& list, const Make& make) {
         if (!is_known_ || !list.shares_with(list_)) {
@@ -74,7 +76,7 @@ public:
         return made_;
     }
 
-private:
+ private:
     SharedList<T> list_;
     Made made_{};
     bool is_known_ = false;

@@ -17,10 +17,18 @@ void write_text(std::string& out, std::string_view text) {
     for (const char c : text) {
         const auto u = static_cast<unsigned char>(c);
         switch (c) {
-            case '"': out += "\\\""; break;
-            case '\\': out += "\\\\"; break;
-            case '\n': out += "\\n"; break;
-            case '\t': out += "\\t"; break;
+            case '"':
+                out += "\\\"";
+                break;
+            case '\\':
+                out += "\\\\";
+                break;
+            case '\n':
+                out += "\\n";
+                break;
+            case '\t':
+                out += "\\t";
+                break;
             default:
                 if (u < 0x20) {
                     out += "\\u00";
@@ -173,8 +181,9 @@ std::int64_t Reader::integer(std::string_view key, std::int64_t otherwise, std::
     }
     const auto* i = value.get_if<std::int64_t>();
     if (i == nullptr || *i < low || *i > high) {
-        invalid(name(key), show(value),
-                "must be a whole number from " + std::to_string(low) + " to " + std::to_string(high));
+        invalid(
+            name(key), show(value),
+            "must be a whole number from " + std::to_string(low) + " to " + std::to_string(high));
     }
     return *i;
 }

@@ -12,7 +12,7 @@ namespace electionlab {
 
 /// null, true/false, a whole number, a number, text, a list, or a dictionary that keeps its order.
 class Value {
-public:
+ public:
     using List = std::vector<Value>;
     using Dict = std::vector<std::pair<std::string, Value>>;
 
@@ -54,7 +54,7 @@ public:
 
     friend bool operator==(const Value& a, const Value& b);
 
-private:
+ private:
     std::variant<std::monostate, bool, std::int64_t, double, std::string, List, Dict> data_;
 };
 
@@ -62,7 +62,7 @@ private:
 ///
 /// Each `take` removes a key's claim; `finish` throws `InvalidArgument` for a key nobody took.
 class Reader {
-public:
+ public:
     Reader(const Value& source, std::string what);
 
     [[nodiscard]] bool has(std::string_view key) const;
@@ -76,7 +76,7 @@ public:
     void finish() const;
     [[nodiscard]] std::string name(std::string_view key) const;
 
-private:
+ private:
     const Value* source_;
     std::string what_;
     std::vector<std::string> known_;

@@ -95,10 +95,10 @@ std::string label_in(const Value& mark, std::int64_t event) {
 }  // namespace
 
 std::vector<std::string> allowed_actions() {
-    return {"command", "crash", "cut", "delay", "deliver", "drop", "duplicate", "fire", "heal",
-            "isolate", "mend", "partition", "pause", "restart", "resume", "send", "set_clock",
-            "set_disk", "set_link", "set_options", "set_state", "set_timer", "slow", "start",
-            "tick"};
+    return {"command",   "crash", "cut",       "delay",    "deliver",   "drop",        "duplicate",
+            "fire",      "heal",  "isolate",   "mend",     "partition", "pause",       "restart",
+            "resume",    "send",  "set_clock", "set_disk", "set_link",  "set_options", "set_state",
+            "set_timer", "slow",  "start",     "tick"};
 }
 
 // --- branches ------------------------------------------------------------------------------------
@@ -343,8 +343,9 @@ Value::Dict Session::run_to(const Value& request) {
         return state_with(request, "note", "");
     }
     const std::string searched = std::to_string((copy->now() - start).ns / ms(1).ns);
-    return state_with(request, "note", "There is no " + sought + " within the next " + searched +
-                                           " ms unless you intervene.");
+    return state_with(
+        request, "note",
+        "There is no " + sought + " within the next " + searched + " ms unless you intervene.");
 }
 
 // --- changing the run ----------------------------------------------------------------------------
@@ -443,8 +444,9 @@ Value::Dict Session::switch_to(const Value& request) {
 Value::Dict Session::compare(const Value& request) {
     const std::int64_t number = named_branch(request);
     Branch& other = branches_[static_cast<std::size_t>(number)];
-    const std::int64_t event = Reader(request, "").integer(
-        "event", event_at(other.trace(), cluster().now()), 0, other.last());
+    const std::int64_t event =
+        Reader(request, "")
+            .integer("event", event_at(other.trace(), cluster().now()), 0, other.last());
     const std::int64_t parted = last_shared_event(branch().trace(), other.trace());
     return {{"branch", number},
             {"name", other.name},
@@ -490,8 +492,11 @@ Value::Dict Session::record(const Value&) {
             text.append(line.to_json()).push_back('\n');
         }
     };
-    write(List(1, Dict{{"about", about_}, {"events", last}, {"key", key_interval},
-                       {"timeline", timeline(trace)}, {"bookmarks", marks}}));
+    write(List(1, Dict{{"about", about_},
+                       {"events", last},
+                       {"key", key_interval},
+                       {"timeline", timeline(trace)},
+                       {"bookmarks", marks}}));
     for (std::int64_t row = 0; row < std::ssize(trace); row += chunk_rows) {
         write(log_rows(trace, row, row + chunk_rows));
     }

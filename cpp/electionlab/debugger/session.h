@@ -54,7 +54,7 @@ struct Branch {
 };
 
 class Session {
-public:
+ public:
     /// `cluster` must record; it becomes the first branch. `options` has `by_hand` (nothing happens
     /// on its own after the recorded run), `bookmarks` (a list of {event, label}) and `look`
     /// (entries that are passed on to the page in `about`).
@@ -67,7 +67,7 @@ public:
     [[nodiscard]] const std::vector<Branch>& branches() const { return branches_; }
     [[nodiscard]] Branch& branch() { return branches_[static_cast<std::size_t>(current_)]; }
 
-private:
+ private:
     using Dict = Value::Dict;
     struct Bookmark {
         std::int64_t branch;
@@ -77,15 +77,15 @@ private:
 
     // One function for each request. The comment lists its arguments.
     Dict hello(const Value& request);
-    Dict state(const Value& request);      // version: the timeline is left out if it is current
-    Dict film(const Value& request);       // event
+    Dict state(const Value& request);  // version: the timeline is left out if it is current
+    Dict film(const Value& request);   // event
     Dict step(const Value& request);
-    Dict seek(const Value& request);       // event, at_ms
-    Dict advance(const Value& request);    // to_ms
-    Dict run_to(const Value& request);     // what, within_ms
+    Dict seek(const Value& request);     // event, at_ms
+    Dict advance(const Value& request);  // to_ms
+    Dict run_to(const Value& request);   // what, within_ms
     Dict settle(const Value& request);
-    Dict act(const Value& request);        // actions, event, at_ms, unseen
-    Dict undo(const Value& request);       // event
+    Dict act(const Value& request);   // actions, event, at_ms, unseen
+    Dict undo(const Value& request);  // event
     Dict fork(const Value& request);
     Dict switch_to(const Value& request);  // branch
     Dict compare(const Value& request);    // branch, event

@@ -233,8 +233,12 @@ Value timeline(const Trace& trace) {
     }
     const Dict views{
         {"event", events}, {"ms", times}, {"node", nodes}, {"role", roles}, {"epoch", epochs}};
-    return Dict{{"rows", std::uint64_t{trace.size()}}, {"starts", starts}, {"views", views},
-                {"marks", marks}, {"kinds", kinds}, {"links", links}};
+    return Dict{{"rows", std::uint64_t{trace.size()}},
+                {"starts", starts},
+                {"views", views},
+                {"marks", marks},
+                {"kinds", kinds},
+                {"links", links}};
 }
 
 std::int64_t rows_through(const Trace& trace, std::int64_t event) {

@@ -45,7 +45,8 @@ Duration PeerWatch::begin(const DetectorOptions& options, Instant now) {
     *this = {};
     const Duration eta = options.heartbeat_interval;
     switch (options.detector) {
-        case DetectorKind::fixed: return options.timeout;
+        case DetectorKind::fixed:
+            return options.timeout;
         case DetectorKind::nfd_s: {
             const std::int64_t next = intervals_before(eta, now) + 1;
             nfd_s.latest = next - 1;
@@ -55,7 +56,8 @@ Duration PeerWatch::begin(const DetectorOptions& options, Instant now) {
             // The peer's clock is not known yet: any phase of its interval, and the margin.
             nfd_e.latest = INT64_MIN;
             return eta + options.freshness_margin;
-        case DetectorKind::phi: return phi.start(now, options.phi()) - now;
+        case DetectorKind::phi:
+            return phi.start(now, options.phi()) - now;
     }
     return options.timeout;
 }
@@ -65,12 +67,18 @@ std::optional<Duration> PeerWatch::heard(const DetectorOptions& options, std::in
     const Duration eta = options.heartbeat_interval;
     Instant until = now;
     switch (options.detector) {
-        case DetectorKind::fixed: until = FixedTimeout::trusted_until(options.timeout, now); break;
-        case DetectorKind::nfd_s: until = nfd_s.heard(number, eta, options.freshness_shift); break;
+        case DetectorKind::fixed:
+            until = FixedTimeout::trusted_until(options.timeout, now);
+            break;
+        case DetectorKind::nfd_s:
+            until = nfd_s.heard(number, eta, options.freshness_shift);
+            break;
         case DetectorKind::nfd_e:
             until = nfd_e.heard(number, now, eta, options.freshness_margin, options.arrival_window);
             break;
-        case DetectorKind::phi: until = phi.heard(now, suspected, options.phi()); break;
+        case DetectorKind::phi:
+            until = phi.heard(now, suspected, options.phi());
+            break;
     }
     if (until <= now) {
         return std::nullopt;

@@ -54,7 +54,9 @@ double phi_of_deviations(double z) {
     }
     const double x = -z;
     // Below the smallest double there is nothing left to tell.
-    return x > 37 ? 0 : -log_of_rest(inverse_sqrt_2_pi * exact::exp(-x * x / 2) * mills_ratio(x)) / ln_10;
+    return x > 37
+               ? 0
+               : -log_of_rest(inverse_sqrt_2_pi * exact::exp(-x * x / 2) * mills_ratio(x)) / ln_10;
 }
 
 double deviations_of_phi(double phi) {

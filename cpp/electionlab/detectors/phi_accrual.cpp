@@ -62,8 +62,8 @@ double PhiAccrual::phi(Instant now, const Options& options) const {
 // duration; a threshold so low that even a usual gap passes it still leaves one nanosecond.
 Instant PhiAccrual::trusted_until(const Options& options) const {
     const double z = static_cast<double>(nano_deviations) * 1e-9;
-    const double patience = mean_ns() + static_cast<double>(options.acceptable_pause.ns) +
-                            z * deviation_ns(options);
+    const double patience =
+        mean_ns() + static_cast<double>(options.acceptable_pause.ns) + z * deviation_ns(options);
     const double bounded = std::clamp(patience, 1.0, static_cast<double>(longest_duration.ns));
     return last + Duration{static_cast<std::int64_t>(std::ceil(bounded))};
 }

@@ -1,6 +1,7 @@
 // The phi accrual detector: suspicion grows with the silence, measured against the usual gaps.
 //
-// Source:      N. Hayashibara, X. Defago, R. Yared, T. Katayama, "The phi Accrual Failure Detector",
+// Source:      N. Hayashibara, X. Defago, R. Yared, T. Katayama, "The phi Accrual Failure
+// Detector",
 //              SRDS 2004; options as in Akka's PhiAccrualFailureDetector (threshold, sample size,
 //              minimum standard deviation, acceptable pause, a first guess of two samples).
 // Modelled:    a window of gaps between arrivals, a normal distribution with their mean and
@@ -22,15 +23,15 @@ namespace electionlab {
 
 struct PhiAccrual {
     struct Options {
-        double threshold;         ///< phi at which the peer is suspected
-        std::size_t window;       ///< gaps that are kept
-        Duration min_deviation;   ///< the deviation is taken for at least this
-        Duration acceptable_pause;///< added to the mean: a silence that is nothing unusual
-        Duration first_estimate;  ///< guess of the gap before any was seen
+        double threshold;           ///< phi at which the peer is suspected
+        std::size_t window;         ///< gaps that are kept
+        Duration min_deviation;     ///< the deviation is taken for at least this
+        Duration acceptable_pause;  ///< added to the mean: a silence that is nothing unusual
+        Duration first_estimate;    ///< guess of the gap before any was seen
     };
 
-    Instant last;                     ///< the last arrival, or when watching began
-    std::vector<std::int64_t> gaps;   ///< [ns], a ring of the last `window`
+    Instant last;                    ///< the last arrival, or when watching began
+    std::vector<std::int64_t> gaps;  ///< [ns], a ring of the last `window`
     std::size_t oldest = 0;
     /// How many deviations of silence the threshold is worth, in billionths; 0 before the start.
     std::int64_t nano_deviations = 0;
@@ -47,7 +48,7 @@ struct PhiAccrual {
 
     EL_FIELDS(PhiAccrual, last, gaps, oldest, nano_deviations)
 
-private:
+ private:
     [[nodiscard]] Instant trusted_until(const Options& options) const;
     void add_gap(std::int64_t gap, std::size_t window);
 };

@@ -1,7 +1,7 @@
 // A protocol as the engine sees it: a table of functions over values that only the protocol knows.
 //
-// Simulator, checker and trials are compiled once over this class. `protocol_of.h` makes it from the
-// struct that an author writes (protocol.h).
+// Simulator, checker and trials are compiled once over this class. `protocol_of.h` makes it from
+// the struct that an author writes (protocol.h).
 #pragma once
 
 #include <cstddef>
@@ -27,18 +27,19 @@ namespace electionlab {
 struct Configuration;
 
 class AnyProtocol {
-public:
+ public:
     /// What it has, and what it does not.
     struct Has {
-        bool lots = false;         ///< handlers read `context.random`
-        bool promises = false;     ///< of one node, across an event
-        bool properties = false;   ///< of all nodes together
+        bool lots = false;        ///< handlers read `context.random`
+        bool promises = false;    ///< of one node, across an event
+        bool properties = false;  ///< of all nodes together
         bool commands = false;
-        bool epochs = false;       ///< it tells which fields are epochs
-        bool counted_lots = false; ///< its state counts what it has drawn: the checker can explore it
-        bool stale = false;        ///< it tells which messages can do nothing any more
-        bool handled_once = false; ///< a handler must not run again: a user's function may print
-        bool log = false;          ///< it replicates a log
+        bool epochs = false;  ///< it tells which fields are epochs
+        bool counted_lots =
+            false;           ///< its state counts what it has drawn: the checker can explore it
+        bool stale = false;  ///< it tells which messages can do nothing any more
+        bool handled_once = false;  ///< a handler must not run again: a user's function may print
+        bool log = false;           ///< it replicates a log
     };
     /// Where a context is made for its handlers.
     static constexpr std::size_t context_size = sizeof(Context<int>);
@@ -46,7 +47,11 @@ public:
     /// A state has its disk at the beginning, and its memory at `memory_at`.
     AnyProtocol(const ValueType& disk, const ValueType& memory, const ValueType& message,
                 std::size_t memory_at, const Has& has)
-        : disk_(&disk), memory_(&memory), message_(&message), node_(disk, memory, memory_at), has_(has) {}
+        : disk_(&disk),
+          memory_(&memory),
+          message_(&message),
+          node_(disk, memory, memory_at),
+          has_(has) {}
     AnyProtocol(const AnyProtocol&) = delete;
     AnyProtocol& operator=(const AnyProtocol&) = delete;
     virtual ~AnyProtocol() = default;
@@ -79,7 +84,8 @@ public:
                                       const ContextBase& base) const = 0;
     [[nodiscard]] virtual std::unique_ptr<EffectBuffer> make_effects() const = 0;
     /// What is on a disk before the first start, and after it was lost. `leader`: of a warm start.
-    virtual void initial_disk(void* disk, const void* options, NodeId node, NodeId leader) const = 0;
+    virtual void initial_disk(void* disk, const void* options, NodeId node,
+                              NodeId leader) const = 0;
     virtual void empty_disk(void* disk, const void* options, NodeId node) const = 0;
     virtual View on_start(void* state, const ContextBase&, EffectBuffer&) const = 0;
     virtual View on_restart(void* state, const ContextBase&, EffectBuffer&) const = 0;
@@ -125,7 +131,8 @@ public:
     // --- the trace ---
     virtual void encode(const void* message, std::vector<std::int64_t>& words) const = 0;
 
-    // --- what the checker asks besides: where in a value something lies, in the order of its fields ---
+    // --- what the checker asks besides: where in a value something lies, in the order of its
+    // fields ---
     enum class Part : std::uint8_t { disk, memory, message };
     virtual void find_instants(Part part, void* value, std::vector<Instant*>& found) const = 0;
     virtual void find_epochs(Part part, void* value, std::vector<Epoch>& found) const = 0;
@@ -140,7 +147,7 @@ public:
     [[nodiscard]] virtual std::uint64_t lots_drawn(const void* state) const = 0;
     [[nodiscard]] virtual std::int64_t lot_range(const void* options, NodeId members) const = 0;
 
-private:
+ private:
     const ValueType* disk_;
     const ValueType* memory_;
     const ValueType* message_;

@@ -1,4 +1,5 @@
-// Looking inside values for the checker: their moments of a clock, their epochs, their names of nodes.
+// Looking inside values for the checker: their moments of a clock, their epochs, their names of
+// nodes.
 #pragma once
 
 #include <concepts>
@@ -23,9 +24,8 @@ void for_each_instant(T& value, Visit&& visit) {
     if constexpr (std::same_as<Plain, Instant>) {
         visit(value);
     } else if constexpr (HasFields<Plain>) {
-        Plain::for_each_field(value, [&](std::string_view, auto& field) {
-            for_each_instant(field, visit);
-        });
+        Plain::for_each_field(
+            value, [&](std::string_view, auto& field) { for_each_instant(field, visit); });
     } else if constexpr (detail::is_optional<Plain>) {
         if (value) {
             for_each_instant(*value, visit);
@@ -39,9 +39,9 @@ void for_each_instant(T& value, Visit&& visit) {
     }
 }
 
-/// A protocol that tells which of its fields are epochs, by the name of the struct and of the field:
-/// terms, rounds of ballots. Whatever a node does, it does as well when all epochs that are not 0 are
-/// greater by one number; 0 means that there is none, and stays.
+/// A protocol that tells which of its fields are epochs, by the name of the struct and of the
+/// field: terms, rounds of ballots. Whatever a node does, it does as well when all epochs that are
+/// not 0 are greater by one number; 0 means that there is none, and stays.
 template <class P>
 concept HasEpochFields = requires(std::string_view name) {
     { P::is_epoch(name, name) } -> std::same_as<bool>;
@@ -76,14 +76,15 @@ void for_each_epoch(T& value, Visit&& visit) {
     }
 }
 
-/// Replaces every node id in a value: node i becomes names[i - 1]. A field of type `NodeId` is taken
-/// for one; a protocol whose `symmetric` says yes has no other numbers of that type.
+/// Replaces every node id in a value: node i becomes names[i - 1]. A field of type `NodeId` is
+/// taken for one; a protocol whose `symmetric` says yes has no other numbers of that type.
 template <class T>
 void rename_nodes(T& value, std::span<const NodeId> names) {
     if constexpr (std::same_as<T, NodeId>) {
         value = value == no_node ? no_node : names[value - 1];
     } else if constexpr (HasFields<T>) {
-        T::for_each_field(value, [&](std::string_view, auto& field) { rename_nodes(field, names); });
+        T::for_each_field(value,
+                          [&](std::string_view, auto& field) { rename_nodes(field, names); });
     } else if constexpr (requires { T::capacity; }) {  // a NodeSet
         T renamed;
         value.for_each([&](NodeId node) { renamed.insert(names[node - 1]); });
@@ -96,7 +97,10 @@ void rename_nodes(T& value, std::span<const NodeId> names) {
         if (value) {
             rename_nodes(*value, names);
         }
-    } else if constexpr (requires { value.last_index(); value.begin(); }) {  // a Log
+    } else if constexpr (requires {
+                             value.last_index();
+                             value.begin();
+                         }) {  // a Log
         value.rewrite([&](auto& entry) { rename_nodes(entry, names); });
     } else if constexpr (detail::is_list<T> || std::same_as<T, std::vector<NodeId>>) {
         for (auto& item : value) {

@@ -4,7 +4,8 @@
 
 namespace electionlab {
 
-void check_command(const std::vector<KindInfo>& kinds, const std::string& name, const Value& fields) {
+void check_command(const std::vector<KindInfo>& kinds, const std::string& name,
+                   const Value& fields) {
     std::vector<std::string> known;
     for (const KindInfo& kind : kinds) {
         if (kind.name != name) {

@@ -9,8 +9,8 @@
 #include <variant>
 #include <vector>
 
-#include "electionlab/core/errors.h"
 #include "electionlab/core/encoding.h"
+#include "electionlab/core/errors.h"
 #include "electionlab/core/fields.h"
 
 namespace electionlab {
@@ -83,6 +83,7 @@ struct CommandTraits<std::variant<Kinds...>> {
 };
 
 /// `InvalidArgument` unless one of the kinds has this name and just these fields.
-void check_command(const std::vector<KindInfo>& kinds, const std::string& name, const Value& fields);
+void check_command(const std::vector<KindInfo>& kinds, const std::string& name,
+                   const Value& fields);
 
 }  // namespace electionlab

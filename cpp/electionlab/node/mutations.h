@@ -19,7 +19,7 @@ namespace electionlab {
 
 template <NamedEnum Mutation>
 class Mutations {
-public:
+ public:
     using Choice = Mutation;
     static constexpr std::string_view option_type = "mutations";
 
@@ -64,7 +64,7 @@ public:
         return names;
     }
 
-private:
+ private:
     std::uint64_t bits_ = 0;
 };
 

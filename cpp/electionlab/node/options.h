@@ -24,8 +24,8 @@
 #include <vector>
 
 #include "electionlab/core/distribution.h"
-#include "electionlab/core/errors.h"
 #include "electionlab/core/encoding.h"
+#include "electionlab/core/errors.h"
 #include "electionlab/core/fields.h"
 #include "electionlab/core/names.h"
 #include "electionlab/core/time.h"
@@ -42,8 +42,8 @@ enum class OptionScope : std::uint8_t {
 
 /// One option as documentation and Python see it.
 struct OptionInfo {
-    std::string name;                  ///< with its unit: election_timeout_ms
-    std::string type;                  ///< range_ms, ms, integer, number, boolean, choice, list, quorum, mutations
+    std::string name;  ///< with its unit: election_timeout_ms
+    std::string type;  ///< range_ms, ms, integer, number, boolean, choice, list, quorum, mutations
     Value default_value;
     std::string doc;
     std::vector<std::string> choices;  ///< of a choice, or of mutations
@@ -125,9 +125,9 @@ EL_SMALL void read_option(T& option, const Value& value, std::string_view name) 
         const auto* list = value.get_if<Value::List>();
         std::size_t at = 0;
         T::for_each_field(option, [&](std::string_view field, auto& target) {
-            const Value* item = list == nullptr         ? value.find(field)
-                                : at < list->size()     ? &(*list)[at]
-                                                        : nullptr;
+            const Value* item = list == nullptr     ? value.find(field)
+                                : at < list->size() ? &(*list)[at]
+                                                    : nullptr;
             ++at;
             if (item == nullptr) {
                 invalid(std::string(name), show(value),
@@ -227,17 +227,21 @@ template <class Options>
 EL_SMALL std::vector<OptionInfo> option_infos() {
     std::vector<OptionInfo> infos;
     const Options defaults;
-    Options::describe(defaults, [&](std::string_view name, const auto& option, std::string_view doc) {
-        using T = std::remove_cvref_t<decltype(option)>;
-        OptionInfo info{std::string(name), detail::option_type<T>(), detail::option_value(option),
-                        std::string(doc), {}};
-        if constexpr (NamedEnum<T>) {
-            info.choices = field_info<T>("").names;
-        } else if constexpr (requires { typename T::Choice; }) {
-            info.choices = field_info<typename T::Choice>("").names;
-        }
-        infos.push_back(std::move(info));
-    });
+    Options::describe(defaults,
+                      [&](std::string_view name, const auto& option, std::string_view doc) {
+                          using T = std::remove_cvref_t<decltype(option)>;
+                          OptionInfo info{std::string(name),
+                                          detail::option_type<T>(),
+                                          detail::option_value(option),
+                                          std::string(doc),
+                                          {}};
+                          if constexpr (NamedEnum<T>) {
+                              info.choices = field_info<T>("").names;
+                          } else if constexpr (requires { typename T::Choice; }) {
+                              info.choices = field_info<typename T::Choice>("").names;
+                          }
+                          infos.push_back(std::move(info));
+                      });
     for (OptionInfo& info : infos) {
         info.scope = detail::option_scope<Options>(info);
     }

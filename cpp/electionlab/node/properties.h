@@ -31,13 +31,14 @@ struct Promise {
 
 /// What may have changed since all properties held.
 struct Change {
-    NodeId node = no_node;  ///< one of its handlers ran, and nothing else happened; `no_node`: anything
-    bool known = true;      ///< its disk or its view may be another, not only its memory
+    NodeId node =
+        no_node;        ///< one of its handlers ran, and nothing else happened; `no_node`: anything
+    bool known = true;  ///< its disk or its view may be another, not only its memory
 };
 
 /// The states of all actors, wherever whoever runs them keeps them.
 class AllStates {
-public:
+ public:
     /// `first` is node 1's state, and the others follow every `stride` bytes.
     AllStates(const void* first, std::size_t stride, Change change = {})
         : first_(static_cast<const std::byte*>(first)), stride_(stride), change_(change) {}
@@ -59,7 +60,7 @@ public:
     }
     [[nodiscard]] const Change& change() const { return change_; }
 
-private:
+ private:
     const void* const* each_ = nullptr;
     std::size_t offset_ = 0;  // added to each of them
     const std::byte* first_ = nullptr;
@@ -75,9 +76,9 @@ private:
 /// what can have broken it since it held: `every_member`, `changed` and `known_changed` tell.
 template <class P>
 class AllNodes {
-public:
-    AllNodes(const typename P::Options& options, const AllStates& states, std::span<const View> views,
-             NodeId members)
+ public:
+    AllNodes(const typename P::Options& options, const AllStates& states,
+             std::span<const View> views, NodeId members)
         : options_(&options), states_(states), views_(views), members_(members) {}
 
     [[nodiscard]] const typename P::Options& options() const { return *options_; }
@@ -118,7 +119,7 @@ public:
         return true;
     }
 
-private:
+ private:
     const typename P::Options* options_;
     AllStates states_;
     std::span<const View> views_;

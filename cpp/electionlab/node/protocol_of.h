@@ -44,7 +44,7 @@ class ProtocolOf final : public AnyProtocol {
     static constexpr bool may_be_symmetric =
         requires(const Options& options) { P::symmetric(options); };
 
-public:
+ public:
     ProtocolOf()
         : AnyProtocol(value_type<Disk>(), value_type<Memory>(), value_type<Message>(), memory_at(),
                       {.lots = Draws<P>,
@@ -77,14 +77,15 @@ public:
     }
     Duration longest_option(const void* options) const override {
         Duration longest{};
-        Options::describe(all(options), [&](std::string_view, const auto& option, std::string_view) {
-            using T = std::remove_cvref_t<decltype(option)>;
-            if constexpr (std::same_as<T, Duration>) {
-                longest = std::max(longest, option);
-            } else if constexpr (std::same_as<T, DurationRange>) {
-                longest = std::max(longest, option.max);
-            }
-        });
+        Options::describe(all(options),
+                          [&](std::string_view, const auto& option, std::string_view) {
+                              using T = std::remove_cvref_t<decltype(option)>;
+                              if constexpr (std::same_as<T, Duration>) {
+                                  longest = std::max(longest, option);
+                              } else if constexpr (std::same_as<T, DurationRange>) {
+                                  longest = std::max(longest, option.max);
+                              }
+                          });
         return longest;
     }
     WriteRules write_rules([[maybe_unused]] const void* options) const override {
@@ -94,7 +95,8 @@ public:
         return {};
     }
 
-    ContextBase& make_context(void* at, const void* options, const ContextBase& base) const override {
+    ContextBase& make_context(void* at, const void* options,
+                              const ContextBase& base) const override {
         static_assert(sizeof(PContext) == context_size && std::is_trivially_copyable_v<PContext>);
         return *::new (at) PContext(all(options), base);
     }
@@ -108,10 +110,12 @@ public:
         *static_cast<Disk*>(disk) = electionlab::empty_disk<P>(all(options), node);
     }
     View on_start(void* state, const ContextBase& context, EffectBuffer& effects) const override {
-        return after(state, context, effects, [&](auto& s, auto& c, auto& e) { P::on_start(s, c, e); });
+        return after(state, context, effects,
+                     [&](auto& s, auto& c, auto& e) { P::on_start(s, c, e); });
     }
     View on_restart(void* state, const ContextBase& context, EffectBuffer& effects) const override {
-        return after(state, context, effects, [&](auto& s, auto& c, auto& e) { P::on_restart(s, c, e); });
+        return after(state, context, effects,
+                     [&](auto& s, auto& c, auto& e) { P::on_restart(s, c, e); });
     }
     View on_message(void* state, const ContextBase& context, NodeId from, const void* message,
                     EffectBuffer& effects) const override {
@@ -136,7 +140,8 @@ public:
     View view(const void* state, const ContextBase& context) const override {
         return P::view(of(state), in(context));
     }
-    EL_SMALL void make_message(void* message, std::size_t kind, const Value& fields) const override {
+    EL_SMALL void make_message(void* message, std::size_t kind,
+                               const Value& fields) const override {
         *static_cast<Message*>(message) =
             CommandTraits<Message>::make(describe().messages[kind].name, fields);
     }
@@ -266,7 +271,7 @@ public:
         return 0;
     }
 
-private:
+ private:
     static std::size_t memory_at() {
         const State<P> sample{};
         return static_cast<std::size_t>(reinterpret_cast<const std::byte*>(&sample.memory) -
@@ -290,16 +295,20 @@ private:
             handler(s, in(context), static_cast<PEffects&>(effects));
         }
         if constexpr (has_promises) {
-            effects.tell_news(effects.has_sends() && !(*static_cast<const Disk*>(effects.told()) == s.disk));
+            effects.tell_news(effects.has_sends() &&
+                              !(*static_cast<const Disk*>(effects.told()) == s.disk));
         }
         return P::view(s, in(context));
     }
     template <class Visit>
     static void visit_part(Part part, void* value, const Visit& visit) {
         switch (part) {
-            case Part::disk: return visit(*static_cast<Disk*>(value));
-            case Part::memory: return visit(*static_cast<Memory*>(value));
-            case Part::message: return visit(*static_cast<Message*>(value));
+            case Part::disk:
+                return visit(*static_cast<Disk*>(value));
+            case Part::memory:
+                return visit(*static_cast<Memory*>(value));
+            case Part::message:
+                return visit(*static_cast<Message*>(value));
         }
     }
 };

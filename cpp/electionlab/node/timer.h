@@ -10,11 +10,11 @@ namespace electionlab {
 
 /// How a randomised timeout is drawn from its range. Real systems have shipped each of them.
 enum class TimeoutPolicy : std::uint8_t {
-    redrawn,           ///< anew at every arming (Raft, section 5.2)
-    drawn_once,        ///< once per start of the node, then kept
-    redrawn_each_tick, ///< at each tick past `min`, fires when the time past it exceeds a new draw
-    quantised,         ///< a whole number of ticks, counted on the node's own tick
-    rounded,           ///< redrawn and rounded to whole ticks: half the weight at both ends (LogCabin)
+    redrawn,            ///< anew at every arming (Raft, section 5.2)
+    drawn_once,         ///< once per start of the node, then kept
+    redrawn_each_tick,  ///< at each tick past `min`, fires when the time past it exceeds a new draw
+    quantised,          ///< a whole number of ticks, counted on the node's own tick
+    rounded,  ///< redrawn and rounded to whole ticks: half the weight at both ends (LogCabin)
     quantised_per_term,  ///< quantised, but kept until the term changes or the node restarts (etcd)
 };
 

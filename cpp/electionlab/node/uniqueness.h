@@ -40,8 +40,9 @@ struct EpochLeaders {
 
     /// A node begins to lead in an epoch; returns another one that led in it, or `no_node`.
     NodeId claim(Epoch epoch, NodeId node) {
-        const auto place = std::lower_bound(entries.begin(), entries.end(), epoch,
-                                            [](const Entry& e, Epoch wanted) { return e.epoch < wanted; });
+        const auto place =
+            std::lower_bound(entries.begin(), entries.end(), epoch,
+                             [](const Entry& e, Epoch wanted) { return e.epoch < wanted; });
         if (place == entries.end() || place->epoch != epoch) {
             entries.insert(place, {epoch, node});
             return no_node;

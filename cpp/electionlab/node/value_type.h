@@ -1,5 +1,5 @@
-// Types that the engine does not know: it keeps, copies, compares and shows their values through these
-// functions.
+// Types that the engine does not know: it keeps, copies, compares and shows their values through
+// these functions.
 #pragma once
 
 #include <cstddef>
@@ -15,7 +15,7 @@
 namespace electionlab {
 
 class ValueType {
-public:
+ public:
     /// Values lie in memory that is aligned to this, and their sizes are multiples of it.
     static constexpr std::size_t alignment = 8;
 
@@ -36,7 +36,7 @@ public:
     virtual void hash(std::uint64_t& hash, const void* value) const = 0;
     [[nodiscard]] virtual Value to_value(const void* value) const = 0;
 
-private:
+ private:
     std::size_t size_;
     bool is_plain_;
 };
@@ -44,7 +44,7 @@ private:
 /// The type of a part of a state, or of a message, that somebody wrote in C++.
 template <class T>
 class ValueTypeOf final : public ValueType {
-public:
+ public:
     ValueTypeOf() : ValueType(sizeof(T), std::is_trivially_copyable_v<T>) {
         static_assert(alignof(T) <= alignment);
     }
@@ -68,7 +68,7 @@ public:
         }
     }
 
-private:
+ private:
     static T& of(void* value) { return *static_cast<T*>(value); }
     static const T& of(const void* value) { return *static_cast<const T*>(value); }
 };
@@ -82,7 +82,7 @@ const ValueType& value_type() {
 
 /// All that is kept of a node: its state, what messages told of its disk, and what a crash leaves.
 class NodeType final : public ValueType {
-public:
+ public:
     /// The state has the disk at its beginning, and the memory at `memory_at`.
     NodeType(const ValueType& disk, const ValueType& memory, std::size_t memory_at)
         : ValueType(memory_at + memory.size() + 2 * disk.size(),
@@ -133,7 +133,7 @@ public:
                            {"durable", disk_->to_value(stable(node))}};
     }
 
-private:
+ private:
     static void* at(void* node, std::size_t part) { return static_cast<std::byte*>(node) + part; }
     static const void* at(const void* node, std::size_t part) {
         return static_cast<const std::byte*>(node) + part;

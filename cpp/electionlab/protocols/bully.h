@@ -1,6 +1,7 @@
 // Bully election: the highest live node becomes leader and tells all lower nodes.
 //
-// Source:      H. Garcia-Molina, "Elections in a Distributed Computing System", IEEE Transactions on
+// Source:      H. Garcia-Molina, "Elections in a Distributed Computing System", IEEE Transactions
+// on
 //              Computers C-31(1), 1982, in the form of the textbooks (Tanenbaum and van Steen,
 //              Distributed Systems, section 6.5 / 5.4.1).
 // Modelled:    ELECTION to higher nodes, OK, and COORDINATOR to lower nodes, with timeouts for OK
@@ -110,8 +111,8 @@ struct Bully {
     struct Memory {
         NodeId leader = no_node;
         Phase phase = Phase::idle;  ///< of the election this node holds
-        /// The leader whose silence began it. Kept after it if this leader itself came forward, until
-        /// its next heartbeat: what is still said about its silence is out of date.
+        /// The leader whose silence began it. Kept after it if this leader itself came forward,
+        /// until its next heartbeat: what is still said about its silence is out of date.
         NodeId missed = no_node;
         /// With `minimum_nodes`: who said since the last heartbeat that it follows; ascending.
         std::vector<NodeId> followers;
@@ -134,7 +135,7 @@ struct Bully {
     static View view(const State& s, const Context& ctx);
     static About about();
 
-private:
+ private:
     static void on(State& s, const Context& ctx, NodeId from, const Election& m, Effects& effects);
     static void on(State& s, const Context& ctx, NodeId from, const Ok&, Effects& effects);
     static void on(State& s, const Context& ctx, NodeId from, const Coordinator&, Effects& effects);

@@ -69,7 +69,7 @@ struct ChangRoberts {
     static View view(const State& s, const Context& ctx);
     static About about();
 
-private:
+ private:
     static void on(State& s, const Context& ctx, const Election& m, Effects& effects);
     static void on(State& s, const Context& ctx, const Elected& m, Effects& effects);
 

@@ -103,31 +103,31 @@ struct Etcd {
     };
     /// What a member's program does: each waits for an answer or an event.
     enum class Step : std::uint8_t {
-        out,         ///< has resigned, or closed its session
-        granting,    ///< NewSession: a lease
-        putting,     ///< Campaign: the transaction
-        looking,     ///< waitDeletes: the last key created before its own
-        waiting,     ///< ... and its deletion
+        out,       ///< has resigned, or closed its session
+        granting,  ///< NewSession: a lease
+        putting,   ///< Campaign: the transaction
+        looking,   ///< waitDeletes: the last key created before its own
+        waiting,   ///< ... and its deletion
         leading,
-        proclaiming, ///< leading, and puts its key again
-        resigning,   ///< the deletion
-        returning,   ///< the same, and then it campaigns again
+        proclaiming,  ///< leading, and puts its key again
+        resigning,    ///< the deletion
+        returning,    ///< the same, and then it campaigns again
     };
     struct Member {
         Step step = Step::granting;
         kv::LeaseId lease = kv::no_lease;
-        Instant session_from;            ///< own clock: when the session's polls began
+        Instant session_from;  ///< own clock: when the session's polls began
         Instant next_keep_alive;
-        Instant deadline;                ///< the session is over, unless an answer comes
-        kv::Revision revision = 0;       ///< create revision of its key: its fencing number
-        std::string waits_for;           ///< key of the one before it in line
-        kv::Revision waits_from = 0;     ///< what of it it has not been told
-        std::int64_t requests = 0;       ///< counts them
-        std::int64_t campaign = 0;       ///< number of the campaign's request
-        std::int64_t observe = 0;        ///< number of the observer's request; 0: it watches
-        std::string observed;            ///< key, or prefix, that it watches
+        Instant deadline;             ///< the session is over, unless an answer comes
+        kv::Revision revision = 0;    ///< create revision of its key: its fencing number
+        std::string waits_for;        ///< key of the one before it in line
+        kv::Revision waits_from = 0;  ///< what of it it has not been told
+        std::int64_t requests = 0;    ///< counts them
+        std::int64_t campaign = 0;    ///< number of the campaign's request
+        std::int64_t observe = 0;     ///< number of the observer's request; 0: it watches
+        std::string observed;         ///< key, or prefix, that it watches
         kv::Revision observed_from = 0;
-        NodeId leader = no_node;         ///< value of the first key
+        NodeId leader = no_node;  ///< value of the first key
         kv::Revision leader_revision = 0;
         EL_FIELDS(Member, step, lease, session_from, next_keep_alive, deadline, revision, waits_for,
                   waits_from, requests, campaign, observe, observed, observed_from, leader,
@@ -163,7 +163,7 @@ struct Etcd {
     static constexpr std::array<Promise<Etcd>, 1> invariants();
     static std::vector<Property<Etcd>> properties();
 
-private:
+ private:
     // the service
     static void on(State& s, const Context& ctx, NodeId from, const kv::LeaseGrant& m, Effects& fx);
     static void on(State& s, const Context& ctx, NodeId from, const kv::LeaseKeepAlive& m,

@@ -139,7 +139,7 @@ struct FloodMax {
     static About about();
     static std::vector<Property<FloodMax>> properties();
 
-private:
+ private:
     static void begin(State& s, const Context& ctx, Effects& effects);
     static void next_round(State& s, const Context& ctx, bool learned, Effects& effects);
     static void end_round(State& s, const Context& ctx, Effects& effects);

@@ -58,8 +58,8 @@ struct Franklin {
         NodeId successor = no_node;    ///< clockwise
         NodeId predecessor = no_node;  ///< counterclockwise
         RingPart part = RingPart::asleep;
-        std::int64_t round = 0;        ///< 1 for the first
-        IdList from_predecessor;       ///< ids that came and are not compared yet, oldest first
+        std::int64_t round = 0;   ///< 1 for the first
+        IdList from_predecessor;  ///< ids that came and are not compared yet, oldest first
         IdList from_successor;
         NodeId leader = no_node;
         EL_FIELDS(Memory, successor, predecessor, part, round, from_predecessor, from_successor,
@@ -82,7 +82,7 @@ struct Franklin {
     static About about();
     static std::vector<Property<Franklin>> properties() { return {greatest_id_wins<Franklin>()}; }
 
-private:
+ private:
     static void on(State& s, const Context& ctx, const Election& m, Effects& effects);
     static void on(State& s, const Context& ctx, const Elected& m, Effects& effects);
 

@@ -96,14 +96,14 @@ struct GarciaMolina {
     /// Which loop of calls is in progress: of Timeout, of Election (four of them), of Check.
     enum class Loop : std::uint8_t { none, probe, ask, halt, announce, ready, check };
     struct Memory {
-        Status status = Status::down;    ///< S(i).s
-        NodeId coordinator = no_node;    ///< S(i).c
-        NodeId halted_by = no_node;      ///< S(i).h
-        IdList up;                       ///< S(i).Up: who answered Halt
-        IdList task;                     ///< S(i).d
+        Status status = Status::down;  ///< S(i).s
+        NodeId coordinator = no_node;  ///< S(i).c
+        NodeId halted_by = no_node;    ///< S(i).h
+        IdList up;                     ///< S(i).Up: who answered Halt
+        IdList task;                   ///< S(i).d
         Loop loop = Loop::none;
-        NodeId callee = no_node;         ///< whose answer is awaited
-        std::int64_t call = 0;           ///< number of that call
+        NodeId callee = no_node;  ///< whose answer is awaited
+        std::int64_t call = 0;    ///< number of that call
         EL_FIELDS(Memory, status, coordinator, halted_by, up, task, loop, callee, call)
     };
     using State = electionlab::State<GarciaMolina>;
@@ -124,9 +124,11 @@ struct GarciaMolina {
     static About about();
     static std::vector<Property<GarciaMolina>> properties();
 
-private:
-    static void on(State& s, const Context& ctx, NodeId from, const AreYouThere& m, Effects& effects);
-    static void on(State& s, const Context& ctx, NodeId from, const AreYouNormal& m, Effects& effects);
+ private:
+    static void on(State& s, const Context& ctx, NodeId from, const AreYouThere& m,
+                   Effects& effects);
+    static void on(State& s, const Context& ctx, NodeId from, const AreYouNormal& m,
+                   Effects& effects);
     static void on(State& s, const Context& ctx, NodeId from, const Halt& m, Effects& effects);
     static void on(State& s, const Context& ctx, NodeId from, const NewCoordinator& m,
                    Effects& effects);

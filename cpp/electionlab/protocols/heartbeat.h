@@ -1,8 +1,8 @@
 // Heartbeat election: every node watches all others and follows the best node that it trusts.
 //
 // Source:      The classic way to build an eventual leader on a failure detector: T. D. Chandra,
-//              S. Toueg, "Unreliable Failure Detectors for Reliable Distributed Systems", Journal of
-//              the ACM 43(2), 1996 (the detectors), and their reduction to Omega by the lowest
+//              S. Toueg, "Unreliable Failure Detectors for Reliable Distributed Systems", Journal
+//              of the ACM 43(2), 1996 (the detectors), and their reduction to Omega by the lowest
 //              trusted id. The detectors themselves: see detectors/.
 // Modelled:    Numbered heartbeats to all nodes; one failure detector per peer, of a configurable
 //              kind; the lowest (or highest) node that is not suspected is the leader.
@@ -65,8 +65,8 @@ struct HeartbeatElection {
     };
     struct Memory {
         NodeId leader = no_node;
-        std::int64_t beats = 0;         ///< number of the next heartbeat
-        std::vector<PeerWatch> watch;   ///< of node 1, 2, ...; the own entry is unused
+        std::int64_t beats = 0;        ///< number of the next heartbeat
+        std::vector<PeerWatch> watch;  ///< of node 1, 2, ...; the own entry is unused
         EL_FIELDS(Memory, leader, beats, watch)
     };
     using State = electionlab::State<HeartbeatElection>;
@@ -90,7 +90,7 @@ struct HeartbeatElection {
     static About about();
     static std::vector<Property<HeartbeatElection>> properties();
 
-private:
+ private:
     static void begin(State& s, const Context& ctx, NodeId known, Effects& effects);
     static void expect_beat(State& s, const Context& ctx, Effects& effects);
     static bool is_better(const Options& options, NodeId a, NodeId b);

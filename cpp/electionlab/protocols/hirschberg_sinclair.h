@@ -36,7 +36,7 @@ struct HirschbergSinclair {
     /// Is anybody greater than this id, `reach` nodes far in this direction?
     struct Election {
         NodeId id = no_node;
-        std::int64_t hops = 0;   ///< so far, this one included
+        std::int64_t hops = 0;  ///< so far, this one included
         std::int64_t reach = 0;
         bool clockwise = false;  ///< in a ring of two, both neighbours are the same node
         EL_FIELDS(Election, id, hops, reach, clockwise)
@@ -63,9 +63,9 @@ struct HirschbergSinclair {
         NodeId successor = no_node;    ///< clockwise
         NodeId predecessor = no_node;  ///< counterclockwise
         RingPart part = RingPart::asleep;
-        std::int64_t reach = 0;        ///< of its questions: 1, 2, 4, ...
-        bool ok_before = false;        ///< nobody greater, counterclockwise
-        bool ok_after = false;         ///< nobody greater, clockwise
+        std::int64_t reach = 0;  ///< of its questions: 1, 2, 4, ...
+        bool ok_before = false;  ///< nobody greater, counterclockwise
+        bool ok_after = false;   ///< nobody greater, clockwise
         NodeId leader = no_node;
         EL_FIELDS(Memory, successor, predecessor, part, reach, ok_before, ok_after, leader)
     };
@@ -88,7 +88,7 @@ struct HirschbergSinclair {
         return {greatest_id_wins<HirschbergSinclair>()};
     }
 
-private:
+ private:
     static void on(State& s, const Context& ctx, const Election& m, Effects& effects);
     static void on(State& s, const Context& ctx, const Reply& m, Effects& effects);
     static void on(State& s, const Context& ctx, const Elected& m, Effects& effects);

@@ -47,8 +47,8 @@ void IdRingOptions::validate(NodeId nodes) const {
 
 void IdRingOptions::prepare(NodeId nodes) {
     if (shuffle != 0) {  // Fisher and Yates
-        const RandomStream stream = random_stream(
-            trial_key(static_cast<std::uint64_t>(shuffle), 0), no_node, Purpose::scenario);
+        const RandomStream stream = random_stream(trial_key(static_cast<std::uint64_t>(shuffle), 0),
+                                                  no_node, Purpose::scenario);
         tables.drawn.resize(nodes);
         std::iota(tables.drawn.begin(), tables.drawn.end(), NodeId{1});
         for (NodeId left = nodes; left > 1; --left) {

@@ -80,9 +80,9 @@ struct TwoWayRingOptions : IdRingOptions {
 
 /// What a node is in an election on a ring.
 enum class RingPart : std::uint8_t {
-    asleep,  ///< has not begun
-    active,  ///< may still win
-    passive, ///< has lost, and passes messages on
+    asleep,   ///< has not begun
+    active,   ///< may still win
+    passive,  ///< has lost, and passes messages on
     won,
 };
 

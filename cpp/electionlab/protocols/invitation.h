@@ -121,8 +121,8 @@ struct Invitation {
         EL_FIELDS(Disk, counter)
     };
     enum class Status : std::uint8_t { down, election, reorganization, normal };
-    /// Whose answers are awaited, or what for: Check, the wait before Merge, the two halves of Merge,
-    /// a member's acceptance, Timeout.
+    /// Whose answers are awaited, or what for: Check, the wait before Merge, the two halves of
+    /// Merge, a member's acceptance, Timeout.
     enum class Step : std::uint8_t { none, check, defer, invite, ready, accept, probe };
     struct Memory {
         Status status = Status::down;  ///< S(i).s
@@ -130,9 +130,9 @@ struct Invitation {
         IdList up;                     ///< S(i).Up: members besides the coordinator
         IdList task;                   ///< S(i).d
         Step step = Step::none;
-        std::int64_t call = 0;         ///< number of the calls that are in flight
-        IdList awaited;                ///< who has not answered them
-        IdList found;                  ///< other coordinators, by the last check
+        std::int64_t call = 0;  ///< number of the calls that are in flight
+        IdList awaited;         ///< who has not answered them
+        IdList found;           ///< other coordinators, by the last check
         EL_FIELDS(Memory, status, group, up, task, step, call, awaited, found)
     };
     using State = electionlab::State<Invitation>;
@@ -156,10 +156,11 @@ struct Invitation {
     /// A group's number as one: the counter, and then as many digits as the largest node has.
     static Epoch epoch_of(const GroupNumber& group, NodeId members);
 
-private:
+ private:
     static void on(State& s, const Context& ctx, NodeId from, const AreYouCoordinator& m,
                    Effects& effects);
-    static void on(State& s, const Context& ctx, NodeId from, const AreYouThere& m, Effects& effects);
+    static void on(State& s, const Context& ctx, NodeId from, const AreYouThere& m,
+                   Effects& effects);
     static void on(State& s, const Context& ctx, NodeId from, const Invite& m, Effects& effects);
     static void on(State& s, const Context& ctx, NodeId from, const Accept& m, Effects& effects);
     static void on(State& s, const Context& ctx, NodeId from, const Ready& m, Effects& effects);

@@ -97,9 +97,9 @@ struct ItaiRodeh {
     struct Memory {
         NodeId successor = no_node;  ///< the only node that it sends to
         RingPart part = RingPart::asleep;
-        std::int64_t round = 0;      ///< 1 for the first
-        std::int64_t id = 0;         ///< drawn for this round
-        std::uint64_t drawn = 0;     ///< words used so far
+        std::int64_t round = 0;         ///< 1 for the first
+        std::int64_t id = 0;            ///< drawn for this round
+        std::uint64_t drawn = 0;        ///< words used so far
         std::int64_t leader_hops = -1;  ///< how far back the leader is; -1: not known
         EL_FIELDS(Memory, successor, part, round, id, drawn, leader_hops)
     };
@@ -122,7 +122,7 @@ struct ItaiRodeh {
     }
     static std::vector<Property<ItaiRodeh>> properties();
 
-private:
+ private:
     static void on(State& s, const Context& ctx, const Election& m, Effects& effects);
     static void on(State& s, const Context& ctx, const Elected& m, Effects& effects);
 

@@ -158,16 +158,16 @@ struct Kubernetes {
     /// A member's elector; the API server has none.
     struct Memory {
         Phase phase = Phase::acquiring;
-        bool acts = false;              ///< between OnStartedLeading and OnStoppedLeading
-        Epoch epoch = 0;                ///< the transitions that it acts, or last acted, with
-        bool in_loop = false;           ///< renewing: tries until the deadline; else it waits
-        Step step = Step::none;         ///< of a try: what was asked for
-        std::int64_t request = 0;       ///< number of the last request
-        Instant tried_at;               ///< own clock: when this try began
-        Record observed;                ///< observedRecord: got, or written by itself
-        Instant observed_at;            ///< observedTime, on the own clock
-        Record got;                     ///< observedRawRecord: what Get gave last
-        Record written;                 ///< what this try wants to write
+        bool acts = false;                  ///< between OnStartedLeading and OnStoppedLeading
+        Epoch epoch = 0;                    ///< the transitions that it acts, or last acted, with
+        bool in_loop = false;               ///< renewing: tries until the deadline; else it waits
+        Step step = Step::none;             ///< of a try: what was asked for
+        std::int64_t request = 0;           ///< number of the last request
+        Instant tried_at;                   ///< own clock: when this try began
+        Record observed;                    ///< observedRecord: got, or written by itself
+        Instant observed_at;                ///< observedTime, on the own clock
+        Record got;                         ///< observedRawRecord: what Get gave last
+        Record written;                     ///< what this try wants to write
         std::int64_t resource_version = 0;  ///< of the lease as last got or written
         EL_FIELDS(Memory, phase, acts, epoch, in_loop, step, request, tried_at, observed,
                   observed_at, got, written, resource_version)
@@ -192,7 +192,7 @@ struct Kubernetes {
     static About about();
     static constexpr std::array<Promise<Kubernetes>, 1> invariants();
 
-private:
+ private:
     // the API server
     static void on(State& s, const Context& ctx, NodeId from, const Get& m, Effects& effects);
     static void on(State& s, const Context& ctx, NodeId from, const Create& m, Effects& effects);

@@ -67,7 +67,7 @@ struct LeLann {
     static View view(const State& s, const Context& ctx);
     static About about();
 
-private:
+ private:
     static void begin(State& s, const Context& ctx, Effects& effects);
     static void collect(State& s, const Context& ctx, NodeId id, Effects& effects);
 };

@@ -104,13 +104,14 @@ struct Lease {
         EL_FIELDS(Disk, token, holder)
     };
     struct Memory {
-        NodeId holder = no_node;  ///< a member: whom it believes to hold the lease; the manager knows
-        Epoch token = 0;          ///< a member: the highest number that it was told
-        Instant until;            ///< own clock: when this belief, or the manager's lease, ends
-        Instant since;            ///< a member: answers to what it asked before this do not count
-        bool waits = false;       ///< the manager: grants nothing until the longest lease is over
-        Epoch given_back = 0;     ///< a member: the number of the lease that it last gave back
-        Instant asked_at;         ///< the manager: when its holder last asked, by the holder's clock
+        NodeId holder =
+            no_node;           ///< a member: whom it believes to hold the lease; the manager knows
+        Epoch token = 0;       ///< a member: the highest number that it was told
+        Instant until;         ///< own clock: when this belief, or the manager's lease, ends
+        Instant since;         ///< a member: answers to what it asked before this do not count
+        bool waits = false;    ///< the manager: grants nothing until the longest lease is over
+        Epoch given_back = 0;  ///< a member: the number of the lease that it last gave back
+        Instant asked_at;      ///< the manager: when its holder last asked, by the holder's clock
         EL_FIELDS(Memory, holder, token, until, since, waits, given_back, asked_at)
     };
     using State = electionlab::State<Lease>;
@@ -134,7 +135,7 @@ struct Lease {
     static constexpr std::array<Promise<Lease>, 1> invariants();
     static std::vector<Property<Lease>> properties();
 
-private:
+ private:
     // the manager
     static void on(State& s, const Context& ctx, NodeId from, const Ask& m, Effects& effects);
     static void on(State& s, const Context& ctx, NodeId from, const Release& m, Effects& effects);

@@ -22,7 +22,7 @@ namespace electionlab {
 /// Indexes count from 1. A log can be a field of a state or a message, where it appears as a list.
 template <class Entry>
 class Log {
-public:
+ public:
     using value_type = Entry;
 
     Log() = default;
@@ -108,7 +108,7 @@ public:
         log.append(entries);
     }
 
-private:
+ private:
     struct Link {
         Link(Entry added, std::shared_ptr<const Link> before)
             : entry(std::move(added)), previous(std::move(before)), shortcut(previous.get()) {

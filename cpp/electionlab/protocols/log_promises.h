@@ -49,7 +49,7 @@ struct Witness {
 
 template <class P>
 class LogPromises {
-public:
+ public:
     static std::vector<Property<P>> properties() {
         return {{"leader_append_only", leader_append_only},
                 {"log_matching", log_matching},
@@ -113,7 +113,7 @@ public:
         return rows;
     }
 
-private:
+ private:
     using Nodes = AllNodes<P>;
 
     /// A leader never removes or changes an entry of its log.

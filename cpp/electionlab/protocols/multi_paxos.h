@@ -1,6 +1,7 @@
 // Multi-Paxos: a leader elected by phase 1 of Paxos, for all slots of a log at once.
 //
-// Source:      L. Lamport, "Paxos Made Simple", ACM SIGACT News 32(4), 2001, section 3. Practice: T.
+// Source:      L. Lamport, "Paxos Made Simple", ACM SIGACT News 32(4), 2001, section 3. Practice:
+// T.
 //              Chandra, R. Griesemer and J. Redstone, "Paxos Made Live", PODC 2007, and R. van
 //              Renesse and D. Altinbuken, "Paxos Made Moderately Complex", ACM Computing Surveys
 //              47(3), 2015.
@@ -200,7 +201,7 @@ struct MultiPaxos {
     static Epoch term_at(const State& s, std::int64_t slot);
     static bool logs_match(const State& a, const State& b);
 
-private:
+ private:
     static void on(State& s, const Context& ctx, NodeId from, const Prepare& m, Effects& effects);
     static void on(State& s, const Context& ctx, NodeId from, const Promise& m, Effects& effects);
     static void on(State& s, const Context& ctx, NodeId from, const Accept& m, Effects& effects);

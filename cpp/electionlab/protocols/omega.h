@@ -1,6 +1,7 @@
 // Omega, communication-efficient: once the cluster is stable, only the leader sends messages.
 //
-// Source:      M. K. Aguilera, C. Delporte-Gallet, H. Fauconnier, S. Toueg, "Communication-efficient
+// Source:      M. K. Aguilera, C. Delporte-Gallet, H. Fauconnier, S. Toueg,
+// "Communication-efficient
 //              leader election and consensus with limited link synchrony", PODC 2004, the algorithm
 //              for one eventually timely source and fair lossy links.
 // Modelled:    A node that believes it leads sends ALIVE with its accusation count and phase. Each
@@ -82,8 +83,8 @@ struct Omega {
     struct Peer {
         std::int64_t accusations = 0;  ///< the most heard of
         std::int64_t phase = 0;
-        std::int64_t expiries = 0;     ///< how often its timeout ran out
-        bool active = false;           ///< heard within its timeout
+        std::int64_t expiries = 0;  ///< how often its timeout ran out
+        bool active = false;        ///< heard within its timeout
         EL_FIELDS(Peer, accusations, phase, expiries, active)
     };
     struct Memory {
@@ -114,13 +115,15 @@ struct Omega {
     static constexpr std::array<Promise<Omega>, 1> invariants();
     static std::vector<Property<Omega>> properties();
 
-private:
+ private:
     static void on(State& s, const Context& ctx, NodeId from, const Alive& m, Effects& effects);
-    static void on(State& s, const Context& ctx, NodeId from, const Accusation& m, Effects& effects);
+    static void on(State& s, const Context& ctx, NodeId from, const Accusation& m,
+                   Effects& effects);
     static void on(State& s, const Context& ctx, NodeId from, const Reminder& m, Effects& effects);
 
     /// The less the better: how often an active node was accused, and its number.
-    static std::pair<std::int64_t, NodeId> standing(const State& s, const Context& ctx, NodeId node);
+    static std::pair<std::int64_t, NodeId> standing(const State& s, const Context& ctx,
+                                                    NodeId node);
     static void update_leader(State& s, const Context& ctx, Effects& effects);
     static void accept_count(State& s, const Context& ctx, std::int64_t count, Effects& effects);
     static void send_alive(State& s, const Context& ctx, Effects& effects);

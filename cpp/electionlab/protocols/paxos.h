@@ -146,13 +146,13 @@ struct Paxos {
     enum class Phase : std::uint8_t { idle, preparing, accepting, backing_off };
     static constexpr std::size_t most_remembered = 16;  ///< of `history`
     struct Memory {
-        Phase phase = Phase::idle;   ///< proposer
-        Ballot ballot;               ///< proposer: its own, of this or its last attempt
-        Nodes promises;              ///< proposer: who promised in it
-        Proposal reported;           ///< proposer: the highest accepted proposal in those promises
-        std::int64_t round_seen = 0; ///< proposer: the highest round that anybody told it of
-        Ballot heard;                ///< learner: the highest ballot that it heard was accepted
-        Nodes acceptors;             ///< learner: by whom
+        Phase phase = Phase::idle;    ///< proposer
+        Ballot ballot;                ///< proposer: its own, of this or its last attempt
+        Nodes promises;               ///< proposer: who promised in it
+        Proposal reported;            ///< proposer: the highest accepted proposal in those promises
+        std::int64_t round_seen = 0;  ///< proposer: the highest round that anybody told it of
+        Ballot heard;                 ///< learner: the highest ballot that it heard was accepted
+        Nodes acceptors;              ///< learner: by whom
         EL_FIELDS(Memory, phase, ballot, promises, reported, round_seen, heard, acceptors)
     };
     using State = electionlab::State<Paxos>;
@@ -177,7 +177,7 @@ struct Paxos {
     static constexpr std::array<electionlab::Promise<Paxos>, 4> invariants();
     static std::vector<Property<Paxos>> properties();
 
-private:
+ private:
     static void on(State& s, const Context& ctx, NodeId from, const Prepare& m, Effects& effects);
     static void on(State& s, const Context& ctx, NodeId from, const Promise& m, Effects& effects);
     static void on(State& s, const Context& ctx, NodeId from, const Accept& m, Effects& effects);

@@ -84,7 +84,7 @@ struct Peterson {
         EL_FIELDS(Disk)
     };
     struct Memory {
-        NodeId successor = no_node;     ///< the only node that it sends to
+        NodeId successor = no_node;  ///< the only node that it sends to
         RingPart part = RingPart::asleep;
         std::int64_t phase = 0;         ///< 1 for the first
         NodeId temporary_id = no_node;  ///< the id for which it stands; its own at first
@@ -110,7 +110,7 @@ struct Peterson {
     static About about();
     static std::vector<Property<Peterson>> properties() { return {greatest_id_wins<Peterson>()}; }
 
-private:
+ private:
     static void on(State& s, const Context& ctx, const Election& m, Effects& effects);
     static void on(State& s, const Context& ctx, const Elected& m, Effects& effects);
 

@@ -49,22 +49,22 @@ constexpr bool at_least_as_up_to_date(const LogEnd& a, const LogEnd& b) {
 
 /// Documented bugs, for the museum; see docs/museum.md.
 enum class RaftMutation : std::uint8_t {
-    double_vote,                ///< a voter does not look whom it voted for
-    vote_not_persisted,         ///< the disk has the term, and not the vote in it
-    candidacy_not_persisted,    ///< who stands writes neither its new term nor its own vote
-    vote_cleared_by_leader,     ///< who hears the leader of its term forgets its vote
-    vote_cleared_on_step_down,  ///< who gives way to a leader of its own term forgets its vote
-    no_log_check,               ///< a voter does not compare logs
-    length_only_log_check,      ///< a voter compares the lengths of the logs alone
-    longer_and_later_log_check, ///< a log must not be behind in length nor in its last term
-    answers_counted,            ///< a candidate counts granted votes, whoever sent them
-    stale_grants_counted,       ///< a candidate counts votes of its earlier terms
-    two_term_variables,         ///< heartbeats are compared with the term of the last leader
-    removed_server_campaigns,   ///< a non-voter runs for election nevertheless
-    prevote_ignores_lower_term, ///< PreVote's messages of older terms are passed over in silence
-    precandidate_keeps_leader,  ///< who asks for PreVotes takes its leader for alive once more
-    transfer_keeps_lease,       ///< a leader that hands over keeps its lease
-    prevote_without_log_check,  ///< a node grants a PreVote without comparing logs
+    double_vote,                 ///< a voter does not look whom it voted for
+    vote_not_persisted,          ///< the disk has the term, and not the vote in it
+    candidacy_not_persisted,     ///< who stands writes neither its new term nor its own vote
+    vote_cleared_by_leader,      ///< who hears the leader of its term forgets its vote
+    vote_cleared_on_step_down,   ///< who gives way to a leader of its own term forgets its vote
+    no_log_check,                ///< a voter does not compare logs
+    length_only_log_check,       ///< a voter compares the lengths of the logs alone
+    longer_and_later_log_check,  ///< a log must not be behind in length nor in its last term
+    answers_counted,             ///< a candidate counts granted votes, whoever sent them
+    stale_grants_counted,        ///< a candidate counts votes of its earlier terms
+    two_term_variables,          ///< heartbeats are compared with the term of the last leader
+    removed_server_campaigns,    ///< a non-voter runs for election nevertheless
+    prevote_ignores_lower_term,  ///< PreVote's messages of older terms are passed over in silence
+    precandidate_keeps_leader,   ///< who asks for PreVotes takes its leader for alive once more
+    transfer_keeps_lease,        ///< a leader that hands over keeps its lease
+    prevote_without_log_check,   ///< a node grants a PreVote without comparing logs
 };
 
 struct RaftOptions {
@@ -125,14 +125,15 @@ struct RaftOptions {
     [[nodiscard]] TimerSpec election_timer() const {
         return {election_timeout.min, election_timeout.max, timeout_policy, tick};
     }
-    /// `election_timer` in two parts, for `stickiness_by_ticks`: to the tick before the minimum, and
-    /// from there.
+    /// `election_timer` in two parts, for `stickiness_by_ticks`: to the tick before the minimum,
+    /// and from there.
     [[nodiscard]] TimerSpec minimum_timer() const {
         const Duration most = tick * (election_timeout.min.ns / tick.ns - 1);
         return {most, most, timeout_policy, tick};
     }
     [[nodiscard]] TimerSpec rest_timer() const {
-        const std::int64_t extra = election_timeout.max.ns / tick.ns - election_timeout.min.ns / tick.ns;
+        const std::int64_t extra =
+            election_timeout.max.ns / tick.ns - election_timeout.min.ns / tick.ns;
         return {tick, tick * (extra + 1), timeout_policy, tick};
     }
     /// A leader's, for `check_quorum` and for `TransferLeadership`.
@@ -148,8 +149,8 @@ enum class RaftTimer : std::uint8_t { election, heartbeat, retry, transfer };
 struct RaftMessages {
     // --- messages (Figure 2) ---
     struct VoteRequest {
-        Term term = 0;   ///< the candidate's term
-        LogEnd last_log; ///< end of the candidate's log
+        Term term = 0;    ///< the candidate's term
+        LogEnd last_log;  ///< end of the candidate's log
         EL_FIELDS(VoteRequest, term, last_log)
     };
     struct VoteReply {
@@ -235,7 +236,8 @@ struct RaftElection : RaftMessages {
     static bool is_stale(const State& s, const Context& ctx, const Message& message);
     static constexpr std::array<Promise<P>, 3> invariants();
 
-    static void on(State& s, const Context& ctx, NodeId from, const VoteRequest& m, Effects& effects);
+    static void on(State& s, const Context& ctx, NodeId from, const VoteRequest& m,
+                   Effects& effects);
     static void on(State& s, const Context& ctx, NodeId from, const VoteReply& m, Effects& effects);
     static void on(State& s, const Context& ctx, NodeId from, const Heartbeat& m, Effects& effects);
     static void on(State& s, const Context& ctx, NodeId from, const HeartbeatReply& m,
@@ -247,7 +249,8 @@ struct RaftElection : RaftMessages {
     static bool grants_vote(State& s, const Context& ctx, NodeId from, const VoteRequest& m,
                             Effects& effects);
     /// `told`: by its leader, which hands over (thesis, 3.10).
-    static void stand_for_election(State& s, const Context& ctx, Effects& effects, bool told = false);
+    static void stand_for_election(State& s, const Context& ctx, Effects& effects,
+                                   bool told = false);
     static void become_leader(State& s, const Context& ctx, Effects& effects);
     static void adopt_term(State& s, const Context& ctx, Term term, Effects& effects);
     static void send_heartbeats(State& s, const Context& ctx, Effects& effects);
@@ -378,7 +381,7 @@ struct Raft : RaftMessages {
     struct Memory {
         Role role = Role::follower;
         NodeId leader = no_node;
-        NodeSet<MaxNodes> votes;     ///< candidate: who granted its vote in current_term
+        NodeSet<MaxNodes> votes;  ///< candidate: who granted its vote in current_term
         /// Candidate: who answered at all, for retries. Leader with check_quorum: who answered
         /// since it last looked.
         NodeSet<MaxNodes> answered;
@@ -423,7 +426,8 @@ struct Raft : RaftMessages {
     }
     /// Terms, but for those of logs, which are given and stay.
     static constexpr bool is_epoch(std::string_view of, std::string_view field) {
-        return of != "LogEnd" && (field == "current_term" || field == "term" || field == "next_term");
+        return of != "LogEnd" &&
+               (field == "current_term" || field == "term" || field == "next_term");
     }
     static constexpr std::array<Promise<Raft>, 3> invariants();
 

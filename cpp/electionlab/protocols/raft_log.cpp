@@ -253,10 +253,9 @@ bool RaftLog::is_stale(const State& s, const Context& ctx, const Message& messag
         return false;
     }
     const auto* vote = std::get_if<VoteReply>(&message);
-    const bool is_idle_refusal = vote != nullptr && !vote->granted &&
-                                 vote->term == s.disk.current_term &&
-                                 ctx.options.retry_interval.ns == 0 &&
-                                 ctx.options.mutations.empty();
+    const bool is_idle_refusal =
+        vote != nullptr && !vote->granted && vote->term == s.disk.current_term &&
+        ctx.options.retry_interval.ns == 0 && ctx.options.mutations.empty();
     return is_lost(s.disk) || is_idle_refusal || Election::is_stale(s, ctx, message);
 }
 

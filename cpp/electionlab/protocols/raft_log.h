@@ -251,7 +251,7 @@ struct RaftLog : RaftMessages {
     static void on(State& s, const Context& ctx, const ChangeVoters& asked, Effects& effects);
     static void on(State& s, const Context& ctx, const Resign& asked, Effects& effects);
 
-private:
+ private:
     static bool leads(const State& s) { return s.memory.role == Role::leader; }
     static bool is_lost(const Disk& disk) { return disk.configurations.empty(); }
     /// The term is 0 if there is no such entry.
@@ -290,7 +290,7 @@ private:
     static const Membership& latest(const State& s) { return membership_at(s, INT64_MAX); }
     static const Configuration& in_force(const State& s, const Context& ctx);
     static Nodes followers(const State& s, const Context& ctx);
-    static void change_one(State& s, const Context& ctx, NodeId node, Nodes Configuration::*into,
+    static void change_one(State& s, const Context& ctx, NodeId node, Nodes Configuration::* into,
                            Effects& effects);
     static void begin_change(State& s, const Context& ctx, const Goal& goal, Effects& effects);
     static bool is_changing(const State& s, const Context& ctx);

@@ -85,7 +85,7 @@ void RaftLog::on(State& s, const Context& ctx, const RemoveMember& asked, Effect
 }
 
 // If only one voter changes, every old majority overlaps every new one (thesis, 4.1).
-void RaftLog::change_one(State& s, const Context& ctx, NodeId node, Nodes Configuration::*into,
+void RaftLog::change_one(State& s, const Context& ctx, NodeId node, Nodes Configuration::* into,
                          Effects& effects) {
     if (node < 1 || node > ctx.members) {
         return effects.note("refuses the change because there is no node {}", node);

@@ -70,7 +70,8 @@ void RaftElection<P>::on_timer(State& s, const Context& ctx, Timer timer, Effect
                 return show_alive(s, ctx, effects);
             }
             return send_heartbeats(s, ctx, effects);
-        case Timer::retry: return repeat_vote_requests(s, ctx, effects);
+        case Timer::retry:
+            return repeat_vote_requests(s, ctx, effects);
         case Timer::transfer:
             effects.note("aborts the handover to node {} because it is taking too long",
                          s.memory.more.transfer_to);
@@ -148,8 +149,8 @@ bool RaftElection<P>::grants_vote(State& s, const Context& ctx, NodeId from, con
 template <class P>
 void RaftElection<P>::on(State& s, const Context& ctx, NodeId from, const VoteReply& m,
                          Effects& effects) {
-    const bool of_this_term = m.term == s.disk.current_term ||
-                              ctx.options.has(RaftMutation::stale_grants_counted);
+    const bool of_this_term =
+        m.term == s.disk.current_term || ctx.options.has(RaftMutation::stale_grants_counted);
     if (s.memory.role != Role::candidate || !of_this_term) {
         effects.note("ignores an answer that comes too late to matter");
         return;
@@ -214,7 +215,8 @@ void RaftElection<P>::on(State& s, const Context& ctx, NodeId from, const Heartb
 
 // Candidates (5.2): new term, vote for oneself, new timeout, ask everybody.
 template <class P>
-void RaftElection<P>::stand_for_election(State& s, const Context& ctx, Effects& effects, bool told) {
+void RaftElection<P>::stand_for_election(State& s, const Context& ctx, Effects& effects,
+                                         bool told) {
     ++s.disk.current_term;
     s.disk.voted_for = ctx.self;
     if (!ctx.options.has(RaftMutation::candidacy_not_persisted)) {

@@ -57,13 +57,15 @@ void RaftVariants::validate(NodeId nodes, Duration least_timeout) const {
                                             : to_value(witnesses)),
                 "must leave a node that may run for election");
     }
-    const bool by_name = quorum.kind == Quorum::Kind::weighted || quorum.kind == Quorum::Kind::listed;
+    const bool by_name =
+        quorum.kind == Quorum::Kind::weighted || quorum.kind == Quorum::Kind::listed;
     quorum.validate(by_name ? nodes : voters(nodes), "quorum");
     for (const NodeId node : non_voters) {
         const bool counts =
             (quorum.kind == Quorum::Kind::weighted && quorum.weights[node - 1] > 0) ||
             (quorum.kind == Quorum::Kind::listed &&
-             std::ranges::any_of(quorum.sets, [&](const IdList& set) { return set.contains(node); }));
+             std::ranges::any_of(quorum.sets,
+                                 [&](const IdList& set) { return set.contains(node); }));
         if (counts) {
             invalid("quorum", show(quorum.to_value()),
                     "must not count node " + std::to_string(node) + ", which is among non_voters");
@@ -74,7 +76,8 @@ void RaftVariants::validate(NodeId nodes, Duration least_timeout) const {
 // In whole nanoseconds, rounded down, and without a product that could overflow.
 Duration RaftVariants::lease(Duration timeout) const {
     constexpr std::int64_t million = 1'000'000;
-    const std::int64_t slow = million - clock_drift_bound_ppm, fast = million + clock_drift_bound_ppm;
+    const std::int64_t slow = million - clock_drift_bound_ppm,
+                       fast = million + clock_drift_bound_ppm;
     return {timeout.ns / fast * slow + timeout.ns % fast * slow / fast};
 }
 

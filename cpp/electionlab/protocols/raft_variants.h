@@ -4,8 +4,8 @@
 //              3.10 (leadership transfer), 4.2.1 (non-voting members), 4.2.3 (withheld votes),
 //              6.2 (a leader without a majority steps down), 6.4 and 6.4.1 (reads), 9.6 (PreVote).
 //              etcd's raft (CheckQuorum, the leader's use of its election timer), NuRaft
-//              (docs/leader_election_priority.md: target priorities), Howard, Malkhi and Spiegelman,
-//              "Flexible Paxos", OPODIS 2016 (quorums as a value).
+//              (docs/leader_election_priority.md: target priorities), Howard, Malkhi and
+//              Spiegelman, "Flexible Paxos", OPODIS 2016 (quorums as a value).
 // Modelled:    All of these, each by itself and together; every one is off by default.
 // Left out:    Bringing the target's log up to date before a transfer (logs are fixed), and the
 //              no-op entry that a leader commits before it serves reads. raft_log.h has both.
@@ -149,7 +149,9 @@ struct RaftVariants {
         return priorities.empty() ? 1 : priorities[node - 1];
     }
     /// The highest priority, where everybody's target begins.
-    [[nodiscard]] std::int64_t top_priority() const { return *std::ranges::max_element(priorities); }
+    [[nodiscard]] std::int64_t top_priority() const {
+        return *std::ranges::max_element(priorities);
+    }
     template <class Set>
     [[nodiscard]] bool is_quorum(const Set& nodes, NodeId members) const {
         return quorum.is_met(nodes, voters(members));
@@ -173,10 +175,10 @@ template <std::size_t MaxNodes>
 struct RaftVariantMemory {
     /// Rounds of heartbeats, to know that a quorum followed after a certain moment.
     struct Rounds {
-        std::int64_t sent = 0;               ///< rounds sent in this term
-        std::int64_t open = 0;               ///< the round that waits for a quorum; 0: none
-        Instant opened;                      ///< when it was sent, on the own clock
-        NodeSet<MaxNodes> acknowledged;      ///< who answered it or a later one
+        std::int64_t sent = 0;           ///< rounds sent in this term
+        std::int64_t open = 0;           ///< the round that waits for a quorum; 0: none
+        Instant opened;                  ///< when it was sent, on the own clock
+        NodeSet<MaxNodes> acknowledged;  ///< who answered it or a later one
         EL_FIELDS(Rounds, sent, open, opened, acknowledged)
     };
     /// Reads asked of this node, since its start.
@@ -187,16 +189,16 @@ struct RaftVariantMemory {
         std::int64_t queued = 0;   ///< for the round after it
         EL_FIELDS(Reads, answered, refused, waiting, queued)
     };
-    bool polling = false;             ///< PreVote: asks who would vote for it
-    bool transferred = false;         ///< candidate: its leader told it to run
-    bool withholds = false;           ///< it has heard a leader, see withholds_until
-    std::uint8_t timeouts = 0;        ///< with backoff_limit: since it last knew a leader
-    Instant withholds_until;          ///< on the own clock: no vote before; never: not known yet
-    std::int64_t target_priority = 0; ///< 0: the highest of all, a leader has been heard
-    NodeId transfer_to = no_node;     ///< leader: whom it hands over to
-    bool lease_given_up = false;      ///< leader: it has told another to run in this term
-    Instant lease_until;              ///< leader: on the own clock
-    bool leased = false;              ///< leader: lease_until means something
+    bool polling = false;              ///< PreVote: asks who would vote for it
+    bool transferred = false;          ///< candidate: its leader told it to run
+    bool withholds = false;            ///< it has heard a leader, see withholds_until
+    std::uint8_t timeouts = 0;         ///< with backoff_limit: since it last knew a leader
+    Instant withholds_until;           ///< on the own clock: no vote before; never: not known yet
+    std::int64_t target_priority = 0;  ///< 0: the highest of all, a leader has been heard
+    NodeId transfer_to = no_node;      ///< leader: whom it hands over to
+    bool lease_given_up = false;       ///< leader: it has told another to run in this term
+    Instant lease_until;               ///< leader: on the own clock
+    bool leased = false;               ///< leader: lease_until means something
     Rounds rounds;
     Reads reads;
     EL_FIELDS(RaftVariantMemory, polling, transferred, withholds, timeouts, withholds_until,

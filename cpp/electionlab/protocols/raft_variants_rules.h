@@ -9,7 +9,8 @@
 
 namespace electionlab {
 
-// --- withheld votes (thesis, 4.2.3) ---------------------------------------------------------------
+// --- withheld votes (thesis, 4.2.3)
+// ---------------------------------------------------------------
 
 template <class P>
 bool RaftElection<P>::hears_leader(const State& s, const Context& ctx) {
@@ -21,8 +22,8 @@ bool RaftElection<P>::hears_leader(const State& s, const Context& ctx) {
 // The previous leader's lease still relies on it then.
 template <class P>
 bool RaftElection<P>::withholds_vote(const State& s, const Context& ctx, Term term) {
-    const bool is_undecided = term == s.disk.current_term && s.disk.voted_for == no_node &&
-                              s.memory.leader == no_node;
+    const bool is_undecided =
+        term == s.disk.current_term && s.disk.voted_for == no_node && s.memory.leader == no_node;
     const bool guards_lease = is_undecided && ctx.options.variants.reads == ReadPolicy::lease;
     return (term > s.disk.current_term || guards_lease) && hears_leader(s, ctx);
 }
@@ -68,7 +69,8 @@ bool RaftElection<P>::accepts_unequal(const State& s, const Context& ctx, NodeId
     return true;
 }
 
-// --- priorities (NuRaft) --------------------------------------------------------------------------
+// --- priorities (NuRaft)
+// --------------------------------------------------------------------------
 
 template <class P>
 std::int64_t RaftElection<P>::target_priority(const State& s, const Context& ctx) {
@@ -98,7 +100,8 @@ bool RaftElection<P>::waits_for_better(State& s, const Context& ctx, Effects& ef
     return true;
 }
 
-// --- PreVote (thesis, 9.6) ------------------------------------------------------------------------
+// --- PreVote (thesis, 9.6)
+// ------------------------------------------------------------------------
 
 template <class P>
 void RaftElection<P>::ask_who_would_vote(State& s, const Context& ctx, Effects& effects) {
@@ -211,7 +214,8 @@ void RaftElection<P>::ask_voters(const State& s, const Context& ctx, bool all, E
     }
 }
 
-// --- the leader in office: CheckQuorum (thesis, 6.2) and leadership transfer (3.10) ---------------
+// --- the leader in office: CheckQuorum (thesis, 6.2) and leadership transfer (3.10)
+// ---------------
 
 template <class P>
 void RaftElection<P>::begin_office(State& s, const Context& ctx, Effects& effects) {
@@ -297,8 +301,7 @@ void RaftElection<P>::on(State& s, const Context& ctx, const TransferLeadership&
     if (asked.to == ctx.self) {  // as in etcd
         return on(s, ctx, CancelTransfer{}, effects);
     }
-    if (asked.to < 1 || asked.to > ctx.members ||
-        !P::may_stand(s, ctx, asked.to)) {
+    if (asked.to < 1 || asked.to > ctx.members || !P::may_stand(s, ctx, asked.to)) {
         return effects.note("cannot hand over to node {}", asked.to);
     }
     if (more.transfer_to == asked.to) {
@@ -351,12 +354,13 @@ void RaftElection<P>::on(State& s, const Context& ctx, NodeId from, const Timeou
 template <class P>
 void RaftElection<P>::on(State& s, const Context& ctx, NodeId from, const TransferVoteRequest& m,
                          Effects& effects) {
-    const bool granted = P::gives_votes(ctx) &&
-                         grants_vote(s, ctx, from, VoteRequest{m.term, m.last_log}, effects);
+    const bool granted =
+        P::gives_votes(ctx) && grants_vote(s, ctx, from, VoteRequest{m.term, m.last_log}, effects);
     effects.send(from, VoteReply{s.disk.current_term, granted});
 }
 
-// --- reads (thesis, 6.4 and 6.4.1) ----------------------------------------------------------------
+// --- reads (thesis, 6.4 and 6.4.1)
+// ----------------------------------------------------------------
 
 template <class P>
 void RaftElection<P>::on(State& s, const Context& ctx, const Read&, Effects& effects) {

@@ -3,7 +3,8 @@
 // Source:      The list-collecting form of the textbooks (Tanenbaum and van Steen, Distributed
 //              Systems, "A Ring Algorithm"); after G. Le Lann, IFIP 1977, and E. Chang and
 //              R. Roberts, CACM 22(5), 1979, who circulate ids rather than lists.
-// Modelled:    ELECTION collects the live nodes, COORDINATOR goes round once to tell them; every hop
+// Modelled:    ELECTION collects the live nodes, COORDINATOR goes round once to tell them; every
+// hop
 //              is acknowledged, and a successor that does not acknowledge is skipped; several
 //              initiators at once; a leader's heartbeats and a timeout for them.
 // Left out:    Joining nodes; the ring's order is fixed: 1 -> 2 -> ... -> n -> 1.
@@ -116,8 +117,8 @@ struct Ring {
     };
     struct Memory {
         NodeId leader = no_node;
-        bool electing = false;           ///< takes part in an election that has not ended
-        NodeId target = no_node;         ///< the live successor, as far as known; while sending
+        bool electing = false;    ///< takes part in an election that has not ended
+        NodeId target = no_node;  ///< the live successor, as far as known; while sending
         /// Of the next message: one more for each, and 1 again after a crash. An acknowledgement
         /// from before the crash may then pass for a new message's: that one is not repeated, and
         /// if it was lost as well, the round timeout starts the election anew.
@@ -142,9 +143,10 @@ struct Ring {
     static View view(const State& s, const Context& ctx);
     static About about();
 
-private:
+ private:
     static void on(State& s, const Context& ctx, NodeId from, const Election& m, Effects& effects);
-    static void on(State& s, const Context& ctx, NodeId from, const Coordinator& m, Effects& effects);
+    static void on(State& s, const Context& ctx, NodeId from, const Coordinator& m,
+                   Effects& effects);
     static void on(State& s, const Context& ctx, NodeId from, const Ack& m, Effects& effects);
     static void on(State& s, const Context& ctx, NodeId from, const Heartbeat&, Effects& effects);
 

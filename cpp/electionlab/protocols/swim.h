@@ -91,8 +91,8 @@ struct Swim {
     // --- messages ---
     /// "Are you there?" for itself, or, through a proxy, for another.
     struct Ping {
-        NodeId origin = no_node;   ///< who wants to know
-        std::int64_t probe = 0;    ///< number of its probe
+        NodeId origin = no_node;  ///< who wants to know
+        std::int64_t probe = 0;   ///< number of its probe
         std::vector<Update> updates;
         EL_FIELDS(Ping, origin, probe, updates)
     };
@@ -131,13 +131,13 @@ struct Swim {
     };
     struct Memory {
         NodeId leader = no_node;
-        std::vector<Member> members;   ///< node 1, 2, ...
+        std::vector<Member> members;  ///< node 1, 2, ...
         std::vector<Rumour> rumours;
-        std::vector<NodeId> order;     ///< targets of this round
-        std::size_t next = 0;          ///< place of the next one
-        std::int64_t probe = 0;        ///< number of the present probe
-        NodeId target = no_node;       ///< of the present probe, until it is answered
-        std::int64_t key = 0;          ///< of this node's draws; from the moment of its first probe
+        std::vector<NodeId> order;  ///< targets of this round
+        std::size_t next = 0;       ///< place of the next one
+        std::int64_t probe = 0;     ///< number of the present probe
+        NodeId target = no_node;    ///< of the present probe, until it is answered
+        std::int64_t key = 0;       ///< of this node's draws; from the moment of its first probe
         std::int64_t draws = 0;
         EL_FIELDS(Memory, leader, members, rumours, order, next, probe, target, key, draws)
     };
@@ -166,18 +166,18 @@ struct Swim {
     /// How often each update is sent: lambda ceil(log2(n + 1)).
     static std::uint32_t times_told(const Options& options, NodeId members);
 
-private:
+ private:
     static void on(State& s, const Context& ctx, NodeId from, const Ping& m, Effects& effects);
     static void on(State& s, const Context& ctx, NodeId from, const PingReq& m, Effects& effects);
     static void on(State& s, const Context& ctx, NodeId from, const Ack& m, Effects& effects);
 
-    static void probe_next(State& s, const Context& ctx, Effects& effects);         // 3.1, 4.3
-    static void ask_proxies(State& s, const Context& ctx, Effects& effects);        // 3.1
-    static NodeId next_target(State& s, const Context& ctx);                        // 4.3
+    static void probe_next(State& s, const Context& ctx, Effects& effects);   // 3.1, 4.3
+    static void ask_proxies(State& s, const Context& ctx, Effects& effects);  // 3.1
+    static NodeId next_target(State& s, const Context& ctx);                  // 4.3
     static void learn(State& s, const Context& ctx, const Update& news, Effects& effects);  // 4.2
     static void refute(State& s, const Context& ctx, const Update& news, Effects& effects);
     static void tell(State& s, const Update& news);
-    static std::vector<Update> gossip(State& s, const Context& ctx, NodeId to);     // 3.2, 4.1
+    static std::vector<Update> gossip(State& s, const Context& ctx, NodeId to);  // 3.2, 4.1
     static void choose_leader(State& s, const Context& ctx);
     static std::uint64_t draw(State& s, std::uint64_t below);
 };

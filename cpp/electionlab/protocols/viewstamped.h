@@ -204,7 +204,7 @@ struct Viewstamped {
     /// Entries carry no view. The whole log belongs to the last view in which the node was normal.
     static Epoch term_at(const State& s, std::int64_t) { return s.memory.last_normal; }
 
-private:
+ private:
     static void on(State& s, const Context& ctx, NodeId from, const Prepare& m, Effects& effects);
     static void on(State& s, const Context& ctx, NodeId from, const PrepareOk& m, Effects& effects);
     static void on(State& s, const Context& ctx, NodeId from, const Commit& m, Effects& effects);

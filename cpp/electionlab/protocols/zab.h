@@ -260,9 +260,10 @@ struct Zab {
         Peer state = Peer::looking;
         EL_FIELDS(Ballot, node, vote, round, state)
     };
-    /// One of each node, ascending. It knows how many agree, so that a vote costs the same in any cluster.
+    /// One of each node, ascending. It knows how many agree, so that a vote costs the same in any
+    /// cluster.
     class Ballots {
-    public:
+     public:
         using value_type = Ballot;
         [[nodiscard]] auto begin() const { return all_.begin(); }
         [[nodiscard]] auto end() const { return all_.end(); }
@@ -286,7 +287,7 @@ struct Zab {
             }
         }
 
-    private:
+     private:
         std::vector<Ballot> all_;
         Ballot asked_{no_node, {}, -1};  // nothing yet: no ballot is of that round
         std::size_t agreeing_ = 0;       // with that
@@ -307,16 +308,16 @@ struct Zab {
     struct Memory {
         Peer peer = Peer::looking;
         // FastLeaderElection
-        Epoch round = 0;                ///< the logical clock
-        Vote proposal;                  ///< whom this node votes for in this round
-        Ballots votes;                  ///< of this round
-        Ballots ensemble;               ///< of nodes that are not looking, of any round
-        bool finalizing = false;        ///< a quorum agrees; a better vote may still come
-        std::int64_t repeated = 0;      ///< how often this round's vote was repeated
+        Epoch round = 0;            ///< the logical clock
+        Vote proposal;              ///< whom this node votes for in this round
+        Ballots votes;              ///< of this round
+        Ballots ensemble;           ///< of nodes that are not looking, of any round
+        bool finalizing = false;    ///< a quorum agrees; a better vote may still come
+        std::int64_t repeated = 0;  ///< how often this round's vote was repeated
         // once it is decided
         Vote decided;
         Epoch decided_round = 0;
-        Epoch epoch = 0;                ///< the new epoch, once known
+        Epoch epoch = 0;                  ///< the new epoch, once known
         Stage stage = Stage::connecting;  ///< a follower's
         std::int64_t refusals = 0;
         AckEpoch accepted;              ///< a follower's answer, to be repeated
@@ -324,7 +325,7 @@ struct Zab {
         std::vector<Learner> learners;
         std::int64_t tick = 0;
         bool half = false;
-        std::int64_t committed = 0;     ///< how many transactions it knows to be committed
+        std::int64_t committed = 0;  ///< how many transactions it knows to be committed
         Witness<Transaction> witness;
         EL_FIELDS(Memory, peer, round, proposal, votes, ensemble, finalizing, repeated, decided,
                   decided_round, epoch, stage, refusals, accepted, phase, learners, tick, half,
@@ -361,10 +362,13 @@ struct Zab {
         return s.disk.history.at(index).zxid.epoch;
     }
 
-private:
-    static void on(State& s, const Context& ctx, NodeId from, const Notification& m, Effects& effects);
-    static void on(State& s, const Context& ctx, NodeId from, const FollowerInfo& m, Effects& effects);
-    static void on(State& s, const Context& ctx, NodeId from, const LeaderInfo& m, Effects& effects);
+ private:
+    static void on(State& s, const Context& ctx, NodeId from, const Notification& m,
+                   Effects& effects);
+    static void on(State& s, const Context& ctx, NodeId from, const FollowerInfo& m,
+                   Effects& effects);
+    static void on(State& s, const Context& ctx, NodeId from, const LeaderInfo& m,
+                   Effects& effects);
     static void on(State& s, const Context& ctx, NodeId from, const AckEpoch& m, Effects& effects);
     static void on(State& s, const Context& ctx, NodeId from, const NewLeader& m, Effects& effects);
     static void on(State& s, const Context& ctx, NodeId from, const Ack& m, Effects& effects);
@@ -386,7 +390,8 @@ private:
     static bool leads_indeed(const State& s, const Context& ctx, const Ballots& ballots,
                              const Notification& m);
     static void count_votes(State& s, const Context& ctx, Effects& effects);
-    static void decide(State& s, const Context& ctx, const Vote& vote, Epoch round, Effects& effects);
+    static void decide(State& s, const Context& ctx, const Vote& vote, Epoch round,
+                       Effects& effects);
     // a follower
     static void follow(State& s, const Context& ctx, Effects& effects);
     static bool is_from_leader(const State& s, NodeId from, Effects& effects);

@@ -160,7 +160,7 @@ struct ZkLock {
     static constexpr std::array<Promise<ZkLock>, 2> invariants();
     static std::vector<Property<ZkLock>> properties();
 
-private:
+ private:
     static NodeId service_of(const Context& ctx) { return ctx.members + 1; }
     static void start_service(State& s, const Context& ctx, NodeId leader, Effects& effects);
     static void start_with_a_leader(State& s, const Context& ctx, Effects& effects);

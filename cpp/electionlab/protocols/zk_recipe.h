@@ -142,7 +142,7 @@ struct ZkRecipe {
     static constexpr std::array<Promise<ZkRecipe>, 2> invariants();
     static std::vector<Property<ZkRecipe>> properties();
 
-private:
+ private:
     static NodeId service_of(const Context& ctx) { return ctx.members + 1; }
     static void start_service(State& s, const Context& ctx, NodeId leader, Effects& effects);
     static void start_in_the_queue(State& s, const Context& ctx, Effects& effects);

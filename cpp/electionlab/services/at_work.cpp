@@ -34,7 +34,7 @@ using OwnMessage = std::variant<std::monostate, TakeOver, TakeOverReply, Write, 
 /// A value of the election's with one of ours beside it.
 template <class Own>
 class Beside : public ValueType {
-public:
+ public:
     static constexpr std::size_t own_size = (sizeof(Own) + alignment - 1) / alignment * alignment;
 
     Beside(const ValueType& election, bool own_first)
@@ -89,7 +89,7 @@ public:
         return dict;
     }
 
-private:
+ private:
     const ValueType* election_;
     std::size_t election_at_;
     std::size_t own_at_;
@@ -109,7 +109,7 @@ void visit_own(const OwnMessage& message, const Visit& visit) {
 
 /// A message of the election, or one of ours.
 class MessageType final : public Beside<OwnMessage> {
-public:
+ public:
     MessageType(const ValueType& election, std::size_t kinds)
         : Beside(election, false), election_kinds_(kinds) {}
 
@@ -136,7 +136,7 @@ public:
         return shown;
     }
 
-private:
+ private:
     std::size_t election_kinds_;
 };
 
@@ -147,7 +147,7 @@ struct OptionsAtWork {
 
 /// What a node at work wants done, and a buffer for what its election wants.
 class EffectsAtWork final : public EffectBuffer {
-public:
+ public:
     EffectsAtWork(const AnyProtocol& protocol, const MessageType& message)
         : EffectBuffer(message), type_(&message), election_(protocol.make_effects()) {
         election_->want_notes(true);
@@ -183,7 +183,7 @@ public:
         }
     }
 
-private:
+ private:
     const MessageType* type_;
     std::unique_ptr<EffectBuffer> election_;
 };
@@ -204,7 +204,7 @@ struct Types {
 class AtWork final : private Types, public AnyProtocol {
     using AtWorkContext = Context<OptionsAtWork>;
 
-public:
+ public:
     explicit AtWork(const AnyProtocol& election)
         : Types(election),
           AnyProtocol(disks, memories, messages,
@@ -263,8 +263,8 @@ public:
     }
     Duration longest_option(const void* options) const override {
         const WorkOptions& work = of(options).work;
-        return std::max({election_.longest_option(of(options).election.get()), work.work_interval,
-                         work.work});
+        return std::max(
+            {election_.longest_option(of(options).election.get()), work.work_interval, work.work});
     }
     WriteRules write_rules(const void* options) const override {
         return election_.write_rules(of(options).election.get());
@@ -272,7 +272,8 @@ public:
 
     // --- inputs ---
 
-    ContextBase& make_context(void* at, const void* options, const ContextBase& base) const override {
+    ContextBase& make_context(void* at, const void* options,
+                              const ContextBase& base) const override {
         static_assert(sizeof(AtWorkContext) == context_size);
         return *::new (at) AtWorkContext(of(options), base);
     }
@@ -375,8 +376,8 @@ public:
                                   const View& view_after) const override {
         std::uint64_t broken = 0;
         if (election_.has().promises) {
-            broken = election_.broken_promises(disks.election(told), before,
-                                               disks.election(disk), view_after);
+            broken = election_.broken_promises(disks.election(told), before, disks.election(disk),
+                                               view_after);
         }
         const auto& was = disks.own(told).resource;
         const auto& is = disks.own(disk).resource;
@@ -430,7 +431,7 @@ public:
     std::uint64_t lots_drawn(const void*) const override { return 0; }
     std::int64_t lot_range(const void*, NodeId) const override { return 0; }
 
-private:
+ private:
     static const OptionsAtWork& of(const void* options) {
         return *static_cast<const OptionsAtWork*>(options);
     }
@@ -612,7 +613,7 @@ private:
     Description description_;
     std::string name_;
     std::string title_;
-    std::uint32_t next_job_;            // our timers
+    std::uint32_t next_job_;  // our timers
     std::uint32_t write_;
     std::ptrdiff_t first_work_option_ = 0;
 };

@@ -24,8 +24,9 @@ std::string numbered(const std::string& path, std::int64_t number) {
 
 template <class Znodes>
 auto place_of(Znodes& znodes, std::string_view path) {
-    return std::lower_bound(znodes.begin(), znodes.end(), path,
-                            [](const Znode& z, std::string_view p) { return z.path.compare(p) < 0; });
+    return std::lower_bound(
+        znodes.begin(), znodes.end(), path,
+        [](const Znode& z, std::string_view p) { return z.path.compare(p) < 0; });
 }
 
 // One that is there, to be changed.
@@ -107,7 +108,8 @@ bool Database::is_consistent() const {
     });
 }
 
-static std::vector<std::string> names_below(const SharedList<Znode>& znodes, std::string_view path) {
+static std::vector<std::string> names_below(const SharedList<Znode>& znodes,
+                                            std::string_view path) {
     const std::string prefix = path == "/" ? "/" : std::string(path) + "/";
     std::vector<std::string> names;
     for (auto at = place_of(znodes, prefix); at != znodes.end() && at->path.starts_with(prefix);
@@ -125,7 +127,9 @@ SharedList<std::string> Database::children_of(const std::string& path) const {
         std::string path;
         SharedList<std::string> names;
     };
-    const auto list = [&](const SharedList<Znode>& all) { return Listing{path, names_below(all, path)}; };
+    const auto list = [&](const SharedList<Znode>& all) {
+        return Listing{path, names_below(all, path)};
+    };
     static thread_local LastMade<Znode, Listing> last;
     const Listing& made = last.of(znodes, list);
     return made.path == path ? made.names : list(znodes).names;
@@ -598,7 +602,8 @@ void ClientPart::on(const Expired& m) {
 }
 
 void ClientPart::on(const ConnectionClosed& m) {
-    if (c_.link == ClientState::connected && m.session == c_.session && m.connection == c_.connection) {
+    if (c_.link == ClientState::connected && m.session == c_.session &&
+        m.connection == c_.connection) {
         work_.notes.push_back({"is disconnected because its connection was closed"});
         disconnect();
     }
@@ -606,8 +611,8 @@ void ClientPart::on(const ConnectionClosed& m) {
 
 // An answer to a ping counts only if nothing is missing, in either direction.
 void ClientPart::on(const Pong& m) {
-    if (c_.link == ClientState::connected && m.session == c_.session && m.connection == c_.connection &&
-        m.complete && m.sent == c_.received) {
+    if (c_.link == ClientState::connected && m.session == c_.session &&
+        m.connection == c_.connection && m.complete && m.sent == c_.received) {
         alive();
     }
 }

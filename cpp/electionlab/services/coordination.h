@@ -347,7 +347,7 @@ struct ServiceWork {
 
 /// The service: functions over its durable and its volatile part.
 class Service {
-public:
+ public:
     Service(Database& database, Desk& desk, const SessionOptions& options, ServiceWork& work)
         : db_(database), desk_(desk), options_(options), work_(work) {}
 
@@ -360,7 +360,7 @@ public:
     /// watches.
     void admit(NodeId client, const std::vector<Op>& ephemerals, std::vector<Watch> watches);
 
-private:
+ private:
     struct Change {
         EventType type;
         std::string path;
@@ -456,7 +456,7 @@ struct ClientWork {
 
 /// The client: functions over its state.
 class ClientPart {
-public:
+ public:
     ClientPart(Client& client, const SessionOptions& options, ClientWork& work)
         : c_(client), options_(options), work_(work) {}
 
@@ -471,7 +471,7 @@ public:
     /// Silence: of a connection for 2/3 of the timeout, of an attempt for `connect_timeout`.
     void silence();
 
-private:
+ private:
     void connect();
     void disconnect();
     void alive();

@@ -95,7 +95,8 @@ struct RangeReply {
 };
 
 enum class Then : std::uint8_t { put, erase };
-/// If the key's create revision is this one (0: there is no such key) put or delete it, else get it.
+/// If the key's create revision is this one (0: there is no such key) put or delete it, else get
+/// it.
 struct Txn {
     std::int64_t request = 0;
     std::string key;
@@ -148,9 +149,9 @@ struct Store {
     Revision revision = 1;  ///< an empty store has 1, as in etcd
     Revision compacted = 0;
     LeaseId last_lease = no_lease;
-    std::vector<KeyValue> keys;         ///< ascending by key
-    std::vector<GrantedLease> leases;   ///< ascending by id
-    std::vector<Event> history;         ///< since `compacted`
+    std::vector<KeyValue> keys;        ///< ascending by key
+    std::vector<GrantedLease> leases;  ///< ascending by id
+    std::vector<Event> history;        ///< since `compacted`
     EL_FIELDS(Store, revision, compacted, last_lease, keys, leases, history)
 
     static constexpr std::size_t most_history = 128;  ///< events; the oldest are compacted
@@ -166,7 +167,7 @@ struct Store {
     /// What happened to a key, or a prefix, from a revision on.
     [[nodiscard]] std::vector<Event> events(std::string_view key, bool prefix, Revision from) const;
 
-private:
+ private:
     void put(const Txn& txn);
     void note(bool deleted, KeyValue kv);
 };
@@ -221,8 +222,8 @@ struct Service {
             effects.send(client, WatchReply{asked.watch, asked.key, true, {}});
             return;
         }
-        watches.push_back({client, asked.watch, asked.key, asked.prefix, asked.request,
-                           asked.start_revision});
+        watches.push_back(
+            {client, asked.watch, asked.key, asked.prefix, asked.request, asked.start_revision});
         tell(store, watches.back(), effects);
     }
     void cancel(NodeId client, std::int64_t watch);
@@ -234,7 +235,7 @@ struct Service {
         }
     }
 
-private:
+ private:
     /// Ends the watch that this one replaces; false: that one is newer.
     bool makes_way(NodeId client, const WatchCreate& asked);
     template <class Effects>
@@ -245,7 +246,8 @@ private:
         std::vector<Event> events = store.events(watch.key, watch.prefix, watch.next);
         watch.next = store.revision + 1;
         if (!events.empty()) {
-            effects.send(watch.client, WatchReply{watch.watch, watch.key, false, std::move(events)});
+            effects.send(watch.client,
+                         WatchReply{watch.watch, watch.key, false, std::move(events)});
         }
     }
 };

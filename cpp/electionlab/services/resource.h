@@ -1,10 +1,12 @@
-// A resource that leaders work on: storage, a scheduler's list of jobs, a primary's log. It is where
-// two leaders at once become visible, as work that is done twice or overwritten.
+// A resource that leaders work on: storage, a scheduler's list of jobs, a primary's log. It is
+// where two leaders at once become visible, as work that is done twice or overwritten.
 //
-// Source:      Gray & Cheriton, "Leases" (SOSP 1989), section 2, for writes that a lease must cover;
-//              Burrows, "The Chubby lock service" (OSDI 2006), section 2.4, for sequencers, checked by
-//              the resource: what is now called a fencing token.
-// Modelled:    a leader takes over, is told the next job, does it for a while and writes the result;
+// Source:      Gray & Cheriton, "Leases" (SOSP 1989), section 2, for writes that a lease must
+// cover;
+//              Burrows, "The Chubby lock service" (OSDI 2006), section 2.4, for sequencers, checked
+//              by the resource: what is now called a fencing token.
+// Modelled:    a leader takes over, is told the next job, does it for a while and writes the
+// result;
 //              the resource may refuse old tokens, or those that somebody took over from.
 // Left out:    what the jobs are.
 // Assumptions: its disk is never lost.
@@ -95,7 +97,7 @@ struct WriteReply {
 struct Resource {
     Fencing fencing = Fencing::token;
     Epoch highest_token = 0;
-    NodeId owner = no_node;         ///< who took over last
+    NodeId owner = no_node;  ///< who took over last
     Epoch owner_token = 0;
     std::int64_t takeovers = 0;     ///< how often anybody took over: the number of the last one
     std::int64_t next_job = 1;      ///< the first job that nobody did
@@ -107,13 +109,13 @@ struct Resource {
     /// Which takeover did each of the last jobs, the latest first.
     std::vector<std::int64_t> done_by;
 
-    EL_FIELDS(Resource, fencing, highest_token, owner, owner_token, takeovers,
-              next_job, accepted, refused, stale, repeated, lower_tokens, done_by)
+    EL_FIELDS(Resource, fencing, highest_token, owner, owner_token, takeovers, next_job, accepted,
+              refused, stale, repeated, lower_tokens, done_by)
 
     TakeOverReply take_over(NodeId from, const TakeOver& request);
     WriteReply write(const Write& write);
 
-private:
+ private:
     static constexpr std::size_t remembered_jobs = 8;
 };
 

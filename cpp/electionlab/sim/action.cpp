@@ -4,8 +4,8 @@
 #include <limits>
 #include <utility>
 
-#include "electionlab/core/names.h"
 #include "electionlab/core/errors.h"
+#include "electionlab/core/names.h"
 #include "electionlab/node/any_protocol.h"
 #include "electionlab/sim/watchdog.h"
 
@@ -116,8 +116,7 @@ std::uint32_t read_name(Reader& in, std::string_view key, const std::vector<Name
     const auto found = std::find(names.begin(), names.end(), text);
     if (found == names.end()) {
         invalid(in.name(key), "'" + text + "'",
-                names.empty() ? "this protocol has none"
-                              : must_be_one_of(text, names));
+                names.empty() ? "this protocol has none" : must_be_one_of(text, names));
     }
     return static_cast<std::uint32_t>(found - names.begin());
 }
@@ -307,7 +306,8 @@ void read_specifics(Action& action, Reader& in, const ActionScope& scope, Target
     switch (action.kind) {
         case ActionKind::crash:
         case ActionKind::pause: {
-            const char* key = action.kind == ActionKind::crash ? "restart_after_ms" : "resume_after_ms";
+            const char* key =
+                action.kind == ActionKind::crash ? "restart_after_ms" : "resume_after_ms";
             if (const Value& after = in.take(key); !after.is_null()) {
                 action.repair_after = duration_from_ms(after, in.name(key));
             }
@@ -343,7 +343,8 @@ void read_specifics(Action& action, Reader& in, const ActionScope& scope, Target
             break;
         }
         case ActionKind::slow:
-            action.distribution = Distribution::from_value(in.take("processing_ms"), "slow.processing_ms");
+            action.distribution =
+                Distribution::from_value(in.take("processing_ms"), "slow.processing_ms");
             break;
         case ActionKind::set_disk:
             action.distribution =
@@ -373,8 +374,12 @@ void read_specifics(Action& action, Reader& in, const ActionScope& scope, Target
         case ActionKind::send:
             read_message_to_send(action, in, scope);
             break;
-        case ActionKind::set_state: check_state(action, scope); break;
-        case ActionKind::set_options: read_new_options(action, in, scope); break;
+        case ActionKind::set_state:
+            check_state(action, scope);
+            break;
+        case ActionKind::set_options:
+            read_new_options(action, in, scope);
+            break;
         case ActionKind::at:
             action.at = Instant{} + duration_from_ms(in.take("at_ms"), "at.at_ms");
             action.inner = std::make_shared<const Action>(
@@ -388,7 +393,8 @@ void read_specifics(Action& action, Reader& in, const ActionScope& scope, Target
         case ActionKind::at_random:
             action.plan = read_plan(in.take("plan"), scope);
             break;
-        default: break;
+        default:
+            break;
     }
 }
 
@@ -407,8 +413,10 @@ Action read_action(const Value& value, const ActionScope& scope, Targets targets
         return action;
     }
     std::string name = kind_only.text("action", "");
-    for (const auto& [old, now] : {std::pair{"link", "set_link"}, {"clock", "set_clock"},
-                                   {"disk", "set_disk"}, {"plan", "at_random"}}) {
+    for (const auto& [old, now] : {std::pair{"link", "set_link"},
+                                   {"clock", "set_clock"},
+                                   {"disk", "set_disk"},
+                                   {"plan", "at_random"}}) {
         name = name == old ? now : name;  // trace files and scenarios may be older
     }
     action.kind = value_named<ActionKind>(kind_only.name("action"), name);
@@ -509,7 +517,9 @@ void Action::cut_from_all_others(NodeId actors) {
 
 Value Action::to_value() const {
     Value::Dict dict{{"action", enum_name(kind)}};
-    const auto add = [&](const char* name, Value value) { dict.emplace_back(name, std::move(value)); };
+    const auto add = [&](const char* name, Value value) {
+        dict.emplace_back(name, std::move(value));
+    };
     if (has_node()) {
         add("node", target == Target::node ? Value(node) : Value(enum_name(target)));
     }
@@ -561,11 +571,15 @@ Value Action::to_value() const {
                 add("drift_ppm", static_cast<double>(*drift_ppb) / 1e3);
             }
             break;
-        case ActionKind::slow: add("processing_ms", distribution.to_value()); break;
+        case ActionKind::slow:
+            add("processing_ms", distribution.to_value());
+            break;
         case ActionKind::set_disk:
             add("write_delay_ms", distribution.to_value());
             break;
-        case ActionKind::delay: add("by_ms", duration.to_ms()); break;
+        case ActionKind::delay:
+            add("by_ms", duration.to_ms());
+            break;
         case ActionKind::fire:
         case ActionKind::set_timer:
             add("timer", timer_name);
@@ -579,8 +593,12 @@ Value Action::to_value() const {
         case ActionKind::start:
             add("after_ms", duration.to_ms());
             break;
-        case ActionKind::tick: add("for_ms", duration.to_ms()); break;
-        case ActionKind::set_options: add("options", fields); break;
+        case ActionKind::tick:
+            add("for_ms", duration.to_ms());
+            break;
+        case ActionKind::set_options:
+            add("options", fields);
+            break;
         case ActionKind::command:
             add("command", command);
             [[fallthrough]];
@@ -620,7 +638,8 @@ Value Action::to_value() const {
             add("plan", std::move(out));
             break;
         }
-        default: break;
+        default:
+            break;
     }
     return dict;
 }

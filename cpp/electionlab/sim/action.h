@@ -77,11 +77,11 @@ constexpr Target target_of(NodeId node) {
 
 /// Met when a node's view changes to this, or when it sends a message of this kind.
 struct Condition {
-    NodeId node = no_node;           ///< `no_node`: any node; or whoever leads by then
-    std::optional<Role> role{};      ///< it takes this role
-    Epoch epoch = 0;                 ///< and its epoch is at least this
-    std::string message{};           ///< it sends a message of this kind (instead of a role)
-    int occurrence = 1;              ///< at the how-manieth time, 1 and up
+    NodeId node = no_node;       ///< `no_node`: any node; or whoever leads by then
+    std::optional<Role> role{};  ///< it takes this role
+    Epoch epoch = 0;             ///< and its epoch is at least this
+    std::string message{};       ///< it sends a message of this kind (instead of a role)
+    int occurrence = 1;          ///< at the how-manieth time, 1 and up
 };
 
 struct Action;
@@ -92,10 +92,10 @@ struct FaultPlan {
     std::shared_ptr<const Action> action{};
     Distribution interval = Distribution::exponential(seconds(10));  ///< between two of them
     Distribution repair_after = Distribution::exponential(seconds(1));
-    bool repair = true;   ///< restart, resume, mend after `repair_after`
+    bool repair = true;  ///< restart, resume, mend after `repair_after`
     Instant from{};
     Instant until = Instant::never();
-    NodeId keep_up = 0;   ///< crash or pause nobody when no more than so many members are up
+    NodeId keep_up = 0;  ///< crash or pause nobody when no more than so many members are up
     std::uint64_t seed = 0;
 };
 
@@ -103,31 +103,31 @@ struct Action {
     ActionKind kind = ActionKind::heal;
     Target target = Target::node;
     NodeId node = no_node;
-    bool lose_disk = false;                     ///< restart
-    std::optional<Duration> repair_after{};     ///< crash: restart, pause: resume, after so long
+    bool lose_disk = false;                  ///< restart
+    std::optional<Duration> repair_after{};  ///< crash: restart, pause: resume, after so long
     /// partition: the groups, a single one against all others; cut, mend, set_link, send and
     /// messages in flight: senders and receivers
     std::vector<std::vector<NodeId>> groups{};
-    bool both_ways = false;                     ///< cut, mend, set_link; unless told, set_link only
-    std::int64_t message = 0;                   ///< deliver, drop, duplicate, delay: its number; 0:
-                                                ///< the first of `message_kind` between `groups`
-    std::optional<std::uint8_t> copy{};         ///< which of those that share the number
-    std::string message_kind{};                 ///< send as well
-    std::uint32_t timer = 0;                    ///< fire, set_timer
-    std::string timer_name{};                   ///< the same timer, by name
-    NodeId about = no_node;                     ///< whom the timer is about
-    std::string command{};                      ///< command: its name
-    Value fields{};                             ///< command, send, set_state, set_options
-    bool waited = false;  ///< of a command: it was put off because its node was busy
-    Duration duration{};                        ///< delay: by how much; tick, set_timer, start
-    std::optional<Duration> clock_offset{};     ///< set_clock: to so much ahead of true time
-    std::optional<std::int64_t> drift_ppb{};    ///< set_clock: from now on so much faster
-    Distribution distribution{};                ///< slow, set_disk
-    Value link{};                               ///< set_link: what to change
-    Instant at{};                               ///< at
-    Condition condition{};                      ///< when
-    std::shared_ptr<const Action> inner{};      ///< at, when
-    FaultPlan plan{};                           ///< at_random
+    bool both_ways = false;              ///< cut, mend, set_link; unless told, set_link only
+    std::int64_t message = 0;            ///< deliver, drop, duplicate, delay: its number; 0:
+                                         ///< the first of `message_kind` between `groups`
+    std::optional<std::uint8_t> copy{};  ///< which of those that share the number
+    std::string message_kind{};          ///< send as well
+    std::uint32_t timer = 0;             ///< fire, set_timer
+    std::string timer_name{};            ///< the same timer, by name
+    NodeId about = no_node;              ///< whom the timer is about
+    std::string command{};               ///< command: its name
+    Value fields{};                      ///< command, send, set_state, set_options
+    bool waited = false;                 ///< of a command: it was put off because its node was busy
+    Duration duration{};                 ///< delay: by how much; tick, set_timer, start
+    std::optional<Duration> clock_offset{};   ///< set_clock: to so much ahead of true time
+    std::optional<std::int64_t> drift_ppb{};  ///< set_clock: from now on so much faster
+    Distribution distribution{};              ///< slow, set_disk
+    Value link{};                             ///< set_link: what to change
+    Instant at{};                             ///< at
+    Condition condition{};                    ///< when
+    std::shared_ptr<const Action> inner{};    ///< at, when
+    FaultPlan plan{};                         ///< at_random
 
     /// It is done to one node.
     [[nodiscard]] bool has_node() const;

@@ -1,8 +1,8 @@
 // A queue of many keys: a heap of today's, and a ring of days after Brown's calendar queue (1988).
 //
-// A day holds its keys unsorted: they are sorted when it comes. What lies beyond the ring waits in a
-// heap. However badly the length of a day suits the keys, one costs no more than two heaps; days are
-// made longer or shorter by what was seen.
+// A day holds its keys unsorted: they are sorted when it comes. What lies beyond the ring waits in
+// a heap. However badly the length of a day suits the keys, one costs no more than two heaps; days
+// are made longer or shorter by what was seen.
 #pragma once
 
 #include <algorithm>
@@ -19,7 +19,7 @@
 namespace electionlab {
 
 class Calendar {
-public:
+ public:
     /// Begins with these, at least two.
     explicit Calendar(std::span<const QueueKey> keys) {
         for (const QueueKey& key : keys) {
@@ -83,7 +83,7 @@ public:
         start_looking(0, 0);
     }
 
-private:
+ private:
     static constexpr std::uint32_t none = ~std::uint32_t{0};
     static constexpr std::size_t least_days = 256;
 
@@ -198,8 +198,9 @@ private:
         return today_ + 1 + static_cast<std::int64_t>((found - from) & (heads_.size() - 1));
     }
 
-    // A day is as long as the time between two keys, or a quarter of it where they come in bursts, and
-    // the ring has four days for each key. Found by trying: half or twice as much matters little.
+    // A day is as long as the time between two keys, or a quarter of it where they come in bursts,
+    // and the ring has four days for each key. Found by trying: half or twice as much matters
+    // little.
     EL_COLD void look_at_days() {
         const std::size_t waiting = std::max(most_waiting_, size());
         const std::int64_t gap = (near_.top().at - looked_at_) / popped_;
@@ -255,16 +256,16 @@ private:
         look_after_ = static_cast<std::int64_t>(1024 + 4 * keys);
     }
 
-    KeyHeap near_;                        // due today; the earliest key is always here
-    std::vector<Link> links_;             // by slot of the body
-    std::vector<std::uint32_t> heads_;    // by day: the first of its chain
-    std::vector<std::uint64_t> marks_;    // a bit by day
-    KeyHeap far_;                         // beyond the ring
+    KeyHeap near_;                      // due today; the earliest key is always here
+    std::vector<Link> links_;           // by slot of the body
+    std::vector<std::uint32_t> heads_;  // by day: the first of its chain
+    std::vector<std::uint64_t> marks_;  // a bit by day
+    KeyHeap far_;                       // beyond the ring
     std::int64_t today_ = 0;
-    int day_bits_ = 0;                    // a day has 2^day_bits_ ns
+    int day_bits_ = 0;  // a day has 2^day_bits_ ns
     std::size_t in_ring_ = 0;
-    // Since the days' length was last looked at: keys that came out, days that began, words of marks
-    // that were passed over.
+    // Since the days' length was last looked at: keys that came out, days that began, words of
+    // marks that were passed over.
     std::int64_t looked_at_ = 0, popped_ = 0, turns_ = 0, skipped_ = 0, look_after_ = 0;
     std::size_t most_waiting_ = 0;
 };

@@ -37,40 +37,41 @@ std::string why_not_agreed(Cluster& cluster) {
 
 Value measures_to_value(const Monitor& monitor, Instant now) {
     const Measures& m = monitor.measures();
-    return Value::Dict{{"elapsed_ms", now.to_ms()},
-                       {"first_leader_ms", time_or_null(m.first_leader)},
-                       {"first_agreement_ms", time_or_null(m.first_agreement)},
-                       {"recovery_ms", monitor.recovery() ? Value(monitor.recovery()->to_ms()) : Value()},
-                       {"no_leader_ms", m.no_leader.to_ms()},
-                       {"no_majority_leader_ms", m.no_majority_leader.to_ms()},
-                       {"no_agreed_leader_ms", m.no_agreed_leader.to_ms()},
-                       {"no_connected_leader_ms", m.no_connected_leader.to_ms()},
-                       {"split_brain_ms", m.split_brain.to_ms()},
-                       {"leaderships", m.leaderships},
-                       {"leader_changes", m.leader_changes},
-                       {"unexplained_changes", m.unexplained_changes},
-                       {"false_elections", m.false_elections},
-                       {"failures_survived", m.failures_survived},
-                       {"candidacies", m.candidacies},
-                       {"epochs_stood", m.epochs_stood},
-                       {"epochs_won", m.epochs_won},
-                       {"split_votes", m.split_votes}};
+    return Value::Dict{
+        {"elapsed_ms", now.to_ms()},
+        {"first_leader_ms", time_or_null(m.first_leader)},
+        {"first_agreement_ms", time_or_null(m.first_agreement)},
+        {"recovery_ms", monitor.recovery() ? Value(monitor.recovery()->to_ms()) : Value()},
+        {"no_leader_ms", m.no_leader.to_ms()},
+        {"no_majority_leader_ms", m.no_majority_leader.to_ms()},
+        {"no_agreed_leader_ms", m.no_agreed_leader.to_ms()},
+        {"no_connected_leader_ms", m.no_connected_leader.to_ms()},
+        {"split_brain_ms", m.split_brain.to_ms()},
+        {"leaderships", m.leaderships},
+        {"leader_changes", m.leader_changes},
+        {"unexplained_changes", m.unexplained_changes},
+        {"false_elections", m.false_elections},
+        {"failures_survived", m.failures_survived},
+        {"candidacies", m.candidacies},
+        {"epochs_stood", m.epochs_stood},
+        {"epochs_won", m.epochs_won},
+        {"split_votes", m.split_votes}};
 }
 
 Value failovers_to_value(std::span<const Failover> failovers) {
     Value::List list;
     for (const Failover& f : failovers) {
-        list.push_back(Value::Dict{{"lost_ms", f.lost.to_ms()},
-                                   {"leader", f.leader},
-                                   {"by_fault", f.by_fault},
-                                   {"successor", f.successor},
-                                   {"detection_ms", since(f.lost, f.detected)},
-                                   {"election_ms", f.detected == Instant::never()
-                                                       ? Value()
-                                                       : since(f.detected, f.elected)},
-                                   {"until_elected_ms", since(f.lost, f.elected)},
-                                   {"until_followed_ms", since(f.lost, f.followed)},
-                                   {"until_agreed_ms", since(f.lost, f.agreed)}});
+        list.push_back(
+            Value::Dict{{"lost_ms", f.lost.to_ms()},
+                        {"leader", f.leader},
+                        {"by_fault", f.by_fault},
+                        {"successor", f.successor},
+                        {"detection_ms", since(f.lost, f.detected)},
+                        {"election_ms",
+                         f.detected == Instant::never() ? Value() : since(f.detected, f.elected)},
+                        {"until_elected_ms", since(f.lost, f.elected)},
+                        {"until_followed_ms", since(f.lost, f.followed)},
+                        {"until_agreed_ms", since(f.lost, f.agreed)}});
     }
     return list;
 }
@@ -123,9 +124,9 @@ Value faults_to_value(const FaultCounts& counts) {
     Value::Dict actions;
     for (std::size_t kind = 0; kind < action_kinds; ++kind) {
         if (counts.asked[kind] > 0) {
-            actions.emplace_back(std::string(enum_name(static_cast<ActionKind>(kind))),
-                                 Value::Dict{{"asked", counts.asked[kind]},
-                                             {"effective", counts.effective[kind]}});
+            actions.emplace_back(
+                std::string(enum_name(static_cast<ActionKind>(kind))),
+                Value::Dict{{"asked", counts.asked[kind]}, {"effective", counts.effective[kind]}});
         }
     }
     return Value::Dict{{"actions", std::move(actions)},

@@ -1,7 +1,7 @@
 // A running cluster as the bindings and Python see it.
 //
-// It is a simulation with the history that undo needs: the actions taken, and copies of the simulation
-// at some steps.
+// It is a simulation with the history that undo needs: the actions taken, and copies of the
+// simulation at some steps.
 #pragma once
 
 #include <cstdint>
@@ -24,10 +24,10 @@ namespace electionlab {
 /// What ends a run before its time is up.
 enum class StopWhen : std::uint8_t {
     never,
-    leader,      ///< a node acts as leader
-    agreement,   ///< one node acts as leader and every live member follows it
-    no_leader,   ///< nobody acts as leader
-    violation,   ///< an invariant breaks
+    leader,     ///< a node acts as leader
+    agreement,  ///< one node acts as leader and every live member follows it
+    no_leader,  ///< nobody acts as leader
+    violation,  ///< an invariant breaks
 };
 
 /// Something done from outside, and when: after which step, at what time. Without an action it
@@ -50,7 +50,7 @@ struct NodeState {
 };
 
 class Cluster {
-public:
+ public:
     virtual ~Cluster() = default;
 
     // --- driving; see Simulation ---
@@ -77,8 +77,9 @@ public:
     [[nodiscard]] virtual std::int64_t last_step() const = 0;
     [[nodiscard]] virtual std::vector<JournalEntry> journal() const = 0;
     /// Repeats a journal and natural events on a fresh cluster, up to step `last` and time `end`.
-    virtual void replay(const std::vector<JournalEntry>& journal, std::int64_t last, Instant end,
-                        const NextStretch& next_stretch = [] { return INT64_MAX; }) = 0;
+    virtual void replay(
+        const std::vector<JournalEntry>& journal, std::int64_t last, Instant end,
+        const NextStretch& next_stretch = [] { return INT64_MAX; }) = 0;
     /// What the next event, or an action, would do: a trace of that one step, on a copy.
     [[nodiscard]] virtual Trace peek(const Action* action) const = 0;
 
@@ -116,7 +117,8 @@ public:
     [[nodiscard]] virtual const SimulationConfig& config() const = 0;
     /// Why no leader can come to be as things stand, in words; empty when one can.
     [[nodiscard]] virtual std::string why_no_leader() const = 0;
-    /// What probably keeps the nodes from electing one although they can; empty when nothing is known.
+    /// What probably keeps the nodes from electing one although they can; empty when nothing is
+    /// known.
     [[nodiscard]] virtual std::string what_hinders() const = 0;
 
     /// Kept by a caller that shares the cluster, to refuse what must not happen meanwhile.

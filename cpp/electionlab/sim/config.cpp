@@ -22,7 +22,9 @@ void read_drift(Reader& in, NodeConfig& node) {
     for (std::size_t i = 0; good && i < 2; ++i) {
         const auto* d = ends[i].get_if<double>();
         const auto* whole = ends[i].get_if<std::int64_t>();
-        const double ppm = d != nullptr ? *d : whole != nullptr ? static_cast<double>(*whole) : 1e300;
+        const double ppm = d != nullptr       ? *d
+                           : whole != nullptr ? static_cast<double>(*whole)
+                                              : 1e300;
         good = ppm >= -max_drift_ppb / 1e3 && ppm <= max_drift_ppb / 1e3;
         ppb[i] = good ? static_cast<std::int64_t>(ppm * 1e3 + (ppm < 0 ? -0.5 : 0.5)) : 0;
     }
@@ -37,8 +39,9 @@ void read_drift(Reader& in, NodeConfig& node) {
 // Nobody is up, leads or has sent anything before the first event: what needs that is a mistake.
 void refuse_before_start(const Action& action) {
     const auto refuse = [&](const std::string& what, const char* because) {
-        invalid("actions", what, std::string("cannot take effect before the first event: ") +
-                                     because + "; use at or when");
+        invalid("actions", what,
+                std::string("cannot take effect before the first event: ") + because +
+                    "; use at or when");
     };
     const std::string kind(enum_name(action.kind));
     if (action.target != Target::node) {
@@ -55,32 +58,41 @@ void refuse_before_start(const Action& action) {
     }
     switch (action.kind) {
         case ActionKind::restart:
-        case ActionKind::resume: refuse("'" + kind + "'", "no node is down or paused yet"); break;
+        case ActionKind::resume:
+            refuse("'" + kind + "'", "no node is down or paused yet");
+            break;
         case ActionKind::deliver:
         case ActionKind::drop:
         case ActionKind::duplicate:
-        case ActionKind::delay: refuse("'" + kind + "'", "no message is in flight yet"); break;
-        case ActionKind::fire: refuse("'" + kind + "'", "no timer is armed yet"); break;
+        case ActionKind::delay:
+            refuse("'" + kind + "'", "no message is in flight yet");
+            break;
+        case ActionKind::fire:
+            refuse("'" + kind + "'", "no timer is armed yet");
+            break;
         case ActionKind::send:
         case ActionKind::tick:
         case ActionKind::set_timer:
-        case ActionKind::set_state: refuse("'" + kind + "'", "no node is up yet"); break;
-        default: break;
+        case ActionKind::set_state:
+            refuse("'" + kind + "'", "no node is up yet");
+            break;
+        default:
+            break;
     }
 }
 
 }  // namespace
 
 Value NodeConfig::to_value() const {
-    Value::Dict fields{{"processing_ms", processing.to_value()},
-                       {"write_delay_ms", write_delay.to_value()},
-                       {"timer_lateness_ms", timer_lateness.to_value()},
-                       {"start_ms", start.to_value()},
-                       {"clock_offset_ms", clock_offset.to_ms()},
-                       {"clock_drift_ppm",
-                        Value::List{static_cast<double>(clock_drift_ppb) / 1e3,
-                                    static_cast<double>(clock_drift_max_ppb) / 1e3}},
-                       {"monotonic_clock", monotonic_clock}};
+    Value::Dict fields{
+        {"processing_ms", processing.to_value()},
+        {"write_delay_ms", write_delay.to_value()},
+        {"timer_lateness_ms", timer_lateness.to_value()},
+        {"start_ms", start.to_value()},
+        {"clock_offset_ms", clock_offset.to_ms()},
+        {"clock_drift_ppm", Value::List{static_cast<double>(clock_drift_ppb) / 1e3,
+                                        static_cast<double>(clock_drift_max_ppb) / 1e3}},
+        {"monotonic_clock", monotonic_clock}};
     if (timeout_seed != 0) {
         fields.emplace_back("timeout_seed", timeout_seed);
     }
@@ -172,7 +184,8 @@ SimulationConfig SimulationConfig::from_value(const Value& value, NodeId members
             Reader one(entry, "nodes");
             const NodeId node = node_from_value(one.take("node"), scope, "nodes.node");
             config.nodes.emplace_back(
-                node, NodeConfig::from_value(one.take("config"), config.every_node, "nodes.config"));
+                node,
+                NodeConfig::from_value(one.take("config"), config.every_node, "nodes.config"));
             one.finish();
         }
         std::sort(config.nodes.begin(), config.nodes.end(),

@@ -9,14 +9,14 @@
 namespace electionlab {
 
 class EndlessInstant {
-public:
+ public:
     explicit EndlessInstant(NodeId actors) : actors_(actors) {}
 
     /// So many events have happened since the last call, the last of them `now`. Throws
     /// `std::runtime_error` after more at one instant than nodes need that all hear from all.
     void refuse(Instant now, std::int64_t events);
 
-private:
+ private:
     std::int64_t actors_;
     Instant since_{-1};
     std::int64_t events_ = 0;

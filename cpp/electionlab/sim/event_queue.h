@@ -21,7 +21,7 @@ namespace electionlab {
 
 /// A few keys, the earliest first: what comes usually goes to the end.
 class FewKeys {
-public:
+ public:
     FewKeys() = default;
     FewKeys(const FewKeys& other) { *this = other; }
     // Keys keep their places, and so one that is closed stays closed.
@@ -59,7 +59,7 @@ public:
         return end_ != end;
     }
 
-private:
+ private:
     QueueKey keys_[64];
     QueueKey* begin_ = keys_;
     QueueKey* end_ = keys_;
@@ -67,7 +67,7 @@ private:
 };
 
 class EventQueue {
-public:
+ public:
     EventQueue() = default;
     EventQueue(const EventQueue& other) : few_(other.few_), calendar_(copy(other.calendar_)) {}
     EventQueue& operator=(const EventQueue& other) {
@@ -82,9 +82,7 @@ public:
     ~EventQueue() = default;
 
     // Few keys are asked first, so that a calendar costs nothing where there is none.
-    [[nodiscard]] bool empty() const {
-        return few_.empty() && (!calendar_ || calendar_->empty());
-    }
+    [[nodiscard]] bool empty() const { return few_.empty() && (!calendar_ || calendar_->empty()); }
     [[nodiscard]] std::size_t size() const {
         return calendar_ ? calendar_->size() : few_.keys().size();
     }
@@ -107,13 +105,12 @@ public:
         std::vector<QueueKey> keys;
         keys.reserve(size());
         for_each([&](const QueueKey& key) { keys.push_back(key); });
-        std::sort(keys.begin(), keys.end(), [](const auto& a, const auto& b) { return a.before(b); });
+        std::sort(keys.begin(), keys.end(),
+                  [](const auto& a, const auto& b) { return a.before(b); });
         return keys;
     }
 
-    void clear() {
-        calendar_ ? calendar_->clear() : few_.clear();
-    }
+    void clear() { calendar_ ? calendar_->clear() : few_.clear(); }
 
     EL_HOT void push(QueueKey key) {
         if (few_.is_at_end() && !calendar_) [[unlikely]] {
@@ -128,7 +125,7 @@ public:
         return calendar_ ? calendar_->remove(slot) : few_.remove(slot);
     }
 
-private:
+ private:
     static constexpr std::size_t many = 32;  // beyond these a calendar is faster
 
     static std::unique_ptr<Calendar> copy(const std::unique_ptr<Calendar>& other) {

@@ -32,7 +32,7 @@ struct QueueKey {
 };
 
 class KeyHeap {
-public:
+ public:
     [[nodiscard]] bool empty() const { return size_ == 0; }
     [[nodiscard]] std::size_t size() const { return size_; }
     /// Whether the next one makes it grow.
@@ -73,7 +73,7 @@ public:
         return false;
     }
 
-private:
+ private:
     EL_COLD void grow() { heap_.resize(std::max(2 * size_, std::size_t{16})); }
 
     EL_HOT void sift_up(std::size_t hole, QueueKey key) {

@@ -28,14 +28,14 @@ namespace electionlab {
 ///
 /// All are instants; `Instant::never()` where the stage was not reached.
 struct Failover {
-    Instant lost;       ///< the last acting leader crashed, was paused or stepped down
-    NodeId leader = no_node;               ///< who it was
-    bool by_fault = false;                 ///< it crashed or was paused
+    Instant lost;             ///< the last acting leader crashed, was paused or stepped down
+    NodeId leader = no_node;  ///< who it was
+    bool by_fault = false;    ///< it crashed or was paused
     /// A live node first runs for election, or begins to act without: at `lost` if one ran.
     Instant detected = Instant::never();
-    Instant elected = Instant::never();    ///< a live node first acts as leader again
-    Instant followed = Instant::never();   ///< and a majority of all members follows it
-    Instant agreed = Instant::never();     ///< and every live node follows it
+    Instant elected = Instant::never();   ///< a live node first acts as leader again
+    Instant followed = Instant::never();  ///< and a majority of all members follows it
+    Instant agreed = Instant::never();    ///< and every live node follows it
     NodeId successor = no_node;
 };
 
@@ -49,33 +49,33 @@ struct Violation {
     Epoch epoch = 0;
 };
 
-/// A leader that a blocking write or a slow message keeps busy for so long handles nothing meanwhile,
-/// and so does not act: it counts as one that is paused.
+/// A leader that a blocking write or a slow message keeps busy for so long handles nothing
+/// meanwhile, and so does not act: it counts as one that is paused.
 inline constexpr Duration long_halt = ms(100);
 
 /// Sums over a run. "Acts as leader" is: up, in role leader, and not at a halt.
 struct Measures {
     Instant first_leader = Instant::never();  ///< a node first acts as leader
     Instant first_agreement = Instant::never();
-    Duration no_leader{};            ///< nobody acts as leader
-    Duration no_majority_leader{};   ///< no acting leader is named by a majority of all members
-    Duration no_agreed_leader{};     ///< the live nodes do not all name one acting leader
-    Duration no_connected_leader{};  ///< no acting leader hears a majority and is heard by it
-    Duration split_brain{};          ///< two or more act as leader
-    std::int64_t leaderships = 0;    ///< a node begins to act as leader
-    std::int64_t leader_changes = 0; ///< another node leads than before, see `lead_changes`
+    Duration no_leader{};             ///< nobody acts as leader
+    Duration no_majority_leader{};    ///< no acting leader is named by a majority of all members
+    Duration no_agreed_leader{};      ///< the live nodes do not all name one acting leader
+    Duration no_connected_leader{};   ///< no acting leader hears a majority and is heard by it
+    Duration split_brain{};           ///< two or more act as leader
+    std::int64_t leaderships = 0;     ///< a node begins to act as leader
+    std::int64_t leader_changes = 0;  ///< another node leads than before, see `lead_changes`
     std::int64_t unexplained_changes = 0;  ///< ... with no fault since the last change
     /// A leader was replaced that had neither crashed nor stepped down by itself.
     std::int64_t false_elections = 0;
-    std::int64_t candidacies = 0;    ///< a node runs for election (a new role or a new epoch)
-    std::int64_t epochs_stood = 0;   ///< epochs in which somebody ran
-    std::int64_t epochs_won = 0;     ///< ... and somebody came to lead
-    std::int64_t split_votes = 0;    ///< ... and nobody did so far, and somebody ran in a later one
+    std::int64_t candidacies = 0;   ///< a node runs for election (a new role or a new epoch)
+    std::int64_t epochs_stood = 0;  ///< epochs in which somebody ran
+    std::int64_t epochs_won = 0;    ///< ... and somebody came to lead
+    std::int64_t split_votes = 0;   ///< ... and nobody did so far, and somebody ran in a later one
     std::int64_t failures_survived = 0;  ///< leaders lost to a fault, with agreement since
 };
 
 class Monitor {
-public:
+ public:
     struct Checks {
         bool one_leader_per_epoch = false;
         bool one_leader_at_a_time = false;
@@ -98,7 +98,8 @@ public:
             judge_agreement(views, now);
         }
     }
-    /// A member was taken down or paused before it started: agreement does not wait for it any more.
+    /// A member was taken down or paused before it started: agreement does not wait for it any
+    /// more.
     void on_never_started(NodeId node, Instant now, std::span<const View> views);
     /// Whether an acting leader has links both ways to live members that make a majority with it.
     /// To be told after each change of a link, and of a view while some links may be cut.
@@ -128,9 +129,7 @@ public:
     [[nodiscard]] std::span<const Violation> violations() const { return violations_; }
     void add_violation(const Violation& violation);
 
-    [[nodiscard]] NodeId acting_leaders() const {
-        return static_cast<NodeId>(acting_.size());
-    }
+    [[nodiscard]] NodeId acting_leaders() const { return static_cast<NodeId>(acting_.size()); }
     [[nodiscard]] std::span<const NodeId> acting() const { return acting_; }
     [[nodiscard]] NodeId live_members() const { return live_; }
     /// One acting leader, every live member follows it, and nobody is still to be switched on.
@@ -150,7 +149,7 @@ public:
     static constexpr std::size_t most_epochs_kept = 65536;
     [[nodiscard]] std::size_t epochs_kept() const { return epochs_.size(); }
 
-private:
+ private:
     struct EpochRecord {
         Epoch epoch = 0;
         bool stood = false;  ///< somebody ran in it
@@ -205,16 +204,16 @@ private:
     EpochLeaders leader_of_epoch_;
     CopiedList<Member> known_;   // by node
     CopiedList<NodeId> acting_;  // who acts as leader, ascending
-    NodeId standing_ = 0;         // members that run for election
+    NodeId standing_ = 0;        // members that run for election
     NodeId live_ = 0;
-    NodeId begun_ = 0;            // members that have begun
+    NodeId begun_ = 0;  // members that have begun
     NodeId last_leader_ = no_node;
     Epoch last_leaders_epoch_ = 0;
-    bool gave_up_ = false;        // the last leader crashed or stepped down by itself
+    bool gave_up_ = false;            // the last leader crashed or stepped down by itself
     CopiedList<EpochRecord> epochs_;  // ascending
-    Epoch last_epoch_stood_ = 0;       // the highest
-    Epoch forgotten_ = 0;              // epochs up to this one are no longer known
-    std::int64_t failures_open_ = 0;   // leaders lost to a fault, with no agreement since
+    Epoch last_epoch_stood_ = 0;      // the highest
+    Epoch forgotten_ = 0;             // epochs up to this one are no longer known
+    std::int64_t failures_open_ = 0;  // leaders lost to a fault, with no agreement since
     Instant last_fault_;
     Instant agreed_since_;
     bool fault_since_change_ = false;

@@ -37,12 +37,10 @@ std::optional<Duration> Link::delay_by_loss(std::uint64_t word) const {
 }
 
 Value Link::to_value() const {
-    Value::Dict fields{{"one_way_delay_ms", delay.to_value()},
-                       {"loss_probability", loss},
-                       {"duplicate_probability", duplicate},
-                       {"reorder_probability", reorder},
-                       {"reorder_delay_ms", reorder_delay.to_value()},
-                       {"fifo", fifo}};
+    Value::Dict fields{
+        {"one_way_delay_ms", delay.to_value()},         {"loss_probability", loss},
+        {"duplicate_probability", duplicate},           {"reorder_probability", reorder},
+        {"reorder_delay_ms", reorder_delay.to_value()}, {"fifo", fifo}};
     if (retransmission_timeout.ns > 0) {
         fields.emplace_back("retransmission_timeout_ms", retransmission_timeout.to_ms());
     }
@@ -107,8 +105,8 @@ Network::Network(Link everywhere, std::vector<LinkOverride> exceptions)
 
 void Network::judge_calm() {
     const Link& l = everywhere_;
-    calm_ = exceptions_.empty() && cuts_ == 0 && l.loss <= 0 && l.duplicate <= 0 && l.reorder <= 0 &&
-            !l.keeps_order();
+    calm_ = exceptions_.empty() && cuts_ == 0 && l.loss <= 0 && l.duplicate <= 0 &&
+            l.reorder <= 0 && !l.keeps_order();
 }
 
 const Link& Network::find(NodeId from, NodeId to) const {
@@ -182,9 +180,8 @@ Value Network::to_value() const {
             everywhere_.retransmission_timeout.ns > 0) {
             link.emplace_back("retransmission_timeout_ms", 0.0);  // or it would be inherited
         }
-        links.push_back(Value::Dict{{"from", exception.from},
-                                    {"to", exception.to},
-                                    {"link", std::move(link)}});
+        links.push_back(
+            Value::Dict{{"from", exception.from}, {"to", exception.to}, {"link", std::move(link)}});
     }
     dict.emplace_back("links", std::move(links));
     return dict;
@@ -216,7 +213,8 @@ Network Network::from_value(const Value& value, const ActionScope& scope) {
         Reader in(entry, "network.links");
         const auto senders = nodes_from_value(in.take("from"), scope, in.name("sender"));
         const auto receivers = nodes_from_value(in.take("to"), scope, in.name("receiver"));
-        const Link link = Link::from_value(in.take("link"), network.everywhere_, "network.links.link");
+        const Link link =
+            Link::from_value(in.take("link"), network.everywhere_, "network.links.link");
         in.finish();
         bool any = false;
         for (const NodeId from : senders) {

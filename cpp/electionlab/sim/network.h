@@ -21,10 +21,10 @@ struct ActionScope;
 struct Link {
     Distribution delay = Distribution::uniform(ms(5), ms(10));  ///< one way
     double loss = 0;
-    double duplicate = 0;         ///< a second copy travels with a delay of its own
-    double reorder = 0;           ///< the message is held up by `reorder_delay` on top
+    double duplicate = 0;  ///< a second copy travels with a delay of its own
+    double reorder = 0;    ///< the message is held up by `reorder_delay` on top
     Distribution reorder_delay = Distribution::constant(ms(20));
-    bool fifo = false;            ///< never overtakes an earlier message of the same link
+    bool fifo = false;  ///< never overtakes an earlier message of the same link
     /// Above 0, the link behaves like TCP. It resends a lost message after this time, doubles the
     /// time after each further loss, and delivers in order.
     Duration retransmission_timeout{};
@@ -50,7 +50,7 @@ struct LinkOverride {
 
 /// All links of a cluster: one kind for all, exceptions by direction, and which are cut.
 class Network {
-public:
+ public:
     Network() = default;
     Network(Link everywhere, std::vector<LinkOverride> exceptions);
 
@@ -86,7 +86,7 @@ public:
     /// Exceptions are between nodes, or groups of them.
     static Network from_value(const Value& value, const ActionScope& scope);
 
-private:
+ private:
     static std::uint64_t key(NodeId from, NodeId to) { return std::uint64_t{from} << 32 | to; }
     [[nodiscard]] std::size_t row(NodeId from) const { return std::size_t{from} * words_; }
     [[nodiscard]] const Link& find(NodeId from, NodeId to) const;
@@ -103,7 +103,7 @@ private:
 /// A value per direction of a link: dense for small clusters, else only for links in use.
 template <class T>
 class PerLink {
-public:
+ public:
     void reset(NodeId actors) {
         if (actors == 0 && actors_ == 0) {
             return;  // nothing was ever kept: as it is
@@ -135,7 +135,7 @@ public:
         return sum;
     }
 
-private:
+ private:
     static constexpr NodeId dense_limit = 64;
     NodeId actors_ = 0;
     std::vector<T> dense_;

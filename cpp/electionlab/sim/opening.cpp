@@ -39,8 +39,8 @@ bool Opening::is_alike(const Simulation& simulation) {
     const SimulationConfig& config = *simulation.config_;
     const auto is_plain = [](const NodeConfig& node) {
         return node.processing.is_zero() && node.timer_lateness.is_zero() && node.start.is_zero() &&
-               node.write_delay.kind() == Distribution::Kind::constant && node.clock_drift_ppb == 0 &&
-               node.clock_drift_max_ppb == 0 && node.timeout_seed == 0;
+               node.write_delay.kind() == Distribution::Kind::constant &&
+               node.clock_drift_ppb == 0 && node.clock_drift_max_ppb == 0 && node.timeout_seed == 0;
     };
     return is_plain(config.every_node) &&
            std::all_of(config.nodes.begin(), config.nodes.end(),
@@ -63,15 +63,16 @@ bool Opening::note_timers(const Simulation& simulation, std::vector<RandomTimer>
             return false;
         }
         if (change.spec.min != change.spec.max) {
-            timers.push_back({slot, node, change.timer, change.about, simulation.now_, change.spec.min,
-                              change.spec.max});
+            timers.push_back({slot, node, change.timer, change.about, simulation.now_,
+                              change.spec.min, change.spec.max});
         }
     }
     return true;
 }
 
 // The earliest moment at which something could happen, or not, by chance.
-Instant Opening::first_chance(const Simulation& simulation, const std::vector<RandomTimer>& timers) {
+Instant Opening::first_chance(const Simulation& simulation,
+                              const std::vector<RandomTimer>& timers) {
     Instant first = Instant::never();
     for (const RandomTimer& timer : timers) {
         first = std::min(first, timer.armed + timer.min);
@@ -88,8 +89,8 @@ Instant Opening::first_chance(const Simulation& simulation, const std::vector<Ra
     return first;
 }
 
-// Those in flight, if their delays are random. None has arrived then, so that the draws of each node
-// go by the order in which it has sent.
+// Those in flight, if their delays are random. None has arrived then, so that the draws of each
+// node go by the order in which it has sent.
 std::vector<Opening::RandomMessage> Opening::random_messages(const Simulation& simulation) {
     std::vector<RandomMessage> messages;
     if (simulation.network_.everywhere().delay.kind() == Distribution::Kind::constant) {
@@ -108,9 +109,8 @@ std::vector<Opening::RandomMessage> Opening::random_messages(const Simulation& s
 
 void Opening::start(Simulation& simulation, std::uint64_t seed, std::uint64_t trial,
                     Instant until) const {
-    const auto later = std::find_if(positions_.begin(), positions_.end(), [&](const Position& p) {
-        return p.simulation.now_ > until;
-    });
+    const auto later = std::find_if(positions_.begin(), positions_.end(),
+                                    [&](const Position& p) { return p.simulation.now_ > until; });
     if (later == positions_.begin()) {
         return simulation.reset(seed, trial);
     }
@@ -122,7 +122,8 @@ void Opening::start(Simulation& simulation, std::uint64_t seed, std::uint64_t tr
         stream = simulation.timer_stream(Purpose::timer, timer.node, timer.timer, timer.about);
         const Duration wait{uniform_integer(stream.word(simulation.timers_.at(timer.slot).draws),
                                             timer.min.ns, timer.max.ns)};
-        simulation.timers_.set(timer.slot, timer.armed + wait, simulation.timers_.at(timer.slot).order);
+        simulation.timers_.set(timer.slot, timer.armed + wait,
+                               simulation.timers_.at(timer.slot).order);
     }
     if (!position.messages.empty()) {
         simulation.queue_.clear();

@@ -1,8 +1,8 @@
 // How every trial of one configuration begins.
 //
-// Up to the first event that chance could move, trials differ only in the times at which their random
-// timers will expire and their messages will arrive. That part is run once. A trial copies it and
-// draws these times, which gives the same run, event for event, as to start from nothing.
+// Up to the first event that chance could move, trials differ only in the times at which their
+// random timers will expire and their messages will arrive. That part is run once. A trial copies
+// it and draws these times, which gives the same run, event for event, as to start from nothing.
 #pragma once
 
 #include <cstddef>
@@ -16,15 +16,16 @@
 namespace electionlab {
 
 class Opening {
-public:
+ public:
     /// Runs the opening in `simulation`, but not beyond `until`.
     Opening(Simulation& simulation, Instant until);
 
     /// Makes `simulation` a trial that has gone on to some moment not later than `until`; to time 0
     /// where trials have nothing in common.
-    void start(Simulation& simulation, std::uint64_t seed, std::uint64_t trial, Instant until) const;
+    void start(Simulation& simulation, std::uint64_t seed, std::uint64_t trial,
+               Instant until) const;
 
-private:
+ private:
     struct RandomTimer {
         std::size_t slot;
         NodeId node;
@@ -50,7 +51,8 @@ private:
 
     static bool is_alike(const Simulation& simulation);
     static bool note_timers(const Simulation& simulation, std::vector<RandomTimer>& timers);
-    static Instant first_chance(const Simulation& simulation, const std::vector<RandomTimer>& timers);
+    static Instant first_chance(const Simulation& simulation,
+                                const std::vector<RandomTimer>& timers);
     static std::vector<RandomMessage> random_messages(const Simulation& simulation);
 
     std::vector<Position> positions_;  // ascending

@@ -1,8 +1,8 @@
 // The simulated cluster: what is done to it from outside, now and by plan.
-#include "electionlab/sim/simulation.h"
-
 #include <algorithm>
 #include <utility>
+
+#include "electionlab/sim/simulation.h"
 
 namespace electionlab {
 
@@ -107,7 +107,8 @@ void Simulation::refuse_nonsense(const Action& action) {
                         "must not be in the past; the time is now " + show(now_.to_ms()) + " ms");
             }
             break;
-        default: break;
+        default:
+            break;
     }
 }
 
@@ -165,12 +166,24 @@ bool Simulation::carry_out(const Action& asked, NodeId trigger, const std::uint6
     bool effective = !action.has_node() || node != no_node;
     if (effective) {
         switch (action.kind) {
-            case ActionKind::crash: effective = crash(node); break;
-            case ActionKind::restart: effective = restart(node, action.lose_disk); break;
-            case ActionKind::pause: effective = pause(node); break;
-            case ActionKind::resume: effective = resume(node); break;
-            case ActionKind::partition: effective = partition(action); break;
-            case ActionKind::cut: effective = cut_links(action, true); break;
+            case ActionKind::crash:
+                effective = crash(node);
+                break;
+            case ActionKind::restart:
+                effective = restart(node, action.lose_disk);
+                break;
+            case ActionKind::pause:
+                effective = pause(node);
+                break;
+            case ActionKind::resume:
+                effective = resume(node);
+                break;
+            case ActionKind::partition:
+                effective = partition(action);
+                break;
+            case ActionKind::cut:
+                effective = cut_links(action, true);
+                break;
             case ActionKind::mend:
                 doom_departed();
                 effective = cut_links(action, false);
@@ -203,9 +216,15 @@ bool Simulation::carry_out(const Action& asked, NodeId trigger, const std::uint6
             case ActionKind::deliver:
             case ActionKind::drop:
             case ActionKind::duplicate:
-            case ActionKind::delay: effective = touch_message(action); break;
-            case ActionKind::fire: effective = fire(node, action.timer, action.about); break;
-            case ActionKind::command: effective = command(node, action); break;
+            case ActionKind::delay:
+                effective = touch_message(action);
+                break;
+            case ActionKind::fire:
+                effective = fire(node, action.timer, action.about);
+                break;
+            case ActionKind::command:
+                effective = command(node, action);
+                break;
             case ActionKind::send:
                 effective = send_by_hand(action);
                 break;
@@ -215,8 +234,12 @@ bool Simulation::carry_out(const Action& asked, NodeId trigger, const std::uint6
             case ActionKind::set_timer:
                 effective = set_timer(node, action);
                 break;
-            case ActionKind::set_state: effective = set_state(node, action); break;
-            case ActionKind::set_options: effective = set_options(node, action); break;
+            case ActionKind::set_state:
+                effective = set_state(node, action);
+                break;
+            case ActionKind::set_options:
+                effective = set_options(node, action);
+                break;
             case ActionKind::start:
                 effective = start(node, action.duration);
                 break;
@@ -250,8 +273,10 @@ NodeId Simulation::resolve(Target target, ActionKind kind, NodeId trigger,
     switch (target) {
         case Target::node:
             return no_node;
-        case Target::leader: return leader();
-        case Target::trigger: return trigger;
+        case Target::leader:
+            return leader();
+        case Target::trigger:
+            return trigger;
         case Target::follower:
             for (NodeId node = 1; node <= members_; ++node) {
                 if (slots_[node - 1].up && !slots_[node - 1].paused && !views_[node - 1].leads()) {
@@ -307,7 +332,8 @@ bool Simulation::command(NodeId node, const Action& action) {
     // A new command lines up behind those that already wait, so that it cannot overtake them.
     Instant turn = std::max(slot.busy_until, now_);
     bool behind = false;
-    for (auto s = scheduled_.rbegin(); !action.waited && s != scheduled_.rend() && s->at <= turn; ++s) {
+    for (auto s = scheduled_.rbegin(); !action.waited && s != scheduled_.rend() && s->at <= turn;
+         ++s) {
         if (s->waits_for(node)) {
             turn = s->at;
             behind = true;
@@ -320,7 +346,8 @@ bool Simulation::command(NodeId node, const Action& action) {
         when_free.target = Target::node;
         when_free.node = node;
         schedule(turn, std::make_shared<const Action>(std::move(when_free)));
-        --counts_.asked[static_cast<std::size_t>(ActionKind::command)];  // counted when it is taken up
+        --counts_
+              .asked[static_cast<std::size_t>(ActionKind::command)];  // counted when it is taken up
         return false;
     }
     handle_command(node, action);

@@ -239,9 +239,8 @@ std::vector<PendingEvent> SimulationCore::in_order(std::vector<OrderedPending> a
 
 std::vector<SimulationCore::Due> SimulationCore::dues() const {
     std::vector<Due> dues;
-    queue_.for_each([&](const QueueKey& key) {
-        dues.push_back({key.at, key.order(), key.slot(), false});
-    });
+    queue_.for_each(
+        [&](const QueueKey& key) { dues.push_back({key.at, key.order(), key.slot(), false}); });
     for (std::size_t slot = 0; slot < timers_.size(); ++slot) {
         if (timers_.armed(slot)) {
             dues.push_back({timers_.at(slot).at, timers_.at(slot).order, slot, true});
@@ -356,7 +355,9 @@ void SimulationCore::repair_later(const Action& action, NodeId node, Duration af
             repair.kind = ActionKind::restart;
             repair.lose_disk = action.lose_disk;
             break;
-        case ActionKind::pause: repair.kind = ActionKind::resume; break;
+        case ActionKind::pause:
+            repair.kind = ActionKind::resume;
+            break;
         case ActionKind::partition:
         case ActionKind::cut:
             repair.kind = ActionKind::mend;
@@ -387,7 +388,8 @@ void SimulationCore::repair_later(const Action& action, NodeId node, Duration af
             repair.both_ways = action.both_ways;
             repair.link = config_->network.everywhere().to_value();
             break;
-        default: return;
+        default:
+            return;
     }
     if (action.kind == ActionKind::partition) {
         for (std::size_t i = 0; i + 1 < action.groups.size(); ++i) {
@@ -407,7 +409,8 @@ void SimulationCore::repair_later(const Action& action, NodeId node, Duration af
         const auto in = [](const std::vector<NodeId>& group, NodeId id) {
             return std::find(group.begin(), group.end(), id) != group.end();
         };
-        return action.groups.size() != 2 || (in(action.groups[0], from) && in(action.groups[1], to)) ||
+        return action.groups.size() != 2 ||
+               (in(action.groups[0], from) && in(action.groups[1], to)) ||
                (action.both_ways && in(action.groups[0], to) && in(action.groups[1], from));
     };
     for (const LinkOverride& own : config_->network.exceptions()) {
@@ -466,9 +469,10 @@ Action SimulationCore::draw_plan_action(Plan& plan, int number) {
 void SimulationCore::match_triggers(NodeId node, const View& before, const View& after) {
     for (Trigger& trigger : triggers_) {
         const Condition& c = trigger.when->condition;
-        const bool entered = (c.role && before.role != *c.role && after.role == *c.role) ||
-                             (!c.role && before.epoch < c.epoch && after.epoch >= c.epoch) ||
-                             (c.role && c.epoch > 0 && after.role == *c.role && before.epoch < c.epoch);
+        const bool entered =
+            (c.role && before.role != *c.role && after.role == *c.role) ||
+            (!c.role && before.epoch < c.epoch && after.epoch >= c.epoch) ||
+            (c.role && c.epoch > 0 && after.role == *c.role && before.epoch < c.epoch);
         const bool fits = entered && trigger.message_kind < 0 && trigger.left > 0 &&
                           is_meant(c, node) && after.epoch >= c.epoch;
         if (fits && --trigger.left == 0) {
@@ -611,13 +615,14 @@ std::int64_t SimulationCore::configured_drift(NodeId node) const {
 Duration SimulationCore::draw_by_policy(const TimerSpec& spec, std::uint64_t word, NodeId node,
                                         Instant clock) const {
     switch (spec.policy) {
-        case TimeoutPolicy::drawn_once: return {uniform_integer(word, spec.min.ns, spec.max.ns)};
+        case TimeoutPolicy::drawn_once:
+            return {uniform_integer(word, spec.min.ns, spec.max.ns)};
         case TimeoutPolicy::quantised_per_term:
         case TimeoutPolicy::quantised: {
             // The timer counts the node's ticks, which run whatever it does: the first comes early.
             const std::int64_t tick = spec.tick.ns;
-            const auto phase = uniform_integer(random_stream(key_, node, Purpose::clock).word(0), 0,
-                                               tick - 1);
+            const auto phase =
+                uniform_integer(random_stream(key_, node, Purpose::clock).word(0), 0, tick - 1);
             const std::int64_t local = clock.ns - phase;
             const std::int64_t into_tick = ((local % tick) + tick) % tick;
             const std::int64_t ticks =

@@ -12,8 +12,8 @@
 #include <utility>
 #include <vector>
 
-#include "electionlab/core/errors.h"
 #include "electionlab/core/copied_list.h"
+#include "electionlab/core/errors.h"
 #include "electionlab/core/ids.h"
 #include "electionlab/core/inlining.h"
 #include "electionlab/core/random.h"
@@ -36,14 +36,14 @@ inline constexpr std::uint32_t no_slot = ~std::uint32_t{0};
 
 /// What every run changes.
 class RunState {
-protected:
+ protected:
     struct Scheduled {
         Instant at;
         std::uint64_t order;
         std::shared_ptr<const Action> action;
         NodeId trigger = no_node;
         int plan = -1;
-        std::uint32_t episode = 0;   // of a repair: the crash or pause of the node that it ends
+        std::uint32_t episode = 0;  // of a repair: the crash or pause of the node that it ends
 
         /// Whether this is a command that waits until the node is free.
         [[nodiscard]] bool waits_for(NodeId node) const {
@@ -61,34 +61,34 @@ protected:
     CopiedList<View> views_;
     TimerTable timers_;
     EventQueue queue_;
-    std::uint32_t first_free_ = no_slot;     // a list through the bodies
-    CopiedList<Scheduled> scheduled_;       // latest first
-    std::uint64_t broken_ = 0;               // which properties: each is reported once
+    std::uint32_t first_free_ = no_slot;  // a list through the bodies
+    CopiedList<Scheduled> scheduled_;     // latest first
+    std::uint64_t broken_ = 0;            // which properties: each is reported once
 
     Monitor monitor_;
     Event last_;
-    bool view_changed_ = false;              // with a leader, since the loop last looked
+    bool view_changed_ = false;  // with a leader, since the loop last looked
 };
 
 /// What is counted for whoever asks, and decides nothing.
 class Tallies {
-public:
+ public:
     struct Traffic {
         std::int64_t sent = 0;
         std::int64_t delivered = 0;
         [[nodiscard]] std::int64_t both() const { return sent + delivered; }
     };
 
-protected:
+ protected:
     FaultCounts counts_;
     std::vector<Traffic> by_kind_;
-    std::int64_t led_traffic_ = 0;           // of leaderships that are over, less what came before others
+    std::int64_t led_traffic_ = 0;  // of leaderships that are over, less what came before others
     std::int64_t drops_[drop_reasons] = {};
 };
 
 /// What a run changes only when somebody interferes, or when something must wait.
 class Surroundings {
-protected:
+ protected:
     // What waits at a node, first come, first served: a list through the bodies.
     struct Line {
         std::uint32_t first = no_slot;
@@ -107,24 +107,24 @@ protected:
         std::uint64_t draws = 0;
     };
 
-    std::vector<NodeConfig> node_configs_;   // one for all, as long as they are alike
+    std::vector<NodeConfig> node_configs_;  // one for all, as long as they are alike
     OptionsByNode own_options_;
-    std::vector<Instant> clock_since_;       // when a clock's rate last changed
+    std::vector<Instant> clock_since_;  // when a clock's rate last changed
     std::vector<Line> lines_;
     Network network_;
-    std::vector<QueueKey> stopped_;          // messages that a pause keeps from leaving, in order
+    std::vector<QueueKey> stopped_;  // messages that a pause keeps from leaving, in order
     std::vector<Trigger> triggers_;
     std::vector<Plan> plans_;
-    PerLink<Instant> last_arrival_;          // FIFO links
-    PerLink<Instant> cut_since_;             // links that are cut
-    PerLink<std::int64_t> last_number_;      // to count overtaken messages
+    PerLink<Instant> last_arrival_;      // FIFO links
+    PerLink<Instant> cut_since_;         // links that are cut
+    PerLink<std::int64_t> last_number_;  // to count overtaken messages
     bool tracks_overtaking_ = false;
     bool message_triggers_ = false;
-    bool surroundings_changed_ = false;      // since time 0
+    bool surroundings_changed_ = false;  // since time 0
 };
 
 class SimulationCore : public Tallies, protected RunState, protected Surroundings {
-public:
+ public:
     /// Lets time pass without events; not past the next one.
     void wait_until(Instant t) {
         EL_ASSERT(t >= now_ && t <= next_time());
@@ -158,7 +158,7 @@ public:
     /// When the next event is due; `Instant::never()` when there is none.
     [[nodiscard]] Instant next_time();
 
-protected:
+ protected:
     static constexpr std::int64_t billion = 1'000'000'000;
 
     // A turn is the moment at which a node goes on with the first in its line.
@@ -194,8 +194,8 @@ protected:
     SimulationCore& operator=(const SimulationCore&);
     ~SimulationCore();
 
-    /// Goes on from where `other` is, a run of the same configuration whose surroundings are as they
-    /// were at time 0. Tallies go on from where they are: no trial tells them.
+    /// Goes on from where `other` is, a run of the same configuration whose surroundings are as
+    /// they were at time 0. Tallies go on from where they are: no trial tells them.
     void take_over_run(const SimulationCore& other);
     void reset_core(std::uint64_t seed, std::uint64_t trial, std::size_t timers);
 
@@ -272,7 +272,8 @@ protected:
     // --- clocks ---
     /// a * b / c, rounded down (or up by `more` = c - 1), for a >= 0; does not overflow for a up to
     /// 2^60 and b, c from 0.5e9 to 1.5e9, as they are here.
-    static std::int64_t scaled(std::int64_t a, std::int64_t b, std::int64_t c, std::int64_t more = 0) {
+    static std::int64_t scaled(std::int64_t a, std::int64_t b, std::int64_t c,
+                               std::int64_t more = 0) {
         return (a / c) * b + ((a % c) * b + more) / c;
     }
     [[nodiscard]] std::int64_t clock_rate(NodeId node) const {

@@ -1,8 +1,8 @@
 // The simulated cluster: disks, and what is known of their writes.
-#include "electionlab/sim/simulation.h"
-
 #include <algorithm>
 #include <utility>
+
+#include "electionlab/sim/simulation.h"
 
 namespace electionlab {
 

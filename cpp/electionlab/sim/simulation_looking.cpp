@@ -1,8 +1,8 @@
 // The simulated cluster: looking without touching: what may happen next, and the fingerprint.
-#include "electionlab/sim/simulation.h"
-
 #include <algorithm>
 #include <utility>
+
+#include "electionlab/sim/simulation.h"
 
 namespace electionlab {
 
@@ -40,8 +40,9 @@ std::vector<PendingEvent> Simulation::pending() const {
             e.fields = protocol_->message_type().to_value(message_of(p));
         } else {
             e.kind = p.tags.kind == PendingKind::start ? PendingEvent::Kind::start
-                                                  : PendingEvent::Kind::timer;
-            e.timer = p.tags.kind == PendingKind::timer ? static_cast<std::int8_t>(p.timer) : std::int8_t{-1};
+                                                       : PendingEvent::Kind::timer;
+            e.timer = p.tags.kind == PendingKind::timer ? static_cast<std::int8_t>(p.timer)
+                                                        : std::int8_t{-1};
             e.peer = p.tags.kind == PendingKind::timer ? p.from : no_node;
         }
         return e;
@@ -54,11 +55,11 @@ std::vector<PendingEvent> Simulation::pending() const {
             const bool writes = at > now_ && !line.taken_up;
             e.kind = PendingEvent::Kind::waiting;
             e.at = at;
-            e.waits = slots_[node - 1].paused   ? WaitReason::paused
-                      : !first                  ? WaitReason::busy
-                      : line.taken_up           ? WaitReason::handled
-                      : writes                  ? WaitReason::writing
-                                                : WaitReason::busy;
+            e.waits = slots_[node - 1].paused ? WaitReason::paused
+                      : !first                ? WaitReason::busy
+                      : line.taken_up         ? WaitReason::handled
+                      : writes                ? WaitReason::writing
+                                              : WaitReason::busy;
             all.push_back({std::move(e), first ? order : last_of_its_instant});
         }
     };
@@ -123,13 +124,13 @@ Value Simulation::traffic() const {
                              drops_[reason]);
     }
     const auto load = static_cast<double>(sent + delivered);
-    return Value::Dict{{"sent", sent},
-                       {"delivered", delivered},
-                       {"dropped", std::move(dropped)},
-                       {"by_kind", std::move(by_kind)},
-                       {"by_node", std::move(by_node)},
-                       {"leader_share",
-                        load > 0 ? static_cast<double>(leader_traffic()) / load : 0.0}};
+    return Value::Dict{
+        {"sent", sent},
+        {"delivered", delivered},
+        {"dropped", std::move(dropped)},
+        {"by_kind", std::move(by_kind)},
+        {"by_node", std::move(by_node)},
+        {"leader_share", load > 0 ? static_cast<double>(leader_traffic()) / load : 0.0}};
 }
 
 std::int64_t Simulation::leader_traffic() const {
@@ -154,7 +155,8 @@ std::uint64_t Simulation::fingerprint() const {
             protocol_->message_type().hash(hash, message_of(p));
             word(p.sent.ns);
             word(p.tags.copy << 1 | std::uint8_t{p.tags.doomed});
-        } else if (p.tags.kind == PendingKind::timer) {  // that waits: only whether it is stale matters
+        } else if (p.tags.kind ==
+                   PendingKind::timer) {  // that waits: only whether it is stale matters
             const std::size_t timer = slot_of(p.to, p.timer, p.from);
             word(p.from);
             const bool stale = timers_.at(timer).order != static_cast<std::uint64_t>(p.number);
@@ -176,7 +178,8 @@ std::uint64_t Simulation::fingerprint() const {
         const void* visible = protocol_->node_type().told(cell(node));
         for (std::size_t i = 0; i < writes_.size(); ++i) {
             const Write& write = writes_[i];
-            visible = write.node == node && write.done <= now_ ? Cells<Write>::value(write) : visible;
+            visible =
+                write.node == node && write.done <= now_ ? Cells<Write>::value(write) : visible;
         }
         protocol_->disk_type().hash(hash, visible);
         hash_into(hash, views_[node - 1]);

@@ -1,15 +1,14 @@
 // The simulated cluster: messages that are lost, copied, overtaken, or chosen by hand.
-#include "electionlab/sim/simulation.h"
-
 #include <algorithm>
 #include <utility>
 
+#include "electionlab/sim/simulation.h"
 #include "electionlab/sim/watchdog.h"
 
 namespace electionlab {
 
-void Simulation::send_through_faults(NodeId from, NodeId to, std::uint32_t kind, const void* message,
-                                     Instant leaves) {
+void Simulation::send_through_faults(NodeId from, NodeId to, std::uint32_t kind,
+                                     const void* message, Instant leaves) {
     const Link& link = network_.link(from, to);
     Slot& sender = slots_[from - 1];
     const RandomStream stream = network_stream(from, sender);
@@ -121,8 +120,7 @@ void Simulation::drop_at_arrival(std::uint32_t slot, DropReason reason) {
     last_.view = views_[what.to - 1];
     count_drop(reason);
     if (trace_) {
-        add_drop_row(what.to, what.from, what.number, what.message_kind, reason,
-                     what.body);
+        add_drop_row(what.to, what.from, what.number, what.message_kind, reason, what.body);
     }
     free_slot(slot, what);
 }
@@ -132,8 +130,7 @@ void Simulation::lose(std::uint32_t slot, DropReason reason) {
     const Pending& what = bodies_[slot];
     ++drops_[static_cast<std::size_t>(reason)];
     if (trace_) {
-        add_drop_row(what.to, what.from, what.number, what.message_kind, reason,
-                     what.body);
+        add_drop_row(what.to, what.from, what.number, what.message_kind, reason, what.body);
     }
     free_slot(slot);
 }
@@ -216,15 +213,17 @@ void Simulation::refuse_message(const Action& which) const {
     for (const Line& line : lines_) {
         for (std::uint32_t slot = line.first; slot != no_slot; slot = bodies_[slot].next) {
             if (is_it(slot)) {
-                invalid("message", shown, "has arrived at node " + std::to_string(bodies_[slot].to) +
-                                              ", where it is queued");
+                invalid("message", shown,
+                        "has arrived at node " + std::to_string(bodies_[slot].to) +
+                            ", where it is queued");
             }
         }
     }
     for (const QueueKey& key : stopped_) {
         if (is_it(key.slot())) {
-            invalid("message", shown, "has not left node " + std::to_string(bodies_[key.slot()].from) +
-                                          ", which is paused");
+            invalid("message", shown,
+                    "has not left node " + std::to_string(bodies_[key.slot()].from) +
+                        ", which is paused");
         }
     }
     invalid("message", shown,
@@ -288,8 +287,8 @@ void Simulation::doom_departed() {
     }
     queue_.for_each([&](const QueueKey& key) {
         Pending& p = bodies_[key.slot()];
-        if (p.tags.kind == PendingKind::message && p.sent <= now_ && network_.is_cut(p.from, p.to) &&
-            p.sent > cut_since_.at(p.from, p.to)) {
+        if (p.tags.kind == PendingKind::message && p.sent <= now_ &&
+            network_.is_cut(p.from, p.to) && p.sent > cut_since_.at(p.from, p.to)) {
             p.tags.doomed = true;
         }
     });

@@ -1,9 +1,8 @@
 // The simulated cluster: what is done to a node: crash, restart, pause, resume, another clock.
-#include "electionlab/sim/simulation.h"
-
 #include <algorithm>
 #include <utility>
 
+#include "electionlab/sim/simulation.h"
 #include "electionlab/sim/watchdog.h"
 
 namespace electionlab {
@@ -330,9 +329,8 @@ bool Simulation::set_clock(NodeId node, const Action& action) {
     for (std::size_t i = 0; i < layout_.per_node(); ++i) {
         const std::size_t place = first_slot(node) + i;
         if (timers_.armed(place)) {
-            const std::int64_t left =
-                scaled(timers_.at(place).at - since.ns, old_rate, billion) -
-                scaled(now_.ns - since.ns, old_rate, billion);
+            const std::int64_t left = scaled(timers_.at(place).at - since.ns, old_rate, billion) -
+                                      scaled(now_.ns - since.ns, old_rate, billion);
             timers_.set(place, after_local(node, {left}), timers_.at(place).order);
         }
     }

@@ -1,9 +1,9 @@
-// The simulated cluster: what waits, at a node that is paused, busy or slow; and messages that a pause
-// keeps from leaving.
-#include "electionlab/sim/simulation.h"
-
+// The simulated cluster: what waits, at a node that is paused, busy or slow; and messages that a
+// pause keeps from leaving.
 #include <algorithm>
 #include <utility>
+
+#include "electionlab/sim/simulation.h"
 
 namespace electionlab {
 
@@ -14,8 +14,8 @@ bool Simulation::wait_for_turn(std::uint32_t slot) {
     const Slot& there = slots_[node - 1];
     Line& line = lines_[node - 1];
     const bool alone = line.first == no_slot, busy = there.busy_until > now_;
-    const bool takes_time = bodies_[slot].tags.kind == PendingKind::message &&
-                            !node_config(node).processing.is_zero();
+    const bool takes_time =
+        bodies_[slot].tags.kind == PendingKind::message && !node_config(node).processing.is_zero();
     if (!there.paused && !busy && alone && !takes_time) {
         return false;
     }
@@ -47,8 +47,7 @@ void Simulation::take_turn(NodeId node) {
     free_slot(std::exchange(line.turn, no_slot));
     const std::uint32_t slot = line.first;
     const PendingKind kind = bodies_[slot].tags.kind;
-    if (kind == PendingKind::message && !line.taken_up &&
-        !node_config(node).processing.is_zero()) {
+    if (kind == PendingKind::message && !line.taken_up && !node_config(node).processing.is_zero()) {
         take_up_first(node);
         call_first(node);
         return tell_wait(slot, WaitReason::handled);

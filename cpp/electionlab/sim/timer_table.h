@@ -19,7 +19,7 @@
 namespace electionlab {
 
 class TimerTable {
-public:
+ public:
     struct Due {
         std::int64_t at = Instant::never().ns;  ///< never: not armed
         std::uint64_t order = 0;  ///< among those of one instant; what has expired keeps it until
@@ -101,7 +101,7 @@ public:
         return earliest_ == unknown && before({at, order}, slots_[earliest()]);
     }
 
-private:
+ private:
     static constexpr std::size_t block_size = 64;
     static constexpr std::size_t unknown = static_cast<std::size_t>(-1);  // to be looked for
 
@@ -172,7 +172,7 @@ private:
         return static_cast<std::size_t>(best - slots);
     }
 
-    CopiedList<Slot> slots_;  // and one more, which is never armed
+    CopiedList<Slot> slots_;                       // and one more, which is never armed
     CopiedList<std::vector<std::size_t>> levels_;  // the earliest slot of each block
     std::size_t earliest_ = unknown;
     Due first_;   // when that one expires; while it is unknown, none expires before

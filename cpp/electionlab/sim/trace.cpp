@@ -66,7 +66,8 @@ void Trace::cut_back(std::int64_t from) {
         // Arrivals point to the body that their send wrote, perhaps in a step that stays.
         if (c.kind[rows] == static_cast<std::uint8_t>(RowKind::send)) {
             body_end = std::min(body_end, static_cast<std::size_t>(c.body[rows]));
-        } else if (c.kind[rows] == static_cast<std::uint8_t>(RowKind::action) && c.body[rows] >= 0) {
+        } else if (c.kind[rows] == static_cast<std::uint8_t>(RowKind::action) &&
+                   c.body[rows] >= 0) {
             actions_.resize(static_cast<std::size_t>(c.body[rows]));
         }
     }
@@ -106,8 +107,9 @@ Value Trace::message_of(const TraceRow& row) const {
 }
 
 Value Trace::action_of(const TraceRow& row) const {
-    return row.kind == RowKind::action && row.body >= 0 ? actions_[static_cast<std::size_t>(row.body)]
-                                                        : Value{};
+    return row.kind == RowKind::action && row.body >= 0
+               ? actions_[static_cast<std::size_t>(row.body)]
+               : Value{};
 }
 
 std::int32_t Trace::intern(std::string_view words) {
@@ -151,29 +153,41 @@ std::string epoch_suffix(const About& about, std::int64_t epoch) {
 }
 
 std::string Trace::text_of(const TraceRow& row) const {
-    return row.text < 0 ? "" : fill(texts_[static_cast<std::size_t>(row.text)], row.first, row.second);
+    return row.text < 0 ? ""
+                        : fill(texts_[static_cast<std::size_t>(row.text)], row.first, row.second);
 }
 
 namespace {
 
 std::string_view in_words(DropReason reason) {
     switch (reason) {
-        case DropReason::loss: return "the network drops it";
-        case DropReason::cut: return "the link is cut";
-        case DropReason::receiver_down: return "the receiver is down";
-        case DropReason::sender_crashed: return "the sender crashed before it left";
-        case DropReason::by_hand: return "it was dropped by hand";
-        default: return "";
+        case DropReason::loss:
+            return "the network drops it";
+        case DropReason::cut:
+            return "the link is cut";
+        case DropReason::receiver_down:
+            return "the receiver is down";
+        case DropReason::sender_crashed:
+            return "the sender crashed before it left";
+        case DropReason::by_hand:
+            return "it was dropped by hand";
+        default:
+            return "";
     }
 }
 
 std::string_view in_words(WaitReason reason) {
     switch (reason) {
-        case WaitReason::paused: return " is queued because the node is paused";
-        case WaitReason::writing: return " is queued until the disk write finishes";
-        case WaitReason::busy: return " is queued because the node is busy";
-        case WaitReason::handled: return " is being processed";
-        default: return " is queued";
+        case WaitReason::paused:
+            return " is queued because the node is paused";
+        case WaitReason::writing:
+            return " is queued until the disk write finishes";
+        case WaitReason::busy:
+            return " is queued because the node is busy";
+        case WaitReason::handled:
+            return " is being processed";
+        default:
+            return " is queued";
     }
 }
 
@@ -184,9 +198,10 @@ std::string Trace::line(const TraceRow& row) const {
     std::snprintf(stamp, sizeof stamp, "%11.3f ms  ", row.at.to_ms());
     const std::string who = row.node == no_node ? "cluster" : "node " + std::to_string(row.node);
     const auto describe_message = [&] {
-        std::string out = row.message_kind < 0
-                              ? "a message"
-                              : description_->messages[static_cast<std::size_t>(row.message_kind)].name;
+        std::string out =
+            row.message_kind < 0
+                ? "a message"
+                : description_->messages[static_cast<std::size_t>(row.message_kind)].name;
         const Value fields = message_of(row);
         if (const auto* dict = fields.get_if<Value::Dict>(); dict != nullptr && !dict->empty()) {
             out += "(" + in_words(fields) + ")";
@@ -200,8 +215,12 @@ std::string Trace::line(const TraceRow& row) const {
     };
     std::string what;
     switch (row.kind) {
-        case RowKind::start: what = who + " starts"; break;
-        case RowKind::deliver: what = who + " receives " + describe_message() + " from " + sender; break;
+        case RowKind::start:
+            what = who + " starts";
+            break;
+        case RowKind::deliver:
+            what = who + " receives " + describe_message() + " from " + sender;
+            break;
         case RowKind::drop:
             what = describe_message() + " from " + sender + " to " + who + " is lost because " +
                    std::string(in_words(static_cast<DropReason>(row.detail)));
@@ -209,7 +228,9 @@ std::string Trace::line(const TraceRow& row) const {
         case RowKind::timer:
             what = who + ": " + its_timer() + " expires";
             break;
-        case RowKind::send: what = "  " + who + " sends " + describe_message() + " to " + sender; break;
+        case RowKind::send:
+            what = "  " + who + " sends " + describe_message() + " to " + sender;
+            break;
         case RowKind::view:
             what = "  " + who + " is now " + std::string(enum_name(row.role)) +
                    epoch_suffix(description_->about, row.epoch) +
@@ -217,9 +238,15 @@ std::string Trace::line(const TraceRow& row) const {
                         ? ", follows " + std::to_string(row.leader)
                         : "");
             break;
-        case RowKind::write: what = "  " + who + " writes to its disk"; break;
-        case RowKind::note: what = "  " + who + " " + text_of(row); break;
-        case RowKind::violation: what = "  VIOLATION at " + who + ": " + text_of(row); break;
+        case RowKind::write:
+            what = "  " + who + " writes to its disk";
+            break;
+        case RowKind::note:
+            what = "  " + who + " " + text_of(row);
+            break;
+        case RowKind::violation:
+            what = "  VIOLATION at " + who + ": " + text_of(row);
+            break;
         case RowKind::action:
             what = who + ": " + std::string(enum_name(static_cast<ActionKind>(row.detail))) +
                    (row.text < 0 ? "" : " " + text_of(row));
@@ -227,14 +254,16 @@ std::string Trace::line(const TraceRow& row) const {
         case RowKind::wait:
             what = who + ": " +
                    (row.message >= 0 ? describe_message() + " from " + sender
-                    : row.timer >= 0  ? its_timer()
-                                      : std::string("its start")) +
+                    : row.timer >= 0 ? its_timer()
+                                     : std::string("its start")) +
                    std::string(in_words(static_cast<WaitReason>(row.detail)));
             break;
         case RowKind::lapse:
             what = who + ": an expired timer was reset or cancelled while it was queued";
             break;
-        case RowKind::leader: what = "  " + who + " begins to act as leader"; break;
+        case RowKind::leader:
+            what = "  " + who + " begins to act as leader";
+            break;
     }
     return stamp + what;
 }

@@ -12,7 +12,7 @@ namespace electionlab {
 /// While it exists, long loops on this thread call `check`, which stops them by throwing. The
 /// cluster that was stopped must then be discarded.
 class Watchdog {
-public:
+ public:
     explicit Watchdog(std::function<void()> check)
         : check_(std::move(check)), outer_(std::exchange(current_, this)) {}
     ~Watchdog() { current_ = outer_; }
@@ -25,7 +25,7 @@ public:
         }
     }
 
-private:
+ private:
     static inline thread_local Watchdog* current_ = nullptr;
     std::function<void()> check_;
     Watchdog* outer_;

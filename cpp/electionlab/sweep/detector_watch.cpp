@@ -63,8 +63,9 @@ DetectorTable watch_detector(const ClusterMaker& make_cluster, const DetectorWat
             (alive.suspected + (alive.suspects ? end - alive.since : Duration{})).to_ms());
 
         const auto stream = random_stream(trial_key(seed, trial), no_node, Purpose::scenario);
-        const Instant at = end + Duration{uniform_integer(stream.word(0), experiment.crash_after.min.ns,
-                                                          experiment.crash_after.max.ns)};
+        const Instant at =
+            end + Duration{uniform_integer(stream.word(0), experiment.crash_after.min.ns,
+                                           experiment.crash_after.max.ns)};
         Opinion(experiment, *cluster).run(at);
         Opinion dead(experiment, *cluster);
         cluster->apply(crash);

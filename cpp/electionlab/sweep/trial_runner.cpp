@@ -26,9 +26,12 @@ Instant latest_first_moment(const Experiment& experiment) {
 // Whether a trial that lasts `until` then has come to its end.
 bool is_over(const Simulation& simulation, Until until) {
     switch (until) {
-        case Until::agreed: return simulation.monitor().agreed();
-        case Until::elected: return simulation.monitor().acting_leaders() > 0;
-        case Until::horizon: return false;
+        case Until::agreed:
+            return simulation.monitor().agreed();
+        case Until::elected:
+            return simulation.monitor().acting_leaders() > 0;
+        case Until::horizon:
+            return false;
     }
     return false;
 }
@@ -149,7 +152,7 @@ EL_FLAT void TrialRunner::write_row(bool found, TrialTable& table, std::size_t r
     const Measures& after = monitor.measures();
     const std::span<const Failover> failovers = monitor.failovers().subspan(baseline_.failovers);
     // A successor may be lost before all name it: a later failover then has the later stages.
-    const auto stage = [&](Instant Failover::*of, Instant first_time) {
+    const auto stage = [&](Instant Failover::* of, Instant first_time) {
         for (const Failover& failover : failovers) {
             if (failover.*of != Instant::never()) {
                 return (failover.*of - baseline_.from).to_ms();
@@ -157,7 +160,7 @@ EL_FLAT void TrialRunner::write_row(bool found, TrialTable& table, std::size_t r
         }
         return experiment_->from >= 0 || first_time == Instant::never() ? none : first_time.to_ms();
     };
-    const auto lasted = [&](Duration Measures::*of) {
+    const auto lasted = [&](Duration Measures::* of) {
         return baseline_.measured ? (after.*of - before.*of).to_ms() : none;
     };
     table.from_ms[row] = baseline_.from.to_ms();
@@ -165,8 +168,7 @@ EL_FLAT void TrialRunner::write_row(bool found, TrialTable& table, std::size_t r
     table.elected_ms[row] = stage(&Failover::elected, after.first_leader);
     table.followed_ms[row] = stage(&Failover::followed, Instant::never());
     table.agreed_ms[row] = stage(&Failover::agreed, after.first_agreement);
-    table.ended_ms[row] =
-        baseline_.measured ? (simulation_.now() - baseline_.from).to_ms() : none;
+    table.ended_ms[row] = baseline_.measured ? (simulation_.now() - baseline_.from).to_ms() : none;
     table.no_leader_ms[row] = lasted(&Measures::no_leader);
     table.no_majority_leader_ms[row] = lasted(&Measures::no_majority_leader);
     table.no_agreed_leader_ms[row] = lasted(&Measures::no_agreed_leader);

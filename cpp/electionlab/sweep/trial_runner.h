@@ -14,16 +14,16 @@
 namespace electionlab {
 
 class TrialRunner {
-public:
+ public:
     /// `experiment` was prepared.
     TrialRunner(Simulation simulation, std::shared_ptr<const Experiment> experiment);
 
-    /// Runs trials first..first+count-1 into `table` at `offset`; stops early when `cancelled` is set.
-    /// Returns how many were finished, in order.
+    /// Runs trials first..first+count-1 into `table` at `offset`; stops early when `cancelled` is
+    /// set. Returns how many were finished, in order.
     std::int64_t run(std::int64_t first, std::int64_t count, TrialTable& table, std::int64_t offset,
                      const std::atomic<bool>& cancelled, std::atomic<std::int64_t>& finished);
 
-private:
+ private:
     /// What a trial is measured from.
     struct Baseline {
         Instant from;

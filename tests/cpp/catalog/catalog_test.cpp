@@ -26,9 +26,9 @@ TEST_CASE("catalog: has each protocol once, under its own name", "[catalog]") {
 }
 
 TEST_CASE("catalog: an unknown name is refused with the names there are", "[catalog][errors]") {
-    CHECK_THROWS_WITH(find_protocol("rafft"),
-                      contains("protocol='rafft'") && contains("did you mean 'raft'?") &&
-                          contains("'bully', 'ring', "));
+    CHECK_THROWS_WITH(find_protocol("rafft"), contains("protocol='rafft'") &&
+                                                  contains("did you mean 'raft'?") &&
+                                                  contains("'bully', 'ring', "));
 }
 
 TEST_CASE("catalog: a cluster's size is checked", "[catalog][errors]") {
@@ -37,9 +37,8 @@ TEST_CASE("catalog: a cluster's size is checked", "[catalog][errors]") {
     CAPTURE(entry.describe().about.name);
     CHECK_THROWS_WITH(entry.make_cluster(Dict{}, 0, Dict{}, true), contains("nodes=0"));
     const NodeId most = entry.describe().about.most_nodes;
-    const std::string refused =
-        "nodes=" + std::to_string(most + 1) + ": must be a whole number from 1 to " +
-        std::to_string(most);
+    const std::string refused = "nodes=" + std::to_string(most + 1) +
+                                ": must be a whole number from 1 to " + std::to_string(most);
     CHECK_THROWS_WITH(entry.make_cluster(Dict{}, most + 1, Dict{}, true), contains(refused));
     CHECK_THROWS_WITH(entry.check_options(Dict{}, most + 1), contains(refused));
     CHECK_THROWS_WITH(entry.make_trials(Dict{}, most + 1, Dict{}, {}), contains(refused));

@@ -8,8 +8,9 @@
 #include <string>
 #include <vector>
 
-#include "catch_shim.h"
 #include "electionlab/core/errors.h"
+
+#include "catch_shim.h"
 
 using namespace electionlab;
 
@@ -64,7 +65,7 @@ TEST_CASE("scenario: the caller is asked now and then, and may end it", "[scenar
 }
 
 TEST_CASE("scenario: a bad directive is refused with its line", "[scenario][format]") {
-    const char* bad[] = {"crash 3\n----\n",                          // before the cluster
+    const char* bad[] = {"crash 3\n----\n",  // before the cluster
                          "cluster raft nodes=0\n----\n",
                          "cluster raft nodes=-3\n----\n",
                          "cluster raft\n----\n",
@@ -97,14 +98,16 @@ TEST_CASE("scenario: one without a cluster says nothing and is refused", "[scena
     }
 }
 
-TEST_CASE("scenario: values are numbers, words, texts, lists and dictionaries", "[scenario][format]") {
+TEST_CASE("scenario: values are numbers, words, texts, lists and dictionaries",
+          "[scenario][format]") {
     CHECK(parse_value("-3") == Value(-3));
     CHECK(parse_value("0.5") == Value(0.5));
     CHECK(parse_value("true") == Value(true));
     CHECK(parse_value("leader") == Value("leader"));
     CHECK(parse_value("[[1, 2], [3]]") == Value(Value::List{Value::List{1, 2}, Value::List{3}}));
     CHECK(parse_value("{\"a\": 1, b: \"x y\"}") == Value(Value::Dict{{"a", 1}, {"b", "x y"}}));
-    for (const char* bad : {"", "[", "[1 2]", "{a}", "\"x", "1,", "[[[[[[[[[[[[[[[[[[[[[[[1]]]]]]]]]]]]]]]]]]]]]]]"}) {
+    for (const char* bad : {"", "[", "[1 2]", "{a}", "\"x", "1,",
+                            "[[[[[[[[[[[[[[[[[[[[[[[1]]]]]]]]]]]]]]]]]]]]]]]"}) {
         CAPTURE(bad);
         CHECK_THROWS_AS(parse_value(bad), InvalidArgument);
     }

@@ -1,11 +1,10 @@
-#include "electionlab/check/check.h"
-
 #include <cstdint>
 #include <memory>
 #include <string>
 #include <vector>
 
 #include "electionlab/catalog/catalog.h"
+#include "electionlab/check/check.h"
 
 #include "catch_shim.h"
 #include "check/dice.h"
@@ -19,8 +18,8 @@ namespace {
 // A check with faults and bounds of all kinds, now and then.
 Value any_request(Dice& dice, bool knows_stale) {
     Value::Dict faults, bounds{{"epoch", 2}};
-    for (const char* fault : {"crashes", "restarts", "reboots", "lost_disks", "losses", "duplicates",
-                              "pauses", "partitions"}) {
+    for (const char* fault : {"crashes", "restarts", "reboots", "lost_disks", "losses",
+                              "duplicates", "pauses", "partitions"}) {
         if (dice.one_in(3)) {
             faults.emplace_back(fault, dice.up_to(2));
         }
@@ -53,8 +52,8 @@ bool same(const Transition& a, const Transition& b) {
 
 }  // namespace
 
-// Most fingerprints are worked out from what a step adds and takes away; without shortcuts the state
-// is made instead, and its parts are summed up.
+// Most fingerprints are worked out from what a step adds and takes away; without shortcuts the
+// state is made instead, and its parts are summed up.
 TEST_CASE("space: each step leads to the same fingerprint with and without shortcuts",
           "[check][expansion]") {
     for (const char* const protocol : {"raft", "bully", "paxos", "itai_rodeh"}) {

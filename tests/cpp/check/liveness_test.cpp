@@ -61,14 +61,17 @@ struct Token {
         return s.memory.ended ? View{Role::leader, ctx.self, 0} : View{};
     }
     static About about() {
-        return {.name = "token", .title = "A token", .source = "for tests", .assumptions = "none",
-                .cost = "one message at a time", .weaknesses = "no end"};
+        return {.name = "token",
+                .title = "A token",
+                .source = "for tests",
+                .assumptions = "none",
+                .cost = "one message at a time",
+                .weaknesses = "no end"};
     }
 };
 
-const Predicate ended{"ended", [](const Space& space, World world) {
-                          return space.node(world, 1).view.leads();
-                      }};
+const Predicate ended{
+    "ended", [](const Space& space, World world) { return space.node(world, 1).view.leads(); }};
 
 LivenessResult ask(bool ends, SpaceSettings settings = {}) {
     TokenOptions options;
@@ -81,7 +84,8 @@ LivenessResult ask(bool ends, SpaceSettings settings = {}) {
 
 }  // namespace
 
-TEST_CASE("liveness: a circle that may go on for ever is found, and can be walked", "[check][liveness]") {
+TEST_CASE("liveness: a circle that may go on for ever is found, and can be walked",
+          "[check][liveness]") {
     const LivenessResult result = ask(false);
     CHECK(result.exhausted);
     CHECK(result.states == 3);
@@ -125,15 +129,16 @@ TEST_CASE("liveness: with time, time must pass", "[check][liveness][time]") {
     REQUIRE(ask(false, settings).counterexample);
 }
 
-TEST_CASE("liveness: where a bound cuts steps off no run is reported", "[check][liveness][bounds]") {
-    const auto rules = make_protocol_rules(protocol_of<reference::Model>(),
-                                           std::make_shared<const reference::ModelOptions>(), 3, {});
+TEST_CASE("liveness: where a bound cuts steps off no run is reported",
+          "[check][liveness][bounds]") {
+    const auto rules = make_protocol_rules(
+        protocol_of<reference::Model>(), std::make_shared<const reference::ModelOptions>(), 3, {});
     SpaceSettings settings;
     settings.bounds.epoch = 1;
     Space space(*rules, settings);
     const Predicate leads{"a leader", [](const Space& s, World world) {
-                              return s.node(world, 1).view.leads() || s.node(world, 2).view.leads() ||
-                                     s.node(world, 3).view.leads();
+                              return s.node(world, 1).view.leads() ||
+                                     s.node(world, 2).view.leads() || s.node(world, 3).view.leads();
                           }};
     const LivenessResult result = search_lasso(space, leads, {});
     CHECK(result.exhausted);
@@ -151,8 +156,8 @@ const Predicate somebody_leads{"a leader", [](const Space& space, World world) {
                                    return leads;
                                }};
 
-// One node that stands again and again, in ever higher terms: `leads_in` of them is special, or every
-// second.
+// One node that stands again and again, in ever higher terms: `leads_in` of them is special, or
+// every second.
 struct StubbornOptions {
     std::int64_t leads_in = 0;
     bool every_second = false;
@@ -196,15 +201,20 @@ struct Stubborn {
     static void on_message(State&, const Context&, NodeId, const Message&, Effects&) {}
     static View view(const State& s, const Context& ctx) {
         return {s.memory.term == ctx.options.leads_in && s.memory.term > 0 ? Role::leader
-                                                                          : Role::follower,
+                                                                           : Role::follower,
                 no_node, s.memory.term};
     }
     static About about() {
-        return {.name = "stubborn", .title = "Stands for ever", .source = "for tests",
-                .assumptions = "none", .cost = "none", .weaknesses = "no end", .epochs = true};
+        return {.name = "stubborn",
+                .title = "Stands for ever",
+                .source = "for tests",
+                .assumptions = "none",
+                .cost = "none",
+                .weaknesses = "no end",
+                .epochs = true};
     }
 
-private:
+ private:
     static void arm(Effects& effects) {
         effects.set_timer(Timer::election, TimerSpec::fixed(ms(1)));
     }
@@ -241,7 +251,8 @@ std::string failure_of(const LivenessResult& result) {
 
 }  // namespace
 
-TEST_CASE("liveness: a circle may lead to the same state in higher epochs", "[check][liveness][epochs]") {
+TEST_CASE("liveness: a circle may lead to the same state in higher epochs",
+          "[check][liveness][epochs]") {
     const NodeId nodes = GENERATE(NodeId{2}, NodeId{3});
     CAPTURE(nodes);
     SpaceSettings settings;
@@ -290,11 +301,13 @@ TEST_CASE("liveness: what is declared to be an epoch and is none is told of",
           "stubborn: the fields declared by is_epoch do not behave like epochs: a run that was "
           "found cannot be replayed with the actual epochs");
     StubbornOptions parity;
-    parity.every_second = true;  // a handler that is run again in a higher epoch does something else
+    parity.every_second =
+        true;  // a handler that is run again in a higher epoch does something else
     CHECK(failure_of(ask_for_leader<Stubborn>(parity, 1, {}).result) ==
           "stubborn: the fields declared by is_epoch do not behave like epochs: node 1 acts "
           "differently when all of them are increased");
     StubbornOptions second;
     second.leads_in = 2;  // the goal itself depends on the number
-    CHECK(failure_of(ask_for_leader<Stubborn>(second, 1, {}).result).find("a leader: depends") == 0);
+    CHECK(failure_of(ask_for_leader<Stubborn>(second, 1, {}).result).find("a leader: depends") ==
+          0);
 }

@@ -82,12 +82,17 @@ struct Random {
                 s.disk.phase / 2};
     }
     static About about() {
-        return {.name = "random", .title = "Random rules", .source = "for tests",
-                .assumptions = "none", .cost = "any", .weaknesses = "many", .epochs = true};
+        return {.name = "random",
+                .title = "Random rules",
+                .source = "for tests",
+                .assumptions = "none",
+                .cost = "any",
+                .weaknesses = "many",
+                .epochs = true};
     }
     static bool symmetric(const Options&) { return true; }
 
-private:
+ private:
     static void arm(Effects& effects) { effects.set_timer(Timer::tick, TimerSpec::fixed(ms(1))); }
     static void react(State& s, const Context& ctx, std::int64_t input, NodeId peer,
                       Effects& effects) {

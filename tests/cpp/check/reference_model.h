@@ -21,7 +21,7 @@ using electionlab::TimerSpec;
 using electionlab::View;
 
 struct ModelOptions {
-    bool amnesia = false;  ///< a bug: a restart forgets the vote
+    bool amnesia = false;        ///< a bug: a restart forgets the vote
     bool wrongly_stale = false;  ///< a bug: old requests are called stale, but they are answered
 
     template <class Self, class Visit>
@@ -88,8 +88,8 @@ struct Model {
             arm(effects);
         }
         if (std::holds_alternative<VoteRequest>(message)) {
-            const bool granted = term == s.disk.term &&
-                                 (s.disk.voted_for == no_node || s.disk.voted_for == from);
+            const bool granted =
+                term == s.disk.term && (s.disk.voted_for == no_node || s.disk.voted_for == from);
             if (granted) {
                 s.disk.voted_for = from;
                 effects.persist();
@@ -126,7 +126,9 @@ struct Model {
                 .majority = true};
     }
     static bool symmetric(const Options&) { return true; }
-    static constexpr bool is_epoch(std::string_view, std::string_view field) { return field == "term"; }
+    static constexpr bool is_epoch(std::string_view, std::string_view field) {
+        return field == "term";
+    }
     static std::vector<Property<Model>> properties() {
         return {{"one_leader_per_term", [](const AllNodes<Model>& nodes) {
                      for (NodeId a = 1; a <= nodes.members(); ++a) {
@@ -141,7 +143,7 @@ struct Model {
                  }}};
     }
 
-private:
+ private:
     static void arm(Effects& effects) {
         effects.set_timer(Timer::election, TimerSpec::fixed(electionlab::ms(1)));
     }

@@ -74,13 +74,25 @@ TEST_CASE("reference model: states, transitions, ends and levels of five small v
         Levels levels;
     };
     const Expected all[] = {
-        {"base", 1111, 3900, 13, 180,
+        {"base",
+         1111,
+         3900,
+         13,
+         180,
          {1, 3, 9, 22, 45, 87, 131, 168, 180, 165, 132, 90, 50, 21, 6, 1}},
         {"loss", 1396, 8895, 22, 186, {1, 3, 15, 49, 123, 249, 364, 336, 192, 64}},
         {"dup", 197, 1371, 0, 60, {1, 3, 9, 22, 39, 51, 44, 21, 6, 1}},
-        {"restart", 5138, 21789, 31, 522,
+        {"restart",
+         5138,
+         21789,
+         31,
+         522,
          {1, 4, 15, 43, 103, 222, 404, 611, 774, 831, 768, 612, 410, 221, 90, 25, 4}},
-        {"amnesia", 8798, 34731, 55, 2484,
+        {"amnesia",
+         8798,
+         34731,
+         55,
+         2484,
          {1, 4, 15, 49, 127, 294, 590, 965, 1314, 1485, 1416, 1146, 782, 413, 156, 37, 4}},
     };
     for (const Expected& expected : all) {
@@ -218,7 +230,9 @@ TEST_CASE("searches: a fingerprint from differences is that of the whole world",
                 ++compared;
             }
             std::vector<std::uint32_t> next;
-            space->build(world, transitions[mix64(static_cast<std::uint64_t>(step)) % transitions.size()], next);
+            space->build(world,
+                         transitions[mix64(static_cast<std::uint64_t>(step)) % transitions.size()],
+                         next);
             world = next;
         }
         CHECK(compared > 3 * static_cast<std::size_t>(story::seeds(1000)));
@@ -233,14 +247,15 @@ TEST_CASE("searches: without stale messages the nodes reach the same states", "[
         for (const bool drop : {false, true}) {
             SpaceSettings settings = variant(name);
             settings.drop_stale = drop;
-            settings.always.push_back({"seen", [&](const Space& space, World world) {
-                std::string text;
-                for (NodeId node = 1; node <= space.actors(); ++node) {
-                    text += space.rules().local_value(world[node - 1]).to_json() + "\n";
-                }
-                ++reached[drop][text];
-                return true;
-            }});
+            settings.always.push_back(
+                {"seen", [&](const Space& space, World world) {
+                     std::string text;
+                     for (NodeId node = 1; node <= space.actors(); ++node) {
+                         text += space.rules().local_value(world[node - 1]).to_json() + "\n";
+                     }
+                     ++reached[drop][text];
+                     return true;
+                 }});
             const Checked checked = explore(1, settings);
             states[drop] = checked.result.states;
             CHECK(checked.result.exhausted);
@@ -361,7 +376,8 @@ TEST_CASE("searches: the caller may end one, and has what was found", "[check]")
     CHECK(result.states > 1);
 }
 
-TEST_CASE("searches: what a predicate throws ends one, and is kept with what was found", "[check]") {
+TEST_CASE("searches: what a predicate throws ends one, and is kept with what was found",
+          "[check]") {
     SpaceSettings settings;
     settings.always.push_back({"throws", [](const Space& space, World world) {
                                    if (space.items(world).size() > 3) {
@@ -405,7 +421,8 @@ TEST_CASE("networks: on FIFO links a later message never comes first", "[check][
     CHECK(ordered.levels == Levels{1, 3, 9, 22, 39, 69, 83, 96, 96, 79, 60, 42, 26, 15, 6, 1});
 }
 
-TEST_CASE("searches: depth first and exactly, the same states as breadth first", "[check][orders]") {
+TEST_CASE("searches: depth first and exactly, the same states as breadth first",
+          "[check][orders]") {
     for (const char* name : {"base", "loss", "dup", "restart", "amnesia"}) {
         CAPTURE(name);
         const bool amnesia = std::string(name) == "amnesia";

@@ -1,4 +1,3 @@
-#include "electionlab/core/encoding.h"
 #include "electionlab/core/fields.h"
 
 #include <cstdint>
@@ -7,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "electionlab/core/encoding.h"
 #include "electionlab/node/view.h"
 
 #include "catch_shim.h"
@@ -59,7 +59,8 @@ static_assert(!FieldValue<double> && !FieldValue<const char*> && !FieldValue<voi
               !FieldValue<std::vector<bool>>);
 
 inline Promise promise() {
-    return {7, Accepted{5, "blue"}, std::nullopt, {{1, "a"}, {2, ""}}, {-1, 4}, {ms(3), {}}, "/n-1"};
+    return {7,       Accepted{5, "blue"}, std::nullopt, {{1, "a"}, {2, ""}},
+            {-1, 4}, {ms(3), {}},         "/n-1"};
 }
 
 static_assert(check_fields<Inner>() && check_fields<Whole>() && check_fields<Nothing>());

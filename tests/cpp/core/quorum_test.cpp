@@ -46,7 +46,8 @@ TEST_CASE("quorum: the majority is the smallest count of which any two sets meet
         for (std::uint32_t bits = 0; bits < 1U << nodes; ++bits) {
             const auto votes = nodes_of(bits, nodes);
             REQUIRE(Quorum{}.is_met(votes, nodes) == (2 * votes.size() > nodes));
-            REQUIRE(Quorum{}.is_met(votes, nodes) == Quorum::at_least(majority).is_met(votes, nodes));
+            REQUIRE(Quorum{}.is_met(votes, nodes) ==
+                    Quorum::at_least(majority).is_met(votes, nodes));
         }
     }
 }
@@ -97,8 +98,10 @@ TEST_CASE("quorum: intersect is what trying every pair of disjoint sets finds", 
         const auto nodes = static_cast<NodeId>(next(1, 6));
         const auto any = [&]() -> Quorum {
             switch (next(0, 3)) {
-                case 0: return {};
-                case 1: return Quorum::at_least(next(1, nodes));
+                case 0:
+                    return {};
+                case 1:
+                    return Quorum::at_least(next(1, nodes));
                 case 2: {
                     std::vector<std::int64_t> weights{1};
                     while (weights.size() < nodes) {
@@ -110,7 +113,8 @@ TEST_CASE("quorum: intersect is what trying every pair of disjoint sets finds", 
                     std::vector<IdList> sets;
                     for (auto left = next(1, 3); left > 0; --left) {
                         IdList set{static_cast<NodeId>(next(1, nodes))};
-                        sets.push_back(next(0, 1) == 0 ? set : set.with(static_cast<NodeId>(next(1, nodes))));
+                        sets.push_back(
+                            next(0, 1) == 0 ? set : set.with(static_cast<NodeId>(next(1, nodes))));
                     }
                     return Quorum::of_sets(sets);
                 }
@@ -142,8 +146,9 @@ TEST_CASE("quorum: a grid's quorums are a row and a column, and any two share a 
     CHECK_FALSE(two_by_three.is_met(nodes_of(0b000111, 6), 6));
     CHECK_FALSE(two_by_three.is_met(nodes_of(0b011011, 6), 6));  // two columns, four nodes
     CHECK(read(Value::Dict{{"grid", Value::List{2, 3}}}) == two_by_three);
-    CHECK(refusal(two_by_three, 5).find("={\"grid\": [2, 3]}: rows times columns must be at most "
-                                        "the 5 nodes, but is 6") != std::string::npos);
+    CHECK(refusal(two_by_three, 5)
+              .find("={\"grid\": [2, 3]}: rows times columns must be at most "
+                    "the 5 nodes, but is 6") != std::string::npos);
     CHECK(refusal(Quorum::of_sets({{1, 2}, {2, 9}}), 5).find("from 1 to 5") != std::string::npos);
     CHECK(refusal(Quorum::of_sets({{1, 2, 1}}), 5).find("a node twice") != std::string::npos);
     for (NodeId rows = 1; rows <= 4; ++rows) {

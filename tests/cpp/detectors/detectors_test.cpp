@@ -27,7 +27,8 @@ bool is_near(double value, double reference, double relative) {
 
 }  // namespace
 
-TEST_CASE("phi: -log10 of the normal tail to 1e-12, from the middle to far out", "[detectors][phi]") {
+TEST_CASE("phi: -log10 of the normal tail to 1e-12, from the middle to far out",
+          "[detectors][phi]") {
     // Reference values with 20 digits, worked out with 700.
     const std::vector<std::pair<double, double>> known{
         {-30, 2.1309587828382920316e-198}, {-6, 4.2846957036515782520e-10},
@@ -91,7 +92,7 @@ TEST_CASE("NFD-E: expects the next heartbeat after the mean of the last n arriva
     PeerWatch watch;
     CHECK(watch.begin(options, at(0)) == ms(200));
     // The sender's clock is 1000 ms behind: number i leaves at 1000 + 50 i of the receiver's.
-    CHECK(watch.heard(options, 1, at(1056)) == ms(50 + 150));        // offset 1006
+    CHECK(watch.heard(options, 1, at(1056)) == ms(50 + 150));                 // offset 1006
     CHECK(watch.heard(options, 2, at(1112)) == ms(1009 + 150 + 150 - 1112));  // 1012: mean 1009
     CHECK(watch.heard(options, 3, at(1156)) == ms(1008 + 200 + 150 - 1156));  // 1006: mean 1008
     CHECK(watch.heard(options, 4, at(1200)) == ms(1006 + 250 + 150 - 1200));  // 1000 for 1006
@@ -161,7 +162,7 @@ TEST_CASE("detector: heartbeat i leaves when the clock shows i intervals", "[det
     check(at(0), INT64_MIN / 2, 1, ms(50));
     check(at(49), INT64_MIN / 2, 1, ms(1));
     check(at(50), 1, 2, ms(50));
-    check(at(263), 3, 6, ms(37));      // it was paused: 4 and 5 are skipped
+    check(at(263), 3, 6, ms(37));  // it was paused: 4 and 5 are skipped
     check(at(-75), INT64_MIN / 2, -1, ms(25));
-    check(at(100), 4, 5, ms(150));     // its clock jumped back: numbers still rise
+    check(at(100), 4, 5, ms(150));  // its clock jumped back: numbers still rise
 }

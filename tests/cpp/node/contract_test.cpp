@@ -20,11 +20,12 @@ namespace {
 
 template <class P>
 class Untimed {
-public:
+ public:
     Untimed(NodeId members, std::uint64_t seed) : stream_{mix64(seed)}, nodes_(members) {
         for (NodeId node = 1; node <= members; ++node) {
             at(node).state.disk = at(node).durable = P::initial_disk(options_, node);
-            handle(node, [&](auto& s, const auto& ctx, auto& effects) { P::on_start(s, ctx, effects); });
+            handle(node,
+                   [&](auto& s, const auto& ctx, auto& effects) { P::on_start(s, ctx, effects); });
         }
     }
 
@@ -64,7 +65,9 @@ public:
                 at(node).state = {at(node).durable, {}};
             } else {
                 at(node).up = true;
-                handle(node, [&](auto& s, const auto& ctx, auto& effects) { P::on_restart(s, ctx, effects); });
+                handle(node, [&](auto& s, const auto& ctx, auto& effects) {
+                    P::on_restart(s, ctx, effects);
+                });
             }
             if (flying_.size() > 200) {  // an adversary may lose as much as it likes
                 flying_.erase(flying_.begin(), flying_.begin() + 100);
@@ -76,7 +79,7 @@ public:
     std::int64_t persisted = 0;
     std::int64_t leaders = 0;
 
-private:
+ private:
     struct Flying {
         NodeId from, to;
         typename P::Message message;

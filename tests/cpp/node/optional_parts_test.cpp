@@ -36,8 +36,8 @@ struct WatchOptions {
     void validate(NodeId nodes) const { quorum.validate(nodes, "quorum"); }
 };
 
-// Every node watches each peer with a timer of its own; the lowest that nobody suspects leads, while
-// it trusts a quorum. Clients write to a log that every node appends to.
+// Every node watches each peer with a timer of its own; the lowest that nobody suspects leads,
+// while it trusts a quorum. Clients write to a log that every node appends to.
 struct Watch {
     using Options = WatchOptions;
     struct Entry {
@@ -156,7 +156,11 @@ struct Watch {
         return {leads ? Role::leader : Role::follower, lowest, 0};
     }
     static About about() {
-        return {.name = "watch", .title = "Watch", .source = "test", .assumptions = "", .cost = "",
+        return {.name = "watch",
+                .title = "Watch",
+                .source = "test",
+                .assumptions = "",
+                .cost = "",
                 .weaknesses = ""};
     }
     static constexpr std::array<electionlab::Promise<Watch>, 2> invariants() {
@@ -176,8 +180,8 @@ struct Watch {
                          for (NodeId b = 1; b < a; ++b) {
                              const auto& one = nodes.state(a).disk.log;
                              const auto& other = nodes.state(b).disk.log;
-                             const auto both = static_cast<std::ptrdiff_t>(
-                                 std::min(one.size(), other.size()));
+                             const auto both =
+                                 static_cast<std::ptrdiff_t>(std::min(one.size(), other.size()));
                              if (!std::equal(one.begin(), one.begin() + both, other.begin())) {
                                  return false;
                              }
@@ -232,7 +236,8 @@ bool told(const Story& s, std::string_view words) {
 
 }  // namespace
 
-// --- timers about single peers --------------------------------------------------------------------
+// --- timers about single peers
+// --------------------------------------------------------------------
 
 TEST_CASE("timer layout: every timer has one slot, and every slot one timer", "[node][timers]") {
     const NodeId actors = GENERATE(1u, 2u, 5u, 64u);
@@ -243,8 +248,9 @@ TEST_CASE("timer layout: every timer has one slot, and every slot one timer", "[
         for (std::uint32_t timer = 0; timer < 5; ++timer) {
             for (NodeId about = 0; about <= actors + 1; ++about) {
                 const bool per_peer = timer == 1 || timer == 3;
-                const bool there = timer < 4 && (per_peer ? about >= 1 && about <= actors && about != node
-                                                          : about == no_node);
+                const bool there =
+                    timer < 4 &&
+                    (per_peer ? about >= 1 && about <= actors && about != node : about == no_node);
                 REQUIRE(mixed.has(node, timer, about) == there);
                 if (there) {
                     const std::size_t slot = mixed.slot(node, timer, about);
@@ -322,7 +328,8 @@ TEST_CASE("peer timers: each has draws of its own, and arming one leaves the oth
     }
     s.until(49);
     const Value timers = s.field(1, "timers_due_ms");
-    CHECK(due.count(static_cast<std::int64_t>(*timers.find("suspect about 3")->get_if<double>() * 1e6 + 0.5)) == 1);
+    CHECK(due.count(static_cast<std::int64_t>(
+              *timers.find("suspect about 3")->get_if<double>() * 1e6 + 0.5)) == 1);
     CHECK(*timers.find("suspect about 2")->get_if<double>() > 70);
 }
 
@@ -358,7 +365,8 @@ TEST_CASE("peer timers: what runs out in a pause waits, and lapses if it was set
     CHECK(s.field(3, "memory.suspected") == Value(List{1}));
     CHECK(told(s, "node 3: its suspect timer for node 1 is queued"));
     const auto lapses = s.rows(RowKind::lapse);
-    CHECK(std::any_of(lapses.begin(), lapses.end(), [](const TraceRow& row) { return row.peer == 2; }));
+    CHECK(std::any_of(lapses.begin(), lapses.end(),
+                      [](const TraceRow& row) { return row.peer == 2; }));
 }
 
 TEST_CASE("peer timers: history, replay and fork know them", "[node][timers][history]") {
@@ -398,9 +406,11 @@ TEST_CASE("timers: a protocol that sets one that is not there fails an assertion
     CHECK(s.leader() == 1);
 }
 
-// --- commands ---------------------------------------------------------------------------------------
+// --- commands
+// ---------------------------------------------------------------------------------------
 
-TEST_CASE("command: what is asked from outside reaches its handler as one step", "[node][command]") {
+TEST_CASE("command: what is asked from outside reaches its handler as one step",
+          "[node][command]") {
     Story s = watch(3);
     s.until(30);
     const auto steps = s->steps();
@@ -471,7 +481,8 @@ TEST_CASE("command: an unknown or bad one is refused by name, and nothing change
     Story s = watch(3);
     s.until(30);
     const auto before = s->fingerprint();
-    CHECK_THROWS_WITH(s.act(command(1, "Wrote")), contains("command='Wrote'") && contains("'Forget'"));
+    CHECK_THROWS_WITH(s.act(command(1, "Wrote")),
+                      contains("command='Wrote'") && contains("'Forget'"));
     CHECK_THROWS_WITH(s.act(command(1, "Write", Dict{{"text", 3}})), contains("Write.text=3"));
     CHECK_THROWS_WITH(s.act(command(1, "Write", Dict{{"txt", "x"}})), contains("Write.txt='x'"));
     CHECK_THROWS_WITH(s.act(command(1, "Write", 3)), contains("must be a dictionary"));
@@ -481,7 +492,8 @@ TEST_CASE("command: an unknown or bad one is refused by name, and nothing change
     CHECK_THROWS_WITH(bully.act(command(1, "Forget")), contains("takes no commands"));
 }
 
-// --- what must hold ---------------------------------------------------------------------------------
+// --- what must hold
+// ---------------------------------------------------------------------------------
 
 TEST_CASE("properties: asked of all nodes after every event, and reported once while broken",
           "[node][properties]") {
@@ -533,7 +545,8 @@ TEST_CASE("promises: two that break in one event are both reported", "[node][pro
     CHECK(broken(s).size() == 2);
 }
 
-// --- disks and quorums ------------------------------------------------------------------------------
+// --- disks and quorums
+// ------------------------------------------------------------------------------
 
 TEST_CASE("empty disk: a lost disk is what the protocol says a blank one is", "[node][fault]") {
     Story s = watch(3);
@@ -572,7 +585,8 @@ TEST_CASE("quorum option: written, read and described as one", "[node][quorum][o
     const Value given = Dict{{"quorum", Dict{{"weights", List{2, 1, 1}}}}};
     const auto options = options_from_value<WatchOptions>(given);
     CHECK(options.quorum == Quorum::weighted({2, 1, 1}, 3));
-    CHECK(options_to_value(options).find("quorum")->to_json() == R"({"weights": [2, 1, 1], "needed": 3})");
+    CHECK(options_to_value(options).find("quorum")->to_json() ==
+          R"({"weights": [2, 1, 1], "needed": 3})");
     CHECK(option_infos<WatchOptions>()[2].type == "quorum");
     CHECK(option_infos<WatchOptions>()[2].default_value == Value("majority"));
     CHECK_THROWS_WITH(options_from_value<WatchOptions>(Dict{{"quorum", 3}}), contains("quorum=3"));

@@ -192,7 +192,8 @@ TEST_CASE("bully: lost messages delay a leader, and no more", "[bully][liveness]
     const NodeId n = GENERATE(2u, 3u, 4u, 5u, 6u, 7u, 8u, 9u);
     for (std::int64_t seed = 0; seed < seeds(200); ++seed) {
         Story s("bully", n, Dict{},
-                Dict{{"seed", seed}, {"network", network(8, Dict{{"loss_probability", 0.3}})}}, false);
+                Dict{{"seed", seed}, {"network", network(8, Dict{{"loss_probability", 0.3}})}},
+                false);
         CAPTURE(n, seed);
         REQUIRE(s.until_agreement(20'000));
         s.until(3000 + 10 * static_cast<double>(seed % 100));

@@ -124,8 +124,8 @@ TEST_CASE("chang_roberts: delays and overtaking change nothing, not even the cos
         auto order = ascending(n);
         RandomStream stream{mix64(static_cast<std::uint64_t>(seed))};
         for (NodeId i = n; i > 1; --i) {
-            std::swap(order[i - 1], order[static_cast<std::size_t>(
-                                        uniform_integer(stream.word(i), 0, i - 1))]);
+            std::swap(order[i - 1],
+                      order[static_cast<std::size_t>(uniform_integer(stream.word(i), 0, i - 1))]);
         }
         CAPTURE(seed, order);
         const Value delays =
@@ -233,8 +233,9 @@ TEST_CASE("chang_roberts: it has no timers, and says so", "[chang_roberts][error
                       contains("fire.timer='leader'") && contains("this protocol has none"));
 }
 
-TEST_CASE("chang_roberts: a node that knows the leader from the start stops a smaller id and sends none",
-          "[chang_roberts]") {
+TEST_CASE(
+    "chang_roberts: a node that knows the leader from the start stops a smaller id and sends none",
+    "[chang_roberts]") {
     Story s("chang_roberts", 4, Dict{}, Dict{{"network", network(1)}, {"initial_leader", 4}});
     s.until(100);
     CHECK(s.all_follow(4));

@@ -37,9 +37,7 @@ Value command(NodeId node, const char* name) {
 
 // Sessions without polls and of 10 s, as a reader would make them up.
 Value plain(const Value& more = Dict{}) {
-    return merged(Dict{{"session_ttl_ms", 10'000},
-                       {"deadline_poll_ms", 0},
-                       {"server_poll_ms", 0}},
+    return merged(Dict{{"session_ttl_ms", 10'000}, {"deadline_poll_ms", 0}, {"server_poll_ms", 0}},
                   more);
 }
 
@@ -275,9 +273,10 @@ TEST_CASE("etcd: the line is the order of the create revisions, whoever asks whe
     CHECK(s.violations() == 0);
 }
 
-TEST_CASE("etcd: only the answer to its last request, or word of the key before its own, takes a "
-          "member on",
-          "[etcd][lease][safety]") {
+TEST_CASE(
+    "etcd: only the answer to its last request, or word of the key before its own, takes a "
+    "member on",
+    "[etcd][lease][safety]") {
     EtcdOptions options;
     options.count_from = CountFrom::sending;
     EtcdNode node(1, 3, options);
@@ -342,9 +341,10 @@ TEST_CASE("etcd: a death wakes the next in line alone", "[etcd][lease][cost]") {
     CHECK(s.sent("Range") - before == 1 + (n - 1));
 }
 
-TEST_CASE("etcd: a key in the middle of the line may go; who waited for it waits for the one "
-          "before",
-          "[etcd][lease]") {
+TEST_CASE(
+    "etcd: a key in the middle of the line may go; who waited for it waits for the one "
+    "before",
+    "[etcd][lease]") {
     Story s("etcd", 3, plain(), Dict{{"network", network(5)}, {"initial_leader", 1}});
     s.until(500);
     const NodeId second = s.field(2, "memory.member.waits_for") == Value("leader/1") ? 2 : 3;
@@ -465,14 +465,16 @@ TEST_CASE("etcd: a session ends at the first look after a TTL without an answer"
     CHECK(s.sent("LeaseGrant") == 1);  // it tries a new session at once
 }
 
-TEST_CASE("etcd: with perfect clocks two lead for the poll and the delay that a session lasts "
-          "beyond its lease",
-          "[etcd][lease][safety]") {
+TEST_CASE(
+    "etcd: with perfect clocks two lead for the poll and the delay that a session lasts "
+    "beyond its lease",
+    "[etcd][lease][safety]") {
     // The service's polls and the client's fall together. The last keep-alive arrives at 20.505 s:
     // the lease is over at 80.505 and found so at 81; the client's deadline is 80.51, seen at 81.
     const auto two_lead = [](const Value& options, std::int64_t* stopped, std::int64_t* acts) {
-        Story s("etcd", 2, options,
-                Dict{{"network", network(5)}, {"initial_leader", 1}, {"one_leader_at_a_time", true}});
+        Story s(
+            "etcd", 2, options,
+            Dict{{"network", network(5)}, {"initial_leader", 1}, {"one_leader_at_a_time", true}});
         s.until(30'000);
         s.cut(nodes({1}), nodes({3}), true);
         *stopped = s.due_ns(1, "deadline");
@@ -505,10 +507,11 @@ TEST_CASE("etcd: a candidate whose own key has gone wins, and finds out later",
           "[etcd][lease][safety]") {
     // waitDeletes looks at earlier keys only. What node 2 sends is lost for a while, and its lease
     // runs out; its slow clock has not told it when the leader resigns.
-    Story s("etcd", 3, plain(),
-            Dict{{"network", network(5)},
-                 {"initial_leader", 1},
-                 {"nodes", List{Dict{{"node", 2}, {"config", Dict{{"clock_drift_ppm", -300'000}}}}}}});
+    Story s(
+        "etcd", 3, plain(),
+        Dict{{"network", network(5)},
+             {"initial_leader", 1},
+             {"nodes", List{Dict{{"node", 2}, {"config", Dict{{"clock_drift_ppm", -300'000}}}}}}});
     s.until(200);
     REQUIRE(s.field(2, "memory.member.waits_for") == Value("leader/1"));
     s.cut(nodes({2}), nodes({4}), false);
@@ -539,7 +542,7 @@ TEST_CASE("etcd: after a crash of the service all leases begin anew", "[etcd][le
     s.crash(leader);
     const double back = s.now_ms();
     REQUIRE(s.until_leader(20'000));
-    CHECK(s.now_ms() - back > 11'000);  // a TTL and promote_extend_ms
+    CHECK(s.now_ms() - back > 11'000);                // a TTL and promote_extend_ms
     CHECK(s.now_ms() - back <= 11'000 + 2'000 + 20);  // at the latest when the watch is made again
     CHECK(s.epoch(s.leader()) > revision);
     CHECK(s.violations() == 0);
@@ -556,31 +559,43 @@ TEST_CASE("etcd: bad options are refused", "[etcd][lease][format]") {
     refused("watch_check_ms", 0, "must be above 0");
 }
 
-TEST_CASE("etcd: with sessions counted from the sending and looked at at once, loss, copies, cuts "
-          "and crashes make no two leaders",
-          "[etcd][lease][safety][fault]") {
+TEST_CASE(
+    "etcd: with sessions counted from the sending and looked at at once, loss, copies, cuts "
+    "and crashes make no two leaders",
+    "[etcd][lease][safety][fault]") {
     std::int64_t leaderships = 0;
     for (std::int64_t seed = 0; seed < seeds(150); ++seed) {
-        Story s("etcd", 4,
-                plain(Dict{{"count_from", "sending"}, {"session_ttl_ms", 3'000},
-                           {"keep_alive_poll_ms", 100}}),
-                Dict{{"seed", seed},
-                     {"network", Dict{{"one_way_delay_ms", List{0.1, 90}},
-                                      {"loss_probability", 0.1},
-                                      {"duplicate_probability", 0.2}}},
-                     {"one_leader_at_a_time", true}},
-                false);
+        Story s(
+            "etcd", 4,
+            plain(Dict{
+                {"count_from", "sending"}, {"session_ttl_ms", 3'000}, {"keep_alive_poll_ms", 100}}),
+            Dict{{"seed", seed},
+                 {"network", Dict{{"one_way_delay_ms", List{0.1, 90}},
+                                  {"loss_probability", 0.1},
+                                  {"duplicate_probability", 0.2}}},
+                 {"one_leader_at_a_time", true}},
+            false);
         CAPTURE(seed);
         const RandomStream stream{mix64(static_cast<std::uint64_t>(seed))};
         for (std::uint64_t i = 0; i < 20; ++i) {
             s.for_ms(500 + 4'000 * open_unit(stream.word(3 * i)));
             const auto victim = static_cast<NodeId>(1 + stream.word(3 * i + 1) % 5);
             switch (stream.word(3 * i + 2) % 5) {
-                case 0: s.crash(victim); break;
-                case 1: s.restart(victim); break;
-                case 2: s.cut(List{victim}, nodes({5}), victim % 2 == 0); break;
-                case 3: s.act(command(victim, seed % 2 == 0 ? "Resign" : "Campaign")); break;
-                default: s.act("heal"); break;
+                case 0:
+                    s.crash(victim);
+                    break;
+                case 1:
+                    s.restart(victim);
+                    break;
+                case 2:
+                    s.cut(List{victim}, nodes({5}), victim % 2 == 0);
+                    break;
+                case 3:
+                    s.act(command(victim, seed % 2 == 0 ? "Resign" : "Campaign"));
+                    break;
+                default:
+                    s.act("heal");
+                    break;
             }
         }
         REQUIRE(s.violations() == 0);
@@ -604,26 +619,30 @@ TEST_CASE("etcd: with sessions counted from the sending and looked at at once, l
 TEST_CASE("etcd: whenever the leader crashes, 2 to 9 members have a new one in time",
           "[etcd][lease][liveness][acceptance]") {
     // TTL + server_poll + 4 d; docs/protocols/etcd.md.
-    leader_crash::survives({.protocol = "etcd",
-                            .bound_ms = [](const leader_crash::Crash&) {
-                                return 60'000 + 500 + 4 * 10;
-                            },
-                            .stays_ms = 30'000,
-                            .patience_ms = 70'000,
-                            .heartbeat_ms = 21'000,
-                            .alive = 0.95,
-                            .seeds = 300},
-                           GENERATE(2u, 3u, 4u, 5u, 6u, 7u, 8u, 9u));
+    leader_crash::survives(
+        {.protocol = "etcd",
+         .bound_ms = [](const leader_crash::Crash&) { return 60'000 + 500 + 4 * 10; },
+         .stays_ms = 30'000,
+         .patience_ms = 70'000,
+         .heartbeat_ms = 21'000,
+         .alive = 0.95,
+         .seeds = 300},
+        GENERATE(2u, 3u, 4u, 5u, 6u, 7u, 8u, 9u));
 }
 
 TEST_CASE("etcd: golden runs", "[etcd][lease][golden]") {
-    golden::check_runs("etcd", {
-        {"etcd_plain", "etcd", 3, Dict{}, Dict{{"seed", 1}}, 300'000},
-        {"etcd_crashes", "etcd", 5, Dict{{"session_ttl_ms", 5'000}},
-         Dict{{"seed", 2}, {"actions", List{golden::plan(golden::random_node("crash"), 10'000)}}},
-         100'000},
-        {"etcd_bad_world", "etcd", 5, Dict{{"session_ttl_ms", 3'000}, {"count_from", "sending"}},
-         Dict{{"seed", 3}, {"network", golden::bad_links()}, {"every_node", golden::machines()}},
-         60'000},
-    });
+    golden::check_runs(
+        "etcd",
+        {
+            {"etcd_plain", "etcd", 3, Dict{}, Dict{{"seed", 1}}, 300'000},
+            {"etcd_crashes", "etcd", 5, Dict{{"session_ttl_ms", 5'000}},
+             Dict{{"seed", 2},
+                  {"actions", List{golden::plan(golden::random_node("crash"), 10'000)}}},
+             100'000},
+            {"etcd_bad_world", "etcd", 5,
+             Dict{{"session_ttl_ms", 3'000}, {"count_from", "sending"}},
+             Dict{
+                 {"seed", 3}, {"network", golden::bad_links()}, {"every_node", golden::machines()}},
+             60'000},
+        });
 }

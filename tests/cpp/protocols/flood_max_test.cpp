@@ -175,15 +175,14 @@ TEST_CASE("flood_max: closed forms of the optimised variant", "[flood_max][cost]
     // the leaves have learned.
     CHECK(sent("star", descending) == 3 * (n - 1));
     // Along a line of ascending ids, the k-th node learns in n-k rounds, the first in the last too.
-    CHECK(sent("line", ascending(nodes)) ==
-          [&] {
-              std::int64_t messages = 0;
-              for (std::int64_t k = 1; k <= n; ++k) {
-                  const std::int64_t degree = k == 1 || k == n ? 1 : 2;
-                  messages += degree * (1 + std::min(n - k, n - 2));
-              }
-              return messages;
-          }());
+    CHECK(sent("line", ascending(nodes)) == [&] {
+        std::int64_t messages = 0;
+        for (std::int64_t k = 1; k <= n; ++k) {
+            const std::int64_t degree = k == 1 || k == n ? 1 : 2;
+            messages += degree * (1 + std::min(n - k, n - 2));
+        }
+        return messages;
+    }());
 }
 
 TEST_CASE("flood_max: a message that takes longer than a round may make several leaders",
@@ -322,12 +321,15 @@ TEST_CASE("flood_max: graphs that are none are refused", "[flood_max][errors]") 
 }
 
 TEST_CASE("flood_max: every run has the trace it always had", "[flood_max][golden]") {
-    golden::check_runs("flood_max", {
-        {"grid", "flood_max", 20, Dict{{"topology", "grid"}}, odd_machines(1, false), 1000},
-        {"ring", "flood_max", 20, Dict{{"order", as_list(shuffled(20, 2))}},
-         odd_machines(2, false), 1000},
-        {"by_the_clock", "flood_max", 20,
-         merged(optimised, Dict{{"topology", "line"}, {"round_ms", 40}}),
-         Dict{{"seed", 3}, {"network", Dict{{"one_way_delay_ms", List{1, 30}}}}}, 2000},
-    }, 300);
+    golden::check_runs(
+        "flood_max",
+        {
+            {"grid", "flood_max", 20, Dict{{"topology", "grid"}}, odd_machines(1, false), 1000},
+            {"ring", "flood_max", 20, Dict{{"order", as_list(shuffled(20, 2))}},
+             odd_machines(2, false), 1000},
+            {"by_the_clock", "flood_max", 20,
+             merged(optimised, Dict{{"topology", "line"}, {"round_ms", 40}}),
+             Dict{{"seed", 3}, {"network", Dict{{"one_way_delay_ms", List{1, 30}}}}}, 2000},
+        },
+        300);
 }

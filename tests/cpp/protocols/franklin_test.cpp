@@ -91,10 +91,10 @@ TEST_CASE("franklin: where messages overtake one another the greatest still wins
         const auto n = static_cast<NodeId>(20 + seed % 21);
         const Ids order = shuffled(n, seed);
         CAPTURE(seed, order);
-        const Value far_apart = Dict{
-            {"seed", seed},
-            {"network", Dict{{"one_way_delay_ms",
-                              Dict{{"kind", "pareto"}, {"scale_ms", 1}, {"shape", 1.1}}}}}};
+        const Value far_apart =
+            Dict{{"seed", seed},
+                 {"network", Dict{{"one_way_delay_ms",
+                                   Dict{{"kind", "pareto"}, {"scale_ms", 1}, {"shape", 1.1}}}}}};
         const std::int64_t messages = cost(order, {}, far_apart);
         const std::int64_t in_order = 2 * std::int64_t{n} * rounds(order);
         REQUIRE(messages <= 2 * n * (floor_lg(n) + 1));  // not proved: none was found above it
@@ -173,12 +173,12 @@ TEST_CASE("franklin: a lost message may leave nobody elected, and never elects a
     std::int64_t none = 0;
     for (std::int64_t seed = 0; seed < seeds(1000); ++seed) {
         const auto n = static_cast<NodeId>(2 + seed % 8);
-        Story s("franklin", n, ring(shuffled(n, seed)),
-                merged(any_delay(seed, true),
-                       Dict{{"network", Dict{{"one_way_delay_ms", List{0, 20}},
-                                             {"fifo", true},
-                                             {"loss_probability", 0.05}}}}),
-                false);
+        Story s(
+            "franklin", n, ring(shuffled(n, seed)),
+            merged(any_delay(seed, true), Dict{{"network", Dict{{"one_way_delay_ms", List{0, 20}},
+                                                                {"fifo", true},
+                                                                {"loss_probability", 0.05}}}}),
+            false);
         s.until(10'000);
         CAPTURE(seed);
         REQUIRE((s.leader() == no_node || s.leader() == n));
@@ -202,9 +202,12 @@ TEST_CASE("franklin: nodes that know the leader from the start send nothing", "[
 }
 
 TEST_CASE("franklin: every run has the trace it always had", "[franklin][golden]") {
-    golden::check_runs("franklin", {
-        {"in_order", "franklin", 24, ring(shuffled(24, 1)), odd_machines(1, true), 3000},
-        {"overtaking", "franklin", 24, ring(shuffled(24, 2), {3, 7}), odd_machines(2, false),
-         3000},
-    }, 300);
+    golden::check_runs(
+        "franklin",
+        {
+            {"in_order", "franklin", 24, ring(shuffled(24, 1)), odd_machines(1, true), 3000},
+            {"overtaking", "franklin", 24, ring(shuffled(24, 2), {3, 7}), odd_machines(2, false),
+             3000},
+        },
+        300);
 }

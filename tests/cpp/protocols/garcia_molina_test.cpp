@@ -185,7 +185,8 @@ TEST_CASE("garcia_molina: a member that is lost between Halt and Ready is a new 
     CHECK(node.sent<G::Halt>().size() == 1);
 }
 
-TEST_CASE("garcia_molina: who is halted drops the election that it holds", "[garcia_molina][safety]") {
+TEST_CASE("garcia_molina: who is halted drops the election that it holds",
+          "[garcia_molina][safety]") {
     Node node = started(3, 4);
     node.expire(G::Timer::answer);  // node 4 is not there: it halts
     const std::int64_t call = node.state.memory.call;
@@ -311,7 +312,8 @@ TEST_CASE("garcia_molina: a partition breaks the promise, and its heal does not 
     CHECK(s.believes(1) == 2);
 }
 
-TEST_CASE("garcia_molina: a coordinator that pauses breaks the promise", "[garcia_molina][split_brain]") {
+TEST_CASE("garcia_molina: a coordinator that pauses breaks the promise",
+          "[garcia_molina][split_brain]") {
     Story s("garcia_molina", 3, Dict{}, Dict{{"network", network(d)}, {"initial_leader", 3}});
     s.until(100.5);
     s.pause(3);
@@ -323,9 +325,9 @@ TEST_CASE("garcia_molina: a coordinator that pauses breaks the promise", "[garci
     CHECK(s.violations() > 0);
 }
 
-TEST_CASE("garcia_molina: options that make no sense are refused by name", "[garcia_molina][errors]") {
-    const char* name =
-        GENERATE("answer_timeout_ms", "check_interval_ms", "coordinator_timeout_ms");
+TEST_CASE("garcia_molina: options that make no sense are refused by name",
+          "[garcia_molina][errors]") {
+    const char* name = GENERATE("answer_timeout_ms", "check_interval_ms", "coordinator_timeout_ms");
     CHECK_THROWS_WITH(find_protocol("garcia_molina").check_options(Dict{{name, 0}}, 3),
                       contains(name));
 }

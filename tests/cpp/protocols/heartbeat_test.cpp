@@ -28,7 +28,8 @@ NodeId lowest_live(const Story& s) {
 
 }  // namespace
 
-TEST_CASE("heartbeat: the lowest trusted node leads, each as its own detector says", "[heartbeat]") {
+TEST_CASE("heartbeat: the lowest trusted node leads, each as its own detector says",
+          "[heartbeat]") {
     HeartbeatNode node(3, 4);
     node.start();
     CHECK(node.view() == View{Role::follower, 1, 0});
@@ -63,7 +64,8 @@ TEST_CASE("heartbeat: n(n-1) messages in each interval, numbered by the sender's
     CHECK(s.measures().leaderships == 1);
     for (const PendingEvent& message : s.in_flight("Heartbeat")) {
         CHECK(message.sent.ns % 50'000'000 == 0);
-        CHECK(message.fields.find("number")->get_if<std::int64_t>()[0] * 50'000'000 == message.sent.ns);
+        CHECK(message.fields.find("number")->get_if<std::int64_t>()[0] * 50'000'000 ==
+              message.sent.ns);
     }
 }
 
@@ -226,13 +228,13 @@ TEST_CASE("heartbeat: golden runs", "[heartbeat][golden]") {
                     {"actions", List{golden::plan(golden::random_node("crash"), 500),
                                      golden::plan(golden::random_node("pause"), 700)}}};
     };
-    golden::check_runs("heartbeat",
-                       {{"heartbeat_fixed", "heartbeat", 4, detector("fixed"), crashes(41), 4000},
-                        {"heartbeat_nfd_s", "heartbeat", 4, detector("nfd_s"), crashes(42), 4000},
-                        {"heartbeat_nfd_e", "heartbeat", 4, detector("nfd_e"), crashes(43), 4000},
-                        {"heartbeat_phi", "heartbeat", 4, detector("phi"), crashes(44), 4000},
-                        {"heartbeat_partitions", "heartbeat", 5, Dict{{"prefers", "highest"}},
-                         Dict{{"seed", 45},
-                              {"actions", List{golden::plan(Dict{{"action", "partition"}}, 700)}}},
-                         4000}});
+    golden::check_runs(
+        "heartbeat",
+        {{"heartbeat_fixed", "heartbeat", 4, detector("fixed"), crashes(41), 4000},
+         {"heartbeat_nfd_s", "heartbeat", 4, detector("nfd_s"), crashes(42), 4000},
+         {"heartbeat_nfd_e", "heartbeat", 4, detector("nfd_e"), crashes(43), 4000},
+         {"heartbeat_phi", "heartbeat", 4, detector("phi"), crashes(44), 4000},
+         {"heartbeat_partitions", "heartbeat", 5, Dict{{"prefers", "highest"}},
+          Dict{{"seed", 45}, {"actions", List{golden::plan(Dict{{"action", "partition"}}, 700)}}},
+          4000}});
 }

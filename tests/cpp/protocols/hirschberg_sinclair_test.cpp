@@ -163,11 +163,11 @@ TEST_CASE("hirschberg_sinclair: a lost message may leave nobody elected, and nev
     std::int64_t none = 0;
     for (std::int64_t seed = 0; seed < seeds(1000); ++seed) {
         const auto n = static_cast<NodeId>(2 + seed % 8);
-        Story s("hirschberg_sinclair", n, ring(shuffled(n, seed)),
-                Dict{{"seed", seed},
-                     {"network",
-                      Dict{{"one_way_delay_ms", List{0, 20}}, {"loss_probability", 0.05}}}},
-                false);
+        Story s(
+            "hirschberg_sinclair", n, ring(shuffled(n, seed)),
+            Dict{{"seed", seed},
+                 {"network", Dict{{"one_way_delay_ms", List{0, 20}}, {"loss_probability", 0.05}}}},
+            false);
         s.until(10'000);
         CAPTURE(seed);
         REQUIRE(s.in_flight().empty());
@@ -194,10 +194,12 @@ TEST_CASE("hirschberg_sinclair: nodes that know the leader from the start send n
 
 TEST_CASE("hirschberg_sinclair: every run has the trace it always had",
           "[hirschberg_sinclair][golden]") {
-    golden::check_runs("hirschberg_sinclair", {
-        {"all_begin", "hirschberg_sinclair", 20, ring(shuffled(20, 1)),
-         odd_machines(1, false), 3000},
-        {"two_begin", "hirschberg_sinclair", 20, ring(shuffled(20, 2), {4, 9}),
-         odd_machines(2, false), 3000},
-    }, 300);
+    golden::check_runs("hirschberg_sinclair",
+                       {
+                           {"all_begin", "hirschberg_sinclair", 20, ring(shuffled(20, 1)),
+                            odd_machines(1, false), 3000},
+                           {"two_begin", "hirschberg_sinclair", 20, ring(shuffled(20, 2), {4, 9}),
+                            odd_machines(2, false), 3000},
+                       },
+                       300);
 }

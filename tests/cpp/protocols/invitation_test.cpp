@@ -103,8 +103,9 @@ TEST_CASE("invitation: only a normal coordinator says that it coordinates", "[in
     CHECK(node.sent<I::Answer>()[0].second == I::Answer{6, false});
 }
 
-TEST_CASE("invitation: the call of its own coordinator in its own group is a sign of life, no other",
-          "[invitation][liveness]") {
+TEST_CASE(
+    "invitation: the call of its own coordinator in its own group is a sign of life, no other",
+    "[invitation][liveness]") {
     Node node = member(1, 3, 3);
     node.receive(3, I::AreYouCoordinator{5, {1, 3}});
     CHECK(node.sets(I::Timer::timeout));
@@ -280,7 +281,8 @@ TEST_CASE("invitation: every part of a partition settles to one group, and a hea
         const auto n = static_cast<NodeId>(2 + seed % 8);
         std::vector<std::vector<NodeId>> parts(3);
         for (NodeId node = 1; node <= n; ++node) {
-            parts[static_cast<std::size_t>(uniform_integer(stream.word(node), 0, 2))].push_back(node);
+            parts[static_cast<std::size_t>(uniform_integer(stream.word(node), 0, 2))].push_back(
+                node);
         }
         List cut;
         for (const auto& part : parts) {
@@ -315,7 +317,8 @@ TEST_CASE("invitation: every part of a partition settles to one group, and a hea
     }
 }
 
-TEST_CASE("invitation: no loss, delay or pause gives a group two tasks", "[invitation][safety][fault]") {
+TEST_CASE("invitation: no loss, delay or pause gives a group two tasks",
+          "[invitation][safety][fault]") {
     for (std::int64_t seed = 0; seed < seeds(150); ++seed) {
         const auto n = static_cast<NodeId>(2 + seed % 6);
         Story s("invitation", n, Dict{},
@@ -330,11 +333,13 @@ TEST_CASE("invitation: no loss, delay or pause gives a group two tasks", "[invit
     }
 }
 
-TEST_CASE("invitation: after lost messages all come together again", "[invitation][liveness][fault]") {
+TEST_CASE("invitation: after lost messages all come together again",
+          "[invitation][liveness][fault]") {
     for (std::int64_t seed = 0; seed < seeds(150); ++seed) {
         const auto n = static_cast<NodeId>(2 + seed % 6);
         Story s("invitation", n, Dict{},
-                Dict{{"seed", seed}, {"network", network(8, Dict{{"loss_probability", 0.3}})}}, false);
+                Dict{{"seed", seed}, {"network", network(8, Dict{{"loss_probability", 0.3}})}},
+                false);
         CAPTURE(seed, n);
         s.until(2000 + static_cast<double>(seed % 50));
         s.act(Dict{{"action", "link"}, {"link", Dict{{"loss_probability", 0}}}});
@@ -364,14 +369,15 @@ TEST_CASE("invitation: a lost disk uses a group's number twice", "[invitation][s
 TEST_CASE("invitation: options that make no sense are refused by name", "[invitation][errors]") {
     const char* name = GENERATE("check_interval_ms", "answer_timeout_ms", "invitation_timeout_ms",
                                 "merge_delay_ms", "coordinator_timeout_ms");
-    CHECK_THROWS_WITH(find_protocol("invitation").check_options(Dict{{name, 0}}, 3), contains(name));
+    CHECK_THROWS_WITH(find_protocol("invitation").check_options(Dict{{name, 0}}, 3),
+                      contains(name));
 }
 
 // The bounds are derived in docs/protocols/invitation.md, "How long after a crash".
 TEST_CASE("invitation: 2 to 9 nodes find a new leader whenever the old one dies",
           "[invitation][liveness][acceptance]") {
-    const double answer = 30, alone = d + 200 + answer;    // d + L + A
-    const double round = 50 + answer + 50;                 // P + A + W
+    const double answer = 30, alone = d + 200 + answer;  // d + L + A
+    const double round = 50 + answer + 50;               // P + A + W
     leader_crash::survives({.protocol = "invitation",
                             .bound_ms =
                                 [=](const Crash& crash) {

@@ -255,10 +255,13 @@ TEST_CASE("itai_rodeh: options out of range are refused", "[itai_rodeh][errors]"
 }
 
 TEST_CASE("itai_rodeh: every run has the trace it always had", "[itai_rodeh][golden]") {
-    golden::check_runs("itai_rodeh", {
-        {"many_rounds", "itai_rodeh", 20, ring(shuffled(20, 1), {}, Dict{{"ids", 2}}),
-         odd_machines(1, false), 5000},
-        {"one_begins", "itai_rodeh", 20, ring(shuffled(20, 2), {4}), odd_machines(2, false),
-         5000},
-    }, 300);
+    golden::check_runs(
+        "itai_rodeh",
+        {
+            {"many_rounds", "itai_rodeh", 20, ring(shuffled(20, 1), {}, Dict{{"ids", 2}}),
+             odd_machines(1, false), 5000},
+            {"one_begins", "itai_rodeh", 20, ring(shuffled(20, 2), {4}), odd_machines(2, false),
+             5000},
+        },
+        300);
 }

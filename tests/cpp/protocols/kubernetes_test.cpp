@@ -91,7 +91,8 @@ TEST_CASE("kubernetes: creates the record where there is none, with no transitio
     CHECK(elector.sets(K::Timer::deadline));
 }
 
-TEST_CASE("kubernetes: an elector that loses the race waits and looks again", "[kubernetes][lease]") {
+TEST_CASE("kubernetes: an elector that loses the race waits and looks again",
+          "[kubernetes][lease]") {
     Elector elector;
     elector.receives(5, K::GetReply{});
     elector.wrote(10, false, 1);
@@ -303,8 +304,11 @@ Takeover takeover(std::int64_t slow, std::int64_t fast, const Value& options = D
                  {"nodes", List{clock_of(1, -slow), clock_of(2, fast)}}});
     Takeover found{};
     s.until(1);
-    s.act(Dict{{"action", "link"}, {"from", nodes({3})}, {"to", nodes({1})},
-               {"both_ways", false}, {"link", Dict{{"one_way_delay_ms", answer_ms}}}});
+    s.act(Dict{{"action", "link"},
+               {"from", nodes({3})},
+               {"to", nodes({1})},
+               {"both_ways", false},
+               {"link", Dict{{"one_way_delay_ms", answer_ms}}}});
     const std::int64_t asked = s.due_ns(1, "retry");
     found.applied = asked + delay_ns;
     found.answered = found.applied + static_cast<std::int64_t>(answer_ms * 1e6);
@@ -345,13 +349,14 @@ std::int64_t stops(const Takeover& t, std::int64_t slow, Duration retry, Duratio
 
 }  // namespace
 
-TEST_CASE("kubernetes: a leader acts for RetryPeriod + RenewDeadline after its last answer, and "
-          "that is what LeaseDuration must cover",
-          "[kubernetes][lease][drift][safety]") {
+TEST_CASE(
+    "kubernetes: a leader acts for RetryPeriod + RenewDeadline after its last answer, and "
+    "that is what LeaseDuration must cover",
+    "[kubernetes][lease][drift][safety]") {
     // Fastest clock to slowest: 1.105, 1.222, then 1.286, 1.4 and 1.5.
-    const auto [rho, overlaps] = GENERATE(std::pair{50'000, false}, std::pair{100'000, false},
-                                          std::pair{125'000, true}, std::pair{166'666, true},
-                                          std::pair{199'999, true});
+    const auto [rho, overlaps] =
+        GENERATE(std::pair{50'000, false}, std::pair{100'000, false}, std::pair{125'000, true},
+                 std::pair{166'666, true}, std::pair{199'999, true});
     CAPTURE(rho);
     const Takeover t = takeover(rho, rho);
     const std::int64_t expected = stops(t, rho, seconds(2), seconds(10)) - t.acts;
@@ -384,9 +389,10 @@ TEST_CASE("kubernetes: what the configuration is checked for is not enough",
               .two_lead == t.two_lead);
 }
 
-TEST_CASE("kubernetes: a renewal tried twice writes the same bytes twice, and one lost answer makes "
-          "two leaders with perfect clocks",
-          "[kubernetes][lease][safety]") {
+TEST_CASE(
+    "kubernetes: a renewal tried twice writes the same bytes twice, and one lost answer makes "
+    "two leaders with perfect clocks",
+    "[kubernetes][lease][safety]") {
     Story s("kubernetes", 2, Dict{},
             Dict{{"network", network(5)}, {"initial_leader", 1}, {"one_leader_at_a_time", true}});
     s.until(2'000.000'001);
@@ -439,7 +445,8 @@ TEST_CASE("kubernetes: within the true bound nothing makes two leaders",
     for (std::int64_t seed = 0; seed < seeds(200); ++seed) {
         List clocks;
         for (NodeId node = 1; node <= 4; ++node) {  // 18 / 1.1 > (12 + 3 * 0.3 + 1) / 0.9
-            clocks.push_back(Dict{{"node", node}, {"config", Dict{{"clock_drift_ppm", List{-100'000, 100'000}}}}});
+            clocks.push_back(Dict{{"node", node},
+                                  {"config", Dict{{"clock_drift_ppm", List{-100'000, 100'000}}}}});
         }
         Story s("kubernetes", 4, Dict{{"lease_duration_ms", 18'000}, {"request_timeout_ms", 300}},
                 Dict{{"seed", seed},
@@ -455,14 +462,23 @@ TEST_CASE("kubernetes: within the true bound nothing makes two leaders",
             s.for_ms(2'000 + 15'000 * open_unit(stream.word(3 * i)));
             const auto victim = static_cast<NodeId>(1 + stream.word(3 * i + 1) % 5);
             switch (stream.word(3 * i + 2) % 5) {
-                case 0: s.crash(victim); break;
-                case 1: s.restart(victim); break;
-                case 2: s.cut(List{victim}, nodes({5}), victim % 2 == 0); break;
+                case 0:
+                    s.crash(victim);
+                    break;
+                case 1:
+                    s.restart(victim);
+                    break;
+                case 2:
+                    s.cut(List{victim}, nodes({5}), victim % 2 == 0);
+                    break;
                 case 3:
-                    s.act(Dict{{"action", "command"}, {"node", victim},
+                    s.act(Dict{{"action", "command"},
+                               {"node", victim},
                                {"command", seed % 3 == 0 ? "Cancel" : "Run"}});
                     break;
-                default: s.act("heal"); break;
+                default:
+                    s.act("heal");
+                    break;
             }
         }
         REQUIRE(s.violations() == 0);
@@ -473,9 +489,10 @@ TEST_CASE("kubernetes: within the true bound nothing makes two leaders",
 
 // --- what else goes wrong -----------------------------------------------------------------------
 
-TEST_CASE("kubernetes: a leader that wakes late finds the other's record and acts on for its "
-          "whole RenewDeadline",
-          "[kubernetes][lease][fault]") {
+TEST_CASE(
+    "kubernetes: a leader that wakes late finds the other's record and acts on for its "
+    "whole RenewDeadline",
+    "[kubernetes][lease][fault]") {
     Story s("kubernetes", 2, Dict{},
             Dict{{"network", network(5)}, {"initial_leader", 1}, {"one_leader_at_a_time", true}});
     s.until(3'000);
@@ -496,8 +513,7 @@ TEST_CASE("kubernetes: a leader that wakes late finds the other's record and act
 
 TEST_CASE("kubernetes: whoever deletes the lease makes two leaders and the same token twice",
           "[kubernetes][lease][fault]") {
-    Story s("kubernetes", 2, Dict{},
-            Dict{{"network", network(5)}, {"initial_leader", 1}});
+    Story s("kubernetes", 2, Dict{}, Dict{{"network", network(5)}, {"initial_leader", 1}});
     s.until(2'100);
     s.act(Dict{{"action", "command"}, {"node", 3}, {"command", "DeleteLease"}});
     s.fire(2, "retry");  // it happens to look first
@@ -532,9 +548,10 @@ TEST_CASE("kubernetes: with ReleaseOnCancel the next leader need not wait for th
     CHECK(s.violations() == 0);
 }
 
-TEST_CASE("kubernetes: with ReleaseOnCancel a leader that misses its deadline acts until the release "
-          "is answered",
-          "[kubernetes][lease][safety]") {
+TEST_CASE(
+    "kubernetes: with ReleaseOnCancel a leader that misses its deadline acts until the release "
+    "is answered",
+    "[kubernetes][lease][safety]") {
     Story s("kubernetes", 2, Dict{{"release_on_cancel", true}},
             Dict{{"network", network(5)}, {"initial_leader", 1}, {"one_leader_at_a_time", true}});
     s.until(3'000);
@@ -543,7 +560,10 @@ TEST_CASE("kubernetes: with ReleaseOnCancel a leader that misses its deadline ac
     const std::int64_t deadline = s.due_ns(1, "deadline");
     s.until(static_cast<double>(deadline) / 1e6 - 0.1);
     s.act("heal");
-    s.act(Dict{{"action", "link"}, {"from", nodes({3})}, {"to", nodes({1})}, {"both_ways", false},
+    s.act(Dict{{"action", "link"},
+               {"from", nodes({3})},
+               {"to", nodes({1})},
+               {"both_ways", false},
                {"link", Dict{{"one_way_delay_ms", 3'000}}}});
     s.for_ms(6);  // the release has arrived
     CHECK(s.field(3, "disk.record.holder") == Value(0));
@@ -553,8 +573,8 @@ TEST_CASE("kubernetes: with ReleaseOnCancel a leader that misses its deadline ac
     CHECK(s.role(1) == Role::leader);
     s.for_ms(3'000);
     CHECK(s.role(1) == Role::follower);
-    CHECK(s.measures().split_brain == nanoseconds(deadline) + ms(3'005) -
-                                          (nanoseconds(deadline) - us(100) + ms(26)));
+    CHECK(s.measures().split_brain ==
+          nanoseconds(deadline) + ms(3'005) - (nanoseconds(deadline) - us(100) + ms(26)));
     CHECK(s.violations() == 1);
 }
 
@@ -570,29 +590,33 @@ TEST_CASE("kubernetes: a leader costs two messages a RetryPeriod", "[kubernetes]
 
 TEST_CASE("kubernetes: whenever the leader crashes, 2 to 9 electors have a new one in time",
           "[kubernetes][lease][liveness][acceptance]") {
-    // LeaseDuration + 3 W + 12 d, with W = RetryPeriod (1 + JitterFactor); docs/protocols/kubernetes.md.
-    leader_crash::survives({.protocol = "kubernetes",
-                            .config = Dict{{"one_leader_at_a_time", true}},
-                            .bound_ms = [](const leader_crash::Crash&) {
-                                return 15'000 + 3 * 4'400 + 12 * 10;
-                            },
-                            .stays_ms = 30'000,
-                            .patience_ms = 60'000,
-                            .heartbeat_ms = 2'500,
-                            .alive = 0.6,
-                            .seeds = 1000},
-                           GENERATE(2u, 3u, 4u, 5u, 6u, 7u, 8u, 9u));
+    // LeaseDuration + 3 W + 12 d, with W = RetryPeriod (1 + JitterFactor);
+    // docs/protocols/kubernetes.md.
+    leader_crash::survives(
+        {.protocol = "kubernetes",
+         .config = Dict{{"one_leader_at_a_time", true}},
+         .bound_ms = [](const leader_crash::Crash&) { return 15'000 + 3 * 4'400 + 12 * 10; },
+         .stays_ms = 30'000,
+         .patience_ms = 60'000,
+         .heartbeat_ms = 2'500,
+         .alive = 0.6,
+         .seeds = 1000},
+        GENERATE(2u, 3u, 4u, 5u, 6u, 7u, 8u, 9u));
 }
 
 TEST_CASE("kubernetes: golden runs", "[kubernetes][lease][golden]") {
-    golden::check_runs("kubernetes", {
-        {"kubernetes_plain", "kubernetes", 3, Dict{}, Dict{{"seed", 1}}, 400'000},
-        {"kubernetes_crashes", "kubernetes", 5, Dict{},
-         Dict{{"seed", 2}, {"actions", List{golden::plan(golden::random_node("crash"), 20'000)}}},
-         300'000},
-        {"kubernetes_bad_world", "kubernetes", 5,
-         Dict{{"release_on_cancel", true}, {"stable_identity", true}},
-         Dict{{"seed", 3}, {"network", golden::bad_links()}, {"every_node", golden::machines()}},
-         200'000},
-    });
+    golden::check_runs(
+        "kubernetes",
+        {
+            {"kubernetes_plain", "kubernetes", 3, Dict{}, Dict{{"seed", 1}}, 400'000},
+            {"kubernetes_crashes", "kubernetes", 5, Dict{},
+             Dict{{"seed", 2},
+                  {"actions", List{golden::plan(golden::random_node("crash"), 20'000)}}},
+             300'000},
+            {"kubernetes_bad_world", "kubernetes", 5,
+             Dict{{"release_on_cancel", true}, {"stable_identity", true}},
+             Dict{
+                 {"seed", 3}, {"network", golden::bad_links()}, {"every_node", golden::machines()}},
+             200'000},
+        });
 }

@@ -77,8 +77,8 @@ TEST_CASE("le_lann: messages may overtake one another and take any time", "[le_l
         auto order = ascending(n);
         RandomStream stream{mix64(static_cast<std::uint64_t>(seed))};
         for (NodeId i = n; i > 1; --i) {
-            std::swap(order[i - 1], order[static_cast<std::size_t>(
-                                        uniform_integer(stream.word(i), 0, i - 1))]);
+            std::swap(order[i - 1],
+                      order[static_cast<std::size_t>(uniform_integer(stream.word(i), 0, i - 1))]);
         }
         CAPTURE(seed, order);
         all_agree_for_n_squared(

@@ -1,11 +1,12 @@
 // Raft, Bully and Ring keep the first promise of the project (leader_crash.h). The bounds are
 // derived in docs/protocols/*.md, "How long after a crash".
+#include "leader_crash.h"
+
 #include <algorithm>
 #include <array>
 #include <cmath>
 
 #include "catch_shim.h"
-#include "leader_crash.h"
 #include "story.h"
 
 using namespace story;
@@ -35,8 +36,9 @@ double raft_bound(const Crash& crash) {
 double bully_bound(const Crash&) { return std::max(200, 150) + 50 + 2 * delay; }
 
 // Ring: one round takes T. A leader that all follow, with no election under way: L + delay + 2 T.
-// In the middle of elections: delay + max(2 T + L, R) + 2 T, with R = max(round_timeout, 2 n ack_timeout).
-// L = max(leader_timeout, n ack_timeout), as the crash may come before the first heartbeat.
+// In the middle of elections: delay + max(2 T + L, R) + 2 T, with R = max(round_timeout, 2 n
+// ack_timeout). L = max(leader_timeout, n ack_timeout), as the crash may come before the first
+// heartbeat.
 double ring_bound(const Crash& crash) {
     const double live = crash.nodes - crash.dead, dead = crash.dead;
     const bool quiet = crash.moment == Moment::any && crash.story.in_flight("Election").empty() &&

@@ -195,7 +195,8 @@ TEST_CASE("lease: a holder counts from the sending of its request", "[lease][saf
     CHECK(other.expires_in_ns() == ms(150).ns);
 }
 
-TEST_CASE("lease: an answer that took longer than the term makes nobody leader", "[lease][safety]") {
+TEST_CASE("lease: an answer that took longer than the term makes nobody leader",
+          "[lease][safety]") {
     Member member(exact_clocks());
     member.answered(160, 10, 1, 1);
     CHECK_FALSE(member.leads());
@@ -354,14 +355,14 @@ TEST_CASE("lease: holding D (1 - rho) / (1 + rho) never overlaps, and is tight b
     CAPTURE(rho, ttl_ms);
     const Overlap o = overlap(rho, rho, ttl_ms, 0.5);
     const std::int64_t term = ms(ttl_ms).ns;
-    const std::int64_t held =
-        term / (million + rho) * (million - rho) +
-        term % (million + rho) * (million - rho) / (million + rho);
+    const std::int64_t held = term / (million + rho) * (million - rho) +
+                              term % (million + rho) * (million - rho) / (million + rho);
     CHECK(o.stopped == first_shows(shows(o.asked, -rho) + held, -rho));
     CHECK(o.granted == first_shows(shows(o.asked + delay, rho) + term, rho));
     CHECK(o.two_lead == 0);
     CHECK(o.violations == 0);
-    // The holder stops one delay before the next grant; the clocks' nanoseconds account for the rest.
+    // The holder stops one delay before the next grant; the clocks' nanoseconds account for the
+    // rest.
     CHECK(std::abs(o.granted - o.stopped - delay) <= 4);
 }
 
@@ -378,15 +379,19 @@ TEST_CASE("lease: counting from the receiving of a slow answer overlaps even wit
     // Asked at 140, granted at 145 until 295, answered at 225: believed in until 290, or 375. The
     // next leader is granted its lease at 295 and hears of it at 300.
     const auto two_lead = [](const char* from) {
-        Story s("lease", 2,
-                Dict{{"drift_bound_ppm", 0},
-                     {"renew_interval_ms", 140},
-                     {"retry_interval_ms", 1e8},
-                     {"count_from", from}},
-                Dict{{"network", network(5)}, {"initial_leader", 1}, {"one_leader_at_a_time", true}});
+        Story s(
+            "lease", 2,
+            Dict{{"drift_bound_ppm", 0},
+                 {"renew_interval_ms", 140},
+                 {"retry_interval_ms", 1e8},
+                 {"count_from", from}},
+            Dict{{"network", network(5)}, {"initial_leader", 1}, {"one_leader_at_a_time", true}});
         s.until(1);
-        s.act(Dict{{"action", "link"}, {"from", nodes({3})}, {"to", nodes({1})},
-                   {"both_ways", false}, {"link", Dict{{"one_way_delay_ms", 80}}}});
+        s.act(Dict{{"action", "link"},
+                   {"from", nodes({3})},
+                   {"to", nodes({1})},
+                   {"both_ways", false},
+                   {"link", Dict{{"one_way_delay_ms", 80}}}});
         s.until(226);
         REQUIRE(s.role(1) == Role::leader);
         s.cut(nodes({1}), nodes({3}), true);
@@ -480,28 +485,38 @@ TEST_CASE("lease: loss, copies, reordering, crashes, cuts and drift never make t
                         {"reorder_delay_ms", List{0, 300}}};
         List clocks;
         for (NodeId node = 1; node <= 5; ++node) {
-            clocks.push_back(Dict{
-                {"node", node},
-                {"config", Dict{{"clock_drift_ppm", List{-rho, rho}},
-                                {"clock_offset_ms", static_cast<double>(seed % 7) * 1000.0 - 3000}}}});
+            clocks.push_back(
+                Dict{{"node", node},
+                     {"config",
+                      Dict{{"clock_drift_ppm", List{-rho, rho}},
+                           {"clock_offset_ms", static_cast<double>(seed % 7) * 1000.0 - 3000}}}});
         }
-        Story s("lease", 4, Dict{{"drift_bound_ppm", rho}, {"renew_interval_ms", 30},
-                                 {"durable_grants", durable}},
-                Dict{{"seed", seed},
-                     {"network", link},
-                     {"nodes", clocks},
-                     {"one_leader_at_a_time", true}},
-                false);
+        Story s(
+            "lease", 4,
+            Dict{{"drift_bound_ppm", rho}, {"renew_interval_ms", 30}, {"durable_grants", durable}},
+            Dict{{"seed", seed},
+                 {"network", link},
+                 {"nodes", clocks},
+                 {"one_leader_at_a_time", true}},
+            false);
         CAPTURE(seed, rho, durable);
         const RandomStream stream{mix64(static_cast<std::uint64_t>(seed))};
         for (std::uint64_t i = 0; i < 20; ++i) {
             s.for_ms(100 + 150 * open_unit(stream.word(3 * i)));
             const auto victim = static_cast<NodeId>(1 + stream.word(3 * i + 1) % 5);
             switch (stream.word(3 * i + 2) % 4) {
-                case 0: s.crash(victim); break;
-                case 1: s.restart(victim); break;
-                case 2: s.cut(List{victim}, nodes({5}), victim % 2 == 0); break;
-                default: s.act("heal"); break;
+                case 0:
+                    s.crash(victim);
+                    break;
+                case 1:
+                    s.restart(victim);
+                    break;
+                case 2:
+                    s.cut(List{victim}, nodes({5}), victim % 2 == 0);
+                    break;
+                default:
+                    s.act("heal");
+                    break;
             }
         }
         REQUIRE(s.violations() == 0);
@@ -534,27 +549,29 @@ TEST_CASE("lease: a holder that sleeps through the end of its lease wakes as a s
 TEST_CASE("lease: whenever the leader crashes, 2 to 9 members have a new one in time",
           "[lease][liveness][acceptance]") {
     // TTL + retry + 3 d; derived in docs/protocols/lease.md.
-    leader_crash::survives({.protocol = "lease",
-                            .config = Dict{{"one_leader_at_a_time", true}},
-                            .bound_ms = [](const leader_crash::Crash&) {
-                                return 150 + 60 + 3 * 10;
-                            },
-                            .alive = 0.9,
-                            .seeds = 2000},
-                           GENERATE(2u, 3u, 4u, 5u, 6u, 7u, 8u, 9u));
+    leader_crash::survives(
+        {.protocol = "lease",
+         .config = Dict{{"one_leader_at_a_time", true}},
+         .bound_ms = [](const leader_crash::Crash&) { return 150 + 60 + 3 * 10; },
+         .alive = 0.9,
+         .seeds = 2000},
+        GENERATE(2u, 3u, 4u, 5u, 6u, 7u, 8u, 9u));
 }
 
 TEST_CASE("lease: golden runs", "[lease][golden]") {
-    golden::check_runs("lease", {
-        {"lease_plain", "lease", 3, Dict{}, Dict{{"seed", 1}}, 2000},
-        {"lease_warm", "lease", 4, Dict{{"drift_bound_ppm", 0}},
-         Dict{{"seed", 2}, {"initial_leader", 2}}, 2000},
-        {"lease_crashes", "lease", 5, Dict{},
-         Dict{{"seed", 3}, {"actions", List{golden::plan(golden::random_node("crash"), 300)}}},
-         4000},
-        {"lease_bad_world", "lease", 5,
-         Dict{{"durable_grants", false}, {"drift_bound_ppm", 200'000}, {"lease_ttl_ms", 400}},
-         Dict{{"seed", 4}, {"network", golden::bad_links()}, {"every_node", golden::machines()}},
-         4000},
-    });
+    golden::check_runs(
+        "lease",
+        {
+            {"lease_plain", "lease", 3, Dict{}, Dict{{"seed", 1}}, 2000},
+            {"lease_warm", "lease", 4, Dict{{"drift_bound_ppm", 0}},
+             Dict{{"seed", 2}, {"initial_leader", 2}}, 2000},
+            {"lease_crashes", "lease", 5, Dict{},
+             Dict{{"seed", 3}, {"actions", List{golden::plan(golden::random_node("crash"), 300)}}},
+             4000},
+            {"lease_bad_world", "lease", 5,
+             Dict{{"durable_grants", false}, {"drift_bound_ppm", 200'000}, {"lease_ttl_ms", 400}},
+             Dict{
+                 {"seed", 4}, {"network", golden::bad_links()}, {"every_node", golden::machines()}},
+             4000},
+        });
 }

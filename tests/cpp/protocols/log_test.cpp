@@ -1,8 +1,7 @@
-#include "electionlab/protocols/log_promises.h"
-
 #include <array>
 #include <vector>
 
+#include "electionlab/protocols/log_promises.h"
 #include "electionlab/protocols/raft_log.h"
 #include "electionlab/protocols/zab.h"
 
@@ -36,7 +35,7 @@ using BarePromises = LogPromises<Bare>;
 
 /// Whether `leader_append_only` holds after a faulty handler has emptied the node's log.
 template <class P>
-bool may_truncate(State<P> state, auto P::Disk::*log) {
+bool may_truncate(State<P> state, auto P::Disk::* log) {
     const typename P::Options options;
     const typename P::Context context(options, {.self = 1, .members = 1});
     (state.disk.*log).push_back({});

@@ -210,7 +210,7 @@ TEST_CASE("multi_paxos: a slot is chosen by a majority under the leader's ballot
     node.receive(4, P::AcceptReply{{1, 1}, 2});
     node.receive(5, P::AcceptReply{{1, 1}, 2});
     node.receive(3, P::AcceptReply{{0, 1}, 1});  // under an earlier ballot
-    CHECK(node.state.memory.chosen == 0);  // slot 2 is chosen, and waits for slot 1
+    CHECK(node.state.memory.chosen == 0);        // slot 2 is chosen, and waits for slot 1
     node.receive(3, P::AcceptReply{{1, 1}, 1});
     CHECK(node.state.memory.chosen == 2);
     node.expire(P::Timer::heartbeat);
@@ -348,8 +348,8 @@ TEST_CASE("multi_paxos: 'one value per slot' reads what acceptors ever accepted"
     const auto holds = [](const std::vector<State<P>>& states) {
         const std::vector<View> views(states.size());
         const MultiPaxosOptions options;
-        return P::properties().back().holds(AllNodes<P>(
-            options, {states.data(), sizeof(State<P>)}, views, static_cast<NodeId>(views.size())));
+        return P::properties().back().holds(AllNodes<P>(options, {states.data(), sizeof(State<P>)},
+                                                        views, static_cast<NodeId>(views.size())));
     };
     const P::Vote one{1, {1, 1}, 71}, other{1, {2, 3}, 99}, again{1, {2, 3}, 71};
     const auto node = [](std::vector<P::Vote> history) {

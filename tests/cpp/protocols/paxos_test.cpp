@@ -256,11 +256,11 @@ TEST_CASE("paxos: one proposer and n acceptors: exactly 4(n-1) messages, and wha
     for (NodeId proposer = 1; proposer <= n; ++proposer) {
         for (const char* learning : {"proposer", "told", "broadcast"}) {
             CAPTURE(n, proposer, learning);
-            Story s("paxos", n,
-                    Dict{{"proposers", List{proposer}},
-                         {"propose_after_ms", 0},
-                         {"learning", learning}},
-                    Dict{{"network", network(10)}}, false);
+            Story s(
+                "paxos", n,
+                Dict{
+                    {"proposers", List{proposer}}, {"propose_after_ms", 0}, {"learning", learning}},
+                Dict{{"network", network(10)}}, false);
             s.until(1000);
             REQUIRE(s.in_flight().empty());
             CHECK(s.leader() == proposer);
@@ -282,8 +282,10 @@ TEST_CASE("paxos: one proposer and n acceptors: exactly 4(n-1) messages, and wha
     }
 }
 
-TEST_CASE("paxos: a lone proposer knows after four delays, the others after five, or four if all "
-          "acceptances go to all", "[paxos][cost]") {
+TEST_CASE(
+    "paxos: a lone proposer knows after four delays, the others after five, or four if all "
+    "acceptances go to all",
+    "[paxos][cost]") {
     for (const bool broadcast : {false, true}) {
         Story s("paxos", 5, merged(alone, Dict{{"learning", broadcast ? "broadcast" : "told"}}),
                 Dict{{"network", network(10)}});

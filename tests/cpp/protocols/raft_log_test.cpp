@@ -1,7 +1,8 @@
 #include "electionlab/protocols/raft_log.h"
 
-#include "catch_shim.h"
 #include "electionlab/catalog/scenario.h"
+
+#include "catch_shim.h"
 #include "golden.h"
 #include "machine.h"
 #include "story.h"
@@ -295,9 +296,9 @@ TEST_CASE("raft_log: a change waits for the no-op (the bug of 2015)", "[raft_log
 
 TEST_CASE("raft_log: one configuration at a time", "[raft_log][safety][4.1]") {
     const bool bug = GENERATE(false, true);
-    const std::string name = GENERATE("overlapping_changes", "no_joint_consensus",
-                                      "configuration_not_rolled_back", "snapshot_forgets_members",
-                                      "install_ignores_members");
+    const std::string name =
+        GENERATE("overlapping_changes", "no_joint_consensus", "configuration_not_rolled_back",
+                 "snapshot_forgets_members", "install_ignores_members");
     CAPTURE(name);
     Logged s(5, with_bug(bug, name));
     s.regroup(groups({{1}, {2, 3, 4, 5}}));

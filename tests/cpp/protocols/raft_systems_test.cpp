@@ -21,7 +21,9 @@ void set_disk(Story& s, NodeId node, double delay_ms) {
 }
 
 void propose(Story& s) {
-    s.act(Dict{{"action", "command"}, {"node", 1}, {"command", "Propose"},
+    s.act(Dict{{"action", "command"},
+               {"node", 1},
+               {"command", "Propose"},
                {"fields", Dict{{"value", 7}}}});
 }
 
@@ -31,8 +33,9 @@ Duration wait_of(const Story& s, NodeId node) { return {s.due_ns(node, "election
 
 TEST_CASE("raft: the timeout doubles after each failed election, up to the limit", "[raft]") {
     const char* protocol = GENERATE(as<const char*>{}, "raft", "raft_log");
-    Story s = led(protocol, Dict{{"election_timeout_ms", 200}, {"backoff_limit_ms", 1000},
-                                 {"pre_vote", true}});
+    Story s =
+        led(protocol,
+            Dict{{"election_timeout_ms", 200}, {"backoff_limit_ms", 1000}, {"pre_vote", true}});
     Duration longest[5];
     for (int round = 0; round < 30; ++round) {
         for (Duration& wait : longest) {
@@ -174,9 +177,9 @@ TEST_CASE("raft: a node stops asking when PreVote is switched off", "[raft]") {
 
 TEST_CASE("raft: a node grants PreVotes only to the versions that it accepts", "[raft_log]") {
     const int version = GENERATE(1, 2);
-    Story s = led("raft_log",
-                  Dict{{"pre_vote", true}, {"version", 1}, {"accepted_versions", List{2, 3}}},
-                  Dict{{"options", Dict{{"3", Dict{{"version", version}}}}}});
+    Story s =
+        led("raft_log", Dict{{"pre_vote", true}, {"version", 1}, {"accepted_versions", List{2, 3}}},
+            Dict{{"options", Dict{{"3", Dict{{"version", version}}}}}});
     s.crash(1);
     s.until(1500);
     CHECK(s.leader() == (version == 2 ? 3 : no_node));

@@ -45,10 +45,11 @@ Duration timer_of(const RaftNode& node, Timer timer) {
 
 // A cluster whose timers fire by hand only, or nearly so.
 Story quiet_raft(NodeId count, const Value& options, const Value& config = Dict{}) {
-    return Story("raft", count,
-                 merged(Dict{{"election_timeout_ms", List{150, 1e7}}, {"heartbeat_interval_ms", 50}},
-                        options),
-                 merged(Dict{{"network", network(5)}, {"initial_leader", 1}}, config));
+    return Story(
+        "raft", count,
+        merged(Dict{{"election_timeout_ms", List{150, 1e7}}, {"heartbeat_interval_ms", 50}},
+               options),
+        merged(Dict{{"network", network(5)}, {"initial_leader", 1}}, config));
 }
 
 void ask(Story& s, NodeId node, const char* command, const Value& fields = Dict{}) {
@@ -71,7 +72,8 @@ std::int64_t answered(const Story& s, NodeId node) {
 
 }  // namespace
 
-// --- PreVote (thesis, 9.6) ------------------------------------------------------------------------
+// --- PreVote (thesis, 9.6)
+// ------------------------------------------------------------------------
 
 TEST_CASE("raft pre_vote: a node asks first, and raises its term only if a quorum would vote",
           "[raft][variants][9.6]") {
@@ -106,7 +108,8 @@ TEST_CASE("raft pre_vote: a yes from a newer term counts, a no makes the node ad
     RaftNode node = member(1, 3, v);
     node.expire(Timer::election);
     SECTION("yes") {
-        node.receive(2, R::PreVoteReply{1, 1, true});  // it has adopted term 1, and voted for nobody
+        node.receive(2,
+                     R::PreVoteReply{1, 1, true});  // it has adopted term 1, and voted for nobody
         CHECK(node.view() == View{Role::candidate, no_node, 1});
     }
     SECTION("no") {
@@ -115,8 +118,9 @@ TEST_CASE("raft pre_vote: a yes from a newer term counts, a no makes the node ad
     }
 }
 
-TEST_CASE("raft pre_vote: would it vote? not while it hears a leader, and only as it would in truth",
-          "[raft][variants][9.6]") {
+TEST_CASE(
+    "raft pre_vote: would it vote? not while it hears a leader, and only as it would in truth",
+    "[raft][variants][9.6]") {
     RaftVariants v;
     v.pre_vote = true;
     RaftNode node = member(2, 3, v, 1);  // has just heard node 1, in term 1
@@ -149,7 +153,8 @@ TEST_CASE("raft pre_vote: would it vote? not while it hears a leader, and only a
     CHECK_FALSE(leader.sent<R::PreVoteReply>()[0].second.granted);  // a leader hears itself
 }
 
-TEST_CASE("raft pre_vote: a leader, a vote or a newer term ends the asking", "[raft][variants][9.6]") {
+TEST_CASE("raft pre_vote: a leader, a vote or a newer term ends the asking",
+          "[raft][variants][9.6]") {
     RaftOptions options;
     options.variants.pre_vote = true;
     options.retry_interval = ms(20);
@@ -186,7 +191,8 @@ TEST_CASE("raft pre_vote: a node that comes back does not unseat the leader", "[
     }
 }
 
-// --- leader stickiness (4.2.3) --------------------------------------------------------------------
+// --- leader stickiness (4.2.3)
+// --------------------------------------------------------------------
 
 TEST_CASE("raft leader_stickiness: requests are ignored until the minimum timeout is over",
           "[raft][variants][4.2.3]") {
@@ -196,7 +202,8 @@ TEST_CASE("raft leader_stickiness: requests are ignored until the minimum timeou
     const auto ignored = [&] {
         const State<R> before = node.state;
         node.receive(3, R::VoteRequest{9, {}});
-        return node.state == before && node.effects.sends().empty() && node.effects.timers().empty();
+        return node.state == before && node.effects.sends().empty() &&
+               node.effects.timers().empty();
     };
     node.clock = at_ms(149);
     CHECK(ignored());
@@ -225,10 +232,12 @@ TEST_CASE("raft leader_stickiness: a request of an old term is still refused", "
     CHECK(node.sent<R::VoteReply>()[0].second == R::VoteReply{1, false});
 }
 
-// --- CheckQuorum (6.2) ----------------------------------------------------------------------------
+// --- CheckQuorum (6.2)
+// ----------------------------------------------------------------------------
 
-TEST_CASE("raft check_quorum: a leader steps down unless a quorum has answered since it last looked",
-          "[raft][variants][6.2]") {
+TEST_CASE(
+    "raft check_quorum: a leader steps down unless a quorum has answered since it last looked",
+    "[raft][variants][6.2]") {
     RaftVariants v;
     v.check_quorum = true;
     SECTION("at the minimum election timeout") {
@@ -272,7 +281,8 @@ TEST_CASE("raft check_quorum: a leader cut off steps down within two quorum time
     }
 }
 
-TEST_CASE("raft check_quorum: nobody steps down while a majority answers", "[raft][variants][6.2]") {
+TEST_CASE("raft check_quorum: nobody steps down while a majority answers",
+          "[raft][variants][6.2]") {
     Story s("raft", 5, Dict{{"check_quorum", true}, {"pre_vote", true}},
             Dict{{"seed", 4}, {"initial_leader", 1}}, false);
     s.until(10);
@@ -283,8 +293,9 @@ TEST_CASE("raft check_quorum: nobody steps down while a majority answers", "[raf
     CHECK(s.measures().leaderships == 1);
 }
 
-TEST_CASE("raft pre_vote alone keeps a leader without a majority; with check_quorum another is found",
-          "[raft][variants][liveness]") {
+TEST_CASE(
+    "raft pre_vote alone keeps a leader without a majority; with check_quorum another is found",
+    "[raft][variants][liveness]") {
     // Howard and Abraham 2020: the leader 4 reaches node 2 only, node 5 is down, 1 2 3 are whole.
     for (const bool check_quorum : {false, true}) {
         Story s("raft", 5, Dict{{"pre_vote", true}, {"check_quorum", check_quorum}},
@@ -300,7 +311,8 @@ TEST_CASE("raft pre_vote alone keeps a leader without a majority; with check_quo
     }
 }
 
-// --- leadership transfer (3.10) -------------------------------------------------------------------
+// --- leadership transfer (3.10)
+// -------------------------------------------------------------------
 
 TEST_CASE("raft transfer: the target stands at once, past PreVote and stickiness",
           "[raft][variants][3.10]") {
@@ -388,7 +400,8 @@ TEST_CASE("raft transfer: not to oneself, to nobody, or to who may not stand; no
     CHECK(follower.sent<R::VoteRequest>().size() == 3);
 }
 
-// --- reads (6.4) ----------------------------------------------------------------------------------
+// --- reads (6.4)
+// ----------------------------------------------------------------------------------
 
 TEST_CASE("raft reads: confirmed by a round that began after the read", "[raft][variants][6.4]") {
     RaftNode leader = member(1, 5, {}, 1);
@@ -437,7 +450,8 @@ TEST_CASE("raft reads: who leads no longer answers none", "[raft][variants][6.4]
     CHECK(leader.state.memory.more.reads.refused == 3);
 }
 
-TEST_CASE("raft lease: lasts timeout (1-r)/(1+r) from the sending of the round", "[raft][variants][6.4.1]") {
+TEST_CASE("raft lease: lasts timeout (1-r)/(1+r) from the sending of the round",
+          "[raft][variants][6.4.1]") {
     RaftVariants v;
     v.reads = ReadPolicy::lease;
     v.clock_drift_bound_ppm = 100'000;
@@ -516,9 +530,9 @@ Overlap drifting(std::int64_t bound_ppm) {
     const auto drift = [](int node, int ppm) {
         return Dict{{"node", node}, {"config", Dict{{"clock_drift_ppm", ppm}}}};
     };
-    Story s = quiet_raft(3, Dict{{"reads", "lease"}, {"clock_drift_bound_ppm", bound_ppm}},
-                         Dict{{"nodes", List{drift(1, -100'000), drift(2, 100'000),
-                                             drift(3, 100'000)}}});
+    Story s =
+        quiet_raft(3, Dict{{"reads", "lease"}, {"clock_drift_bound_ppm", bound_ppm}},
+                   Dict{{"nodes", List{drift(1, -100'000), drift(2, 100'000), drift(3, 100'000)}}});
     const double sent = 3 * 50 / 0.9;  // node 1's third heartbeat
     s.until(sent + 11);
     s.partition(groups({{1}, {2, 3}}));
@@ -555,7 +569,7 @@ TEST_CASE("raft lease: drift within the bound gives none, and none is lost eithe
           "[raft][variants][6.4.1][drift]") {
     Overlap o = drifting(100'000);
     const double ends = o.sent_ms + 150 * 0.9 / 1.1 / 0.9;  // a lease of the slow clock
-    CHECK(std::abs(ends - (o.elected_ms - 10)) < 1e-4);  // just so, but for the two delays
+    CHECK(std::abs(ends - (o.elected_ms - 10)) < 1e-4);     // just so, but for the two delays
     ask(o.s, 1, "Read");
     o.s.for_ms(1000);
     CHECK(answered(o.s, 1) == 0);
@@ -608,7 +622,8 @@ TEST_CASE("raft lease: random drift within the bound never gives a stale read",
     }
 }
 
-// --- priorities (NuRaft) --------------------------------------------------------------------------
+// --- priorities (NuRaft)
+// --------------------------------------------------------------------------
 
 TEST_CASE("raft priorities: the target sinks from timeout to timeout, and a leader restores it",
           "[raft][variants][priorities]") {
@@ -651,7 +666,8 @@ TEST_CASE("raft priorities: the highest live one leads nearly always, and somebo
     int best = 0;
     const int trials = static_cast<int>(seeds(400));
     for (int seed = 0; seed < trials; ++seed) {
-        Story s("raft", 5, Dict{{"priorities", List{50, 100, 80, 0, 60}}}, Dict{{"seed", seed}}, false);
+        Story s("raft", 5, Dict{{"priorities", List{50, 100, 80, 0, 60}}}, Dict{{"seed", seed}},
+                false);
         CAPTURE(seed);
         REQUIRE(s.until_agreement(60'000));
         best += s.leader() == 2 ? 1 : 0;
@@ -666,7 +682,8 @@ TEST_CASE("raft priorities: the highest live one leads nearly always, and somebo
     CHECK(best >= trials * 95 / 100);
 }
 
-// --- learners, witnesses, quorums -----------------------------------------------------------------
+// --- learners, witnesses, quorums
+// -----------------------------------------------------------------
 
 TEST_CASE("raft non_voters: follow, neither vote nor stand, and count in no quorum",
           "[raft][variants][4.2.1]") {
@@ -725,11 +742,11 @@ TEST_CASE("raft quorum: weights, sets and grids elect as they say", "[raft][vari
     const Value heavy = Dict{{"weights", List{3, 1, 1, 1, 1, 1}}};  // 5 of 8
     const Value grid = Dict{{"grid", List{2, 3}}};
     const Value four = Dict{{"at_least", 4}};
-    const Case c = GENERATE_COPY(values<Case>({{heavy, {4, 5, 6}, true},   // 3 + 1 + 1
-                                               {heavy, {1}, true},         // the five others
+    const Case c = GENERATE_COPY(values<Case>({{heavy, {4, 5, 6}, true},  // 3 + 1 + 1
+                                               {heavy, {1}, true},        // the five others
                                                {heavy, {1, 2}, false},
-                                               {grid, {4, 5}, true},       // 1 2 3 and 6 below 3
-                                               {grid, {3, 4}, false},      // no whole row
+                                               {grid, {4, 5}, true},   // 1 2 3 and 6 below 3
+                                               {grid, {3, 4}, false},  // no whole row
                                                {four, {1, 2}, true},
                                                {four, {1, 2, 3}, false}}));
     Story s("raft", 6, Dict{{"quorum", c.quorum}}, Dict{{"seed", 3}, {"initial_leader", 6}});
@@ -761,9 +778,11 @@ TEST_CASE("raft quorum: an unsafe one elects two leaders of one term, and the mo
     CHECK(s->monitor().violations()[0].invariant == one_leader_per_epoch);
 }
 
-// --- the disk -------------------------------------------------------------------------------------
+// --- the disk
+// -------------------------------------------------------------------------------------
 
-TEST_CASE("raft: a vote that is lost with the disk gives two leaders of one term", "[raft][variants]") {
+TEST_CASE("raft: a vote that is lost with the disk gives two leaders of one term",
+          "[raft][variants]") {
     const Value options = GENERATE(Value(Dict{}), Value(Dict{{"check_quorum", true}}),
                                    Value(Dict{{"leader_stickiness", true}}));
     const bool lost = GENERATE(false, true);
@@ -782,7 +801,8 @@ TEST_CASE("raft: a vote that is lost with the disk gives two leaders of one term
     CHECK((s.violations() == 0) == !lost);
 }
 
-// --- bad input ------------------------------------------------------------------------------------
+// --- bad input
+// ------------------------------------------------------------------------------------
 
 TEST_CASE("raft variants: what makes no sense is refused by name", "[raft][variants][errors]") {
     const auto check = [](const Value& options) {
@@ -790,9 +810,11 @@ TEST_CASE("raft variants: what makes no sense is refused by name", "[raft][varia
     };
     CHECK_THROWS_WITH(check(Dict{{"clock_drift_bound_ppm", 1'000'000}}),
                       contains("clock_drift_bound_ppm") && contains("999999"));
-    CHECK_THROWS_WITH(check(Dict{{"priorities", List{1, 2}}}), contains("priorities") && contains("3 nodes"));
+    CHECK_THROWS_WITH(check(Dict{{"priorities", List{1, 2}}}),
+                      contains("priorities") && contains("3 nodes"));
     CHECK_THROWS_WITH(check(Dict{{"priorities", List{0, 0, 0}}}), contains("priorities"));
-    CHECK_THROWS_WITH(check(Dict{{"non_voters", List{4}}}), contains("non_voters") && contains("1 to 3"));
+    CHECK_THROWS_WITH(check(Dict{{"non_voters", List{4}}}),
+                      contains("non_voters") && contains("1 to 3"));
     CHECK_THROWS_WITH(check(Dict{{"non_voters", List{2, 2}}}), contains("non_voters"));
     CHECK_THROWS_WITH(check(Dict{{"non_voters", List{1, 2, 3}}}), contains("non_voters"));
     CHECK_THROWS_WITH(check(Dict{{"witnesses", List{1, 2, 3}}}), contains("witnesses"));
@@ -802,20 +824,26 @@ TEST_CASE("raft variants: what makes no sense is refused by name", "[raft][varia
     CHECK_THROWS_WITH(check(Dict{{"quorum", Dict{{"at_least", 1}}}}), contains("share no node"));
     CHECK_THROWS_WITH(check(Dict{{"quorum", Dict{{"at_least", 3}}}, {"non_voters", List{1}}}),
                       contains("quorum") && contains("from 1 to 2"));
-    CHECK_THROWS_WITH(check(Dict{{"quorum", Dict{{"weights", List{1, 1, 1}}}}, {"non_voters", List{1}}}),
-                      contains("quorum") && contains("must not count node 1"));
-    CHECK_THROWS_WITH(check(Dict{{"quorum", Dict{{"sets", List{Value(List{1, 2})}}}}, {"non_voters", List{2}}}),
-                      contains("must not count node 2"));
-    CHECK_NOTHROW(check(Dict{{"quorum", Dict{{"weights", List{0, 1, 1}}}}, {"non_voters", List{1}}}));
+    CHECK_THROWS_WITH(
+        check(Dict{{"quorum", Dict{{"weights", List{1, 1, 1}}}}, {"non_voters", List{1}}}),
+        contains("quorum") && contains("must not count node 1"));
+    CHECK_THROWS_WITH(
+        check(Dict{{"quorum", Dict{{"sets", List{Value(List{1, 2})}}}}, {"non_voters", List{2}}}),
+        contains("must not count node 2"));
+    CHECK_NOTHROW(
+        check(Dict{{"quorum", Dict{{"weights", List{0, 1, 1}}}}, {"non_voters", List{1}}}));
 }
 
-// --- whole runs -----------------------------------------------------------------------------------
+// --- whole runs
+// -----------------------------------------------------------------------------------
 
-TEST_CASE("leader crash: Raft with PreVote and CheckQuorum finds a new leader whenever the old one dies",
-          "[raft][variants][liveness][safety][acceptance]") {
+TEST_CASE(
+    "leader crash: Raft with PreVote and CheckQuorum finds a new leader whenever the old one dies",
+    "[raft][variants][liveness][safety][acceptance]") {
     // docs/protocols/raft_variants.md, "How long after a crash": with delays of up to d, timeouts
     // from a to b and s live nodes a term is lost with at most p = 1 - (1 - 6d / (b - a))^s, and
-    // later than k b + 6d come at most p^k of all crashes; one more where an election was under way.
+    // later than k b + 6d come at most p^k of all crashes; one more where an election was under
+    // way.
     constexpr double d = 2, a = 150, b = 300;
     const auto lost = [](const leader_crash::Crash& crash) {
         return 1 - std::pow(1 - 6 * d / (b - a), static_cast<double>(crash.nodes - crash.dead));
@@ -850,12 +878,14 @@ TEST_CASE("leader crash: Raft with PreVote and CheckQuorum finds a new leader wh
     }
 }
 
-TEST_CASE("golden runs: Raft's variants have the traces they always had", "[raft][variants][golden]") {
+TEST_CASE("golden runs: Raft's variants have the traces they always had",
+          "[raft][variants][golden]") {
     const auto at = [](double at_ms, const Value& action) {
         return Dict{{"action", "at"}, {"at_ms", at_ms}, {"do", action}};
     };
     const auto command = [](const char* name, const Value& fields = Dict{}) {
-        return Dict{{"action", "command"}, {"node", "leader"}, {"command", name}, {"fields", fields}};
+        return Dict{
+            {"action", "command"}, {"node", "leader"}, {"command", name}, {"fields", fields}};
     };
     List handovers, reads;
     for (int i = 1; i <= 9; ++i) {
@@ -864,11 +894,13 @@ TEST_CASE("golden runs: Raft's variants have the traces they always had", "[raft
     for (int i = 1; i <= 40; ++i) {
         reads.push_back(at(1000 + 37 * i, command("Read")));
     }
-    const Value etcd = Dict{{"pre_vote", true}, {"check_quorum", true}, {"leader_stickiness", true}};
+    const Value etcd =
+        Dict{{"pre_vote", true}, {"check_quorum", true}, {"leader_stickiness", true}};
     golden::check_runs(
         "raft_variants",
         {{"etcd_crashes", "raft", 5, etcd,
-          Dict{{"seed", 1}, {"actions", List{golden::plan(golden::random_node("crash"), 700)}}}, 8000},
+          Dict{{"seed", 1}, {"actions", List{golden::plan(golden::random_node("crash"), 700)}}},
+          8000},
          {"etcd_partitions", "raft", 5, etcd,
           Dict{{"seed", 2},
                {"network", golden::bad_links()},
@@ -885,7 +917,9 @@ TEST_CASE("golden runs: Raft's variants have the traces they always had", "[raft
           Dict{{"priorities", List{9, 80, 100, 60, 0, 50, 100}},
                {"non_voters", List{7}},
                {"witnesses", List{6}}},
-          Dict{{"seed", 6}, {"actions", List{golden::plan(golden::random_node("crash"), 900)}}}, 8000},
+          Dict{{"seed", 6}, {"actions", List{golden::plan(golden::random_node("crash"), 900)}}},
+          8000},
          {"grid", "raft", 9, merged(etcd, Dict{{"quorum", Dict{{"grid", List{3, 3}}}}}),
-          Dict{{"seed", 7}, {"actions", List{golden::plan(golden::random_node("crash"), 900)}}}, 6000}});
+          Dict{{"seed", 7}, {"actions", List{golden::plan(golden::random_node("crash"), 900)}}},
+          6000}});
 }

@@ -56,7 +56,8 @@ TEST_CASE("swim: what overrides what", "[swim][4.2]") {
         for (const auto& [status, since] : first) {
             for (std::int64_t incarnation = 3; incarnation <= 8; ++incarnation) {
                 CAPTURE(enum_name(known), enum_name(status), incarnation);
-                CHECK(Swim::overrides(news(status, incarnation), known, 5) == (incarnation >= since));
+                CHECK(Swim::overrides(news(status, incarnation), known, 5) ==
+                      (incarnation >= since));
             }
         }
     }
@@ -230,8 +231,8 @@ TEST_CASE("swim: each update is told lambda ceil(log2(n + 1)) times, the least t
     for (std::int64_t probe = 0; probe < 60; ++probe) {
         for (const auto& [to, ack] : node.sent<Swim::Ack>()) {
             REQUIRE(to == 2);
-            told += static_cast<std::uint32_t>(
-                std::count(ack.updates.begin(), ack.updates.end(), Update{c.n, Status::suspect, 3}));
+            told += static_cast<std::uint32_t>(std::count(ack.updates.begin(), ack.updates.end(),
+                                                          Update{c.n, Status::suspect, 3}));
         }
         node.receive(2, Swim::Ping{2, probe + 1, {}});
     }
@@ -263,12 +264,12 @@ TEST_CASE("swim: news of a member replaces what was still to be told of it", "[s
     CHECK(node.state.memory.rumours[0].update == Update{3, Status::alive, 1});
 }
 
-TEST_CASE("swim: with lost messages proxies and suspicion save nodes that live", "[swim][stability]") {
+TEST_CASE("swim: with lost messages proxies and suspicion save nodes that live",
+          "[swim][stability]") {
     const auto deaths = [](int proxies, double suspicion_ms) {
         std::int64_t changes = 0;
         for (std::int64_t seed = 0; seed < 5; ++seed) {
-            Story s("swim", 6,
-                    Dict{{"proxies", proxies}, {"suspicion_timeout_ms", suspicion_ms}},
+            Story s("swim", 6, Dict{{"proxies", proxies}, {"suspicion_timeout_ms", suspicion_ms}},
                     Dict{{"seed", seed}, {"network", network(5, Dict{{"loss_probability", 0.1}})}},
                     false);
             s.until(30'000);
@@ -357,15 +358,16 @@ TEST_CASE("swim: bad options are refused by name", "[swim][errors]") {
 TEST_CASE("leader crash: SWIM of 2 to 9 finds a new leader whenever the old one dies",
           "[swim][liveness][acceptance]") {
     const NodeId nodes = GENERATE(2u, 3u, 4u, 5u, 6u, 7u, 8u, 9u);
-    leader_crash::survives({.protocol = "swim",
-                            .bound_ms =
-                                [](const leader_crash::Crash& crash) {
-                                    return 2 * 200.0 * (crash.nodes - 1) + 600;
-                                },
-                            .heir = lowest_live,
-                            .alive = nodes == 2 ? 0.95 : nodes == 3 ? 0.7 : 0.3,
-                            .seeds = 1000},
-                           nodes);
+    leader_crash::survives(
+        {.protocol = "swim",
+         .bound_ms =
+             [](const leader_crash::Crash& crash) { return 2 * 200.0 * (crash.nodes - 1) + 600; },
+         .heir = lowest_live,
+         .alive = nodes == 2   ? 0.95
+                  : nodes == 3 ? 0.7
+                               : 0.3,
+         .seeds = 1000},
+        nodes);
 }
 
 TEST_CASE("swim: golden runs", "[swim][golden]") {

@@ -483,8 +483,7 @@ TEST_CASE("viewstamped: a slow message of a view change undoes what was committe
     CHECK(s.role(2) == Role::leader);
     CHECK(s.field(1, "memory.log") == nodes({71}));
     CHECK(s.field(2, "memory.log") == nodes({99}));
-    CHECK(broken(s) == std::vector<std::string>{"leader_completeness",
-                                                "state_machine_safety"});
+    CHECK(broken(s) == std::vector<std::string>{"leader_completeness", "state_machine_safety"});
 }
 
 TEST_CASE("viewstamped: with a durable view nobody recovers into a view that it had left",
@@ -597,11 +596,9 @@ TEST_CASE("viewstamped: a minority starts no view, and the old primary follows w
 
 TEST_CASE("viewstamped: leader crash: 3 to 9 nodes have a new leader within the bound",
           "[viewstamped][liveness][safety][acceptance]") {
-    leader_crash::survives({.protocol = "viewstamped",
-                            .bound_ms = bound,
-                            .alive = 0.9,
-                            .seeds = 2000},
-                           GENERATE(3u, 4u, 5u, 6u, 7u, 8u, 9u));
+    leader_crash::survives(
+        {.protocol = "viewstamped", .bound_ms = bound, .alive = 0.9, .seeds = 2000},
+        GENERATE(3u, 4u, 5u, 6u, 7u, 8u, 9u));
 }
 
 TEST_CASE("viewstamped: two nodes have no leader after a crash, and say why", "[viewstamped]") {

@@ -206,7 +206,8 @@ TEST_CASE("zab: an unheard vote is repeated at intervals that double up to a lim
     CHECK(node.effects.timers().empty());  // at the limit, a vote does not postpone the repetition
 }
 
-TEST_CASE("zab: only a new vote postpones a repetition, and only the first", "[zab][fle][liveness]") {
+TEST_CASE("zab: only a new vote postpones a repetition, and only the first",
+          "[zab][fle][liveness]") {
     Node node = looking(3);
     node.receive(1, Told{vote_for(1), 1, Peer::looking});
     CHECK(armed_ms(node, Zab::Timer::notification) == 40);
@@ -346,8 +347,8 @@ TEST_CASE("zab: a leader needs a quorum that accepts, and then one that has its 
 
 TEST_CASE("zab: a follower whose history goes further is not led, and not cut",
           "[zab][discovery][safety]") {
-    const Zab::AckEpoch ahead = GENERATE(Zab::AckEpoch{1, true, 1, {}},
-                                         Zab::AckEpoch{1, true, 0, {0, 1}});
+    const Zab::AckEpoch ahead =
+        GENERATE(Zab::AckEpoch{1, true, 1, {}}, Zab::AckEpoch{1, true, 0, {0, 1}});
     Node node = chosen();
     node.receive(1, Zab::FollowerInfo{0});
     node.receive(2, Zab::FollowerInfo{0});
@@ -357,8 +358,9 @@ TEST_CASE("zab: a follower whose history goes further is not led, and not cut",
     CHECK(node.sent<Zab::NewLeader>().empty());
 }
 
-TEST_CASE("zab: a follower has history and epoch on the disk before its ACK, and begins at UPTODATE",
-          "[zab][synchronisation][safety]") {
+TEST_CASE(
+    "zab: a follower has history and epoch on the disk before its ACK, and begins at UPTODATE",
+    "[zab][synchronisation][safety]") {
     Node node = following();
     node.receive(3, Zab::NewLeader{1, {0, 7}});  // before it has accepted the epoch
     CHECK(node.sent<Zab::Ack>().empty());
@@ -535,7 +537,8 @@ TEST_CASE("zab: a leader that restarts at once closes its old connections, and a
     CHECK(soon >= seeds(100) * 8 / 10);  // sooner than a silence would show
 }
 
-TEST_CASE("zab: no faults of links and nodes make two leaders of one epoch", "[zab][safety][fault]") {
+TEST_CASE("zab: no faults of links and nodes make two leaders of one epoch",
+          "[zab][safety][fault]") {
     for (std::int64_t seed = 0; seed < seeds(150); ++seed) {
         const auto n = static_cast<NodeId>(3 + seed % 5);
         Story s("zab", n, Dict{},
@@ -555,7 +558,8 @@ TEST_CASE("zab: lost messages delay a leader, and no more", "[zab][liveness][fau
     for (std::int64_t seed = 0; seed < seeds(100); ++seed) {
         const auto n = static_cast<NodeId>(3 + seed % 5);
         Story s("zab", n, Dict{},
-                Dict{{"seed", seed}, {"network", network(8, Dict{{"loss_probability", 0.2}})}}, false);
+                Dict{{"seed", seed}, {"network", network(8, Dict{{"loss_probability", 0.2}})}},
+                false);
         CAPTURE(seed, n);
         REQUIRE(s.until_leader(30'000));
         s.act(Dict{{"action", "link"}, {"link", Dict{{"loss_probability", 0}}}});
@@ -623,8 +627,9 @@ TEST_CASE("zab: options that make no sense are refused by name", "[zab][errors]"
     const auto check = [](const Value& options) {
         return find_protocol("zab").check_options(options, 3);
     };
-    const char* name = GENERATE("tick_time_ms", "init_limit", "sync_limit", "finalize_wait_ms",
-                                "min_notification_interval_ms", "connect_retry_ms", "connect_tries");
+    const char* name =
+        GENERATE("tick_time_ms", "init_limit", "sync_limit", "finalize_wait_ms",
+                 "min_notification_interval_ms", "connect_retry_ms", "connect_tries");
     CHECK_THROWS_WITH(check(Dict{{name, 0}}), contains(name));
     CHECK_THROWS_WITH(check(Dict{{"max_notification_interval_ms", 39}}),
                       contains("max_notification_interval_ms"));
@@ -657,21 +662,22 @@ TEST_CASE("zab: 3 to 9 nodes find a new leader whenever the old one dies",
 
 TEST_CASE("zab: golden runs", "[zab][golden][determinism]") {
     using namespace golden;
-    check_runs("zab",
-               {{"zab_plain", "zab", 5, Dict{}, Dict{{"seed", 1}}, 3000},
-                {"zab_crashes", "zab", 5, Dict{},
-                 Dict{{"seed", 2}, {"actions", List{plan(random_node("crash"), 700)}}}, 8000},
-                {"zab_bad_links", "zab", 5, Dict{}, Dict{{"seed", 3}, {"network", bad_links()}}, 4000},
-                {"zab_machines", "zab", 5,
-                 Dict{{"histories", List{List{2, 1, 3}, List{2, 2, 1}, List{1, 1, 9}, List{2, 2, 1},
-                                         List{0, 0, 0}}}},
-                 Dict{{"seed", 4},
-                      {"every_node", machines()},
-                      {"actions", List{plan(random_node("pause"), 900)}}},
-                 6000},
-                {"zab_partitions", "zab", 5, Dict{},
-                 Dict{{"seed", 5},
-                      {"initial_leader", 3},
-                      {"actions", List{plan(Dict{{"action", "partition"}}, 800)}}},
-                 8000}});
+    check_runs(
+        "zab",
+        {{"zab_plain", "zab", 5, Dict{}, Dict{{"seed", 1}}, 3000},
+         {"zab_crashes", "zab", 5, Dict{},
+          Dict{{"seed", 2}, {"actions", List{plan(random_node("crash"), 700)}}}, 8000},
+         {"zab_bad_links", "zab", 5, Dict{}, Dict{{"seed", 3}, {"network", bad_links()}}, 4000},
+         {"zab_machines", "zab", 5,
+          Dict{{"histories",
+                List{List{2, 1, 3}, List{2, 2, 1}, List{1, 1, 9}, List{2, 2, 1}, List{0, 0, 0}}}},
+          Dict{{"seed", 4},
+               {"every_node", machines()},
+               {"actions", List{plan(random_node("pause"), 900)}}},
+          6000},
+         {"zab_partitions", "zab", 5, Dict{},
+          Dict{{"seed", 5},
+               {"initial_leader", 3},
+               {"actions", List{plan(Dict{{"action", "partition"}}, 800)}}},
+          8000}});
 }

@@ -88,7 +88,8 @@ TEST_CASE("resource: what it compares decides whom it refuses", "[resource]") {
     const Resource none = after_a_takeover(Fencing::none, 3, 4);
     CHECK((none.stale == 1 && none.repeated == 1 && none.lower_tokens == 1 && none.refused == 0));
     const Resource token = after_a_takeover(Fencing::token, 3, 4);
-    CHECK((token.stale == 0 && token.repeated == 0 && token.lower_tokens == 0 && token.refused == 1));
+    CHECK(
+        (token.stale == 0 && token.repeated == 0 && token.lower_tokens == 0 && token.refused == 1));
     const Resource no_epochs = after_a_takeover(Fencing::token, 0, 0);
     CHECK((no_epochs.stale == 1 && no_epochs.repeated == 1 && no_epochs.refused == 0));
     const Resource takeover = after_a_takeover(Fencing::takeover, 0, 0);
@@ -103,7 +104,8 @@ TEST_CASE("resource: a late takeover with an old token is refused", "[resource]"
     Resource open = resource_with(Fencing::none);
     open.take_over(2, {5});
     CHECK(open.take_over(1, {4}) == TakeOverReply{4, true, 2, 1});
-    CHECK(open.take_over(1, {4}) == TakeOverReply{4, true, 2, 1});  // asked again: the same takeover
+    CHECK(open.take_over(1, {4}) ==
+          TakeOverReply{4, true, 2, 1});  // asked again: the same takeover
 }
 
 TEST_CASE("fencing: a paused leader's late write gets through without tokens and not with them",
@@ -166,8 +168,9 @@ TEST_CASE("fencing: YARN's breadcrumb fences whom it reaches, without the resour
     }
 }
 
-TEST_CASE("fencing: Bully and Ring have no epoch that could be a token; the resource's own number is",
-          "[resource][fencing]") {
+TEST_CASE(
+    "fencing: Bully and Ring have no epoch that could be a token; the resource's own number is",
+    "[resource][fencing]") {
     const char* protocol = GENERATE("bully_at_work", "ring_at_work");
     std::int64_t stale = 0;
     for (std::int64_t seed = 0; seed < seeds(60); ++seed) {
@@ -188,9 +191,9 @@ TEST_CASE("fencing: Bully and Ring have no epoch that could be a token; the reso
 
 TEST_CASE("fencing: under loss, copies and reordering fenced jobs are done once each",
           "[resource][fencing]") {
-    const auto [protocol, many] = GENERATE(
-        std::pair("raft_at_work", 100), std::pair("zk_lock_at_work", 20),
-        std::pair("zab_at_work", 20), std::pair("viewstamped_at_work", 20));
+    const auto [protocol, many] =
+        GENERATE(std::pair("raft_at_work", 100), std::pair("zk_lock_at_work", 20),
+                 std::pair("zab_at_work", 20), std::pair("viewstamped_at_work", 20));
     for (std::int64_t seed = 0; seed < seeds(many); ++seed) {
         CAPTURE(protocol, seed);
         Story s(protocol, 5, Dict{{"work_interval_ms", 15}},
@@ -208,7 +211,8 @@ TEST_CASE("fencing: under loss, copies and reordering fenced jobs are done once 
 }
 
 TEST_CASE("fencing: each member does as many jobs as it may, and rests", "[resource]") {
-    Story s("raft_at_work", 3, Dict{{"jobs", 2}}, Dict{{"seed", 2}, {"network", network(3)}}, false);
+    Story s("raft_at_work", 3, Dict{{"jobs", 2}}, Dict{{"seed", 2}, {"network", network(3)}},
+            false);
     s.until(2'000);
     const NodeId first = s.leader();
     CHECK(at_resource(s, "accepted") == 2);
@@ -237,19 +241,23 @@ TEST_CASE("fencing: options are checked", "[resource][errors]") {
     CHECK_THROWS_WITH(make(Dict{{"work_interval_ms", -1}}), contains("work_interval_ms=-1"));
     CHECK_THROWS_WITH(make(Dict{{"jobs", -1}}), contains("jobs=-1"));
     CHECK_THROWS_WITH(make(Dict{{"fencing", "yes"}}), contains("'none', 'token', 'takeover'"));
-    CHECK_THROWS_WITH(make(Dict{{"heartbeat_interval_ms", 0}}), contains("heartbeat_interval_ms=0"));
+    CHECK_THROWS_WITH(make(Dict{{"heartbeat_interval_ms", 0}}),
+                      contains("heartbeat_interval_ms=0"));
 }
 
 TEST_CASE("fencing: golden runs", "[resource][golden]") {
     const auto run = [](const char* name, const char* fencing) {
-        return golden::Run{name, name, 5, work(fencing),
+        return golden::Run{name,
+                           name,
+                           5,
+                           work(fencing),
                            Dict{{"seed", 31},
                                 {"network", golden::bad_links()},
                                 {"actions", List{golden::plan(golden::random_node("pause"), 400)}}},
                            4000};
     };
-    golden::check_runs("at_work", {run("raft_at_work", "token"), run("bully_at_work", "none"),
-                                   run("ring_at_work", "takeover"), run("zk_lock_at_work", "token"),
-                                   run("zab_at_work", "none"),
-                                   run("viewstamped_at_work", "takeover")});
+    golden::check_runs("at_work",
+                       {run("raft_at_work", "token"), run("bully_at_work", "none"),
+                        run("ring_at_work", "takeover"), run("zk_lock_at_work", "token"),
+                        run("zab_at_work", "none"), run("viewstamped_at_work", "takeover")});
 }

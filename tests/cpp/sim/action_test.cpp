@@ -80,9 +80,10 @@ TEST_CASE("action: what makes no sense is refused by name and changes nothing", 
               Dict{{"do",
                     Dict{{"action", "at"}, {"at_ms", 900}, {"do", Dict{{"action", "heal"}}}}}}}},
         contains("plan.do"));
-    refused(Dict{{"action", "at_random"},
-                 {"plan", Dict{{"do", Dict{{"action", "heal"}}}, {"from_ms", 900}, {"until_ms", 800}}}},
-            contains("plan.until_ms=800") && contains("plan.from_ms=900"));
+    refused(
+        Dict{{"action", "at_random"},
+             {"plan", Dict{{"do", Dict{{"action", "heal"}}}, {"from_ms", 900}, {"until_ms", 800}}}},
+        contains("plan.until_ms=800") && contains("plan.from_ms=900"));
 }
 
 TEST_CASE("action: only what a condition does at once knows who met it", "[sim][errors]") {
@@ -108,7 +109,8 @@ TEST_CASE("action: no condition waits for an epoch of a protocol without epochs"
                     {"do", Dict{{"action", "heal"}}}};
     };
     Story ring("ring", 3);
-    CHECK_THROWS_WITH(ring.act(when(2)), contains("when.epoch=2") && contains("ring has no epochs"));
+    CHECK_THROWS_WITH(ring.act(when(2)),
+                      contains("when.epoch=2") && contains("ring has no epochs"));
     ring.act(when(0));
     Story working("ring_at_work", 3);
     CHECK_THROWS_WITH(working.act(when(1)), contains("when.epoch=1"));
@@ -124,8 +126,14 @@ TEST_CASE("action: to_value and action_from_value are inverse", "[sim][format]")
         Dict{{"action", "pause"}, {"node", "leader"}, {"resume_after_ms", 7.5}},
         Dict{{"action", "resume"}, {"node", "follower"}},
         Dict{{"action", "partition"}, {"groups", groups({{1, 2}, {3}})}},
-        Dict{{"action", "cut"}, {"sender", nodes({1})}, {"receiver", nodes({2, 3})}, {"both_ways", false}},
-        Dict{{"action", "mend"}, {"sender", nodes({1})}, {"receiver", nodes({2})}, {"both_ways", true}},
+        Dict{{"action", "cut"},
+             {"sender", nodes({1})},
+             {"receiver", nodes({2, 3})},
+             {"both_ways", false}},
+        Dict{{"action", "mend"},
+             {"sender", nodes({1})},
+             {"receiver", nodes({2})},
+             {"both_ways", true}},
         Dict{{"action", "heal"}},
         Dict{{"action", "set_link"}, {"both_ways", true}, {"link", Dict{{"fifo", true}}}},
         Dict{{"action", "set_clock"}, {"node", 2}, {"offset_ms", -3.5}, {"drift_ppm", 0.001}},

@@ -134,24 +134,22 @@ TEST_CASE("clock: a change of its rate does not make it jump", "[sim][clock][fau
 
 TEST_CASE("clock: after a random fault it is what it would have been without",
           "[sim][clock][fault][plan]") {
-    const Value fault = GENERATE(Value(Dict{{"action", "clock"}, {"node", 1}, {"drift_ppm", 4e5}}),
-                                 Value(Dict{{"action", "clock"},
-                                            {"node", 1},
-                                            {"offset_ms", 900},
-                                            {"drift_ppm", 4e5}}));
+    const Value fault = GENERATE(
+        Value(Dict{{"action", "clock"}, {"node", 1}, {"drift_ppm", 4e5}}),
+        Value(Dict{{"action", "clock"}, {"node", 1}, {"offset_ms", 900}, {"drift_ppm", 4e5}}));
     const bool steps = fault.find("offset_ms") != nullptr;
     const std::int64_t seed = GENERATE(1, 2, 3);
     const auto run = [&](bool with_fault) {
-        const Value plan = Dict{{"action", "at_random"},
-                                {"plan", Dict{{"do", fault},
-                                              {"interval_ms", 100},
-                                              {"until_ms", 150},
-                                              {"repair_after_ms", 40}}}};
-        Story s("raft", 3, Dict{{"election_timeout_ms", 1e6}},
-                Dict{{"seed", seed},
-                     {"every_node", Dict{{"clock_drift_ppm", List{-2e5, 2e5}},
-                                         {"clock_offset_ms", 3}}},
-                     {"actions", with_fault ? List{plan} : List{}}});
+        const Value plan = Dict{
+            {"action", "at_random"},
+            {"plan",
+             Dict{
+                 {"do", fault}, {"interval_ms", 100}, {"until_ms", 150}, {"repair_after_ms", 40}}}};
+        Story s(
+            "raft", 3, Dict{{"election_timeout_ms", 1e6}},
+            Dict{{"seed", seed},
+                 {"every_node", Dict{{"clock_drift_ppm", List{-2e5, 2e5}}, {"clock_offset_ms", 3}}},
+                 {"actions", with_fault ? List{plan} : List{}}});
         std::vector<double> clocks;
         for (const double at : {90.0, 120.0, 200.0, 300.0}) {
             s.until(at);
@@ -179,8 +177,9 @@ TEST_CASE("clock: no timer expires early by its node's own clock, not by a nanos
         const RandomStream draws{mix64(static_cast<std::uint64_t>(seed) + 77)};
         std::uint64_t draw = 0;
         const auto rate = [&] {
-            return static_cast<double>(uniform_integer(draws.word(draw++), -500'000'000,
-                                                       500'000'000)) / 1e3;
+            return static_cast<double>(
+                       uniform_integer(draws.word(draw++), -500'000'000, 500'000'000)) /
+                   1e3;
         };
         Story s("raft", 2, Dict{{"election_timeout_ms", 1e6}, {"heartbeat_interval_ms", 7.000003}},
                 merged(clock_of_1(Dict{{"clock_drift_ppm", rate()}}), Dict{{"initial_leader", 1}}),

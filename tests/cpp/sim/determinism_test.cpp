@@ -1,5 +1,6 @@
 // One seed fixes everything: the same run on every compiler, at every optimisation level, alone or
-// beside others, this year and next. Golden runs of single protocols stand beside their other tests.
+// beside others, this year and next. Golden runs of single protocols stand beside their other
+// tests.
 #include <bit>
 #include <map>
 #include <string>

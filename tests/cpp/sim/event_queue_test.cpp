@@ -29,15 +29,17 @@ TEST_CASE("event queue: gives out keys by time and then by order number", "[sim]
     };
     const auto same_first = [&] {
         return queue.empty() == reference.empty() &&
-               (reference.empty() || (queue.top().at == reference.begin()->at &&
-                                      queue.top().order_and_slot == reference.begin()->order_and_slot));
+               (reference.empty() ||
+                (queue.top().at == reference.begin()->at &&
+                 queue.top().order_and_slot == reference.begin()->order_and_slot));
     };
     std::int64_t now = 0, longest = 0;  // of delays, in some stretches of the run
     int pushes = 0;
     std::vector<std::uint32_t> slots;
     for (int i = 0; i < 20'000; ++i) {
         if (i % 2500 == 0) {  // from ties to years; more come than go, or fewer
-            const std::int64_t scales[] = {0, 15, 1000, 10'000'000, 400'000'000, 1'000'000'000'000'000};
+            const std::int64_t scales[] = {0,          15,          1000,
+                                           10'000'000, 400'000'000, 1'000'000'000'000'000};
             longest = scales[next(0, 5)];
             pushes = static_cast<int>(next(3, 6));
         }

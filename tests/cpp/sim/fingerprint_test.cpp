@@ -43,8 +43,7 @@ struct Probe {
 
     static Disk initial_disk(const Options&, NodeId) { return {}; }
     static void on_start(Probe::State&, const Context& ctx, Effects& effects) {
-        for (const Timer t :
-             {Timer::set, Timer::tell, Timer::arm_x, Timer::arm_y, Timer::write}) {
+        for (const Timer t : {Timer::set, Timer::tell, Timer::arm_x, Timer::arm_y, Timer::write}) {
             if (ctx.self == 1) {
                 effects.set_timer(t, TimerSpec::fixed(seconds(100)));
             }
@@ -53,15 +52,24 @@ struct Probe {
     static void on_restart(Probe::State&, const Context&, Effects&) {}
     static void on_timer(Probe::State& s, const Context&, Timer timer, Effects& effects) {
         switch (timer) {
-            case Timer::set: s.disk.value = 5; break;
-            case Timer::tell: effects.send(2, Word{}); break;
-            case Timer::arm_x: effects.set_timer(Timer::x, TimerSpec::fixed(ms(10))); break;
-            case Timer::arm_y: effects.set_timer(Timer::y, TimerSpec::fixed(ms(10))); break;
+            case Timer::set:
+                s.disk.value = 5;
+                break;
+            case Timer::tell:
+                effects.send(2, Word{});
+                break;
+            case Timer::arm_x:
+                effects.set_timer(Timer::x, TimerSpec::fixed(ms(10)));
+                break;
+            case Timer::arm_y:
+                effects.set_timer(Timer::y, TimerSpec::fixed(ms(10)));
+                break;
             case Timer::write:
                 s.disk.value = 7;
                 effects.persist();
                 break;
-            default: s.memory.handled = true;
+            default:
+                s.memory.handled = true;
         }
     }
     static void on_message(Probe::State& s, const Context&, NodeId, const Message&, Effects&) {
@@ -224,9 +232,9 @@ TEST_CASE("fingerprint: knows the order of what waits", "[sim][fingerprint][wait
 }
 
 TEST_CASE("fingerprint: knows what a pause keeps from leaving", "[sim][fingerprint][waiting]") {
-    Story one = probe(Dict{{"nodes", List{Dict{{"node", 1},
-                                               {"config", Dict{{"write_delay_ms", 20}}}}}},
-                           {"write_mode", "pipelined"}});
+    Story one =
+        probe(Dict{{"nodes", List{Dict{{"node", 1}, {"config", Dict{{"write_delay_ms", 20}}}}}},
+                   {"write_mode", "pipelined"}});
     one.until(1);
     fire_in(one, {"write", "tell"});
     Story other = one.fork();
@@ -247,8 +255,7 @@ TEST_CASE("fingerprint: knows which pause a repair belongs to", "[sim][fingerpri
     repaired.act(action("pause", Dict{{"node", 1}, {"resume_after_ms", 40}}));
     repaired.act("heal");
     resumed.pause(1);
-    resumed.act(action("at", Dict{{"at_ms", 41},
-                                  {"do", Dict{{"action", "resume"}, {"node", 1}}}}));
+    resumed.act(action("at", Dict{{"at_ms", 41}, {"do", Dict{{"action", "resume"}, {"node", 1}}}}));
     check_differ(repaired, resumed);
 }
 

@@ -24,7 +24,7 @@ Moment moment(const Story& s) { return {s->fingerprint(), s->trace().hash(), s->
 
 // One random program against one random cluster.
 class Program {
-public:
+ public:
     Program(const char* protocol, std::uint64_t seed)
         : stream_{mix64(seed)}, story_(make(protocol, seed)) {}
 
@@ -55,7 +55,7 @@ public:
         replay();
     }
 
-private:
+ private:
     std::int64_t next(std::int64_t low, std::int64_t high) {
         return uniform_integer(stream_.word(draw_++), low, high);
     }

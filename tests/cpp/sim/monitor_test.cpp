@@ -126,8 +126,9 @@ TEST_CASE("measures: agreement does not wait for a member that was taken down be
     CHECK(t.monitor.why_not_agreed(t.views) == "nodes 1, 2 act as leader at once");
 }
 
-TEST_CASE("measures: who wakes up as a leader that was replaced changes nothing, until it is followed",
-          "[sim][measures]") {
+TEST_CASE(
+    "measures: who wakes up as a leader that was replaced changes nothing, until it is followed",
+    "[sim][measures]") {
     Told t(3);
     t.all_start();
     const Epoch newer = GENERATE(0, 2);  // 0: a protocol without epochs

@@ -390,7 +390,8 @@ TEST_CASE("network: an options dictionary is read back as it was written",
                       contains("network.loss_probability") && contains("1.5"));
     CHECK_THROWS_WITH(Network::from_value(Dict{{"links", List{Dict{{"from", 1}, {"to", 1}}}}}, {3}),
                       contains("network.links"));
-    CHECK_THROWS_WITH(Network::from_value(
-                          Dict{{"links", List{Dict{{"from", 1}, {"to", 4}, {"link", Dict{}}}}}}, {3}),
-                      contains("receiver=4") && contains("from 1 to 3"));
+    CHECK_THROWS_WITH(
+        Network::from_value(Dict{{"links", List{Dict{{"from", 1}, {"to", 4}, {"link", Dict{}}}}}},
+                            {3}),
+        contains("receiver=4") && contains("from 1 to 3"));
 }

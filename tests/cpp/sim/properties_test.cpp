@@ -23,7 +23,8 @@ std::uint64_t broken_now(const Simulation& s) {
         states.push_back(s.disk(node));  // a state begins with its disk
         views.push_back(s.view(node));
     }
-    return s.protocol().broken_properties(s.options(), AllStates(states.data()), views, s.members());
+    return s.protocol().broken_properties(s.options(), AllStates(states.data()), views,
+                                          s.members());
 }
 
 // Crashes, restarts without a disk, pauses, and their ends, by chance.
@@ -64,9 +65,9 @@ TEST_CASE("properties: a look at what has changed finds what a look at all nodes
                 const std::uint64_t now = broken_now(s);
                 for (std::size_t i = 0; i < names.size(); ++i) {
                     const auto violations = s.monitor().violations().subspan(known);
-                    const bool told = std::any_of(
-                        violations.begin(), violations.end(),
-                        [&](const Violation& v) { return v.invariant == names[i]; });
+                    const bool told =
+                        std::any_of(violations.begin(), violations.end(),
+                                    [&](const Violation& v) { return v.invariant == names[i]; });
                     CAPTURE(names[i], step);
                     const bool breaks = ((now & ~before) >> i & 1) != 0;
                     REQUIRE(told == breaks);

@@ -250,9 +250,8 @@ TEST_CASE("schedule: a repair ends the crash or pause that it belongs to, and no
     CAPTURE(fault);
     Story s("raft", 3, Dict{{"election_timeout_ms", 1e6}}, Dict{{"network", network(5)}});
     s.until(10);
-    s.act(Dict{{"action", fault},
-               {"node", 1},
-               {crash ? "restart_after_ms" : "resume_after_ms", 40}});
+    s.act(
+        Dict{{"action", fault}, {"node", 1}, {crash ? "restart_after_ms" : "resume_after_ms", 40}});
     s.until(20);
     s.act(repair, 1);
     s.until(30);

@@ -85,16 +85,14 @@ TEST_CASE("waiting: what waits for a write comes before what arrives when the wr
           "[sim][waiting][disk]") {
     // Node 2 writes its vote from 13 to 21. A message of node 3 arrives at 14 and waits; one of
     // node 1, sent earlier, arrives at 21.
-    Story s("raft", 3, steady,
-            Dict{{"network",
-                  Dict{{"one_way_delay_ms", 3},
-                       {"links", List{Dict{{"from", 1},
-                                           {"to", 2},
-                                           {"link", Dict{{"one_way_delay_ms", 11}}}},
-                                      Dict{{"from", 3},
-                                           {"to", 2},
-                                           {"link", Dict{{"one_way_delay_ms", 4}}}}}}}},
-                 {"nodes", at_node(2, Dict{{"write_delay_ms", 8}})}});
+    Story s(
+        "raft", 3, steady,
+        Dict{{"network",
+              Dict{{"one_way_delay_ms", 3},
+                   {"links",
+                    List{Dict{{"from", 1}, {"to", 2}, {"link", Dict{{"one_way_delay_ms", 11}}}},
+                         Dict{{"from", 3}, {"to", 2}, {"link", Dict{{"one_way_delay_ms", 4}}}}}}}},
+             {"nodes", at_node(2, Dict{{"write_delay_ms", 8}})}});
     s.until(9);
     s.fire(3, "election");  // its request arrives at node 2 at 13
     s.until(10);
@@ -118,11 +116,11 @@ TEST_CASE("waiting: first come, first served, with any disks, speeds, pauses and
           "[sim][waiting][property]") {
     for (std::int64_t seed = 0; seed < seeds(60); ++seed) {
         const auto plan = [](const char* kind, double mean) {
-            return Dict{{"action", "plan"},
-                        {"plan", Dict{{"do", Dict{{"action", kind}, {"node", "random"}}},
-                                      {"interval_ms", Dict{{"kind", "exponential"},
-                                                           {"mean_ms", mean}}},
-                                      {"repair_after_ms", List{1, 30}}}}};
+            return Dict{
+                {"action", "plan"},
+                {"plan", Dict{{"do", Dict{{"action", kind}, {"node", "random"}}},
+                              {"interval_ms", Dict{{"kind", "exponential"}, {"mean_ms", mean}}},
+                              {"repair_after_ms", List{1, 30}}}}};
         };
         Story s("raft", 5,
                 Dict{{"election_timeout_ms", List{30, 60}}, {"heartbeat_interval_ms", 5}},
@@ -267,8 +265,7 @@ using Lines = std::vector<std::string>;
 TEST_CASE("waiting: pending lists what waits, and why", "[sim][waiting][pending]") {
     SECTION("at a paused node, or unsent by one") {
         Story s("raft", 3, Dict{{"election_timeout_ms", List{1e8, 1e8}}},
-                Dict{{"network", network(5)},
-                     {"every_node", Dict{{"write_delay_ms", 8}}}});
+                Dict{{"network", network(5)}, {"every_node", Dict{{"write_delay_ms", 8}}}});
         s.until(10);
         s.fire(1, "election");
         s.until(11);
@@ -285,16 +282,15 @@ TEST_CASE("waiting: pending lists what waits, and why", "[sim][waiting][pending]
     }
     SECTION("at a node that writes") {
         Story s("raft", 3, steady,
-                Dict{{"network", network(5)},
-                     {"nodes", at_node(3, Dict{{"write_delay_ms", 8}})}});
+                Dict{{"network", network(5)}, {"nodes", at_node(3, Dict{{"write_delay_ms", 8}})}});
         s.until(10);
         s.fire(1, "election");
         s.until(11);
         s.fire(2, "election");  // node 3 votes at 15 and writes until 23; this comes at 16
         s.fire(2, "election");
         s.until(17);
-        CHECK(waiting(s) == Lines{"waiting VoteRequest at 3, writing, 23",
-                                  "waiting VoteRequest at 3, busy, 23"});
+        CHECK(waiting(s) ==
+              Lines{"waiting VoteRequest at 3, writing, 23", "waiting VoteRequest at 3, busy, 23"});
     }
     SECTION("at a slow node") {
         Story s = led_by_1(4, Dict{{"nodes", at_node(1, Dict{{"processing_ms", 4}})}});
@@ -306,8 +302,7 @@ TEST_CASE("waiting: pending lists what waits, and why", "[sim][waiting][pending]
         CHECK(waiting(s) == Lines{"waiting HeartbeatReply at 1, handled, 24",
                                   "waiting HeartbeatReply at 1, busy, 24",
                                   "waiting heartbeat at 1, busy, 24"});
-        CHECK(s.rows(RowKind::wait).back().detail !=
-              static_cast<std::uint8_t>(WaitReason::none));
+        CHECK(s.rows(RowKind::wait).back().detail != static_cast<std::uint8_t>(WaitReason::none));
     }
 }
 
@@ -321,9 +316,7 @@ TEST_CASE("waiting: what is first in pending is what happens next", "[sim][waiti
         for (int i = 0; i < 400; ++i) {
             CAPTURE(seed, i);
             if (i % 50 == 20) {
-                s.act(Dict{{"action", "pause"},
-                           {"node", 1 + i / 50 % 4},
-                           {"resume_after_ms", 5}});
+                s.act(Dict{{"action", "pause"}, {"node", 1 + i / 50 % 4}, {"resume_after_ms", 5}});
             }
             const PendingEvent first = s->pending().front();
             const Event& event = s->step();

@@ -44,10 +44,9 @@ TEST_CASE("trials: detection in Raft takes as long as theory says", "[sweep][raf
     // mean 180 after it, if all were reached at once; the spread of the delay lowers that by less
     // than 5. The last beat arrived 7.5 - 25 = -17.5 ms before the crash on average.
     const auto trials = seeds(20'000);
-    const TrialTable table = run_parallel(
-        leader_crashes("raft", Dict{},
-                       Experiment::leader_crash({ms(50), ms(100)})),
-        0, trials, 2, {});
+    const TrialTable table =
+        run_parallel(leader_crashes("raft", Dict{}, Experiment::leader_crash({ms(50), ms(100)})), 0,
+                     trials, 2, {});
     double sum = 0;
     for (const double detection : table.detection_ms) {
         sum += detection;
@@ -106,8 +105,9 @@ TEST_CASE("trials: the stages of the crash are measured, not those of a later lo
         REQUIRE(table.elected_ms[i] >= table.detection_ms[i]);
         REQUIRE(table.followed_ms[i] >= table.elected_ms[i]);
         REQUIRE(table.agreed_ms[i] >= table.elected_ms[i]);
-        Story s("raft", 5, Dict{}, merged(merged(Dict{{"seed", 3}, {"initial_leader", 5}}, lossy),
-                                          Dict{{"trial", i}}), false);
+        Story s("raft", 5, Dict{},
+                merged(merged(Dict{{"seed", 3}, {"initial_leader", 5}}, lossy), Dict{{"trial", i}}),
+                false);
         s.until(table.from_ms[i]);
         const auto earlier = s->monitor().failovers().size();
         s.act(Dict{{"action", "crash"}, {"node", "leader"}});
