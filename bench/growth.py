@@ -40,7 +40,7 @@ from measure import ROOT, header, surroundings
 import electionlab as el
 from electionlab import _core
 from electionlab.cluster.cluster import make_config
-from electionlab.cluster.protocols import make_protocol
+from electionlab.model.protocols import make_protocol
 from electionlab.sweeps.experiments import leader_crash
 
 NODES = (3, 5, 10, 30, 100, 300, 1000, 3000, 10_000)

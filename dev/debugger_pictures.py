@@ -21,7 +21,7 @@ sys.path.insert(0, str(ROOT / "tests" / "python"))
 from browser import PICTURES, Watched, chromium  # noqa: E402
 
 import electionlab as el  # noqa: E402
-from electionlab.look.debugger import Session  # noqa: E402
+from electionlab.debugger import Session  # noqa: E402
 
 DOCS = ROOT / "docs" / "pictures"
 

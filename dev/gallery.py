@@ -35,7 +35,7 @@ def pictures(text: str) -> list[tuple[str, str]]:
 
 def make(text: str, folder: Path) -> None:
     """Runs the page's code and writes its pictures below a folder."""
-    from electionlab.look.files import save
+    from electionlab.plot.saving import save
 
     space: dict[str, Any] = {}
     for match in BLOCK.finditer(text):

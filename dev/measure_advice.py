@@ -19,9 +19,10 @@ from pathlib import Path
 from statistics import NormalDist
 from typing import Any
 
-from electionlab.real import golang, servers
-from electionlab.real.calibrations import measure_etcd
+from electionlab.real.calibration.run import measure_etcd
 from electionlab.real.etcd import EtcdCluster
+from electionlab.real.harness import discovery as servers
+from electionlab.real.harness import golang
 
 MEASURED = Path(__file__).parents[1] / "docs/measured/advice"
 ELECTION_MS = (500, 1000, 2000)

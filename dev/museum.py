@@ -177,7 +177,7 @@ def draw(name: str) -> None:
     from PIL import Image
 
     matplotlib.use("Agg")
-    from electionlab.look.files import save
+    from electionlab.plot.saving import save
 
     PICTURES.mkdir(parents=True, exist_ok=True)
     path = PICTURES / f"{name}.png"

@@ -24,10 +24,10 @@ import published
 from PIL import Image
 
 import electionlab as el
-from electionlab.look.files import save
-from electionlab.look.fitting import fit
-from electionlab.look.style import write_title
-from electionlab.studies import pictures
+from electionlab.plot.layout import fit
+from electionlab.plot.saving import save
+from electionlab.plot.style import write_title
+from electionlab.studies.comparison import plot as pictures
 
 DOCS = Path(published.__file__).parent
 

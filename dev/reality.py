@@ -21,8 +21,8 @@ import matplotlib.pyplot as plt
 from kazoo.client import KazooClient
 
 import electionlab as el
-from electionlab.look.style import write_title
-from electionlab.real.pictures import plot_calibration, plot_formula
+from electionlab.plot.style import write_title
+from electionlab.real.calibration.plot import plot_calibration, plot_formula
 
 ROOT = Path(__file__).resolve().parents[1]
 PICTURES = ROOT / "docs" / "pictures"

@@ -16,7 +16,7 @@ import matplotlib.pyplot as plt
 import public_reports
 from public_reports import CASES
 
-from electionlab.look.style import write_title
+from electionlab.plot.style import write_title
 
 PAGE = Path(public_reports.__file__).with_suffix(".md")
 PICTURES = PAGE.parent / "pictures" / "reports"

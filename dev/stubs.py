@@ -2,7 +2,7 @@
 """Writes the type stubs from the installed package, so that they cannot drift from the engine.
 
 python/electionlab/_core.pyi comes from pybind11-stubgen, corrected where mypy would refuse it;
-python/electionlab/cluster/protocols.pyi from the catalogue of the engine.
+python/electionlab/model/protocols.pyi from the catalogue of the engine.
 With --check nothing is written: the differences are printed, and the exit status is 1 if there are
 any.
 """
@@ -68,7 +68,7 @@ def stubs() -> dict[str, str]:
     """The text of every stub, by its path in the checkout."""
     core = importlib.import_module("electionlab._core")
     texts = {f"{PACKAGE}/_core.pyi": HEADER + correct(generate(core), core)}
-    protocols = importlib.import_module("electionlab.cluster.protocols")
+    protocols = importlib.import_module("electionlab.model.protocols")
     texts[f"{PACKAGE}/cluster/protocols.pyi"] = protocols_stub(protocols)
     return texts
 
@@ -81,8 +81,8 @@ def protocols_stub(module: ModuleType) -> str:
         "from os import PathLike",
         "from typing import Any, ClassVar",
         "",
-        "from electionlab.cluster.network import Resource",
-        "from electionlab.cluster.quorums import Quorum",
+        "from electionlab.model.network import Resource",
+        "from electionlab.model.quorums import Quorum",
         "",
         "__all__ = [",
         *(f'    "{name}",' for name in module.__all__),

@@ -59,13 +59,13 @@ setup_real_servers() {
     command -v etcd >/dev/null || [ "$(uname -m)" = x86_64 ] || missing+=(etcd-server)
     [ ${#missing[@]} = 0 ] || apt_install "${missing[@]}"
     mkdir -p build
-    "$venv/bin/python" python/electionlab/real/install.py zookeeper >build/zookeeper.log 2>&1 &
+    "$venv/bin/python" python/electionlab/real/harness/install.py zookeeper >build/zookeeper.log 2>&1 &
     real_servers=$!
 }
 wait_real_servers() {
     wait "$real_servers" && return
     say "ZooKeeper was not brought; once more: $(tail -n 1 build/zookeeper.log | cut -c 1-200)"
-    "$venv/bin/python" python/electionlab/real/install.py zookeeper >build/zookeeper.log 2>&1 ||
+    "$venv/bin/python" python/electionlab/real/harness/install.py zookeeper >build/zookeeper.log 2>&1 ||
         fail "$(cat build/zookeeper.log)"
 }
 

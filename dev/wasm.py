@@ -17,7 +17,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[1]
-COMMITTED = ROOT / "python/electionlab/look/debugger/web/engine.wasm.gz"
+COMMITTED = ROOT / "python/electionlab/debugger/web/engine.wasm.gz"
 
 #: Each group is compiled as one unit, so that its headers are read once. The checker, sweeps and
 #: scenarios are left out. The ZooKeeper recipes use names that other protocols use too.

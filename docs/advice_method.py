@@ -13,9 +13,9 @@ from typing import Any, NamedTuple
 import numpy as np
 
 import electionlab as el
-from electionlab.real.advise.conditions import Conditions, Stalls, Time, place_members
-from electionlab.real.advise.costs import HOURS_PER_MONTH, Costs
-from electionlab.real.advise.systems import SYSTEMS
+from electionlab.advice.conditions import Conditions, Stalls, Time, place_members
+from electionlab.advice.costs import HOURS_PER_MONTH, Costs
+from electionlab.advice.systems import SYSTEMS
 
 
 class Case(NamedTuple):

@@ -21,8 +21,8 @@ import numpy as np
 from scipy import stats
 
 import electionlab as el
-from electionlab.real.calibrations import LOOPBACK
-from electionlab.real.etcd_gateway import Gateway, GatewayError, to_json
+from electionlab.real.harness.etcd_client import Gateway, GatewayError, to_json
+from electionlab.sweeps.failover import LOOPBACK
 
 MEASURED = Path(__file__).parent / "measured/load/etcd.json"
 WRITE_MS = 50

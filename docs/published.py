@@ -25,16 +25,16 @@ import numpy.typing as npt
 import pandas as pd
 from matplotlib.axes import Axes
 
-from electionlab.cluster import actions
-from electionlab.cluster.checks import above_zero, whole_number
-from electionlab.cluster.network import DelayLike
-from electionlab.cluster.protocols import make_protocol
-from electionlab.look import sizes, style
-from electionlab.look.sizes import Size
+from electionlab._util.validation import above_zero, whole_number
+from electionlab.model import actions
+from electionlab.model.network import DelayLike
+from electionlab.model.protocols import make_protocol
+from electionlab.plot import sizes, style
+from electionlab.plot.sizes import Size
 from electionlab.sweeps.experiments import schedule
 from electionlab.sweeps.formulas import split_vote_probability, swim_detection_periods
 from electionlab.sweeps.intervals import of_mean, of_quantile, of_share
-from electionlab.sweeps.sweep import complete, sweep
+from electionlab.sweeps.run import complete, sweep
 
 _COLOURS = ("#0072B2", "#D55E00", "#009E73", "#CC79A7")
 _MARKERS = ("o", "s", "^", "D")

@@ -54,7 +54,7 @@ py::object answer_request(debugger::Session& session, const py::dict& request) {
 void bind_session(py::module_& m) {
     using debugger::Session;
     py::class_<Session>(m, "Session", py::custom_type_setup(made_by_the_engine_only),
-                        "The debugger's session. Use electionlab.look.debugger.Session instead.")
+                        "The debugger's session. Use electionlab.debugger.Session instead.")
         .def("answer", &answer_request, py::arg("request"), "Carries out a request of the page.")
         .def_property_readonly("current", &Session::current, "The index of the current branch.")
         .def(

@@ -69,7 +69,7 @@ class Copier {
         if (found != nullptr) {
             return found == Py_True;
         }
-        const py::object answer = py::module_::import("electionlab.cluster.user_protocol")
+        const py::object answer = py::module_::import("electionlab.model.user_protocol")
                                       .attr("is_record")(py::handle(type));
         (*known)[py::handle(type)] = answer;
         return answer.ptr() == Py_True;

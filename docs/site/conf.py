@@ -15,7 +15,7 @@ from docutils import nodes
 from sphinx import addnodes
 
 import electionlab as el
-from electionlab.look.debugger import write_runs
+from electionlab.debugger import write_runs
 
 ROOT = Path(__file__).resolve().parents[2]
 

@@ -13,7 +13,7 @@ import importlib.util
 from pathlib import Path
 from typing import Any
 
-from electionlab.cluster.extras import name_missing_extras
+from electionlab._util.optional import name_missing_extras
 
 name_missing_extras(__name__)
 
@@ -23,7 +23,7 @@ def _names() -> tuple[dict[str, str], list[str]]:
     """The module that each name comes from, and ``__all__``; both as __init__.pyi says."""
     import ast
 
-    from electionlab.cluster import protocols
+    from electionlab.model import protocols
 
     homes: dict[str, str] = {}
     public: list[str] = []
@@ -47,7 +47,7 @@ def __getattr__(name: str) -> Any:
     if name == "__all__":
         return public
     if name in homes:
-        from electionlab.cluster.calls import explain_calls
+        from electionlab._util.call_errors import explain_calls
 
         room = homes[name].split(".")[:2]
         opened = [other for other, home in homes.items() if home.split(".")[:2] == room]

@@ -1,11 +1,17 @@
 # What electionlab offers, and where each name lives. __init__.py reads this file, too: a name that
 # is imported here is there, and its module is loaded when somebody first asks for one of its room.
 
-from electionlab import look as look
 from electionlab import museum as museum
+from electionlab import plot as plot
 from electionlab import real as real
 from electionlab._core import Event, PendingEvent, __version__
-from electionlab.checker.check import (
+from electionlab.advice.result import Advice
+from electionlab.advice.run import advise
+from electionlab.auditing.result import Audit
+from electionlab.auditing.run import audit
+from electionlab.checker.fault_matrix import Matrix, matrix
+from electionlab.checker.graph import StateGraph
+from electionlab.checker.search import (
     Bounds,
     Budget,
     CheckedState,
@@ -18,17 +24,17 @@ from electionlab.checker.check import (
     check_eventually,
     state_graph,
 )
-from electionlab.checker.graph import StateGraph
-from electionlab.checker.matrix import Matrix, matrix
-from electionlab.checker.shrink import ShrunkRun, shrink
+from electionlab.checker.shrinking import ShrunkRun, shrink
 from electionlab.classroom import exercises as exercises
 from electionlab.classroom import stories as stories
-from electionlab.classroom.cases import Case, CaseResult, cases
+from electionlab.classroom.case_studies import Case, CaseResult, cases
 from electionlab.classroom.grading import Grade, Task, tasks
-from electionlab.classroom.hand_ins import grade, grades_frame
-from electionlab.cluster import protocols as protocols
-from electionlab.cluster.acknowledged import acknowledged, acknowledged_share
-from electionlab.cluster.actions import (
+from electionlab.classroom.submissions import grade, grades_frame
+from electionlab.cluster.cluster import Cluster, Leader, Metrics, Node, NoLeader
+from electionlab.cluster.outcomes import LogEntry
+from electionlab.conformance.run import Conformance, conform
+from electionlab.model import protocols as protocols
+from electionlab.model.actions import (
     Action,
     at,
     at_random,
@@ -59,9 +65,7 @@ from electionlab.cluster.actions import (
     tick,
     when,
 )
-from electionlab.cluster.answers import answers
-from electionlab.cluster.cluster import Cluster, Leader, Metrics, Node, NoLeader
-from electionlab.cluster.network import (
+from electionlab.model.network import (
     Delay,
     Link,
     Machine,
@@ -76,28 +80,24 @@ from electionlab.cluster.network import (
     pareto,
     percentiles,
 )
-from electionlab.cluster.outcomes import LogEntry
-from electionlab.cluster.presets import Preset, presets
-from electionlab.cluster.protocols import *  # noqa: F403  (one class for each protocol of the engine)
-from electionlab.cluster.quorums import Quorum
-from electionlab.cluster.trace import Trace, TraceError
-from electionlab.cluster.user_protocol import Message, NodeContext, UserProtocol
-from electionlab.real.advise.advice import advise
-from electionlab.real.advise.result import Advice
-from electionlab.real.audit.auditing import audit
-from electionlab.real.audit.result import Audit
-from electionlab.real.conform.judgement import Conformance, conform
-from electionlab.studies.comparable import comparable
-from electionlab.studies.comparison import Comparison, compare
-from electionlab.studies.faults import FAULTS
-from electionlab.studies.requirements import Requirements, requirements
-from electionlab.studies.soak import Soak, soak
+from electionlab.model.presets import Preset, presets
+from electionlab.model.protocols import *  # noqa: F403  (one class for each protocol of the engine)
+from electionlab.model.quorums import Quorum
+from electionlab.model.user_protocol import Message, NodeContext, UserProtocol
+from electionlab.studies.comparison.faults import FAULTS
+from electionlab.studies.comparison.run import Comparison, compare
+from electionlab.studies.comparison.selection import Requirements, requirements
+from electionlab.studies.comparison.settings import comparable
+from electionlab.studies.detectors.curve import DetectorCurve, detector_curve, plot_detector_curve
+from electionlab.studies.soak_testing.run import Soak, soak
 from electionlab.sweeps import experiments as experiments
-from electionlab.sweeps.detectors import DetectorCurve, detector_curve, plot_detector_curve
 from electionlab.sweeps.formulas import NfdQuality, nfd_s_quality, phi
 from electionlab.sweeps.result import Sweep
+from electionlab.sweeps.run import Precision, sweep
 from electionlab.sweeps.samplers import grid, latin_hypercube, zipped
-from electionlab.sweeps.sweep import Precision, sweep
+from electionlab.traces.availability import acknowledged, acknowledged_share
+from electionlab.traces.client_history import answers
+from electionlab.traces.trace import Trace, TraceError
 
 __all__ = [
     "FAULTS",

@@ -428,7 +428,7 @@ class Cluster:
         """
 class Session:
     """
-    The debugger's session. Use electionlab.look.debugger.Session instead.
+    The debugger's session. Use electionlab.debugger.Session instead.
     """
     def answer(self, request: dict[str, typing.Any]) -> typing.Any:
         """

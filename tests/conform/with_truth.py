@@ -29,8 +29,8 @@ from typing import Any
 import brute_force
 
 import electionlab as el
-from electionlab.real import golang
-from electionlab.studies.storm import KINDS, storm
+from electionlab.real.harness import golang
+from electionlab.studies.soak_testing.nemesis import KINDS, storm
 
 DRIVER = Path(__file__).with_name("driver")
 #: Recorded with the driver. A trace with a bug ends at the event that shows the bug.

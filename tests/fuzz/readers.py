@@ -21,18 +21,18 @@ from typing import Any, NamedTuple
 import numpy as np
 
 import electionlab as el
-from electionlab.classroom.hand_ins import read_seeds
+from electionlab import conformance as conform
+from electionlab._util import untrusted as outside
+from electionlab.advice.prometheus import read_metrics
+from electionlab.classroom.submissions import read_seeds
 from electionlab.cli.sweep import read_toml, sweep_arguments
-from electionlab.cluster import outside
-from electionlab.cluster.observed import Recorder
-from electionlab.real import conform
-from electionlab.real.advise.metrics import read_metrics
-from electionlab.real.calibration import Measured
-from electionlab.real.ensemble import Sight
+from electionlab.real.calibration.result import Measured
+from electionlab.real.cluster import Sight
 from electionlab.real.etcd import EtcdCluster
 from electionlab.real.zookeeper import ZooKeeperEnsemble
 from electionlab.sweeps import journal
 from electionlab.sweeps.result import _METADATA, Sweep
+from electionlab.traces.observed import Recorder
 
 ROOT = Path(__file__).resolve().parents[2]
 FOUND = Path(__file__).with_name("found")

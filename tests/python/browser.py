@@ -17,8 +17,8 @@ from typing import Any
 
 from playwright.sync_api import Browser, Page, sync_playwright
 
-from electionlab.look.debugger import Session
-from electionlab.look.debugger.page import View, script, style
+from electionlab.debugger import Session
+from electionlab.debugger.page import View, script, style
 
 ROOT = Path(__file__).resolve().parents[2]
 #: Screenshots, to be looked at; not compared, as fonts differ between machines.

@@ -8,9 +8,10 @@ import math
 from collections.abc import Callable
 from pathlib import Path
 
+from audit_faults import partial
+
 import electionlab as el
-from electionlab.real.drills import partial
-from electionlab.real.logs.lines import first_time
+from electionlab.logs.lines import first_time
 
 Files = dict[str, list[str]]
 

@@ -19,10 +19,10 @@ from support import ROOT
 from typer.testing import CliRunner
 
 import electionlab as el
+from electionlab.advice.conditions import Time, place_members
+from electionlab.advice.prometheus import read_metrics
 from electionlab.cli import app
 from electionlab.cli.advise import _round_trips
-from electionlab.real.advise.conditions import Time, place_members
-from electionlab.real.advise.metrics import read_metrics
 
 #: The unchanged pages of a real cluster, after a minute of ten writes a second.
 FILES = sorted((ROOT / "tests/metrics").glob("etcd-*.gz"))

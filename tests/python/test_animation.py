@@ -9,9 +9,9 @@ from xml.etree import ElementTree
 import pytest
 
 import electionlab as el
-from electionlab import look as plot
-from electionlab.cluster import history
-from electionlab.look import style
+from electionlab import plot as plot
+from electionlab.plot import style
+from electionlab.traces import timeline as history
 
 SVG = "{http://www.w3.org/2000/svg}"
 Rules = dict[str, list[tuple[float, str]]]

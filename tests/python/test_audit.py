@@ -16,11 +16,11 @@ from log_variants import LOSSLESS, Files, audit_of, merged, shifted, skewed, wit
 from typer.testing import CliRunner
 
 import electionlab as el
+from electionlab.auditing.causes import CAUSES
+from electionlab.auditing.run import EXAMPLE
 from electionlab.cli import app
-from electionlab.real.audit.auditing import EXAMPLE
-from electionlab.real.audit.causes import CAUSES
-from electionlab.real.logs import events, scan
-from electionlab.real.logs.formats import ETCD, HASHICORP, ZOOKEEPER
+from electionlab.logs import events, scan
+from electionlab.logs.formats import ETCD, HASHICORP, ZOOKEEPER
 
 LOGS = Path(__file__).with_name("logs")
 CAPTURES = sorted(path.name for path in LOGS.iterdir())

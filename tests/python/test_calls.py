@@ -15,7 +15,7 @@ import matplotlib.pyplot as plt
 import pytest
 
 import electionlab as el
-from electionlab import look
+from electionlab import plot as look
 from electionlab.studies import fig16
 
 RAFT = el.Raft(3)

@@ -15,9 +15,9 @@ from support import ROOT
 from typer.testing import CliRunner, Result
 
 import electionlab as el
-from electionlab.classroom.cases.case import shown
-from electionlab.classroom.cases.panels import Bars, Holders, Shares, Timeline
-from electionlab.classroom.cases.partitions import TopicPartition
+from electionlab.classroom.case_studies.case import shown
+from electionlab.classroom.case_studies.kafka import TopicPartition
+from electionlab.classroom.case_studies.panels import Bars, Holders, Shares, Timeline
 from electionlab.cli import app
 
 RUNS = 30

@@ -19,9 +19,9 @@ import pytest
 from test_cli import PNG, call, document, in_a_folder, refused
 
 import electionlab as el
+from electionlab.checker.fault_matrix import ROWS
 from electionlab.checker.graph import label_of
-from electionlab.checker.matrix import ROWS
-from electionlab.checker.shrink import _by_hand, _Trials
+from electionlab.checker.shrinking import _by_hand, _Trials
 
 __all__ = ["in_a_folder"]  # every test runs in a folder of its own
 

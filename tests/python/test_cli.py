@@ -18,8 +18,8 @@ from typer.testing import CliRunner, Result
 
 import electionlab as el
 from electionlab.cli import app
-from electionlab.cluster import actions
-from electionlab.cluster.protocols import PROTOCOLS
+from electionlab.model import actions
+from electionlab.model.protocols import PROTOCOLS
 from electionlab.studies import fig16
 
 PNG = b"\x89PNG\r\n\x1a\n"

@@ -14,11 +14,11 @@ from typer.testing import CliRunner
 
 import electionlab as el
 from electionlab import FAULTS, Comparison, cli, comparable, compare, requirements
-from electionlab.studies.comparable import Subject, actors_of
-from electionlab.studies.comparison import FAMILIAR, share_text
-from electionlab.studies.costs import fitted_order, measure_election, orders_to_try
-from electionlab.studies.faults import FaultContext, cuts
-from electionlab.studies.measuring import LARGE_SIZES, SIZES
+from electionlab.studies.comparison.costs import fitted_order, measure_election, orders_to_try
+from electionlab.studies.comparison.faults import FaultContext, cuts
+from electionlab.studies.comparison.run import FAMILIAR, share_text
+from electionlab.studies.comparison.runner import LARGE_SIZES, SIZES
+from electionlab.studies.comparison.settings import Subject, actors_of
 
 
 @pytest.fixture(scope="module")

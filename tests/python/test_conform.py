@@ -15,8 +15,9 @@ from with_truth import BUGS, TRACES, VARIANTS, damaged, judged, lines_of, main, 
 
 import electionlab as el
 from electionlab.cli import app
-from electionlab.real.conform import EXAMPLE, model
-from electionlab.real.conform.rules import RULES, Budget
+from electionlab.conformance import EXAMPLE
+from electionlab.conformance import spec as model
+from electionlab.conformance.rules import RULES, Budget
 
 PAGE = (ROOT / "docs/conform.md").read_text(encoding="utf-8")
 MUSEUM = {

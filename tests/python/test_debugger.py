@@ -13,7 +13,7 @@ import pytest
 from support import ENGINE
 
 import electionlab as el
-from electionlab.look.debugger import Session, html_of
+from electionlab.debugger import Session, html_of
 
 HOSTILE = [
     "</script><script>alert(1)</script>",

@@ -14,7 +14,7 @@ from browser import Watched, jupyterlab
 from test_debugger import HOSTILE, Talker
 
 import electionlab as el
-from electionlab.look.debugger import Session
+from electionlab.debugger import Session
 
 pytestmark = pytest.mark.browser
 SVG = "{http://www.w3.org/2000/svg}"

@@ -9,7 +9,7 @@ import pytest
 from browser import Watched
 
 import electionlab as el
-from electionlab.look.debugger import Session
+from electionlab.debugger import Session
 
 pytestmark = pytest.mark.browser
 

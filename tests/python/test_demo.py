@@ -11,7 +11,7 @@ from support import ROOT
 from typer.testing import CliRunner
 
 from electionlab.cli import app, demo
-from electionlab.cluster.protocols import PROTOCOLS
+from electionlab.model.protocols import PROTOCOLS
 from electionlab.studies.fig16 import CURVES
 
 PICTURES = (

@@ -17,7 +17,7 @@ from typer.testing import CliRunner
 import electionlab as el
 from electionlab import _core
 from electionlab.cli import app
-from electionlab.sweeps.detectors import DEFAULT_VALUES, PARAMETERS
+from electionlab.studies.detectors.curve import DEFAULT_VALUES, PARAMETERS
 from electionlab.sweeps.formulas import survival
 
 DELAYS: dict[str, el.Delay] = {

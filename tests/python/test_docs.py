@@ -22,8 +22,8 @@ from typer.main import get_command
 
 import electionlab as el
 from electionlab.cli import app
-from electionlab.cluster import user_protocol
-from electionlab.cluster.protocols import PROTOCOLS
+from electionlab.model import user_protocol
+from electionlab.model.protocols import PROTOCOLS
 
 MODULES = ["electionlab"] + [
     info.name

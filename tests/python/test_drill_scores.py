@@ -9,12 +9,12 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from audit_faults import partial
+from audit_faults.__main__ import app
+from audit_faults.score import CANNOT_TELL, CAUSES, judge
 from typer.testing import CliRunner
 
 import electionlab as el
-from electionlab.real.drills import partial
-from electionlab.real.drills.__main__ import app
-from electionlab.real.drills.score import CANNOT_TELL, CAUSES, judge
 
 DOCS = Path(__file__).parents[2] / "docs"
 

@@ -12,7 +12,7 @@ from browser import Watched, jupyterlab
 from test_debugger_browser import notebook, run_cell
 
 import electionlab as el
-from electionlab.look.debugger import Session
+from electionlab.debugger import Session
 
 pytestmark = pytest.mark.browser
 #: Where it is read: name, width, height, dark, enlarged.

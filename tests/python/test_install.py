@@ -17,7 +17,7 @@ from support import ROOT
 
 import electionlab as el
 from electionlab import _core
-from electionlab.cluster.extras import EXTRAS
+from electionlab._util.optional import EXTRAS
 
 if sys.version_info >= (3, 11):
     import tomllib

@@ -15,15 +15,15 @@ ROOT = Path(__file__).resolve().parents[2]
 PACKAGE = {
     "__init__.py": "from electionlab.cluster.cluster import Cluster\n",
     "_core.pyi": "",
-    "cluster/above.py": "def draw():\n    from electionlab.look import draw\n",
+    "cluster/above.py": "def draw():\n    from electionlab.plot import draw\n",
     "cluster/cluster.py": "from electionlab import _core\nfrom . import above, trace\n",
-    "cluster/trace.py": "",
-    "look/__init__.py": "from .axes import draw\n",
+    "traces/trace.py": "",
+    "plot/__init__.py": "from .axes import draw\n",
     "look/axes.py": "import matplotlib.pyplot as plt\nfrom ..cluster.cluster import Cluster\n",
-    "sweeps/sweep.py": "from typing import TYPE_CHECKING\nif TYPE_CHECKING:\n"
+    "sweeps/run.py": "from typing import TYPE_CHECKING\nif TYPE_CHECKING:\n"
     "    from matplotlib.axes import Axes\n"
-    "def plot():\n    from electionlab.sweeps.pictures import draw\n",
-    "sweeps/pictures.py": "import matplotlib\nfrom electionlab.look import draw\n",
+    "def plot():\n    from electionlab.sweeps.plot import draw\n",
+    "sweeps/plot.py": "import matplotlib\nfrom electionlab.plot import draw\n",
 }
 
 
@@ -135,7 +135,7 @@ def test_comment_sign_in_a_text_hides_nothing(tree: Path) -> None:
 @pytest.mark.parametrize(
     ("name", "text", "where", "rule"),
     [
-        ("cluster/x.py", "import electionlab.look", 1, "cluster may not import look"),
+        ("cluster/x.py", "import electionlab.plot", 1, "cluster may not import look"),
         ("cluster/x.py", "\ndef f():\n    from .. import look", 3, "cluster may not import look"),
         ("cluster/x.py", "if TYPE_CHECKING:\n    from .. import look", 2, "may not import look"),
         ("sweeps/x.py", "from ..real.servers import etcd", 1, "sweeps may not import real"),
@@ -145,7 +145,7 @@ def test_comment_sign_in_a_text_hides_nothing(tree: Path) -> None:
         ("sweeps/x.py", "import matplotlib.pyplot as plt", 1, "matplotlib is imported only by"),
         ("sweeps/x.py", "def f():\n    import matplotlib", 2, "matplotlib is imported only by"),
         ("sweeps/x.py", "import importlib\nimportlib.import_module('anywidget')", 2, "only by"),
-        ("cluster/trace.py", "\ndef f():\n    from . import cluster", 3, "closes a circle"),
+        ("traces/trace.py", "\ndef f():\n    from . import cluster", 3, "closes a circle"),
         ("attic.py", "", 1, "attic has no floor"),
         ("attic/__init__.py", "", 1, "attic has no floor"),
     ],

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 import electionlab as el
-from electionlab.cluster.protocols import PROTOCOLS
+from electionlab.model.protocols import PROTOCOLS
 
 PROMISES = [
     "leader_append_only",

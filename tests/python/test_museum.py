@@ -17,7 +17,7 @@ from typer.testing import CliRunner
 
 import electionlab as el
 from electionlab import museum
-from electionlab.checker.runs import state_of
+from electionlab.checker.counterexample import state_of
 from electionlab.cli import app
 
 GOLDEN = ROOT / "tests/golden/museum.txt"

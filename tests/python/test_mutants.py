@@ -9,7 +9,7 @@ import sys
 import pytest
 from support import ROOT
 
-from electionlab.cluster.protocols import PROTOCOLS
+from electionlab.model.protocols import PROTOCOLS
 
 _spec = importlib.util.spec_from_file_location("mutants", ROOT / "dev" / "mutants.py")
 assert _spec is not None

@@ -20,12 +20,12 @@ from typer.testing import CliRunner
 
 import electionlab as el
 from electionlab import _core
-from electionlab.classroom.hand_ins import read_seeds
+from electionlab._util import untrusted as outside
+from electionlab.classroom.submissions import read_seeds
 from electionlab.cli import app
-from electionlab.cluster import outside
-from electionlab.cluster.observed import Recorder
-from electionlab.real.calibration import Measured
+from electionlab.real.calibration.result import Measured
 from electionlab.sweeps.result import Sweep
+from electionlab.traces.observed import Recorder
 
 
 def _command(name: str, *more: str) -> Callable[[Path], object]:

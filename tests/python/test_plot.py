@@ -23,10 +23,10 @@ from matplotlib.collections import Collection
 from matplotlib.figure import Figure
 
 import electionlab as el
-from electionlab import look as plot
-from electionlab.cluster import history
-from electionlab.look import style
-from electionlab.look.headline import headline
+from electionlab import plot as plot
+from electionlab.plot import style
+from electionlab.plot.titles import headline
+from electionlab.traces import timeline as history
 
 
 @pytest.fixture(autouse=True)

@@ -10,7 +10,7 @@ from matplotlib.figure import Figure
 from matplotlib.patches import BoxStyle
 
 import electionlab as el
-from electionlab.look.style import TERMS
+from electionlab.plot.style import TERMS
 
 
 def axes() -> Any:

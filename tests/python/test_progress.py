@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 import electionlab as el
-from electionlab.cluster import progress
+from electionlab._util import progress
 
 
 @pytest.fixture(autouse=True)

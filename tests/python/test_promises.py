@@ -9,7 +9,7 @@ import pytest
 from support import ROOT
 
 import electionlab as el
-from electionlab.studies.soaked import SUBJECTS
+from electionlab.studies.soak_testing.configurations import SUBJECTS
 
 PAGES = sorted((ROOT / "docs" / "protocols").glob("*.md"))
 #: Sections whose words in bold are promises or formulas.

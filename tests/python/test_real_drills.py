@@ -5,10 +5,10 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
+from audit_faults.drill import Cluster, capture
+from audit_faults.score import score
 
 from electionlab.real import EtcdCluster, HashicorpCluster, ZooKeeperEnsemble
-from electionlab.real.drills.drill import Cluster, capture
-from electionlab.real.drills.score import score
 
 pytestmark = [pytest.mark.server, pytest.mark.slow]
 

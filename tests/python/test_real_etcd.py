@@ -19,8 +19,10 @@ from typer.testing import CliRunner
 
 import electionlab as el
 from electionlab.cli import app
-from electionlab.real import broken, keeper, servers
-from electionlab.real.etcd_gateway import Gateway
+from electionlab.real.harness import discovery as servers
+from electionlab.real.harness import supervisor as keeper
+from electionlab.real.harness.etcd_client import Gateway
+from electionlab.real.recipes import flawed as broken
 
 SCHEMA = json.loads((ROOT / "docs/trace.schema.json").read_text(encoding="utf-8"))
 #: What a busy machine may add to a takeover.

@@ -10,9 +10,10 @@ import pytest
 from test_real_etcd import until
 
 import electionlab as el
-from electionlab.real import broken, servers
-from electionlab.real.children import Children, free_ports
-from electionlab.real.etcd_gateway import Gateway, GatewayError
+from electionlab.real.harness import discovery as servers
+from electionlab.real.harness.etcd_client import Gateway, GatewayError
+from electionlab.real.harness.processes import Children, free_ports
+from electionlab.real.recipes import flawed as broken
 
 PASSWORD = "correct-horse"
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from electionlab.real.logs.formats import ETCD
+from electionlab.logs.formats import ETCD
 
 
 @pytest.mark.parametrize(

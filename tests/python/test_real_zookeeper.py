@@ -8,7 +8,7 @@ from kazoo.client import KazooClient
 from test_real_etcd import MARGIN_MS, assert_one_leader_per_epoch, descendants, runs, until
 
 import electionlab as el
-from electionlab.real.proxy import Proxy
+from electionlab.real.harness.proxy import Proxy
 
 
 def test_a_crash_is_noticed_at_once_and_silence_after_the_sync_limit() -> None:

@@ -15,8 +15,8 @@ from typer.testing import CliRunner
 
 import electionlab as el
 from electionlab.cli import app
-from electionlab.real.calibration import share_above_one
-from electionlab.real.pictures import plot_calibration, plot_formula
+from electionlab.real.calibration.plot import plot_calibration, plot_formula
+from electionlab.real.calibration.result import share_above_one
 
 MEASURED = ROOT / "docs/measured"
 #: The model holds: within what chance allows.

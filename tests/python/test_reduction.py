@@ -14,7 +14,7 @@ from typing import Any
 import pytest
 
 import electionlab as el
-from electionlab.checker.runs import state_of
+from electionlab.checker.counterexample import state_of
 
 ONE_TERM = el.Bounds(epoch=1, copies=1)
 PROPOSE = el.command("leader", "Propose", value=1)

@@ -10,10 +10,10 @@ import pytest
 
 import electionlab as el
 from electionlab._core import run_scenario
-from electionlab.studies import soaked
-from electionlab.studies.agreement import PROMISED
-from electionlab.studies.soak import _play, _storms
-from electionlab.studies.storm import KINDS
+from electionlab.studies.soak_testing import configurations as soaked
+from electionlab.studies.soak_testing.nemesis import KINDS
+from electionlab.studies.soak_testing.recovery_bounds import PROMISED
+from electionlab.studies.soak_testing.run import _play, _storms
 
 #: Another one tries other storms.
 SEED = 1

@@ -14,8 +14,8 @@ from support import ROOT, messages_in_flight, settled, whole_state
 
 import electionlab as el
 from electionlab import _core
-from electionlab.cluster import actions
-from electionlab.look.debugger.session import ACTIONS, Session
+from electionlab.debugger.session import ACTIONS, Session
+from electionlab.model import actions
 
 # --- one name everywhere --------------------------------------------------------------------------
 

@@ -12,7 +12,7 @@ from typer.testing import CliRunner
 import electionlab as el
 from electionlab.classroom.stories import STORIES, Story, story_named, write_stories
 from electionlab.cli import app
-from electionlab.look.debugger.page import ENGINE
+from electionlab.debugger.page import ENGINE
 
 Moment = tuple[el.Cluster, el.Cluster]  # right after the event, and right before it
 COUNTS = {"Two": 2, "Three": 3, "Four": 4, "Five": 5, "two": 2, "three": 3, "four": 4, "five": 5}

@@ -20,8 +20,8 @@ from test_protocols import GOLDEN, golden_clusters
 
 import electionlab as el
 from electionlab import _core
-from electionlab.look.debugger import Session
-from electionlab.look.debugger.page import ENGINE, FOLDER
+from electionlab.debugger import Session
+from electionlab.debugger.page import ENGINE, FOLDER
 
 pytestmark = pytest.mark.browser
 

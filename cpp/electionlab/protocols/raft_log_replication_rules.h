@@ -259,7 +259,7 @@ void RaftLog::commit(State& s, const Context& ctx, Index index, Effects& effects
 }
 
 // Clients wait for exactly the uncommitted values of the leader's term, so it needs no list of
-// them. The answers are notes in the trace, which python/electionlab/cluster/answers.py collects.
+// them. The answers are notes in the trace, which python/electionlab/traces/client_history.py collects.
 void RaftLog::answer(const State& s, Index last, const char* text, Effects& effects) {
     for (Index index = std::max<Index>(s.memory.commit_index, 0); leads(s) && index < last;) {
         ++index;

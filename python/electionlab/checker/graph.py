@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from electionlab.checker.runs import CheckedState, in_words
+from electionlab.checker.counterexample import CheckedState, in_words
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -119,12 +119,12 @@ class StateGraph:
 
     def plot(self, *, ax: Axes | None = None, **options: Any) -> Axes:
         """Draws the graph, colouring states by their number of leaders; see `plot_state_graph`."""
-        from electionlab.checker.pictures import plot_state_graph
+        from electionlab.checker.plot import plot_state_graph
 
         return plot_state_graph(self, ax=ax, **options)
 
     def _repr_svg_(self) -> str:
-        from electionlab.look.vector import svg
+        from electionlab.plot.svg import svg
 
         return svg(self.plot())
 

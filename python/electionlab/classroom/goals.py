@@ -7,10 +7,10 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from electionlab.cluster.cluster import Cluster
-from electionlab.cluster.protocols import epoch_word
+from electionlab.model.protocols import epoch_word
 
 if TYPE_CHECKING:
-    from electionlab.cluster.history import CutSpan
+    from electionlab.traces.timeline import CutSpan
 
 
 class _View(NamedTuple):
@@ -106,7 +106,7 @@ def _split_vote(cluster: Cluster, bounds: Mapping[str, Any]) -> tuple[bool, str]
 
 def _minority_refused(cluster: Cluster, bounds: Mapping[str, Any]) -> tuple[bool, str]:
     """In a partition: on a side without a majority somebody stands, and nobody wins."""
-    from electionlab.cluster import history
+    from electionlab.traces import timeline as history
 
     views, members = _views(cluster), cluster.protocol.nodes
     said = "there is no partition"

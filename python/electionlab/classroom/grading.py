@@ -18,12 +18,12 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from electionlab import _core
+from electionlab._util import untrusted as outside
+from electionlab._util.untrusted import shown
+from electionlab._util.validation import Named, meant, no_such, path_of, truth
 from electionlab.classroom.goals import GOALS
-from electionlab.cluster import outside
-from electionlab.cluster.checks import Named, meant, no_such, path_of, truth
 from electionlab.cluster.cluster import Cluster
-from electionlab.cluster.outside import shown
-from electionlab.cluster.protocols import AT_WORK, PROTOCOLS, make_protocol
+from electionlab.model.protocols import AT_WORK, PROTOCOLS, make_protocol
 
 #: What repairs: these actions are free, all others count as faults.
 REPAIRS = ("restart", "resume", "mend", "heal")

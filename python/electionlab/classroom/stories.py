@@ -10,14 +10,14 @@ import os
 from collections.abc import Callable, Iterable, Iterator
 from typing import TYPE_CHECKING, Any
 
-from electionlab.cluster import protocols
-from electionlab.cluster.checks import meant, path_of
+from electionlab._util.validation import meant, path_of
 from electionlab.cluster.cluster import Cluster
-from electionlab.cluster.network import Machine, Network, Resource
-from electionlab.cluster.trace import Trace
+from electionlab.model import protocols
+from electionlab.model.network import Machine, Network, Resource
+from electionlab.traces.trace import Trace
 
 if TYPE_CHECKING:
-    from electionlab.look.debugger.widget import Debugger
+    from electionlab.debugger.widget import Debugger
 
 
 @dataclasses.dataclass(frozen=True)
@@ -346,7 +346,7 @@ def write_stories(path: str | os.PathLike[str], names: Iterable[str] = tuple(STO
         ValueError: There is no such story.
         OSError: The file cannot be written.
     """
-    from electionlab.look import debugger  # matplotlib takes a while
+    from electionlab import debugger
 
     target = path_of("path", path)
     told = [story_named(name) for name in names]

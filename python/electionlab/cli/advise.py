@@ -8,6 +8,12 @@ from typing import Annotated, Any
 
 import typer
 
+from electionlab._util.untrusted import read_input
+from electionlab._util.validation import no_such
+from electionlab.advice import run as advice
+from electionlab.advice.prometheus import MOST_BYTES
+from electionlab.advice.result import Advice
+from electionlab.advice.systems import SYSTEMS
 from electionlab.cli.arguments import distribution, duration_ms, probability
 from electionlab.cli.options import AsJson, CsvFile, PlotFile, taken
 from electionlab.cli.output import (
@@ -17,12 +23,6 @@ from electionlab.cli.output import (
     save_picture,
     write_table,
 )
-from electionlab.cluster.checks import no_such
-from electionlab.cluster.outside import read_input
-from electionlab.real.advise import advice
-from electionlab.real.advise.metrics import MOST_BYTES
-from electionlab.real.advise.result import Advice
-from electionlab.real.advise.systems import SYSTEMS
 
 EXITS = "Exit codes: 0 success; 1 no setting can be recommended; 2 usage error."
 

@@ -13,10 +13,10 @@ from typing import Annotated, Any
 
 import typer
 
-from electionlab.cluster import actions
-from electionlab.cluster.actions import Action
-from electionlab.cluster.network import DelayLike, Link, Network, percentiles
-from electionlab.cluster.protocols import PROTOCOLS, Protocol, make_protocol
+from electionlab.model import actions
+from electionlab.model.actions import Action
+from electionlab.model.network import DelayLike, Link, Network, percentiles
+from electionlab.model.protocols import PROTOCOLS, Protocol, make_protocol
 
 _UNITS = {"": 1.0, "ms": 1.0, "s": 1e3, "us": 1e-3, "min": 60e3}
 #: How long a run without --until continues after a command, so that its effect can be seen.

@@ -51,7 +51,7 @@ def audit(
       electionlab audit --example
       electionlab audit --example --html incident.html
     """  # noqa: D301
-    from electionlab.real.audit import auditing
+    from electionlab.auditing import run as auditing
 
     if not logs and not example and sys.stdin.isatty():
         raise ValueError("LOG: must name at least one log file; or try --example")

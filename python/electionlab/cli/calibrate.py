@@ -9,13 +9,13 @@ from typing import Annotated, Any
 
 import typer
 
+from electionlab._util.validation import no_such
 from electionlab.cli.arguments import duration_ms
 from electionlab.cli.options import AsJson, PlotFile, Quiet, Seed
 from electionlab.cli.output import check_targets, print_json, save_picture
-from electionlab.cluster.checks import no_such
 from electionlab.real import Measured, NotInstalledError, ServerError
 from electionlab.real import calibrate as compare
-from electionlab.real.calibrations import MEASURE, TRIALS
+from electionlab.real.calibration.run import MEASURE, TRIALS
 
 
 def _time(text: str) -> Any:

@@ -6,10 +6,10 @@ from typing import Annotated, Any
 
 import typer
 
-from electionlab.checker.check import Bounds, Budget, CheckResult, Run, Timing
-from electionlab.checker.check import check as explore
-from electionlab.checker.matrix import CONDITIONS, ROWS
-from electionlab.checker.matrix import matrix as fill
+from electionlab.checker.fault_matrix import CONDITIONS, ROWS
+from electionlab.checker.fault_matrix import matrix as fill
+from electionlab.checker.search import Bounds, Budget, CheckResult, Run, Timing
+from electionlab.checker.search import check as explore
 from electionlab.cli.arguments import command_of, with_node_options
 from electionlab.cli.options import (
     AsJson,

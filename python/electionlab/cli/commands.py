@@ -22,7 +22,7 @@ from electionlab.cli import (
     sweep,
 )
 from electionlab.cli.options import command
-from electionlab.cluster.protocols import load_protocol
+from electionlab.model.protocols import load_protocol
 
 #: The exit codes of most commands.
 EXITS = "Exit codes: 0 success; 2 usage error."

@@ -56,7 +56,8 @@ def conform(
       electionlab conform sampled.ndjson --missing restarts --json
       electionlab conform test.log --pattern mine.pattern --servers 5
     """  # noqa: D301
-    from electionlab.real.conform import EXAMPLE, judgement
+    from electionlab.conformance import EXAMPLE
+    from electionlab.conformance import run as judgement
 
     if example == (trace is not None):
         raise ValueError("give either TRACE or --example")

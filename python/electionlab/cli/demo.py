@@ -11,21 +11,21 @@ from typing import Any, NamedTuple
 import numpy as np
 import numpy.typing as npt
 
-from electionlab import look as plot
-from electionlab.cluster import actions
-from electionlab.cluster.checks import whole_number
+from electionlab import plot as plot
+from electionlab._util.validation import whole_number
 from electionlab.cluster.cluster import Cluster, NoLeader
-from electionlab.cluster.network import Network
-from electionlab.cluster.protocols import PROTOCOLS, Protocol, make_protocol
-from electionlab.cluster.story import failed, measure_lines, outcome_lines, outcome_of, tell
-from electionlab.look.files import save
-from electionlab.look.fitting import fit
-from electionlab.look.style import write_title
+from electionlab.cluster.narration import failed, measure_lines, outcome_lines, outcome_of, tell
+from electionlab.model import actions
+from electionlab.model.network import Network
+from electionlab.model.protocols import PROTOCOLS, Protocol, make_protocol
 from electionlab.museum import TEXTBOOK
+from electionlab.plot.layout import fit
+from electionlab.plot.saving import save
+from electionlab.plot.style import write_title
 from electionlab.studies import fig16
-from electionlab.studies.comparable import comparable
+from electionlab.studies.comparison.settings import comparable
 from electionlab.sweeps.experiments import leader_crash
-from electionlab.sweeps.sweep import sweep
+from electionlab.sweeps.run import sweep
 
 WIDTH = 100
 #: Trials of the distribution that is drawn for each protocol.

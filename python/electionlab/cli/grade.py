@@ -10,8 +10,8 @@ import typer
 
 from electionlab.classroom.goals import GOALS
 from electionlab.classroom.grading import Grade, Task, tasks
-from electionlab.classroom.hand_ins import Grades, grades_frame
-from electionlab.classroom.hand_ins import grade as judge
+from electionlab.classroom.submissions import Grades, grades_frame
+from electionlab.classroom.submissions import grade as judge
 from electionlab.cli.options import AsJson, CsvFile
 from electionlab.cli.output import check_targets, print_json, write_table
 

@@ -9,7 +9,7 @@ from typing import Annotated, Any
 import typer
 
 from electionlab import museum as halls
-from electionlab.classroom.cases import Case, cases
+from electionlab.classroom.case_studies import Case, cases
 from electionlab.classroom.stories import STORIES, story_named, write_stories
 from electionlab.cli.options import AsJson, PlotFile, SaveFile, Seed, Threads, taken
 from electionlab.cli.output import check_targets, print_json, save_picture, write_file

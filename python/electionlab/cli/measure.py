@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
+from electionlab._util.validation import no_such
 from electionlab.cli.arguments import delay_like, detectors_of, protocol_of, with_links
 from electionlab.cli.options import (
     AsJson,
@@ -22,15 +23,14 @@ from electionlab.cli.options import (
 )  # fmt: skip
 from electionlab.cli.output import check_targets, print_json, save_picture, write_table
 from electionlab.cli.runs import FaultOptions, Links, MachineOptions, NetworkOptions
-from electionlab.cluster.checks import no_such
-from electionlab.cluster.network import Network
-from electionlab.studies import comparison
+from electionlab.model.network import Network
 from electionlab.studies import fig16 as figure16
-from electionlab.studies import soak as soaking
-from electionlab.studies.faults import FAULTS
-from electionlab.studies.requirements import requirements
-from electionlab.studies.soaked import soaked
-from electionlab.sweeps import detectors as detection
+from electionlab.studies.comparison import run as comparison
+from electionlab.studies.comparison.faults import FAULTS
+from electionlab.studies.comparison.selection import requirements
+from electionlab.studies.detectors import curve as detection
+from electionlab.studies.soak_testing import run as soaking
+from electionlab.studies.soak_testing.configurations import soaked
 
 if TYPE_CHECKING:
     import pandas as pd

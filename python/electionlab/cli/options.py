@@ -21,7 +21,7 @@ import typer
 
 from electionlab.cli.arguments import byte_count, count, delay_like, distribution, duration_ms
 from electionlab.cli.output import reports_errors
-from electionlab.cluster.protocols import PROTOCOLS
+from electionlab.model.protocols import PROTOCOLS
 
 # --- options that several commands have -----------------------------------------------------------
 

@@ -14,9 +14,9 @@ from typing import TYPE_CHECKING, Any, ParamSpec
 
 import typer
 
+from electionlab._util.untrusted import for_spreadsheet, shown
 from electionlab.cluster.cluster import Cluster
-from electionlab.cluster.outside import for_spreadsheet, shown
-from electionlab.cluster.story import failed, measure_lines, outcome_lines, outcome_of, tell
+from electionlab.cluster.narration import failed, measure_lines, outcome_lines, outcome_of, tell
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -118,7 +118,7 @@ def _for_spreadsheets(frame: pd.DataFrame) -> pd.DataFrame:
 def save_picture(draw: Callable[[], Any], path: Path) -> None:
     """Draws without a window, and writes the picture to a file."""
     os.environ.setdefault("MPLBACKEND", "Agg")  # no window is opened, so none is needed
-    from electionlab.look.files import save
+    from electionlab.plot.saving import save
 
     write_file("plot", path, lambda target: save(draw(), target))
 

@@ -11,6 +11,7 @@ from typing import Annotated, Any
 import typer
 
 from electionlab._core import run_scenario
+from electionlab._util.untrusted import Budget, OutsideError, read_text, shown
 from electionlab.cli.arguments import Faults, duration_ms, with_links, with_node_options
 from electionlab.cli.options import (
     AsJson,
@@ -29,10 +30,9 @@ from electionlab.cli.output import (
     write_file,
 )
 from electionlab.cluster.cluster import Cluster
-from electionlab.cluster.files import load_cluster
-from electionlab.cluster.network import Machine, Network
-from electionlab.cluster.outside import Budget, OutsideError, read_text, shown
-from electionlab.cluster.protocols import PROTOCOLS
+from electionlab.cluster.replay import load_cluster
+from electionlab.model.network import Machine, Network
+from electionlab.model.protocols import PROTOCOLS
 
 #: The exit codes of `run` and `replay`.
 EXITS = (

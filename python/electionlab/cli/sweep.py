@@ -11,6 +11,8 @@ from typing import Annotated, Any
 
 import typer
 
+from electionlab._util.untrusted import DEEPEST, OutsideError, check_depth, read_text
+from electionlab._util.validation import meant, no_such, truth
 from electionlab.cli.arguments import links_between
 from electionlab.cli.options import AsJson, Threads
 from electionlab.cli.output import (
@@ -20,15 +22,13 @@ from electionlab.cli.output import (
     save_picture,
     write_file,
 )
-from electionlab.cluster import actions, network
-from electionlab.cluster.checks import meant, no_such, truth
-from electionlab.cluster.network import Delay, Link, Machine, Network
-from electionlab.cluster.outside import DEEPEST, OutsideError, check_depth, read_text
-from electionlab.cluster.protocols import make_protocol
+from electionlab.model import actions, network
+from electionlab.model.network import Delay, Link, Machine, Network
+from electionlab.model.protocols import make_protocol
 from electionlab.sweeps import experiments, samplers
 from electionlab.sweeps.formulas import FORMULAS
 from electionlab.sweeps.result import Sweep
-from electionlab.sweeps.sweep import Precision, sweep
+from electionlab.sweeps.run import Precision, sweep
 
 EXITS = "Exit codes: 0 success; 2 usage error; 130 interrupted (continue with --resume)."
 

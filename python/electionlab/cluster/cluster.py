@@ -11,27 +11,27 @@ from typing import TYPE_CHECKING, Any, Literal, SupportsIndex, SupportsInt, cast
 
 from electionlab import _core
 from electionlab._core import Event, PendingEvent
-from electionlab.cluster import actions
-from electionlab.cluster.actions import Action, NodeLike
-from electionlab.cluster.checks import end_of_span, milliseconds, truth, whole_number
+from electionlab._util.validation import end_of_span, milliseconds, truth, whole_number
 from electionlab.cluster.interventions import Interventions
-from electionlab.cluster.network import Machine, Network, Resource, plain
 from electionlab.cluster.outcomes import Leader, LogEntry, Metrics, Node, NoLeader
-from electionlab.cluster.protocols import (
+from electionlab.model import actions
+from electionlab.model.actions import Action, NodeLike
+from electionlab.model.network import Machine, Network, Resource, plain
+from electionlab.model.protocols import (
     PROTOCOLS,
     OptionsByNode,
     Protocol,
     make_protocol,
     options_by_node,
 )
-from electionlab.cluster.trace import Trace
-from electionlab.cluster.user_protocol import UserProtocol, by_field
+from electionlab.model.user_protocol import UserProtocol, by_field
+from electionlab.traces.trace import Trace
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
     from typing_extensions import Self
 
-    from electionlab.look.debugger.widget import Debugger
+    from electionlab.debugger.widget import Debugger
 
 # What the methods of this class call; not for users, and not offered to them.
 _ENGINE_METHODS = {
@@ -350,7 +350,7 @@ class Cluster(Interventions, _core.Cluster):
         """Performs an action now. It counts as an event and appears in the trace.
 
         Args:
-            action: An action such as ``el.crash(3)``; see `electionlab.cluster.actions`.
+            action: An action such as ``el.crash(3)``; see `electionlab.model.actions`.
 
         Raises:
             ValueError: The action is unknown or out of range, or its message or timer does not
@@ -488,7 +488,7 @@ class Cluster(Interventions, _core.Cluster):
             TraceError: The file is truncated, altered, not a trace, or in another format version.
             ValueError: ``path`` is not a path.
         """
-        from electionlab.cluster import files
+        from electionlab.cluster import replay as files
 
         return cast("Self", files.load_cluster(path, protocol=protocol, cluster_type=cls))
 
@@ -640,10 +640,10 @@ class Cluster(Interventions, _core.Cluster):
             )
         names = ("node", "kind", "role", "leader", "epoch")
         head = "<tr>" + "".join(f"<th>{name}</th>" for name in names) + "</tr>"
-        from electionlab import look
+        from electionlab import plot
 
         return (
-            f"<div><b>{html.escape(repr(self))}</b><br>{look.cluster_html(self)}"
+            f"<div><b>{html.escape(repr(self))}</b><br>{plot.cluster_html(self)}"
             f"<details><summary>{self.actors:,} nodes</summary>"
             f"<table>{head}{''.join(rows)}</table></details></div>"
         )
@@ -677,23 +677,23 @@ class Cluster(Interventions, _core.Cluster):
             ValueError: The run is not recorded, or an argument is out of range.
             ModuleNotFoundError: The extra ``notebook`` is not installed.
         """
-        from electionlab.look import debugger
+        from electionlab import debugger
 
         return debugger.show(
             self, positions=positions, height=height, bookmarks=bookmarks, view=view
         )
 
     def plot(self, *, ax: Axes | None = None, **options: Any) -> Axes:
-        """Draws the nodes in a ring, with roles, votes and messages; see `electionlab.look`."""
-        from electionlab import look
+        """Draws the nodes in a ring, with roles, votes and messages; see `electionlab.plot`."""
+        from electionlab import plot
 
-        return look.plot_cluster(self, ax=ax, **options)
+        return plot.plot_cluster(self, ax=ax, **options)
 
     def plot_logs(self, *, ax: Axes | None = None, **options: Any) -> Axes:
-        """Draws the members' logs as rows of coloured cells; see `electionlab.look.plot_logs`."""
-        from electionlab import look
+        """Draws the members' logs as rows of coloured cells; see `electionlab.plot.plot_logs`."""
+        from electionlab import plot
 
-        return look.plot_logs(self, ax=ax, **options)
+        return plot.plot_logs(self, ax=ax, **options)
 
 
 __all__: Sequence[str] = ["Cluster", "Leader", "Metrics", "NoLeader", "Node", "make_config"]

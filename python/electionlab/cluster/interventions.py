@@ -8,7 +8,7 @@ from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec
 
 from electionlab._core import Event
-from electionlab.cluster import actions
+from electionlab.model import actions
 
 P = ParamSpec("P")
 

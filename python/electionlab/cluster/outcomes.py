@@ -6,7 +6,7 @@ import dataclasses
 import html
 from typing import Any
 
-from electionlab.cluster.checks import Named, meant
+from electionlab._util.validation import Named, meant
 
 
 @dataclasses.dataclass(frozen=True)

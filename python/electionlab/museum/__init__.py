@@ -10,8 +10,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from electionlab.cluster.calls import explain_calls
-from electionlab.cluster.checks import Named
+from electionlab._util.call_errors import explain_calls
+from electionlab._util.validation import Named
 from electionlab.museum import classics as classics
 from electionlab.museum import raft as raft
 from electionlab.museum import raft_log as raft_log

@@ -5,9 +5,9 @@ from __future__ import annotations
 import functools
 from typing import Any
 
-from electionlab.checker.check import Bounds, Budget, Timing
-from electionlab.checker.runs import CheckedState
-from electionlab.cluster.protocols import Bully, Paxos, Ring
+from electionlab.checker.counterexample import CheckedState
+from electionlab.checker.search import Bounds, Budget, Timing
+from electionlab.model.protocols import Bully, Paxos, Ring
 from electionlab.museum.exhibit import Exhibit, exhibit
 
 _IN_TIME = Timing(tick_ms=10, one_way_delay_ms=10)

@@ -10,7 +10,8 @@ import textwrap
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
-from electionlab.checker.check import (
+from electionlab.checker.counterexample import CheckedState, Run, in_steps, in_words
+from electionlab.checker.search import (
     Bounds,
     Budget,
     CheckResult,
@@ -21,18 +22,17 @@ from electionlab.checker.check import (
     check,
     check_eventually,
 )
-from electionlab.checker.runs import CheckedState, Run, in_steps, in_words
-from electionlab.cluster.actions import Action
 from electionlab.cluster.cluster import Cluster
-from electionlab.cluster.protocols import Protocol, make_protocol
-from electionlab.cluster.user_protocol import UserProtocol
+from electionlab.model.actions import Action
+from electionlab.model.protocols import Protocol, make_protocol
+from electionlab.model.user_protocol import UserProtocol
 
 if TYPE_CHECKING:
     import os
 
     from matplotlib.axes import Axes
 
-    from electionlab.look.sizes import Size
+    from electionlab.plot.sizes import Size
 
 _WIDTH = 100
 
@@ -267,7 +267,7 @@ class Shown:
         Raises:
             ValueError: `ax` is not two axes.
         """
-        from electionlab.museum.pictures import plot_shown
+        from electionlab.museum.plot import plot_shown
 
         return plot_shown(self, ax=ax, size=size)
 

@@ -6,11 +6,11 @@ import functools
 from collections.abc import Mapping
 from typing import Any
 
-from electionlab.checker.check import Bounds, Budget, Timing
-from electionlab.checker.runs import CheckedState
-from electionlab.cluster.actions import command
-from electionlab.cluster.protocols import Raft
-from electionlab.cluster.quorums import Quorum
+from electionlab.checker.counterexample import CheckedState
+from electionlab.checker.search import Bounds, Budget, Timing
+from electionlab.model.actions import command
+from electionlab.model.protocols import Raft
+from electionlab.model.quorums import Quorum
 from electionlab.museum.exhibit import Exhibit, exhibit
 
 # --- what is asked --------------------------------------------------------------------------------

@@ -5,10 +5,10 @@ from __future__ import annotations
 import functools
 from typing import Any
 
-from electionlab.checker.check import Bounds, Budget
-from electionlab.checker.runs import CheckedState
-from electionlab.cluster.actions import command
-from electionlab.cluster.protocols import RaftLog
+from electionlab.checker.counterexample import CheckedState
+from electionlab.checker.search import Bounds, Budget
+from electionlab.model.actions import command
+from electionlab.model.protocols import RaftLog
 from electionlab.museum.exhibit import Exhibit, exhibit
 from electionlab.museum.raft import COARSE, IN_TIME, node_1_leads
 

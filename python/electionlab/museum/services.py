@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from typing import Any
 
-from electionlab.checker.check import Bounds, Budget, Timing
-from electionlab.checker.runs import CheckedState
-from electionlab.cluster.actions import command
-from electionlab.cluster.network import Resource
-from electionlab.cluster.protocols import Bully, Kubernetes, Lease, Protocol, Zab, ZkLock, ZkRecipe
+from electionlab.checker.counterexample import CheckedState
+from electionlab.checker.search import Bounds, Budget, Timing
+from electionlab.model.actions import command
+from electionlab.model.network import Resource
+from electionlab.model.protocols import Bully, Kubernetes, Lease, Protocol, Zab, ZkLock, ZkRecipe
 from electionlab.museum.exhibit import Exhibit, exhibit
 
 #: Sessions whose pings never meet their timeouts, as long as messages take 100 ms.

@@ -3,17 +3,17 @@
 Importing this package starts nothing. It looks for the servers when you create a cluster.
 """
 
-from electionlab.cluster.observed import ObservedTrace
-from electionlab.real.calibration import Calibration, Formula, Measured
-from electionlab.real.calibrations import calibrate
-from electionlab.real.children import ServerError
+from electionlab.logs.roles import RealLeader
+from electionlab.real.calibration.result import Calibration, Formula, Measured
+from electionlab.real.calibration.run import calibrate
+from electionlab.real.cluster import RealCluster
 from electionlab.real.contest import Contest, Storage, Write
-from electionlab.real.ensemble import RealCluster
 from electionlab.real.etcd import EtcdCluster
+from electionlab.real.harness.install import NotInstalledError
+from electionlab.real.harness.processes import ServerError
 from electionlab.real.hashicorp import HashicorpCluster
-from electionlab.real.install import NotInstalledError
-from electionlab.real.sights import RealLeader
 from electionlab.real.zookeeper import ZooKeeperEnsemble
+from electionlab.traces.observed import ObservedTrace
 
 __all__ = [
     "Calibration",

@@ -44,9 +44,9 @@ def make_election(plan: dict[str, Any]) -> Any:
     """The recipe that the plan names."""
     recipe, endpoints = plan["recipe"], plan["endpoints"]
     if recipe in ("zookeeper", "kazoo", "ignored_vanishing"):
-        from electionlab.real import broken
-        from electionlab.real.kazoo_election import KazooElection
-        from electionlab.real.zookeeper_election import ZooKeeperElection
+        from electionlab.real.recipes import flawed as broken
+        from electionlab.real.recipes.kazoo_builtin import KazooElection
+        from electionlab.real.recipes.zookeeper import ZooKeeperElection
 
         log = logging.getLogger("kazoo.client")
         log.addHandler(KazooTells())
@@ -58,9 +58,9 @@ def make_election(plan: dict[str, Any]) -> Any:
             "ignored_vanishing": broken.ignored_vanishing,
         }
         return of_zookeeper[recipe](endpoints, plan["place"], plan["name"], plan["ttl_s"])
-    from electionlab.real import broken
-    from electionlab.real.etcd_election import EtcdElection
-    from electionlab.real.etcd_gateway import Gateway
+    from electionlab.real.harness.etcd_client import Gateway
+    from electionlab.real.recipes import flawed as broken
+    from electionlab.real.recipes.etcd import EtcdElection
 
     recipes: dict[str, Any] = {
         "etcd": EtcdElection,

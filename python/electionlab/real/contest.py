@@ -13,14 +13,14 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
-from electionlab.cluster.checks import no_such, whole_number
-from electionlab.cluster.observed import ObservedTrace, Recorder
-from electionlab.cluster.outside import new_lines, parse_json
-from electionlab.real import servers
-from electionlab.real.children import Children, ServerError, free_ports
-from electionlab.real.ensemble import RealCluster
-from electionlab.real.links import ProxiedLinks
-from electionlab.real.servers import check_endpoints
+from electionlab._util.untrusted import new_lines, parse_json
+from electionlab._util.validation import no_such, whole_number
+from electionlab.real.cluster import RealCluster
+from electionlab.real.harness import discovery as servers
+from electionlab.real.harness.discovery import check_endpoints
+from electionlab.real.harness.processes import Children, ServerError, free_ports
+from electionlab.real.harness.proxy_client import ProxiedLinks
+from electionlab.traces.observed import ObservedTrace, Recorder
 
 if TYPE_CHECKING:
     from types import TracebackType

@@ -5,14 +5,14 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 
-from electionlab.cluster.checks import whole_number
-from electionlab.real import servers
-from electionlab.real.children import ServerError
-from electionlab.real.ensemble import RealCluster
-from electionlab.real.etcd_gateway import Gateway, GatewayError, to_json
-from electionlab.real.logs.events import Event
-from electionlab.real.logs.formats import ETCD
-from electionlab.real.sights import Sight, sight_of
+from electionlab._util.validation import whole_number
+from electionlab.logs.events import Event
+from electionlab.logs.formats import ETCD
+from electionlab.logs.roles import Sight, sight_of
+from electionlab.real.cluster import RealCluster
+from electionlab.real.harness import discovery as servers
+from electionlab.real.harness.etcd_client import Gateway, GatewayError, to_json
+from electionlab.real.harness.processes import ServerError
 
 
 class EtcdCluster(RealCluster):
@@ -29,10 +29,10 @@ class EtcdCluster(RealCluster):
             length, which `set_disk` can change. It overrides ``durable`` and needs Linux.
         partitions: Whether links between members go through proxies, so that they can be cut. This
             adds a few tenths of a millisecond to each message.
-        program: The path of the etcd program. By default `electionlab.real.servers.etcd` finds it.
+        program: The path of the etcd program. By default `electionlab.real.harness.discovery.etcd` finds it.
         endpoints: Existing members to observe, as "host:port" or "https://host:port". All other
             arguments are then ignored. For TLS and credentials, see
-            `electionlab.real.etcd_gateway`.
+            `electionlab.real.harness.etcd_client`.
 
     Raises:
         ValueError: An argument is out of range.

@@ -6,12 +6,12 @@ import re
 import socket
 from collections.abc import Sequence
 
-from electionlab.cluster.checks import whole_number
-from electionlab.real import golang
-from electionlab.real.ensemble import RealCluster
-from electionlab.real.logs.events import Event
-from electionlab.real.logs.formats import HASHICORP
-from electionlab.real.sights import Sight, sight_of
+from electionlab._util.validation import whole_number
+from electionlab.logs.events import Event
+from electionlab.logs.formats import HASHICORP
+from electionlab.logs.roles import Sight, sight_of
+from electionlab.real.cluster import RealCluster
+from electionlab.real.harness import golang
 
 _SOURCE = golang.PROGRAMS / "hashicorp"
 

@@ -6,14 +6,14 @@ import re
 import time
 from collections.abc import Sequence
 
-from electionlab.cluster.checks import whole_number
-from electionlab.cluster.outside import new_lines
-from electionlab.real import servers
-from electionlab.real.ensemble import RealCluster
-from electionlab.real.logs.events import Event
-from electionlab.real.logs.formats import ZOOKEEPER
-from electionlab.real.sights import Sight, sight_of
-from electionlab.real.zookeeper_guards import connect
+from electionlab._util.untrusted import new_lines
+from electionlab._util.validation import whole_number
+from electionlab.logs.events import Event
+from electionlab.logs.formats import ZOOKEEPER
+from electionlab.logs.roles import Sight, sight_of
+from electionlab.real.cluster import RealCluster
+from electionlab.real.harness import discovery as servers
+from electionlab.real.harness.zookeeper_auth import connect
 
 #: The pattern is ZooKeeper's default.
 _LOGBACK = """<configuration>
@@ -40,11 +40,11 @@ class ZooKeeperEnsemble(RealCluster):
         write_delay_ms: If given, each sync is replaced by a wait of this length, which `set_disk`
             can change. It overrides ``durable`` and needs Linux.
         partitions: Whether links between members go through proxies, so that they can be cut.
-        folder: The folder of ZooKeeper's jars. By default `electionlab.real.servers.zookeeper`
+        folder: The folder of ZooKeeper's jars. By default `electionlab.real.harness.discovery.zookeeper`
             finds it.
         endpoints: Existing members to observe with the srvr command, as "host:port" or
             "tls://host:port". All other arguments are then ignored. For TLS and credentials, see
-            `electionlab.real.zookeeper_guards`.
+            `electionlab.real.harness.zookeeper_auth`.
 
     Raises:
         ValueError: An argument is out of range.

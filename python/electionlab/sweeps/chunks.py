@@ -18,8 +18,8 @@ from typing import Any
 import numpy as np
 import numpy.typing as npt
 
-from electionlab.cluster.checks import no_such
-from electionlab.cluster.protocols import loaded_class
+from electionlab._util.validation import no_such
+from electionlab.model.protocols import loaded_class
 from electionlab.sweeps.points import Point, Work
 
 Columns = dict[str, npt.NDArray[Any]]

@@ -17,11 +17,11 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, ClassVar, cast
 
 from electionlab import _core
-from electionlab.cluster.actions import Action, crash, heal, restart
-from electionlab.cluster.actions import partition as cut_apart
-from electionlab.cluster.actions import pause as hold
-from electionlab.cluster.calls import explain_calls
-from electionlab.cluster.checks import meant, milliseconds, no_such, truth, whole_number
+from electionlab._util.call_errors import explain_calls
+from electionlab._util.validation import meant, milliseconds, no_such, truth, whole_number
+from electionlab.model.actions import Action, crash, heal, restart
+from electionlab.model.actions import partition as cut_apart
+from electionlab.model.actions import pause as hold
 
 if TYPE_CHECKING:
     from typing_extensions import Self

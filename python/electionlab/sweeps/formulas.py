@@ -20,9 +20,9 @@ import numpy as np
 import numpy.typing as npt
 
 from electionlab import _core
-from electionlab.cluster.checks import milliseconds, truth, whole_number
-from electionlab.cluster.network import Delay, DelayLike, plain
-from electionlab.cluster.protocols import PROTOCOLS
+from electionlab._util.validation import milliseconds, truth, whole_number
+from electionlab.model.network import Delay, DelayLike, plain
+from electionlab.model.protocols import PROTOCOLS
 
 Array = npt.NDArray[np.float64]
 

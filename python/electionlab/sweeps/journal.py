@@ -20,7 +20,7 @@ from typing import Any
 import numpy as np
 import numpy.typing as npt
 
-from electionlab.cluster.outside import MOST_BYTES, OutsideError, parse_json, refuse_others, shown
+from electionlab._util.untrusted import MOST_BYTES, OutsideError, parse_json, refuse_others, shown
 
 Columns = dict[str, npt.NDArray[Any]]
 

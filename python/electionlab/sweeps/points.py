@@ -14,12 +14,12 @@ from typing import Any
 import numpy as np
 
 from electionlab import _core
-from electionlab.cluster.checks import meant, whole_number
+from electionlab._util.validation import meant, whole_number
 from electionlab.cluster.cluster import Cluster, make_config
-from electionlab.cluster.network import Delay, Link, Machine, Network, plain
-from electionlab.cluster.protocols import OptionsByNode, Protocol, make_protocol, options_by_node
-from electionlab.cluster.user_protocol import UserProtocol
-from electionlab.cluster.user_protocol import plain as plain_state
+from electionlab.model.network import Delay, Link, Machine, Network, plain
+from electionlab.model.protocols import OptionsByNode, Protocol, make_protocol, options_by_node
+from electionlab.model.user_protocol import UserProtocol
+from electionlab.model.user_protocol import plain as plain_state
 from electionlab.sweeps.experiments import Experiment, check_parameters
 from electionlab.sweeps.samplers import points_of
 

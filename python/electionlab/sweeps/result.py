@@ -13,8 +13,8 @@ import numpy as np
 import numpy.typing as npt
 
 from electionlab._core import __version__, trial_measures
-from electionlab.cluster import outside
-from electionlab.cluster.checks import no_such, path_of, whole_number
+from electionlab._util import untrusted as outside
+from electionlab._util.validation import no_such, path_of, whole_number
 from electionlab.sweeps.chunks import FLAGS
 from electionlab.sweeps.estimates import Estimate, Statistic, estimate, split_unit, summary
 from electionlab.sweeps.points import Point, canonical_json, plain_value, shown
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     import pandas as pd
     from matplotlib.axes import Axes
 
-    from electionlab.look.sizes import Size
+    from electionlab.plot.sizes import Size
 
 Array = npt.NDArray[Any]
 Columns = dict[str, Array]
@@ -504,8 +504,8 @@ class Sweep:
     # --- pictures ---------------------------------------------------------------------------------
 
     def plot_ecdf(self, measure: str, *, ax: Axes | None = None, **options: Any) -> Axes:
-        """Plots a measure's distribution at every point; see `electionlab.sweeps.pictures`."""
-        from electionlab.sweeps.pictures import plot_sweep_ecdf
+        """Plots a measure's distribution at every point; see `electionlab.sweeps.plot`."""
+        from electionlab.sweeps.plot import plot_sweep_ecdf
 
         return plot_sweep_ecdf(self, measure, ax=ax, **options)
 
@@ -520,8 +520,8 @@ class Sweep:
         ax: Axes | None = None,
         size: Size | None = None,
     ) -> Axes:
-        """Plots a statistic against one swept parameter; see `electionlab.sweeps.pictures`."""
-        from electionlab.sweeps.pictures import plot_sweep_lines
+        """Plots a statistic against one swept parameter; see `electionlab.sweeps.plot`."""
+        from electionlab.sweeps.plot import plot_sweep_lines
 
         return plot_sweep_lines(
             self, x, measure, statistic, formula=formula, pool=pool, ax=ax, size=size
@@ -537,8 +537,8 @@ class Sweep:
         ax: Axes | None = None,
         size: Size | None = None,
     ) -> Axes:
-        """Plots a statistic against two swept parameters; see `electionlab.sweeps.pictures`."""
-        from electionlab.sweeps.pictures import plot_sweep_heatmap
+        """Plots a statistic against two swept parameters; see `electionlab.sweeps.plot`."""
+        from electionlab.sweeps.plot import plot_sweep_heatmap
 
         return plot_sweep_heatmap(self, x, y, measure, statistic, ax=ax, size=size)
 

@@ -18,9 +18,9 @@ from typing import Any
 
 import numpy as np
 
-from electionlab.cluster.checks import whole_number
-from electionlab.cluster.network import Machine, Network
-from electionlab.cluster.protocols import PROTOCOLS
+from electionlab._util.validation import whole_number
+from electionlab.model.network import Machine, Network
+from electionlab.model.protocols import PROTOCOLS
 from electionlab.sweeps import experiments
 
 EXPERIMENTS: tuple[Any, ...] = (

@@ -1,0 +1,1 @@
+"""Helpers that all packages share: validation, untrusted files, progress bars, optional imports."""

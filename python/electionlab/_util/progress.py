@@ -1,0 +1,153 @@
+"""Progress bars for terminals and notebooks, and Ctrl-C handling that keeps partial results."""
+
+from __future__ import annotations
+
+import shutil
+import signal
+import sys
+import threading
+import time
+import warnings
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, contextmanager
+from contextvars import ContextVar
+from typing import TYPE_CHECKING, Any
+
+from electionlab._util.validation import truth
+
+if TYPE_CHECKING:
+    from tqdm import tqdm
+
+Told = Callable[[dict[str, Any]], "bool | None"]
+Counted = Callable[[int, int], object]
+
+#: By default, a progress bar appears after this many seconds.
+PATIENCE_S = 2.0
+
+#: Refreshes the progress bar of the enclosing task.
+_outer: ContextVar[Callable[[], None] | None] = ContextVar("outer", default=None)
+
+
+def bytes_text(count: float) -> str:
+    """A number of bytes for people: 12.3 MB."""
+    for unit in ("B", "kB", "MB"):
+        if count < 1000:
+            return f"{count:.3g} {unit}" if unit != "B" else f"{count:.0f} B"
+        count /= 1000
+    return f"{count:.4g} GB"
+
+
+@contextmanager
+def _bar(progress: bool | None, **options: Any) -> Iterator[Callable[[], tqdm[Any] | None]]:
+    """Yields a function that returns the progress bar, or None while no bar is shown.
+
+    Args:
+        progress: Whether to show a bar. With None, it appears after `PATIENCE_S`, and a nested task
+            refreshes the enclosing task's bar instead.
+        options: Options for tqdm.
+    """
+    outer = _outer.get()
+    if progress is None and outer is not None:
+        yield lambda: outer()
+        return
+    began = time.time()
+    since = time.monotonic() + (PATIENCE_S if progress is None else 0.0)
+    with ExitStack() as made:
+        bars: list[tqdm[Any]] = []
+
+        def bar() -> tqdm[Any] | None:
+            if not bars and progress is not False and time.monotonic() >= since:
+                bar = made.enter_context(_new_bar(patient=progress is None, **options))
+                bar.start_t = began
+                bars.append(bar)
+            return bars[0] if bars else None
+
+        def keep_alive() -> None:
+            if (shown := bar()) is not None:
+                shown.update(0)
+
+        token = _outer.set(keep_alive)
+        try:
+            yield bar
+        finally:
+            _outer.reset(token)
+
+
+def _new_bar(*, patient: bool, **options: Any) -> tqdm[Any]:
+    with warnings.catch_warnings():
+        # Without ipywidgets a notebook gets the line of a terminal, which will do.
+        warnings.filterwarnings("ignore", message="IProgress not found")
+        from tqdm.auto import tqdm
+    # A terminal that does not tell how wide it is would get nothing.
+    wide = shutil.get_terminal_size().columns if tqdm.__module__ != "tqdm.notebook" else None
+    watched = sys.stderr.isatty() or wide is None or not patient  # a file keeps every line
+    return tqdm(
+        leave=False, delay=1e-9, ncols=wide, mininterval=0.1 if watched else 10.0, **options
+    )
+
+
+@contextmanager
+def counted(progress: bool | Counted | None, unit: str) -> Iterator[Counted]:
+    """Yields a callback for (finished, total): the given function, or one that draws a bar."""
+    if callable(progress):
+        with _bar(False):
+            yield progress
+        return
+    known = progress if progress is None else truth("progress", progress)
+    with _bar(known, unit=unit, unit_scale=unit == "trial") as shown:
+
+        def draw(finished: int, planned: int) -> None:
+            bar = shown()
+            if bar is None:
+                return
+            if bar.total != planned:
+                bar.total, bar.n = planned, finished
+                bar.refresh()
+            bar.update(finished - bar.n)
+
+        yield draw
+
+
+@contextmanager
+def told(progress: bool | Told | None) -> Iterator[Told | None]:
+    """Yields a search's progress callback: the given function, or one that draws a bar."""
+    if progress is False or callable(progress):
+        with _bar(False):
+            yield progress or None
+        return
+    if progress not in (True, None):
+        raise ValueError(f"progress={progress!r}: must be True, False or a function of a dict")
+    form = "{n:,} states{postfix} [{elapsed}, {rate_fmt}]"
+    with _bar(progress, unit=" states", bar_format=form, miniters=1) as shown:
+
+        def draw(p: dict[str, Any]) -> bool:
+            if (bar := shown()) is not None:
+                bar.set_postfix_str(
+                    f"depth {p['depth']}, frontier {p['frontier']:,}, {bytes_text(p['bytes'])}",
+                    refresh=False,
+                )
+                if bar.n == 0:
+                    bar.n = p["states"]
+                    bar.refresh()
+                bar.update(p["states"] - bar.n)
+            return True
+
+        yield draw
+
+
+@contextmanager
+def ctrl_c() -> Iterator[threading.Event]:
+    """Turns Ctrl-C into an event, where signals can be heard at all: in the main thread."""
+    pressed = threading.Event()
+    if threading.current_thread() is not threading.main_thread():
+        yield pressed
+        return
+    before = signal.signal(signal.SIGINT, lambda *_: pressed.set())
+    try:
+        yield pressed
+    finally:
+        if before is not None:  # None: not set from Python, so it cannot be set again either
+            signal.signal(signal.SIGINT, before)
+
+
+__all__ = ["bytes_text", "counted", "ctrl_c", "told"]

@@ -1,0 +1,347 @@
+"""Files from outside: what is opened, how much is read, how long a replay may take.
+
+Homework, traces and descriptions of runs are written by others. Every reader of such a file opens
+it here, and every name or text from one is shown through `shown`.
+"""
+
+from __future__ import annotations
+
+import codecs
+import contextlib
+import errno
+import gzip
+import io
+import json
+import math
+import os
+import stat
+import sys
+import time
+import unicodedata
+import zlib
+from collections.abc import Callable, Iterator
+from typing import Any, TypeVar, cast
+
+from electionlab import _core
+from electionlab._util.validation import path_of
+
+T = TypeVar("T")
+
+#: A file is refused if it is larger, packed or unpacked.
+MOST_BYTES = 64_000_000
+#: The same for what people write by hand: tasks, sweeps, scenarios, lists.
+MOST_TEXT = 4_000_000
+#: Values, lists and dictionaries in one JSON text; more would take much more memory than the file.
+MOST_VALUES = 2_000_000
+#: The maximum nesting depth.
+DEEPEST = 50
+#: A replay's limit in CPU seconds, and the number of bytes that earns it an extra second.
+REPLAY_S, REPLAY_BYTES_PER_S = 10.0, 500_000
+#: A replay's memory limit: a fixed amount plus a multiple of the file size.
+REPLAY_MEMORY, REPLAY_MEMORY_PER_BYTE = 500_000_000, 20
+
+_KINDS = {
+    stat.S_IFIFO: "a pipe", stat.S_IFCHR: "a device", stat.S_IFBLK: "a device",
+    stat.S_IFSOCK: "a socket",
+}  # fmt: skip
+#: Members of a gzip file; each takes some time, even an empty one.
+_MOST_MEMBERS = 10_000
+_BLOCK = 1 << 20
+
+
+class OutsideError(ValueError):
+    """A file from outside is refused; the message says why, and does not name the file."""
+
+
+# --- reading --------------------------------------------------------------------------------------
+
+
+def read_bytes(path: str | os.PathLike[str], most: int = MOST_BYTES) -> bytes:
+    """A regular file's content, unpacked if it is a gzip file.
+
+    Raises:
+        OutsideError: It is a pipe, a device or a socket, is larger than ``most``, or is a damaged
+            gzip file.
+        OSError: It cannot be read.
+    """
+    source = path_of("path", path)
+    refuse_others(os.stat(source), source)  # even to open a device may do something
+    flags = os.O_RDONLY | os.O_NONBLOCK | os.O_CLOEXEC | os.O_NOCTTY
+    with open(os.open(source, flags), "rb") as file:
+        found = os.fstat(file.fileno())
+        refuse_others(found, source)
+        data = file.read(most + 1) if found.st_size <= most else b""
+    if found.st_size > most or len(data) > most:
+        raise OutsideError(f"larger than {most / 1e6:g} MB")
+    return _unpacked(data, most) if data[:2] == b"\x1f\x8b" else data
+
+
+def read_input(most: int = MOST_BYTES) -> bytes:
+    """Like `read_bytes`, for the standard input."""
+    data = sys.stdin.buffer.read(most + 1)
+    if len(data) > most:
+        raise OutsideError(f"the standard input must have at most {most:,} bytes")
+    return _unpacked(data, most) if data[:2] == b"\x1f\x8b" else data
+
+
+def read_text(path: str | os.PathLike[str], most: int = MOST_TEXT) -> bytes:
+    r"""A text file in UTF-8, whatever an editor has made of it: every line ends with "\n".
+
+    Byte order marks are left out, and UTF-16 with such a mark is converted.
+
+    Raises:
+        OutsideError: As for `read_bytes`, or it is not text.
+        OSError: It cannot be read.
+    """
+    data = read_bytes(path, most)
+    try:
+        if data[:2] in (b"\xff\xfe", b"\xfe\xff"):
+            data = data.decode("utf-16").encode()
+        data = data.removeprefix(b"\xef\xbb\xbf")
+        decoder = codecs.getincrementaldecoder("utf-8")()
+        for start in range(
+            0, len(data), 1 << 20
+        ):  # in pieces: as text it may be four times as long
+            decoder.decode(data[start : start + (1 << 20)])
+        decoder.decode(b"", True)
+    except UnicodeError:
+        raise OutsideError("it is not UTF-8 text") from None
+    if b"\r" in data:
+        data = data.replace(b"\r\r\n", b"\n").replace(b"\r\n", b"\n").replace(b"\r", b"\n")
+    return data
+
+
+def new_lines(path: str | os.PathLike[str], read: int) -> tuple[list[bytes], int]:
+    """The lines that have been appended to a log since it was last read.
+
+    Args:
+        path: The log; one that is not there yet says nothing.
+        read: Bytes that were read before.
+
+    Returns:
+        The finished lines, and how many bytes are read now. At most some megabytes are read at
+        once, and a line longer than that is left out.
+    """
+    if not os.path.isfile(path):
+        return [], read
+    with open(path, "rb") as file:
+        file.seek(read)
+        data = file.read(MOST_TEXT)
+    end = data.rfind(b"\n") + 1
+    if not end and len(data) == MOST_TEXT:
+        end = len(data)
+    return data[:end].split(b"\n")[:-1], read + end
+
+
+def log_blocks(path: str | os.PathLike[str]) -> Iterator[bytes]:
+    """A log of any size as blocks of whole lines, unpacked if it is a gzip file.
+
+    The path "-" is the standard input. A shell's ``<(command)`` is read too, but a named pipe is
+    not, because it may never get a writer. A line of several megabytes is broken into pieces.
+
+    Raises:
+        OutsideError: It is not a regular file, or the rest of a gzip file is damaged.
+        OSError: It cannot be read.
+    """
+    with contextlib.ExitStack() as stack:
+        if os.fspath(path) == "-":
+            file: Any = sys.stdin.buffer
+        else:
+            found = os.stat(path)
+            inherited = os.fspath(path).startswith(("/dev/fd/", "/proc/self/fd/", "/dev/stdin"))
+            if not (inherited and stat.S_ISFIFO(found.st_mode)):
+                refuse_others(found, path)
+            file = stack.enter_context(open(path, "rb"))
+        if not hasattr(file, "peek"):
+            file = io.BufferedReader(file)
+        if file.peek(2)[:2] == b"\x1f\x8b":
+            file = stack.enter_context(gzip.GzipFile(fileobj=file))
+        pending = bytearray()
+        try:
+            chunks: Iterator[bytes] = iter(lambda: file.read1(_BLOCK), b"")
+            if file.peek(2)[:2] in (b"\xff\xfe", b"\xfe\xff"):  # as PowerShell redirects output
+                chunks = map(str.encode, codecs.iterdecode(chunks, "utf-16", "replace"))
+            for data in chunks:
+                pending += data
+                if len(pending) >= _BLOCK:
+                    end = pending.rfind(b"\n") + 1 or len(pending)
+                    yield bytes(pending[:end]).removesuffix(b"\n") + b"\n"
+                    del pending[:end]
+        except (EOFError, gzip.BadGzipFile, zlib.error):
+            yield bytes(pending[: pending.rfind(b"\n") + 1])
+            raise OutsideError("the gzip file is truncated or damaged") from None
+        yield bytes(pending) + b"\n"
+
+
+def last_words(path: str | os.PathLike[str], most: int = 1500) -> str:
+    """The end of a log, for a message to people."""
+    with open(path, "rb") as file:
+        file.seek(max(0, os.stat(path).st_size - most))
+        lines = file.read(most).decode(errors="replace").splitlines()
+    return "\n".join(map(shown, lines))
+
+
+def parse_json(text: bytes) -> Any:
+    """One JSON value, if it is of a sensible size and depth.
+
+    Raises:
+        ValueError: It is not JSON, is too large or nested too deeply, has a number that is not
+            finite, a key twice, or invalid Unicode.
+    """
+    if sum(map(text.count, (b",", b":", b"[", b"{"))) > MOST_VALUES:
+        raise ValueError(f"more than {MOST_VALUES:,} values")
+    try:
+        value = json.loads(text.decode(), parse_constant=_refuse, object_pairs_hook=_once)
+    except RecursionError:
+        raise ValueError(f"nested deeper than {DEEPEST}") from None
+    return check_depth(value)
+
+
+def check_depth(value: Any) -> Any:
+    """Returns a parsed value unless it is nested too deeply or holds an invalid number or text."""
+    level = [value]
+    for _ in range(DEEPEST):
+        level = [inner for outer in level for inner in _inside(outer)]
+        if not level:
+            return value
+    raise ValueError(f"nested deeper than {DEEPEST}")
+
+
+def refuse_others(found: os.stat_result, path: str | os.PathLike[str]) -> None:
+    """Refuses all but regular files: a pipe has no end, and a device may do anything.
+
+    Raises:
+        OutsideError: It is a pipe, a device or a socket.
+        IsADirectoryError: It is a folder.
+    """
+    if stat.S_ISDIR(found.st_mode):
+        raise IsADirectoryError(errno.EISDIR, os.strerror(errno.EISDIR), os.fspath(path))
+    if not stat.S_ISREG(found.st_mode):
+        kind = _KINDS.get(stat.S_IFMT(found.st_mode), "something else")
+        raise OutsideError(f"must be a regular file; this is {kind}")
+
+
+def _unpacked(data: bytes, most: int) -> bytes:
+    if data.count(b"\x1f\x8b\x08") > _MOST_MEMBERS:
+        raise OutsideError(f"a gzip file of more than {_MOST_MEMBERS:,} parts")
+    try:
+        with gzip.GzipFile(fileobj=io.BytesIO(data)) as file:
+            unpacked = file.read(most + 1)
+    except EOFError:
+        raise OutsideError("truncated: the gzip file ends too early") from None
+    except (OSError, zlib.error) as error:
+        raise OutsideError(f"a damaged gzip file ({error})") from None
+    if len(unpacked) > most:
+        raise OutsideError(f"larger than {most / 1e6:g} MB when it is unpacked")
+    return unpacked
+
+
+def _refuse(text: str) -> Any:
+    raise ValueError(f"{text} is not a JSON number")
+
+
+def _once(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
+    found = dict(pairs)
+    if len(found) < len(pairs):
+        for name, _ in pairs:
+            if name not in found:
+                raise ValueError(f"{shown(name, 40)!r} appears twice")
+            del found[name]
+    return found
+
+
+def _inside(value: Any) -> Any:
+    """What is directly inside a value; a number or a text is checked instead."""
+    if isinstance(value, list):
+        return value
+    if isinstance(value, dict):
+        return (*value, *value.values())
+    if isinstance(value, float) and not math.isfinite(value):
+        raise ValueError("a number that is too large")
+    if isinstance(value, str) and not value.isascii():
+        value.encode()  # half a surrogate pair is no text
+    return ()
+
+
+# --- replaying ------------------------------------------------------------------------------------
+
+
+class Budget:
+    """The time and memory that a replay may take, by the size of its file in bytes.
+
+    It counts this thread's CPU time, so a busy machine does not cause a file to be rejected.
+    """
+
+    def __init__(self, size: int) -> None:
+        self._most_s = REPLAY_S + size / REPLAY_BYTES_PER_S
+        self._most_bytes = REPLAY_MEMORY + size * REPLAY_MEMORY_PER_BYTE
+        self._began, self._before = time.thread_time(), _memory()
+
+    def run(self, work: Callable[..., T], *args: Any) -> T:
+        """Calls ``work(*args)`` and enforces the budget even in the middle of a long event."""
+        return cast("T", _core.run_watched(lambda: work(*args), self.check))
+
+    def check(self) -> None:
+        """Ends a replay that takes too much.
+
+        Raises:
+            OutsideError: The replay has exceeded its time or memory limit.
+        """
+        if time.thread_time() - self._began > self._most_s:
+            raise OutsideError(
+                f"its run takes more than {self._most_s:.0f} s, too long for a file of this size"
+            )
+        if _memory() - self._before > self._most_bytes:
+            raise OutsideError(
+                f"its run takes more than {self._most_bytes / 1e6:.0f} MB, too much for a file of "
+                "this size"
+            )
+
+
+def _memory() -> int:
+    """Bytes that this process has in memory; 0 where the system does not tell."""
+    try:
+        with open("/proc/self/statm", "rb") as file:
+            return int(file.read().split()[1]) * os.sysconf("SC_PAGE_SIZE")
+    except (OSError, ValueError, IndexError):
+        return 0
+
+
+# --- showing --------------------------------------------------------------------------------------
+
+
+def shown(text: object, most: int = 1000) -> str:
+    r"""A text from outside as one line of plain characters.
+
+    Line ends, terminal codes and marks that turn the direction of writing become escapes such as
+    ``\x1b``. Of a text that is longer than ``most`` characters, the beginning and the end are left.
+    """
+    line = str(text)
+    if len(line) > most:
+        end = most // 4
+        line = line[: most - end - 1] + "…" + line[-end:]
+    if line.isprintable():
+        return line
+    return "".join(
+        c if c.isprintable() or unicodedata.category(c) == "Zs" else ascii(c)[1:-1] for c in line
+    )
+
+
+def check_words(what: str, value: Any) -> None:
+    """Refuses texts, however deep in a value, that `shown` would change.
+
+    Raises:
+        ValueError: There is one; the message begins with ``what``.
+    """
+    if isinstance(value, dict):
+        value = [*value, *value.values()]
+    if isinstance(value, list):
+        for inner in value:
+            check_words(what, inner)
+    elif isinstance(value, str) and shown(value) != value:
+        raise ValueError(f"{what}: {value!r}: must be plain text of at most 1000 characters")
+
+
+def for_spreadsheet(text: str) -> str:
+    """Prefixes an apostrophe to text that a spreadsheet would treat as a formula."""
+    return "'" + text if text.lstrip()[:1] in tuple("=+-@＝＋－＠") else text

@@ -1,0 +1,196 @@
+"""The conditions that a cluster runs under: its network, its disks and its stalls."""
+
+from __future__ import annotations
+
+import dataclasses
+import itertools
+import math
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+import numpy as np
+
+from electionlab import _core
+from electionlab._util.validation import no_such, whole_number
+from electionlab.advice.formatting import duration
+from electionlab.model.network import Delay, Link, Network, percentiles, plain
+from electionlab.sweeps.estimates import Array
+from electionlab.sweeps.formulas import survival
+
+MOST_MEMBERS = 9
+#: Linux resends a packet after about this time plus the round trip.
+RETRANSMISSION_MS = 200.0
+_WITHIN_REGION_MS = 1.0
+
+#: The round trip between each ordered pair of members.
+RoundTrips = dict[tuple[int, int], "Time"]
+
+
+class Time:
+    """A random time, given as a number, a range, percentiles or a `Delay`."""
+
+    def __init__(self, name: str, given: Any) -> None:
+        if isinstance(given, Mapping):
+            try:
+                given = percentiles(given)
+            except ValueError as error:
+                raise ValueError(f"{name}={str(error).partition('=')[2]}") from None
+        self.delay = Delay(_core.check_distribution(plain(given), name))
+        self._survival, _ = survival(self.delay)
+        self.measured: list[list[float]] = self.delay.spec.get("times_ms", [])
+        self.median, self.p99 = self.exceeded_by(0.5), self.exceeded_by(0.01)
+
+    def above(self, ms: Any, *, heavy: bool = False) -> Array:
+        """The probability of a longer time.
+
+        With ``heavy``, a power law replaces the tail beyond the last given percentile. It starts
+        with the slope of the log-normal tail, so the measurements cannot tell the two apart.
+        """
+        usual = self._survival(np.asarray(ms, dtype=float))
+        if not heavy or not self.measured:
+            return usual
+        last = self.measured[-1][1]
+        share, further = self._survival(np.array([last, last * 1.001]))
+        if further == 0:
+            return usual
+        power = math.log(share / further) / math.log(1.001)
+        return np.where(ms > last, share * (last / np.maximum(ms, last)) ** power, usual)
+
+    def exceeded_by(self, share: float) -> float:
+        """The shortest time that at most this share of all times exceeds."""
+        low, high = 1e-7, 1e9
+        for _ in range(6):
+            times = np.geomspace(low, high, 64)
+            first = int(np.clip(np.count_nonzero(self.above(times) > share), 1, 63))
+            low, high = times[first - 1], times[first]
+        return round(float(high), 6)
+
+    def __str__(self) -> str:
+        if self.median == self.p99:
+            return duration(self.median)
+        return f"{duration(self.median)} (p99 {duration(self.p99)})"
+
+
+@dataclasses.dataclass(frozen=True)
+class Stalls:
+    """Something that holds up the leader from time to time.
+
+    Attributes:
+        kind: "pause", "disk", or the way in which the API server fails.
+        length: How long a stall lasts.
+        per_hour: How often one begins.
+        slow_ms: What a slow API server adds to each request.
+    """
+
+    kind: str
+    length: Time
+    per_hour: float
+    slow_ms: float = 0.0
+
+
+@dataclasses.dataclass(frozen=True, kw_only=True)
+class Conditions:
+    """Everything about a cluster except its settings."""
+
+    members: int
+    round_trips: RoundTrips
+    loss: float
+    fsync: Time
+    writes_per_second: float
+    stalls: tuple[Stalls, ...]
+
+    @property
+    def leaders(self) -> list[int]:
+        """The members to try as leader. One is enough if all links are alike."""
+        alike = len(set(self.round_trips.values())) == 1
+        return [1] if alike else list(range(1, self.members + 1))
+
+    def network(self, *, calm: bool = False) -> Network:
+        """The simulated network. A calm one has no packet loss and no latency spikes."""
+        links: dict[Any, Link] = {
+            ends: Link(
+                one_way_delay_ms=_one_way(trip, calm),
+                loss_probability=0 if calm else self.loss,
+                retransmission_timeout_ms=RETRANSMISSION_MS + trip.median,
+            )
+            for ends, trip in self.round_trips.items()
+        }
+        return Network(**vars(links[1, 2])) if self.leaders == [1] else Network(links=links)
+
+
+def _one_way(trip: Time, calm: bool) -> Any:
+    half = trip.median / 2
+    if calm or not half or trip.delay.spec["kind"] == "constant":
+        return 0.95 * half, 1.05 * half
+    # A slow round trip is usually slow in one direction, so each direction gets half of the spikes.
+    spikes = {100 - 50 * 0.1**k: trip.exceeded_by(0.1**k) - half for k in range(1, 7)}
+    return percentiles({10: trip.exceeded_by(0.9) / 2 or half, 50: half, **spikes})
+
+
+def place_members(given: Any, members: int | None, regions: Any) -> tuple[int, RoundTrips, str]:
+    """Returns the number of members, their round trips, and a sentence that describes both."""
+    between = _between_regions(given)
+    names = list(dict.fromkeys(name for pair in between for name in pair))
+    if regions is None:
+        count = max(3, len(names)) if members is None else members
+        count = whole_number("members", count, max(2, len(names)), MOST_MEMBERS)
+        regions = sorted((names[k % len(names)] for k in range(count)), key=names.index)
+    elif (
+        names == [""]
+        or not isinstance(regions, (list, tuple))
+        or members not in (None, len(regions))
+    ):
+        raise ValueError(
+            f"regions={regions!r}: must list one region for each member, and needs round trips "
+            "by region"
+        )
+    count = whole_number("members", len(regions), 2, MOST_MEMBERS)
+    for region in regions:
+        if region not in names:
+            raise no_such("regions", region, names)
+    nearby, trips = Time("round_trip_ms", _WITHIN_REGION_MS), {}
+    for (i, a), (j, b) in itertools.permutations(enumerate(regions, 1), 2):
+        trip = between.get((a, b)) or between.get((b, a)) or (nearby if a == b else None)
+        if trip is None:
+            raise ValueError(f"round_trip_ms: the round trip {a}/{b} is missing")
+        trips[i, j] = trip
+    if names == [""]:
+        return count, trips, f"A round trip takes {trips[1, 2]}."
+    places = ", ".join(f"{regions.count(name)} in {name}" for name in names)
+    times = [f"{a}/{b} {trip}" for (a, b), trip in between.items()]
+    times += [f"{nearby} within a region"] if nearby in trips.values() else []
+    return count, trips, f"Members: {places}. Round trips: {', '.join(times)}."
+
+
+def _between_regions(given: Any) -> dict[tuple[str, str], Time]:
+    if isinstance(given, np.ndarray):
+        given = given.tolist()
+    if isinstance(given, list):
+        given = _name_regions(given)
+    if not isinstance(given, Mapping) or not any(isinstance(key, (str, tuple)) for key in given):
+        return {("", ""): Time("round_trip_ms", given)}
+    between = {}
+    for key, time in given.items():
+        pair = key if isinstance(key, tuple) else str(key).split("/")
+        if len(pair) != 2 or not all(pair):
+            raise ValueError(f"round_trip_ms={key!r}: must name two regions, such as 'east/west'")
+        between[str(pair[0]), str(pair[1])] = Time("round_trip_ms", time)
+    return between
+
+
+def _name_regions(rows: Sequence[Any]) -> dict[tuple[str, str], Any]:
+    """Reads a matrix, or its upper triangle as a flat list, and calls the regions A, B, C, ..."""
+    for size in range(2, MOST_MEMBERS + 1):
+        names = "ABCDEFGHI"[:size]
+        if len(rows) == size and all(isinstance(r, list) and len(r) == size for r in rows):
+            return {
+                (names[i], names[j]): rows[i][j]
+                for i, j in itertools.product(range(size), repeat=2)
+                if i < j or rows[i][j] != (0 if i == j else rows[j][i])
+            }
+        if len(rows) == math.comb(size, 2) and not any(isinstance(r, list) for r in rows):
+            return dict(zip(itertools.combinations(names, 2), rows, strict=True))
+    raise ValueError(
+        f"round_trip_ms={rows!r}: must be a square matrix for 2 to {MOST_MEMBERS} regions, or one "
+        "time for each pair of regions, such as three times for A/B, A/C and B/C"
+    )

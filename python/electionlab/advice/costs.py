@@ -1,0 +1,285 @@
+"""Measures what one choice of settings costs. docs/advice_method.md explains the estimators."""
+
+from __future__ import annotations
+
+import bisect
+import dataclasses
+import functools
+import math
+from typing import Any
+
+import numpy as np
+
+from electionlab.advice.conditions import RETRANSMISSION_MS, Conditions, Stalls, Time
+from electionlab.advice.systems import Model
+from electionlab.model import actions
+from electionlab.model.network import Link, Machine
+from electionlab.model.protocols import make_protocol
+from electionlab.sweeps import experiments
+from electionlab.sweeps.estimates import Array, Estimate
+from electionlab.sweeps.run import sweep
+
+HOURS_PER_MONTH = 30 * 24
+MONTH_MS = HOURS_PER_MONTH * 3_600_000
+#: The ratio between the longest and the shortest stall of one class.
+_CLASS_RATIO = 1.07
+#: With this many leader changes in a plain simulation, the count replaces the formula.
+_ENOUGH_EVENTS = 20
+#: The formula for the network is trusted up to this factor in either direction.
+_FORMULA_FACTOR = 10
+
+
+@dataclasses.dataclass(frozen=True)
+class Rate:
+    """Leader changes per month, with log-normal tails and with heavy tails."""
+
+    usual: Estimate
+    heavy: float
+
+
+def _mean(values: Array) -> Estimate:
+    """The mean of many values that are not negative, by the normal approximation."""
+    mean, half = float(values.mean()), 1.96 * float(values.std(ddof=1)) / math.sqrt(values.size)
+    return Estimate(mean, max(0.0, mean - half), mean + half, values.size, 0)
+
+
+class Costs:
+    """Runs the experiments for one model under given conditions."""
+
+    def __init__(
+        self, family: str, model: Model, conditions: Conditions, trials: int, seed: int
+    ) -> None:
+        self.family, self.model, self.conditions = family, model, conditions
+        self.trials, self.seed = trials, seed
+        self._network, self._calm = conditions.network(), conditions.network(calm=True)
+        self._slowest_ms = max(trip.median for trip in conditions.round_trips.values())
+
+    def _run(self, experiment: Any, trials: int, **changes: Any) -> dict[str, Array]:
+        """Shares the trials among the possible leaders. Every call uses the same random numbers."""
+        leaders = self.conditions.leaders
+        each = math.ceil(trials / len(leaders))
+        setup = {"protocol": self.model.protocol, "network": self._network, **changes}
+        # Slow fsyncs are a cause of their own, which the other experiments must not count again.
+        setup.setdefault("machine", Machine(write_delay_ms=self.conditions.fsync.median))
+        parts = [
+            sweep(
+                **setup, experiment=experiment.replaced(leader=leader),
+                trials=each, first_trial=each * leader, seed=self.seed,
+                common_random_numbers=True, threads=1, progress=False,
+            )
+            for leader in leaders
+        ]  # fmt: skip
+        names = parts[0].measures
+        return {name: np.concatenate([part.column(name) for part in parts]) for name in names}
+
+    # --- after a crash ----------------------------------------------------------------------------
+
+    def failovers_ms(self) -> Array:
+        """The times from a crash of the leader to the next leader; NaN if none was elected."""
+        model, load = self.model, []
+        if self.family in ("etcd", "hashicorp") and self.conditions.writes_per_second:
+            # Writes leave some logs behind, and those members cannot win the election.
+            gap_ms = max(1000 / self.conditions.writes_per_second, model.interval_ms / 2)
+            write = actions.command("leader", "Propose", value=1)
+            load = [actions.at_random(write, every_ms=min(gap_ms, 1e9), repair_after_ms=False)]
+        crash = experiments.leader_crash(
+            heartbeat_interval_ms=model.interval_ms,
+            after_heartbeats=8 if self.family == "kubernetes" else 2,
+            until="elected",
+            horizon_ms=20 * model.longest_ms + 10_000,
+        )
+        machine = Machine(write_delay_ms=self.conditions.fsync.delay)
+        runs = self._run(crash, self.trials, faults=load, machine=machine)
+        times = runs["elected_ms"]
+        if self.family == "hashicorp":
+            times = times - runs["detection_ms"] + self._hashicorp_detection_ms(times.size)
+        return np.asarray(times[runs["measured"] > 0])
+
+    def _hashicorp_detection_ms(self, size: int) -> Array:
+        """When the first member becomes a candidate, which is later than in the simulated Raft.
+
+        A follower of hashicorp/raft checks every T to 2T whether the leader has been silent for T,
+        and refuses to vote until then.
+        """
+        members, timeout = self.conditions.members, self.model.longest_ms / 2
+        a, b, c = np.random.default_rng(self.seed).random((3, size, members - 1))
+        period = np.sqrt(1 + 3 * a)  # a random moment is more likely to fall into a long period
+        noticed = timeout * (1 + b * period) - self.model.replication_ms * c
+        one_way = np.mean([trip.median for trip in self.conditions.round_trips.values()]) / 2
+        # The last heartbeat crosses a link once, and the pre-vote twice.
+        return np.asarray(np.sort(noticed)[:, members // 2] + 3 * one_way)
+
+    # --- without faults ---------------------------------------------------------------------------
+
+    def idle(self, trials: int, **changes: Any) -> tuple[Estimate, Estimate, int]:
+        """Messages a minute, leader changes a month, and the number of changes that were seen."""
+        span_ms = 200 * self.model.interval_ms
+        start = (self.model.patience_ms, self.model.patience_ms + self.model.interval_ms)
+        watch = experiments.schedule(
+            [(start, actions.heal())], measure_from=0, until="horizon", horizon_ms=span_ms
+        )
+        runs = self._run(watch, trials, **changes)
+        changed = runs["leaderships"]
+        sent = runs["messages"]
+        if self.family == "hashicorp":  # the model replicates once per heartbeat, which is too rare
+            sent = (
+                sent / 2 + 2 * (self.conditions.members - 1) * span_ms / self.model.replication_ms
+            )
+        messages = _mean(sent * (60_000 / span_ms))
+        return messages, _mean(changed * (MONTH_MS / span_ms)), int(changed.sum())
+
+    def lease_writes(self) -> Estimate:
+        """Writes a minute. Only the leader writes, and each write takes two messages."""
+        alone = make_protocol("kubernetes", 1, self.model.protocol.options)
+        sent, _, _ = self.idle(50, protocol=alone)
+        return Estimate(sent.value / 2, sent.low / 2, sent.high / 2, sent.trials, 0)
+
+    def of_network(self) -> tuple[Estimate, Rate]:
+        """Messages a minute, and the leader changes that packet loss and latency spikes cause."""
+        messages, counted, events = self.idle(max(30, self.trials // 20))
+        usual, heavy = self.network_formula(), self.network_formula(heavy=True)
+        low, high = usual / _FORMULA_FACTOR, usual * _FORMULA_FACTOR
+        if events >= _ENOUGH_EVENTS or counted.low > high:
+            return messages, Rate(counted, counted.value + max(0, heavy - usual))
+        return messages, Rate(Estimate(usual, low, high, 0, 0), heavy)
+
+    def network_formula(self, *, heavy: bool = False) -> float:
+        """How often a month so many links are silent at once that the leader has no majority."""
+        rates = []
+        for leader in self.conditions.leaders:
+            trips = [trip for (a, _), trip in self.conditions.round_trips.items() if a == leader]
+            trips = trips[:1] if self.family == "kubernetes" else trips
+            onsets, shares = np.transpose([self._silence(trip, heavy) for trip in trips])
+            spare = len(trips) // 2  # the leader can do without this many links
+            if self.family == "etcd":  # it looks only once per election timeout
+                rate = _how_many(shares)[spare + 1 :].sum() / self.model.patience_ms
+            else:
+                rate = onsets @ [_how_many(np.delete(shares, i))[spare] for i in range(len(trips))]
+            rates.append(rate * MONTH_MS)
+        return float(np.mean(rates))
+
+    def _silence(self, trip: Time, heavy: bool) -> tuple[float, float]:
+        """How often per ms a link exceeds the leader's patience, and for what share of the time."""
+        loss, interval, losses = self.conditions.loss, self.model.interval_ms, np.arange(12)
+        chance = (1 - loss) * loss**losses
+        wait = (RETRANSMISSION_MS + trip.median) * (2.0**losses - 1)
+        # Both the heartbeat and its reply may need retransmissions.
+        chances, waits = np.outer(chance, chance).ravel(), np.add.outer(wait, wait).ravel()
+        limit = self.model.patience_ms
+        if self.family != "kubernetes":  # the silence began with the previous reply
+            limit += trip.median - interval
+        times = limit * np.geomspace(1, 30, 80)
+        late = trip.above(np.subtract.outer(times, waits), heavy=heavy) @ chances
+        excess = float(np.diff(times) @ (late[1:] + late[:-1])) / 2
+        return float(late[0]) / interval, -math.expm1(-excess / interval)
+
+    # --- stalls -----------------------------------------------------------------------------------
+
+    def of_stalls(self, stalls: Stalls) -> Rate:
+        """Simulates stalls of each length, and weights the outcomes by how often that occurs."""
+        per_month, length = stalls.per_hour * HOURS_PER_MONTH, stalls.length
+        longest = 1.2 * self.model.longest_ms + 4 * (self._slowest_ms + self.conditions.fsync.p99)
+        top = math.ceil(math.log(longest / self.model.patience_ms, _CLASS_RATIO))
+        edges = self.model.patience_ms * _CLASS_RATIO ** np.arange(top, -25, -1.0)
+        above = length.above(edges)
+        shares = np.diff(above, prepend=0)
+        heavy_shares = np.diff(length.above(edges, heavy=True), prepend=0)
+        classes = np.flatnonzero(shares + heavy_shares).tolist()
+
+        @functools.cache
+        def simulate(k: int) -> Array:
+            typical = length.exceeded_by(above[k] - shares[k] / 2)
+            return self._deposes(stalls, float(np.clip(typical, edges[k], edges[k] * _CLASS_RATIO)))
+
+        # If one class deposes every leader, the longer ones need no simulation.
+        certain = bisect.bisect(classes, False, key=lambda k: not simulate(k).all())
+        outcomes, heavy, unseen = [], [], 0.0
+        for k in classes:
+            lost = simulate(max(k, classes[certain - 1]) if certain else k)
+            outcomes.append(per_month * shares[k] * lost)
+            heavy.append(per_month * heavy_shares[k] * lost)
+            if not lost.any():  # shorter stalls count as harmless
+                borderline = self._deposes(stalls, float(edges[k] * _CLASS_RATIO**1.5)).any()
+                if borderline and self.family != "hashicorp":
+                    unseen = float(per_month * shares[k] * 3 / lost.size)  # the rule of three
+                break
+        if not outcomes:
+            return Rate(Estimate(0.0, 0.0, 0.0, 0, 0), 0.0)
+        rates = np.sum(outcomes, axis=0)
+        mean = _mean(rates)
+        average = _with_lasting_timeouts if self.family == "etcd" else np.mean
+        value = min(mean.value, float(average(rates)))
+        low = mean.low * (value / mean.value) if value else 0.0
+        usual = dataclasses.replace(mean, value=value, low=low, high=mean.high + unseen)
+        return Rate(usual, float(average(np.sum(heavy, axis=0))))
+
+    def _deposes(self, stalls: Stalls, length_ms: float) -> Array:
+        """Whether one stall of this length costs the leader its role, for each trial."""
+        model, trials = self.model, max(30, self.trials // 10)
+        if self.family == "hashicorp":  # on waking, the leader finds that its lease has expired
+            since_contact_ms = np.linspace(0, model.replication_ms, trials)
+            return np.asarray(since_contact_ms + length_ms > model.patience_ms)
+        first = (8 if self.family == "kubernetes" else 2) * model.interval_ms + self._slowest_ms
+        last = first + math.ceil(model.patience_ms / model.interval_ms) * model.interval_ms
+        moments: list[Any] = [(first / 2, actions.heal())]  # heal() only marks a moment
+        if stalls.kind == "pause":
+            moments += [((first, last), actions.pause("leader", resume_after_ms=length_ms))]
+        elif self.family == "etcd":
+            write = actions.command("leader", "Propose", value=1)
+            moments += [(first, actions.set_disk("leader", length_ms)), ((first, last), write)]
+        else:
+            # The outage has fixed times, so the leader's renewals get a random phase instead.
+            begin, end = self._outage(stalls)
+            moments += [((first - model.interval_ms, first), actions.fire(1, "retry"))]
+            moments += [(last, action) for action in begin]
+            moments += [(last + length_ms, action) for action in end]
+        over = last + length_ms + model.patience_ms
+        stall = experiments.schedule(
+            [*moments, (over, actions.heal())], measure_from=0, until="elected", horizon_ms=over
+        )
+        runs = self._run(stall, trials, network=self._calm)
+        if self.family == "etcd":
+            return np.asarray((runs["rounds"] > 0) | (runs["censored"] > 0))
+        resumed = int(stalls.kind == "pause")  # a leader that wakes up counts as a leadership
+        return np.asarray((runs["leaderships"] > resumed) | (runs["censored"] > 0))
+
+    def _outage(self, stalls: Stalls) -> tuple[list[Any], list[Any]]:
+        """The actions that begin and end an outage of the API server."""
+        server = self.conditions.members + 1
+        electors = list(range(1, server))
+        if stalls.kind == "disk":
+            return [actions.pause(server)], [actions.resume(server)]
+        if stalls.kind == "slow":
+            slow, fast = (
+                Link(one_way_delay_ms=self._slowest_ms / 2 + extra, retransmission_timeout_ms=0)
+                for extra in (stalls.slow_ms, 0)
+            )
+            return (
+                [actions.set_link(slow, electors, server, both_ways=False)],
+                [actions.set_link(fast, electors, server, both_ways=False)],
+            )
+        begin, end = [actions.cut(electors, server)], [actions.heal()]
+        if stalls.kind == "refusing":  # a refusal acts like a timeout after one round trip
+            usual = self.model.protocol.options["request_timeout_ms"]
+            for node in electors:
+                begin.append(actions.set_options(node, request_timeout_ms=self._slowest_ms + 1))
+                end.append(actions.set_options(node, request_timeout_ms=usual))
+        return begin, end
+
+
+def _how_many(chances: Array) -> Array:
+    """The probability that exactly 0, 1, 2, ... of some independent events happen."""
+    counts: Array = np.ones(1)
+    for chance in chances:
+        counts = np.convolve(counts, [1 - chance, chance])
+    return counts
+
+
+def _with_lasting_timeouts(rates: Array) -> float:
+    """Changes a month if each term keeps the rate of one trial, but lasts a month at most.
+
+    An etcd follower draws its timeout once per term, so terms with long timeouts last longer.
+    """
+    ended = -np.expm1(-rates)
+    months = np.divide(ended, rates, out=np.ones_like(rates), where=rates > 0)
+    return float(ended.mean() / months.mean())

@@ -1,0 +1,215 @@
+"""Reads round trips and fsync times from the Prometheus pages of a cluster's members."""
+
+from __future__ import annotations
+
+import collections
+import itertools
+import math
+import os
+import re
+from collections.abc import Iterator
+from typing import Any
+
+from electionlab._util.untrusted import read_text, shown
+from electionlab.advice.conditions import MOST_MEMBERS
+from electionlab.model.network import histogram, percentiles
+
+MOST_BYTES = 20_000_000
+_FSYNC = "etcd_disk_wal_fsync_duration_seconds"
+_ROUND_TRIP = "etcd_network_peer_round_trip_time_seconds"
+_CHANGES = "etcd_server_leader_changes_seen_total"
+_LAST_CONTACT = "raft_leader_lastContact"
+_SAMPLE = re.compile(r"([\w:]{1,200})(?:\{(.{0,2000})\})?[ \t]+(\S+)", re.ASCII)
+_LABEL = re.compile(r'\b(\w{1,50})="([^"]{0,200})"')
+
+
+def _number(text: str) -> float:
+    try:
+        return float(text)
+    except ValueError:
+        return math.nan
+
+
+class _Page:
+    """The samples of one member, from a file or from the page's text."""
+
+    def __init__(self, given: Any, number: int) -> None:
+        if isinstance(given, str) and ("\n" in given or not given):
+            self.name, text = f"page {number}", given
+        elif isinstance(given, (str, os.PathLike)):
+            self.name = shown(given, 200)
+            if self.name.startswith(("http:", "https:")):
+                raise ValueError("URLs are not fetched; use curl URL | electionlab advise SYSTEM -")
+            text = read_text(given, MOST_BYTES).decode(errors="replace")
+        else:
+            raise ValueError(f"{given!r} must be a path or the text of a /metrics page")
+        matches = (_SAMPLE.match(line) for line in text.split("\n"))
+        self._samples = [m.groups("") for m in matches if m and 0 <= _number(m[3]) < 1e13]
+        if not self._samples:
+            raise ValueError(f"{self.name} has no samples in Prometheus' text format")
+
+    def value(self, name: str) -> float:
+        """The value of a series without labels, or 0 if it is missing."""
+        return dict(self.series(name)).get("", 0.0)
+
+    def series(self, suffix: str, label: str = "") -> list[tuple[str, float]]:
+        """The label and the value of each sample whose name ends in the suffix."""
+        return [
+            (dict(_LABEL.findall(labels)).get(label, ""), float(value))
+            for name, labels, value in self._samples
+            if name.endswith(suffix)
+        ]
+
+
+def read_metrics(
+    family: str, sources: Any, given: dict[str, Any], members: int | None = None
+) -> tuple[dict[str, Any], str, tuple[str, ...]]:
+    """Fills in those arguments of `advise` that are None.
+
+    Returns:
+        The arguments, what was assumed to find them, and any warnings.
+
+    Raises:
+        ValueError: A needed series is missing or damaged, or the pages do not belong together.
+        OSError: A file cannot be read.
+    """
+    if sources is None:
+        return given, "", ()
+    try:
+        if family not in ("etcd", "hashicorp"):
+            raise ValueError("only the pages of etcd, Consul, Nomad and Vault can be read")
+        sources = sources if isinstance(sources, (list, tuple)) else [sources]
+        if not 1 <= len(sources) <= MOST_MEMBERS:
+            raise ValueError(f"must be 1 to {MOST_MEMBERS} pages, not {len(sources)}")
+        pages = [_Page(source, number) for number, source in enumerate(sources, 1)]
+        found = dict(given)
+        if family == "hashicorp":
+            return found, _read_hashicorp(pages, found), ()
+        return found, _read_etcd(pages, found, members), tuple(_warnings(pages, given))
+    except ValueError as error:
+        raise ValueError(f"metrics: {shown(error)}") from None
+
+
+def _read_hashicorp(pages: list[_Page], found: dict[str, Any]) -> str:
+    if found["round_trip_ms"] is not None:
+        return "The metrics were not used, because you gave the round trips."
+    worst: dict[float, float] = {}
+    for page in pages:
+        if page.series("etcd_server_id"):
+            raise ValueError(f"{page.name} comes from etcd, so it has no {_LAST_CONTACT}")
+        for quantile, ms in page.series(_LAST_CONTACT, "quantile"):
+            if 0 < (level := 100 * _number(quantile)) < 100:
+                worst[level] = max(ms, worst.get(level, 1.0))  # the samples are whole ms
+    if len(worst) < 2:
+        raise ValueError(
+            f"no page has quantiles of {_LAST_CONTACT}; only the leader reports them, so include "
+            "its page"
+        )
+    found["round_trip_ms"] = percentiles(worst)
+    return (
+        "raft.leader.lastContact stands in for the round trip. It overstates it, because it "
+        "includes the wait between messages, but it covers only the recent past."
+    )
+
+
+def _read_etcd(pages: list[_Page], found: dict[str, Any], members: int | None) -> str:
+    notes = []
+    if found["fsync_ms"] is None:
+        buckets = _fsync_buckets(pages)
+        try:
+            found["fsync_ms"] = histogram(buckets)
+        except ValueError:
+            raise ValueError(f"the buckets of {_FSYNC} are not a cumulative histogram") from None
+        notes.append(f"The metrics hold {buckets[math.inf]:,.0f} fsyncs, pooled over all pages.")
+    if found["writes_per_second"] is None:
+        found["writes_per_second"] = max(map(_fsyncs_per_second, pages)) or None
+    if found["round_trip_ms"] is None:
+        ids, known = _round_trips(pages)
+        if members not in (None, len(ids)):
+            raise ValueError(
+                f"the pages describe {len(ids)} members, so give the round trips for {members}"
+            )
+        slowest = max(known.values())
+        found["round_trip_ms"] = [
+            [0 if a == b else known.get(frozenset((a, b)), slowest) for b in ids] for a in ids
+        ]
+        notes.append("etcd reports smoothed round trips, which hide latency spikes.")
+        if missing := math.comb(len(ids), 2) - len(known):
+            notes.append(
+                f"Pages are missing, so the slowest round trip stands in for {missing} more."
+            )
+    return " ".join(notes)
+
+
+def _fsync_buckets(pages: list[_Page]) -> dict[float, float]:
+    buckets: dict[float, float] = collections.defaultdict(float)
+    for page in pages:
+        own = page.series(f"{_FSYNC}_bucket", "le")
+        if not dict(own).get("+Inf"):
+            raise ValueError(
+                f"{page.name} has no complete histogram {_FSYNC}; pass an etcd member's whole "
+                "page, or give the fsync times yourself"
+            )
+        for limit, count in own:
+            buckets[1000 * _number(limit)] += count
+    return buckets
+
+
+def _fsyncs_per_second(page: _Page) -> float:
+    return page.value(f"{_FSYNC}_count") / _uptime_s(page) if _uptime_s(page) > 600 else 0.0
+
+
+def _uptime_s(page: _Page) -> float:
+    """A page has no timestamp, but Go collects garbage at least every two minutes."""
+    start = page.value("process_start_time_seconds")
+    return start and page.value("go_memstats_last_gc_time_seconds") - start
+
+
+def _warnings(pages: list[_Page], given: dict[str, Any]) -> Iterator[str]:
+    page = max(pages, key=lambda page: page.value(_CHANGES))
+    if (changes := page.value(_CHANGES) - 1) > 0:  # etcd counts the first election too
+        hours = _uptime_s(page) / 3600
+        span = f"in {hours:,.1f} hours" if hours > 0.1 else "since it started"
+        yield (
+            f"A member has seen {changes:,.0f} leader change{'s' * (changes != 1)} {span}. If "
+            "restarts and the table do not explain that, the table is missing a cause. Run "
+            "electionlab audit on the logs to find it."
+        )
+    fsyncs = sum(page.value(f"{_FSYNC}_count") for page in pages)
+    if given["fsync_ms"] is None and fsyncs < 10_000:
+        yield (
+            f"The pages hold only {fsyncs:,.0f} fsyncs, which say little about rare stalls. Save "
+            "them again after some days under normal load."
+        )
+
+
+def _round_trips(pages: list[_Page]) -> tuple[list[str], dict[frozenset[str], float]]:
+    """The ids of the members, and the mean round trips that they have measured."""
+    known: dict[frozenset[str], float] = {}
+    views = []
+    for page in pages:
+        sums = dict(page.series(f"{_ROUND_TRIP}_sum", "To"))
+        counts = {to: n for to, n in page.series(f"{_ROUND_TRIP}_count", "To") if n >= 1}
+        own = [name for name, _ in page.series("etcd_server_id", "server_id")]
+        if len(own) > 1 or (not own and len(pages) > 1):
+            raise ValueError(f"{page.name} must have one etcd_server_id; pass one page per member")
+        member = own[0] if own else "self"
+        peers = (sums.keys() & counts.keys()) - {member}
+        if not peers:
+            raise ValueError(
+                f"{page.name} has no samples of {_ROUND_TRIP}; pass the page of a member that has "
+                "peers, or give the round trips yourself"
+            )
+        views.append((page.name, member, peers))
+        for peer in peers:
+            pair = frozenset((member, peer))
+            known[pair] = max(known.get(pair, 0), 1000 * sums[peer] / counts[peer])
+    for (a, member, _), (b, other, peers) in itertools.permutations(views, 2):
+        if member not in peers:
+            source = "the same member" if member == other else "different clusters"
+            raise ValueError(f"{a} and {b} come from {source}")
+    # A page still lists peers that have been removed, so count only those that every page knows.
+    ids = set.intersection(*({member, *peers} for _, member, peers in views))
+    if len(ids) > MOST_MEMBERS:
+        raise ValueError(f"the pages name {len(ids)} members, but the limit is {MOST_MEMBERS}")
+    return sorted(ids), {pair: ms for pair, ms in known.items() if pair <= ids}

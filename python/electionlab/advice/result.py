@@ -1,0 +1,217 @@
+"""The result of `advise`: a table of settings, a recommendation and the assumptions."""
+
+from __future__ import annotations
+
+import dataclasses
+import math
+import textwrap
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Any
+
+from electionlab._util.untrusted import shown
+from electionlab.advice.formatting import NEGLIGIBLE, duration, rate
+from electionlab.advice.systems import SYSTEMS
+from electionlab.sweeps.estimates import Estimate
+
+if TYPE_CHECKING:
+    import pandas as pd
+    from matplotlib.axes import Axes
+
+_CAUSES = {
+    "network": "packet loss and latency",
+    "disk": "slow fsyncs",
+    "pause": "process pauses",
+    "api": "outages of the API server",
+}
+
+
+def _seconds(ms: float) -> str:
+    return f"{ms / 1000:.{2 if ms < 9995 else 1}f}" if math.isfinite(ms) else "never"
+
+
+def _cell(estimate: Estimate, show: Callable[[float], str]) -> str:
+    value, low, high = map(show, (estimate.value, estimate.low, estimate.high))
+    return value if low == high else f"{value} ({'0' if low[0] == '<' else low}-{high})"
+
+
+@dataclasses.dataclass(frozen=True, kw_only=True)
+class Row:
+    """One choice of settings and its costs. Each estimate has a ``value``, ``low`` and ``high``.
+
+    Attributes:
+        setting: The settings by name, with times in ms.
+        config: The same, as you write them in the system's flags or configuration file.
+        failover_median_ms: The median time from a crash of the leader to the next leader.
+        failover_p99_ms: The 99th percentile of that time.
+        needless_per_month: How often in 30 days a leader loses its role without having crashed.
+        needless_by_cause: That number, split into "network", "disk", "pause" and "api".
+        needless_with_heavy_tails: That number if the unmeasured tails follow a power law.
+        messages_per_minute: The messages of an idle cluster, including replies.
+        writes_per_minute: For Kubernetes, the writes to the lease.
+        objection: Why the setting is not recommended whatever its costs, or an empty text.
+    """
+
+    setting: dict[str, int]
+    config: str
+    failover_median_ms: Estimate
+    failover_p99_ms: Estimate
+    needless_per_month: Estimate
+    needless_by_cause: dict[str, float]
+    needless_with_heavy_tails: float
+    messages_per_minute: Estimate
+    writes_per_minute: Estimate | None
+    objection: str
+
+
+def _fastest(rows: list[Row]) -> Row | None:
+    """The most stable of the rows that are within 10 % of the fastest."""
+    best = min((row.failover_median_ms.value for row in rows), default=0)
+    close = [row for row in rows if row.failover_median_ms.value <= 1.1 * best]
+    return min(close, key=lambda row: max(row.needless_per_month.high, NEGLIGIBLE), default=None)
+
+
+def _main_cause(row: Row) -> str:
+    return _CAUSES[max(row.needless_by_cause, key=row.needless_by_cause.__getitem__)]
+
+
+@dataclasses.dataclass(frozen=True, kw_only=True, repr=False)
+class Advice:
+    """What each choice of settings costs, and which one to use. Print it to see the table.
+
+    Attributes:
+        system: The system's name, as passed to `advise`.
+        members: The number of members.
+        rows: The settings that were tried, with their costs.
+        tolerated_per_month: The number of needless leader changes a month that is acceptable.
+        assumptions: What the numbers rest on, as sentences.
+        warnings: What the metrics say against trusting the numbers.
+    """
+
+    system: str
+    members: int
+    rows: tuple[Row, ...]
+    tolerated_per_month: float
+    assumptions: tuple[str, ...]
+    warnings: tuple[str, ...] = ()
+
+    @property
+    def _stable(self) -> list[Row]:
+        return [
+            row
+            for row in self.rows
+            if not row.objection
+            and row.needless_per_month.high <= self.tolerated_per_month
+            and math.isfinite(row.failover_p99_ms.value)
+        ]
+
+    @property
+    def recommended(self) -> Row | None:
+        """The fastest setting whose whole interval of needless changes is tolerable, if any."""
+        return _fastest(self._stable)
+
+    def label(self, row: Row) -> str:
+        """A row's settings in short, such as "100/1000"."""
+        return "/".join(SYSTEMS[self.system].values(row.setting))
+
+    @property
+    def reason(self) -> str:
+        """Why that setting is recommended, or why none is."""
+        best, limit = self.recommended, self.tolerated_per_month
+        goal = f"within {limit:g} needless leader change{'' if limit == 1 else 's'} a month"
+        if best is None:
+            working = [row for row in self.rows if math.isfinite(row.failover_p99_ms.value)]
+            if not working:
+                return "None of these settings reliably elects a leader. Try longer timeouts."
+            best = min(working, key=lambda row: row.needless_per_month.high)
+            if best.objection:
+                return f"No setting is recommended. {self.label(best)} {best.objection}."
+            return (
+                f"None of these settings stays {goal}. Even {self.label(best)} has up to "
+                f"{rate(best.needless_per_month.high)}, so reduce the {_main_cause(best)} first."
+            )
+        median = best.failover_median_ms.value
+        parts = [
+            f"It replaces a crashed leader in {duration(median)} "
+            f"(p99 {duration(best.failover_p99_ms.value)}) and stays {goal}."
+        ]
+        if faster := [row for row in self.rows if 1.1 * row.failover_median_ms.value < median]:
+            rival = min(reversed(faster), key=lambda row: row.needless_per_month.high)
+            if (most := rival.needless_per_month.high) > limit:
+                parts.append(
+                    f"The faster setting {self.label(rival)} risks up to {rate(most)} a month, "
+                    f"mostly from {_main_cause(rival)}."
+                )
+            elif rival.objection:
+                parts.append(f"The faster setting {self.label(rival)} {rival.objection}.")
+        for row in self._stable:
+            if row.failover_median_ms.value < median:
+                parts.append(f"{self.label(row)} is slightly faster, but no more stable.")
+        if best.needless_with_heavy_tails > limit:
+            safe = _fastest([row for row in self._stable if row.needless_with_heavy_tails <= limit])
+            parts.append(
+                f"If the tails beyond your percentiles are heavy, {self.label(best)} has "
+                f"{rate(best.needless_with_heavy_tails)} a month"
+                + (f", and you need {self.label(safe)}." if safe else ".")
+            )
+        return " ".join(parts)
+
+    def to_dict(self) -> dict[str, Any]:
+        """Returns everything as plain data, as ``--json`` prints it."""
+        best = self.recommended and dataclasses.asdict(self.recommended)
+        return {**dataclasses.asdict(self), "recommended": best, "reason": self.reason}
+
+    def to_frame(self) -> pd.DataFrame:
+        """Returns a row for each setting. The columns NAME_low and NAME_high hold the intervals."""
+        import pandas as pd
+
+        records = []
+        for row in self.rows:
+            record: dict[str, Any] = {**row.setting, "recommended": row is self.recommended}
+            for name, cell in vars(row).items():
+                if isinstance(cell, Estimate):
+                    record |= {name: cell.value, f"{name}_low": cell.low, f"{name}_high": cell.high}
+            records.append({**record, "needless_with_heavy_tails": row.needless_with_heavy_tails})
+        return pd.DataFrame(records)
+
+    def plot(self, *, ax: Axes | None = None, **options: Any) -> Axes:
+        """Draws each setting's failover time and needless leader changes."""
+        from electionlab.advice.plot import plot_advice
+
+        return plot_advice(self, ax=ax, **options)
+
+    @property
+    def table(self) -> str:
+        """The costs as text, with the intervals in parentheses."""
+        default, traffic = SYSTEMS[self.system].default, "messages"
+        if self.system == "kubernetes":
+            traffic = "writes"
+        cells = [
+            ["", "no leader after", "", "needless changes", "if tails", traffic],
+            ["   setting", "crash: median, s", "p99, s", "a month", "are heavy", "a minute"],
+        ]
+        for row in self.rows:
+            mark = "-> " if row is self.recommended else "   "
+            cells.append([
+                mark + self.label(row) + ("*" if row.setting == default else ""),
+                _cell(row.failover_median_ms, _seconds),
+                _cell(row.failover_p99_ms, _seconds),
+                _cell(row.needless_per_month, rate),
+                rate(row.needless_with_heavy_tails),
+                _cell(row.writes_per_minute or row.messages_per_minute, "{:.0f}".format),
+            ])  # fmt: skip
+        widths = [max(map(len, column)) for column in zip(*cells, strict=True)]
+        lines = ["  ".join(map(str.ljust, line, widths)).rstrip() for line in cells]
+        key = f"Setting: {'/'.join(default)} (* default)."
+        intervals = "Intervals are in parentheses, unless both ends round to the value shown."
+        return "\n".join([*lines, "", key, intervals])
+
+    def __repr__(self) -> str:
+        lines = [f"{SYSTEMS[self.system].title} with {self.members} members", "", self.table, ""]
+        if self.recommended:
+            lines += ["Recommended:", textwrap.indent(self.recommended.config, "  "), ""]
+        for paragraph in (self.reason, *(f"Warning: {text}" for text in self.warnings)):
+            lines += [textwrap.fill(paragraph, 96), ""]
+        lines.append("Assumptions:")
+        for sentence in self.assumptions:
+            lines.append(textwrap.fill(f"- {shown(sentence)}", 96, subsequent_indent="  "))
+        return "\n".join(lines)

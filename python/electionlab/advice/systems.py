@@ -1,0 +1,201 @@
+"""Translates the settings of real systems into simulated protocols."""
+
+from __future__ import annotations
+
+import dataclasses
+import functools
+from collections.abc import Callable, Mapping
+from typing import Any
+
+from electionlab._util.validation import no_such, whole_number
+from electionlab.model.presets import presets
+from electionlab.model.protocols import Protocol
+
+
+@dataclasses.dataclass(frozen=True)
+class Model:
+    """A system with one choice of settings.
+
+    Attributes:
+        protocol: The protocol to simulate.
+        interval_ms: The time between heartbeats or renewals.
+        patience_ms: How long a leader carries on without an answer.
+        longest_ms: A leader that is silent for this long is certain to be challenged.
+        replication_ms: The mean time between the empty appends of an idle hashicorp/raft.
+        objection: Why these settings must not be recommended, if there is a reason.
+    """
+
+    protocol: Protocol
+    interval_ms: float
+    patience_ms: float
+    longest_ms: float
+    replication_ms: float = 0.0
+    objection: str = ""
+
+
+@dataclasses.dataclass(frozen=True, kw_only=True)
+class System:
+    """A product and its settings.
+
+    Attributes:
+        title: The product's name.
+        family: "etcd", "hashicorp", "zookeeper" or "kubernetes".
+        default: Its default settings, with times in ms.
+        choices: Sensible values for these settings, from the shortest timeout to the longest.
+        template: How an operator writes the settings.
+        model: Creates the model from the number of members and the settings.
+        caveats: What the operator should know about the model.
+    """
+
+    title: str
+    family: str
+    default: dict[str, int]
+    choices: tuple[tuple[int, ...], ...]
+    template: str
+    model: Callable[..., Model]
+    caveats: tuple[str, ...]
+
+    def complete(self, setting: Any) -> dict[str, int]:
+        """Checks the names and types of some settings, and adds the defaults for the others."""
+        if not isinstance(setting, Mapping):
+            raise ValueError(f"settings={setting!r}: must be a list such as [{self.default}]")
+        for name in setting:
+            if name not in self.default:
+                raise no_such("settings", name, self.default)
+        given = {**self.default, **setting}
+        return {name: whole_number(name, value, 1, 600_000) for name, value in given.items()}
+
+    def values(self, setting: Mapping[str, int]) -> list[str]:
+        """The values of the settings, in the system's own notation."""
+        in_seconds = self.family == "kubernetes"
+        return [f"{value / 1000:g}s" if in_seconds else str(value) for value in setting.values()]
+
+
+def _etcd(members: int, heartbeat: int, election: int) -> Model:
+    whole_number("heartbeat-interval", heartbeat, 1, 10_000)
+    whole_number("election-timeout", election, 5 * heartbeat, 50_000)  # etcd's own limits
+    timeout = election // heartbeat * heartbeat
+    protocol = presets["etcd"].make(
+        members,
+        log=True,
+        election_timeout_ms=(timeout, 2 * timeout - heartbeat),
+        heartbeat_interval_ms=heartbeat,
+        tick_ms=heartbeat,
+    )
+    return Model(protocol, heartbeat, timeout, 2 * timeout)
+
+
+def _hashicorp(members: int, multiplier: int, *, nomad: bool) -> Model:
+    whole_number("multiplier", multiplier, 1, 10)
+    preset = presets["hashicorp_raft"]
+    low, high = (multiplier * end for end in preset.options["election_timeout_ms"])
+    interval = multiplier * preset.options["heartbeat_interval_ms"]
+    lease = multiplier * preset.options["quorum_timeout_ms"]
+    protocol = preset.make(
+        members,
+        log=True,
+        election_timeout_ms=(low, high),
+        heartbeat_interval_ms=interval,
+        quorum_timeout_ms=lease,
+    )
+    # Appends follow after 1 to 2 times the CommitTimeout of 50 ms, which only Nomad scales.
+    return Model(protocol, interval, lease, high, 75 * (multiplier if nomad else 1))
+
+
+def _zookeeper(members: int, tick: int, sync: int, init: int) -> Model:
+    whole_number("tickTime", tick, 1, 20_000)
+    protocol = presets["zookeeper"].make(
+        members,
+        tick_time_ms=tick,
+        sync_limit=whole_number("syncLimit", sync, 1, 100),
+        init_limit=whole_number("initLimit", init, 1, 10_000),
+    )
+    return Model(protocol, tick / 2, tick * sync, tick * (sync + 1))
+
+
+def _kubernetes(members: int, lease: int, deadline: int, retry: int) -> Model:
+    if not lease > deadline > 1.2 * retry or lease < 1000:
+        raise ValueError(
+            f"leaseDuration={lease}, renewDeadline={deadline}, retryPeriod={retry}: must be in ms, "
+            "with leaseDuration > renewDeadline > 1.2 * retryPeriod and a lease of at least 1000"
+        )
+    protocol = presets["kubernetes"].make(
+        members,
+        lease_duration_ms=lease,
+        renew_deadline_ms=deadline,
+        retry_period_ms=retry,
+        request_timeout_ms=max(1000, deadline / 2),
+    )
+    objection = ""
+    if deadline + retry >= lease // 1000 * 1000:  # the record holds whole seconds
+        objection = "allows two leaders unless leaseDuration exceeds renewDeadline + retryPeriod"
+    return Model(protocol, retry, deadline, lease + 4.4 * retry, objection=objection)
+
+
+def _hashicorp_product(title: str, block: str, name: str, default: int) -> System:
+    return System(
+        title=title,
+        family="hashicorp",
+        default={name: default},
+        choices=((1,), (2,), (3,), (5,), (7,), (10,)),
+        template=f"{block} {{{{ {name} = {{}} }}}}",
+        model=functools.partial(_hashicorp, nomad=title == "Nomad"),
+        caveats=(
+            "Pre-vote is on. A slow disk does not delay heartbeats. A leader steps down after any "
+            "pause that outlasts its lease, which is 500 ms times the multiplier.",
+            "Messages are those of Raft in an idle cluster, without gossip.",
+        ),
+    )
+
+
+SYSTEMS = {
+    "etcd": System(
+        title="etcd",
+        family="etcd",
+        default={"heartbeat-interval": 100, "election-timeout": 1000},
+        choices=(
+            (50, 500), (100, 1000), (200, 1000), (150, 1500), (250, 2500), (500, 2500),
+            (500, 5000), (1000, 10_000),
+        ),
+        template="--heartbeat-interval={} --election-timeout={}",
+        model=_etcd,
+        caveats=("Pre-vote is on, as in etcd 3.5 and later. Messages are counted while idle.",),
+    ),
+    "consul": _hashicorp_product("Consul", "performance", "raft_multiplier", 5),
+    "nomad": _hashicorp_product("Nomad", "server", "raft_multiplier", 1),
+    "vault": _hashicorp_product("Vault", 'storage "raft"', "performance_multiplier", 5),
+    "zookeeper": System(
+        title="ZooKeeper",
+        family="zookeeper",
+        default={"tickTime": 2000, "syncLimit": 5, "initLimit": 10},
+        choices=(
+            (200, 5, 100), (500, 4, 40), (2000, 2, 10), (2000, 3, 10), (2000, 5, 10),
+            (2000, 10, 10), (2000, 15, 20),
+        ),
+        template="tickTime={}\nsyncLimit={}\ninitLimit={}",
+        model=_zookeeper,
+        caveats=(
+            "If only the leader's process dies, its connections close and the election starts at "
+            "once, whatever the settings. A slow disk does not delay pings.",
+            "Followers need no snapshot, so keep initLimit ticks long enough to copy your data. "
+            "By default, tickTime also limits session timeouts to between 2 and 20 ticks.",
+        ),
+    ),
+    "kubernetes": System(
+        title="Kubernetes leader election",
+        family="kubernetes",
+        default={"leaseDuration": 15_000, "renewDeadline": 10_000, "retryPeriod": 2000},
+        choices=(
+            (6000, 4000, 1000), (15_000, 10_000, 2000), (30_000, 20_000, 4000),
+            (60_000, 40_000, 5000), (90_000, 75_000, 10_000), (137_000, 107_000, 26_000),
+        ),
+        template="--leader-elect-lease-duration={} --leader-elect-renew-deadline={} "
+        "--leader-elect-retry-period={}",
+        model=_kubernetes,
+        caveats=(
+            "Round trips and fsyncs are the API server's. A request times out after half of "
+            "renewDeadline, but not before 1 s. A request that meets a silent server is never "
+            "answered.",
+        ),
+    ),
+}  # fmt: skip

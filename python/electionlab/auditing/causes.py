@@ -1,0 +1,437 @@
+"""Decides what took a leader away.
+
+Each rule names a cause only if the logs rule out the others. The old leader's own log decides most
+cases, because a dead, a frozen and an unreachable leader look alike to its followers. `network` has
+the rules for a leader that was running.
+"""
+
+from __future__ import annotations
+
+import itertools
+import re
+
+from electionlab.auditing import network
+from electionlab.auditing.incident import ALIVE, CLOSED, Incident, Verdict
+from electionlab.auditing.settings import settings_at, timer_lengths
+from electionlab.auditing.timeline import seconds
+from electionlab.logs.events import Event
+from electionlab.logs.formats import ETCD, HASHICORP, ZOOKEEPER
+
+#: What each cause means.
+CAUSES = {
+    "killed": "The leader's process died.",
+    "stopped": "The leader was told to stop.",
+    "paused": "The leader was paused or starved of CPU.",
+    "disk": "The leader's disk stalled or failed.",
+    "transferred": "The leadership was transferred on request.",
+    "isolated": "The leader was cut off from the majority.",
+    "oneway": "The leader's links worked in only one direction.",
+    "quorum": "The leader was well, but too many of the others were not.",
+    "disrupted": "The leader was well, and a member with a higher term deposed it.",
+    "timeout": "Heartbeats arrived, but the timeout is too short for them.",
+    "unknown": "The logs cannot tell.",
+}
+
+
+def judge(case: Incident) -> Verdict:
+    """The verdict of the first rule that applies."""
+    rules = (
+        _handed_over, _own_words, _process_ended, _log_missing, _clocks_unaligned, _reported_stall,
+        _stopped_ticking, _overslept, network.quorum_lost, _timeout_too_short, network.slow,
+        _deposed, network.cut,
+    )  # fmt: skip
+    verdict = next((verdict for rule in rules if (verdict := rule(case))), None)
+    if verdict and _has_the_logs_for(case, verdict):
+        return verdict
+    return _undecided(case) if case.has_all_logs() else _incomplete(case)
+
+
+def _has_the_logs_for(case: Incident, verdict: Verdict) -> bool:
+    """Some causes rest on what was not logged, so missing lines could hide another cause."""
+    if verdict.cause not in ("isolated", "oneway") or case.has_all_logs():
+        return True
+    # If the others went on without the leader, they were well, and the winner speaks for them.
+    return case.covered(case.old) and case.covered(case.new) and network.was_left_out(case)
+
+
+def _incomplete(case: Incident) -> Verdict:
+    what = f"It is not known why {case.name} stopped leading"
+    if case.exited("no_quorum"):
+        what = f"It is not known why no majority answered {case.name}, which made it step down"
+    return Verdict("unknown", f"{what}; {_needed(case)}", [case.first_doubt, case.exit])
+
+
+def after_unseen_leader(case: Incident) -> Verdict:
+    """The verdict if the logs may lack an election between the two of an incident."""
+    text = (
+        f"It is not known who led last, because the logs may lack an election after {case.name} "
+        f"stopped leading; {_needed(case)}"
+    )
+    return Verdict("unknown", text, [case.first_doubt, case.exit])
+
+
+def _needed(case: Incident) -> str:
+    missing = case.uncovered()
+    who = case.record.called(*missing) if missing else "all members"
+    return f"the complete log{'s' * (len(missing) != 1)} of {who} for that time would settle it"
+
+
+def _transfer(case: Incident) -> Event | None:
+    if case.form is ETCD:
+        events = case.record.all("transfer handover", case.since, case.elected + case.slack)
+        recent = min(case.left, case.elected) - case.timeout - case.slack
+        return next((e for e in events if case.term in (0, e.term) and e.at > recent), None)
+    if case.form is HASHICORP:  # only a transfer makes a candidate without a timeout
+        for candidate in case.record.all(
+            "candidate", case.since - 60 * bool(case.term), case.elected
+        ):
+            log, at = case.record.log(candidate.member), candidate.at
+            timer = log.last("timeout retry candidate follower won", before=at)
+            timed_out = timer and timer.kind != "follower"
+            timed_out = timed_out or case.record.unsigned.last("timeout retry", at - 1, at + 0.01)
+            polls = (after := log.first("pre_vote won retry", at)) and after.kind == "pre_vote"
+            if not (timed_out or polls or case.exited("no_quorum")) and (
+                candidate.term == (case.term + 1 if case.term else case.won.term)
+                and (timer or candidate.term == case.won.term)
+            ):
+                return candidate
+    return None
+
+
+def _handed_over(case: Incident) -> Verdict | None:
+    if not (transfer := _transfer(case)):
+        return None
+    at = transfer.at
+    stop = case.exited("stop") or case.record.unsigned.last("stop", at - 8, at + case.slack)
+    if stop and (case.form is HASHICORP or stop.at < at + 2 * case.slack):
+        text = f"{case.name} was told to stop, and handed over its leadership first"
+        return Verdict("stopped", text, [stop, transfer], at)
+    if case.form is HASHICORP and not case.exited("follower"):
+        # A missing line about a timeout looks the same, but then the old leader would be away.
+        answers = case.record.all("reached", at, case.elected + 0.2 * case.timeout, case.old)
+        if not (case.old and answers) or case.doubts:
+            return None
+    gone = next((e for e in case.errors(case.elected, at + 2) if CLOSED.search(e.detail)), None)
+    if gone and not (case.witnessed or case.exit):
+        text = f"{case.name} handed over its leadership and then closed its connections"
+        return Verdict("stopped", text, [transfer, gone], at)
+    watched = any(
+        log.last("*", at + 2) and not case.record.has_gap(member, at, at + 2)
+        for member, log in case.record.logs.items()
+    )
+    if not (case.exit and case.witnessed) and (
+        case.errors(case.elected, at + 3) or not (watched or case.exit)
+    ):
+        text = (
+            f"{case.name} handed over its leadership, but it is not known whether it was about to "
+            "stop; its own log of that time would settle it"
+        )
+        return Verdict("unknown", text, [transfer], at)
+    text = f"{case.name} handed over its leadership on request"
+    if case.form is HASHICORP:
+        text += f" ({case.record.called(transfer.member)} ran for election without timing out)"
+    return Verdict("transferred", text, [transfer, case.exit], at)
+
+
+def _own_words(case: Incident) -> Verdict | None:
+    words = {
+        "stop": ("stopped", "was told to stop"),
+        "died": ("killed", "crashed or was killed"),
+        "disk_error": ("disk", "could not write to its disk"),
+        "removed": ("transferred", "gave up its leadership because the membership was changed"),
+    }
+    closed = case.closed()
+    in_time = closed or case.left < case.noticed + case.slack + 0.5
+    if case.exit and case.exit.kind in words and in_time:
+        cause, text = words[case.exit.kind]
+        began = closed[0].at if closed and case.form is not HASHICORP else case.left
+        began = max(began, case.noticed - 3 * case.timeout)
+        return Verdict(cause, f"{case.name} {text}", [case.exit, case.first_doubt], began)
+    return None
+
+
+def _process_ended(case: Incident) -> Verdict | None:
+    restart, closed = case.exited("start"), case.closed()
+    refusal = case.refusal(
+        case.old, case.noticed - case.timeout, min(case.until, case.elected + 35)
+    )
+    if (case.exit and not restart) or case.own.first(ALIVE, case.noticed + 0.5, case.left - 1.5):
+        return None
+    signs = [case.witnessed, bool(closed), restart is not None and restart.at < case.until]
+    hung_up = case.form is not ETCD or any("EOF" in event.detail for event in closed)
+    if sum(signs) < 2 and not (closed and refusal and hung_up):
+        return None
+    if (
+        case.form is ETCD
+        and closed
+        and closed[0].at > case.elected - case.timeout / 2
+        and not restart
+    ):
+        return None  # nobody waited for a timeout, so it may have handed over
+    began = closed[0].at if closed and case.form is not HASHICORP else None
+    evidence = [*closed[:1], case.first_doubt, restart or refusal]
+    before = max(case.since, case.noticed - 3 * case.timeout)
+    if case.form is ZOOKEEPER and (closed or not any(d.detail for d in case.doubts.values())):
+        text = (
+            f"The process of {case.name} ended, but it is not known whether it was killed or told "
+            "to stop, because ZooKeeper logs neither; its exit status would settle it"
+        )
+        return Verdict("unknown", text, evidence, began)
+    if case.form is HASHICORP:
+        stop = case.record.unsigned.last("stop", before, case.noticed)
+        if stop and case.record.unsigned.first("aborts", stop.at, case.noticed):
+            return Verdict("stopped", f"{case.name} was told to stop", [stop, *evidence], stop.at)
+        if not case.witnessed or case.record.unsigned.first(
+            "stop aborts", before - case.slack, case.noticed + case.slack
+        ):
+            text = (
+                f"The process of {case.name} ended, but it is not known whether it was killed or "
+                "told to stop; its own log of that time would settle it"
+            )
+            return Verdict("unknown", text, evidence)
+        aborts = case.own.all("aborts", before, case.left)
+        if len(aborts) > 1 and not case.own.first(
+            "link silence reached", aborts[0].at - 1, case.left
+        ):
+            text = f"{case.name} ended its replication in good order and shut down"
+            return Verdict("stopped", text, [aborts[0], *evidence], aborts[0].at)
+    seen = "its connections closed" if closed else "it fell silent"
+    seen += ", and it later started again" if restart else ""
+    text = f"The process of {case.name} died without shutting down ({seen})"
+    if not closed and not case.doubts and restart:
+        text += "; nobody logged when, so the outage may have been much longer"
+    return Verdict("killed", text, evidence, began)
+
+
+def _log_missing(case: Incident) -> Verdict | None:
+    closed = case.closed()
+    may_have_restarted = closed and not case.witnessed and case.left > case.elected + case.slack
+    if case.exited("no_quorum resigns" + " higher follower" * (not may_have_restarted)):
+        return None
+    if closed:
+        what = (
+            f"The connections to {case.name} closed, but it is not known whether its process ended"
+        )
+    elif case.doubts:
+        who = case.record.called(*case.doubts)
+        what = f"It is not known why {who} stopped hearing from {case.name}"
+    else:
+        what = f"It is not known why {case.name} stopped leading"
+    part = " from just before until after the change" if case.own.events else ""
+    text = f"{what}; the log of {case.name}{part} would settle it"
+    began = closed[0].at if closed and case.form is not HASHICORP else None
+    return Verdict("unknown", text, [*closed[:1], case.first_doubt], began)
+
+
+def _clocks_unaligned(case: Incident) -> Verdict | None:
+    """The remaining rules compare times across logs."""
+    if case.clock_error < case.timeout:
+        return None
+    text = (
+        f"It is not known why {case.name} stopped leading, because its clock could not be aligned "
+        "with the others; one log per member that includes another election, but no change of a "
+        "clock, would settle it"
+    )
+    return Verdict("unknown", text, [case.first_doubt, case.exit])
+
+
+def _reported_stall(case: Incident) -> Verdict | None:
+    """A stalled leader reports it when it wakes, but etcd blames the disk for every stall.
+
+    An etcd server that waits for its disk still logs the vote requests that arrive. A paused one
+    logs nothing, and reports a slow sync if the pause happened to interrupt one. The other systems
+    send their heartbeats without waiting for the disk.
+    """
+    sync = case.stall(case.old, "fsync", case.noticed) if case.form is ETCD else None
+    stall = sync or case.stall(case.old, "late pause", case.noticed)
+    if not stall or case.left < stall.at - stall.span - case.slack:
+        return None
+    began = stall.at - stall.span - 2 * case.settings.heartbeat * (stall.kind == "late")
+    woke = stall.at - 0.1 * case.timeout
+    alive = next(
+        (e for e in case.own.all("asked higher", began + case.timeout / 2, woke)
+         if not e.coarse or e.at < stall.at - 0.5), None,
+    )  # fmt: skip
+    unheard = case.record.all("asks", began + case.timeout / 2, woke - case.slack, case.old)
+    if case.new not in case.record.logs and case.own.first("follows", woke, stall.at + 0.05):
+        unheard = unheard or case.own.all("asked", woke, stall.at + 0.05)
+    if not (alive or sync or unheard) and stall.kind == "late" and stall.span < 0.8:
+        return None  # etcd does not report syncs that take less than a second
+    length = f"{seconds(stall.at - began)} (the election timeout is {seconds(case.timeout)})"
+    if alive or (sync and not unheard):
+        what = "A disk sync" if sync else "The loop that writes to disk"
+        text = f"{what} blocked the heartbeats of {case.name} for {length}"
+        text += ", while the process kept running" if alive else ""
+        return Verdict("disk", text, [case.first_doubt, alive, stall], began)
+    text = f"{case.name} was paused or starved of CPU for {length}"
+    if unheard:
+        text += "; it was not the disk, because it did not even log the vote requests it was sent"
+    return Verdict("paused", text, [case.first_doubt, stall, case.exit], began)
+
+
+def _stopped_ticking(case: Incident) -> Verdict | None:
+    """A blocked write is not reported, but it stops the loop that also counts etcd's ticks."""
+    requests = case.own.all("asked", case.noticed - case.slack, case.left)
+    for a, b in itertools.pairwise(event for event in requests if not event.coarse):
+        ticks = [re.findall(r"remaining ticks: (\d+)", event.text) for event in (a, b)]
+        margin = 2 * case.settings.heartbeat
+        if ticks[0] and ticks[0] == ticks[1] and margin < b.at - a.at < case.timeout - margin:
+            text = (
+                f"The loop that writes to disk and sends heartbeats stood still on {case.name} "
+                "(its remaining ticks did not change), while the process kept running"
+            )
+            return Verdict("disk", text, [case.first_doubt, a, b])
+    return None
+
+
+def _overslept(case: Incident) -> Verdict | None:
+    """A running leader that has lost its majority steps down by a deadline, even if cut off."""
+    if not case.exit:
+        return None
+    woke = case.own.first(ALIVE, case.noticed - case.timeout / 2) or case.exit
+    late = min(woke.at, case.left) > case.deadline()
+    if case.form is HASHICORP and case.exited("no_quorum"):
+        # It logs how long each follower has been silent, unless that is over three leases.
+        logs = (case.own, case.record.unsigned)
+        spans = [e.span for log in logs for e in log.all("silence", case.left - 0.2, case.left)]
+        if not spans and case.exit is case.own.events[0] and case.left < case.elected:
+            return None  # its log may begin just after those lines
+        late = not spans or (
+            min(spans) > 1.3 * case.settings.lease if case.settings.lease else late
+        )
+    elif case.form is HASHICORP and not late and case.new != case.old:
+        # Without a common clock: it missed nobody, and the winner could not reach it.
+        missed = case.own.first("silence", case.since, case.left)
+        unreachable = case.record.all(
+            "silence", case.elected, case.elected + case.timeout, case.old
+        )
+        late = 2 * len(case.doubts) >= case.record.size and bool(unreachable) and not missed
+    elif (
+        case.form is ZOOKEEPER
+        and not late
+        and min(woke.at, case.left) > case.deadline() - case.settings.heartbeat
+    ):
+        # Its own reads would have timed out when those of its followers did.
+        late = all("timed out" in doubt.detail for doubt in case.doubts.values())
+        late = late and bool(case.doubts) and woke.kind != "resigns" and "timed" not in woke.detail
+    elif case.form is ETCD and not case.knows_timeout():
+        late = late and not case.exited("no_quorum")
+    if not late or (case.form is ZOOKEEPER and case.closed()):  # a frozen process closes nothing
+        return None
+    text = (
+        f"{case.name} was paused or starved of CPU: it missed the "
+        "deadline by which a running leader steps down"
+    )
+    if case.left > case.elected:
+        text += f", and woke {seconds(case.left - case.elected)} after the election"
+    return Verdict("paused", text, [case.first_doubt, case.exit])
+
+
+def _waits(case: Incident, timeout: Event) -> list[float]:
+    """Upper limits for the timeout of a hashicorp/raft member, which does not log it."""
+    log = case.record.log(timeout.member)
+    start = log.last("start", before=timeout.at)
+    after = max(start.at if start else 0.0, timeout.at - 60)
+    waits = timer_lengths(case.record, timeout.member, after, case.elected)
+    for event in log.all("timeout", after, case.elected):
+        if follower := log.last("follower", after, event.at):
+            waits.append(event.at - follower.at)
+    return waits
+
+
+def _timeout_too_short(case: Incident) -> Verdict | None:
+    """Looks for a follower whose timeout leaves no room for the leader's heartbeat interval."""
+    if case.exited("no_quorum resigns") or (case.form is ETCD and not case.knows_timeout()):
+        return None
+    record, beat = case.record, case.settings.heartbeat
+    for timeout in record.all("timeout", case.left - 2 * case.timeout, case.left + case.slack)[
+        ::-1
+    ]:
+        member, log = timeout.member, record.log(timeout.member)
+        wait = settings_at(record, case.settings, member, timeout.at).timeout
+        limit = 2 * beat
+        if case.form is HASHICORP and not timeout.coarse:
+            wait = min([wait, *_waits(case, timeout)])
+            link = case.own.all("reached silence link", case.since, case.left, member)
+            if timeout.peer == case.old and link and link[-1].kind == "reached":
+                limit = 0.6 * case.timeout  # the leader never missed an answer from it
+        if wait <= limit:
+            text = (
+                f"{record.called(member)} times out within {seconds(wait)}, which is too short "
+                f"for heartbeats that {case.name} sends every {seconds(beat)}"
+            )
+            evidence = [log.last("election", before=timeout.at), timeout, case.exit]
+            return Verdict("timeout", text, evidence, min(case.left, case.elected))
+    return None
+
+
+def _deposed(case: Incident) -> Verdict | None:
+    """The leader learned of a higher term while a majority still followed it."""
+    if not (exit := case.exited("higher follower")) or exit.at > case.elected + case.slack:
+        return None
+    record = case.record
+    doubters = [member for member, doubt in case.doubts.items() if doubt.at < exit.at]
+    if case.form is ETCD and not re.fullmatch(r"Msg\w+Resp", exit.detail):
+        return None
+    higher = case.own.first("higher", exit.at - 0.1, exit.at + 0.1)
+    member = higher.peer if higher else doubters[0] if doubters else ""
+    log = record.log(member)
+    if not member or (2 * len(doubters) > record.size and not exit.coarse):
+        return None
+    before = max(case.since, exit.at - 4 * case.timeout)
+    rounds = log.all("candidate", case.since - 2 * case.timeout, exit.at + case.slack)
+    away = log.last("start", before, exit.at) or next(
+        iter(case.own.all("silence link probe reached", before, exit.at + 0.1, member)), None
+    )
+    if (
+        not away
+        and case.form is HASHICORP
+        and not case.own.all("silence", case.since, exit.at, member)
+    ):
+        return None  # a running leader would have missed that follower
+    if not away and case.doubts.get(member) and network.unevenly_late(case, member):
+        text = (
+            f"{record.called(member)} timed out and deposed {case.name}, but it is not known "
+            "whether its link was cut or slow; its network metrics would settle it"
+        )
+        return Verdict("unknown", text, [case.doubts[member], exit], exit.at)
+    if not (_timeout_seems_usual(case, member, rounds) and (away or case.has_all_logs())):
+        return _incomplete(case)
+    how = "restarted" if away and away.kind == "start" else f"lost touch with {case.name}"
+    text = f"{record.called(member)} {how} and raised its term, which deposed the healthy leader"
+    text += "" if case.settings.pre_vote else " (PreVote prevents this)"
+    return Verdict("disrupted", text, [away, *rounds[-1:], higher or exit], exit.at)
+
+
+def _timeout_seems_usual(case: Incident, member: str, rounds: list[Event]) -> bool:
+    """Whether the logs would have shown it if a member's timeout were too short."""
+    wait = settings_at(case.record, case.settings, member, case.left).timeout
+    if wait <= 0.2 and not case.own.first("election" if case.form is ETCD else "won"):
+        return False  # the leader may have the default heartbeat interval of 100 ms
+    if rounds and not case.record.log(member).first("timeout", before=rounds[-1].at):
+        return False
+    return bool(rounds and case.covered(member)) or (case.form is ETCD and case.has_all_logs())
+
+
+def _undecided(case: Incident) -> Verdict:
+    if case.exit and case.exit.kind == "resigns" and "sufficient" not in case.exit.detail:
+        what = f"It is not known why {case.name} gave up its leadership"
+        need = "the exceptions just before that in its log"
+    elif case.exited("no_quorum resigns"):
+        what = (
+            f"{case.name} stepped down because no majority answered it, but it is not known "
+            "whether the network or its followers stalled"
+        )
+        need = "the followers' CPU, disk and network metrics"
+    elif case.own.first("asked", case.noticed - case.slack, case.noticed + 0.03 + case.slack):
+        what = (
+            f"{case.name} was running and receiving, but it is not known whether its disk or the "
+            "network held up its heartbeats"
+        )
+        need = "its disk and network metrics"
+    else:
+        what = (
+            f"{case.name} was briefly silent, but it is not known whether it was paused or cut off"
+        )
+        need = "its CPU and network metrics"
+    return Verdict("unknown", f"{what}; {need} would settle it", [case.first_doubt, case.exit])

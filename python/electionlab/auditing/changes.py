@@ -1,0 +1,131 @@
+"""The parts of an audit's result: its changes, their evidence, and the members."""
+
+from __future__ import annotations
+
+import dataclasses
+import datetime
+import os
+import textwrap
+from typing import Any
+
+from electionlab.auditing.timeline import seconds
+
+
+def iso(at: datetime.datetime) -> str:
+    """A time in UTC as ISO 8601, with milliseconds."""
+    return at.isoformat(timespec="milliseconds").replace("+00:00", "Z")
+
+
+@dataclasses.dataclass(frozen=True)
+class Evidence:
+    """A log line on which a conclusion rests. Control characters in it are escaped.
+
+    Attributes:
+        at: Its time, corrected for the member's clock.
+        member: Who wrote it, or "" if that is not known.
+        file: The file that it is in.
+        line: Its number in the file, from 1.
+        text: The line itself.
+        message: The part of it that matters.
+    """
+
+    at: datetime.datetime
+    member: str
+    file: str
+    line: int
+    text: str
+    message: str
+
+
+@dataclasses.dataclass(frozen=True)
+class Change:
+    """One change of leader. A leader that loses its role and wins it back counts too.
+
+    Attributes:
+        at: When the new leader was elected.
+        from_: The old leader, or None if the logs do not name it.
+        to: The new leader.
+        term: The new leader's term (ZooKeeper: epoch).
+        without_leader_ms: The time from the old leader's failure to the election.
+        estimated: Whether no line marks the failure, so its time was derived from the timeouts.
+        cause: One of `CAUSES`.
+        sentence: The cause in words. For "unknown", it says what would settle the question.
+        evidence: The lines on which it rests.
+        yardstick: A warning if the change took longer than a simulated failover, or "".
+    """
+
+    at: datetime.datetime
+    from_: str | None
+    to: str
+    term: int
+    without_leader_ms: int
+    estimated: bool
+    cause: str
+    sentence: str
+    evidence: tuple[Evidence, ...]
+    yardstick: str
+
+    @property
+    def outage(self) -> str:
+        """The time without a leader, in words."""
+        return "about " * self.estimated + seconds(self.without_leader_ms / 1e3)
+
+    def summary(self) -> dict[str, Any]:
+        """The entry that ``--json`` prints."""
+        entry = {name.rstrip("_"): value for name, value in vars(self).items()}
+        return entry | {
+            "at": iso(self.at),
+            "evidence": [line.text for line in self.evidence],
+            "evidence_at": [f"{line.file}:{line.line}" for line in self.evidence],
+        }
+
+    def __str__(self) -> str:
+        lines = [
+            f"{iso(self.at)}  {self.cause.upper()}  {self.from_ or '?'} -> {self.to}, "
+            f"term {self.term}, {self.outage} without a leader",
+            *wrapped(self.sentence, "  "),
+            *wrapped(self.yardstick, "  "),
+        ]
+        for line in self.evidence:
+            place = f"{os.path.basename(line.file)}:{line.line}"
+            who = "" if line.member in os.path.basename(line.file) else f"{line.member} "
+            lines.append(f"    {iso(line.at)[11:-1]} {who}{place}  {line.message}")
+        return "\n".join(lines)
+
+
+@dataclasses.dataclass(frozen=True)
+class Member:
+    """A member of the cluster.
+
+    Attributes:
+        name: Its name, or its id if the logs have no name.
+        id: What the log lines call it.
+        files: The files that hold its log. There are none if its log is missing.
+        clock_offset_ms: How far its clock is ahead of the median clock, or None if not known.
+        clock_bounds_ms: The offsets that the logs allow. None means no limit on that side.
+    """
+
+    name: str
+    id: str
+    files: tuple[str, ...]
+    clock_offset_ms: int | None
+    clock_bounds_ms: tuple[int | None, int | None]
+
+    @property
+    def clock(self) -> str:
+        """The offset in words."""
+        offset, (low, high) = self.clock_offset_ms, self.clock_bounds_ms
+        if offset is None:
+            return "not known"
+        text = "+" * (offset > 0) + seconds(offset / 1e3)
+        if low is None or high is None:
+            return f"{text} (or {'less' if low is None else 'more'})"
+        error = max(offset - low, high - offset)
+        return f"{text} (±{seconds(error / 1e3)})" if error else f"{text} (reference)"
+
+
+def wrapped(text: str, indent: str) -> list[str]:
+    """A paragraph as lines for a terminal."""
+    return textwrap.wrap(
+        text, 100, initial_indent=indent, subsequent_indent="  ", break_on_hyphens=False
+    )

@@ -1,0 +1,246 @@
+"""Estimates how far the members' clocks are apart, from causality.
+
+If one event caused another, it happened first. Each such pair therefore bounds the difference
+between two clocks from one side. Shortest paths through these bounds give every member an interval.
+"""
+
+from __future__ import annotations
+
+import bisect
+import collections
+import dataclasses
+import itertools
+import math
+import statistics
+from collections.abc import Iterator
+
+from electionlab.auditing.terms import ballot
+from electionlab.auditing.timeline import Record, Timeline, seconds
+from electionlab.logs.events import Event
+from electionlab.logs.formats import ETCD, HASHICORP, ZOOKEEPER
+from electionlab.logs.lines import ZONE_STEP
+
+#: How long a running member may take to log its reaction to a message, in seconds.
+_PROMPT = 0.05
+_Pairs = list[tuple[Event, Event]]
+
+
+@dataclasses.dataclass
+class Clock:
+    """How far a clock is ahead of the reference, in seconds.
+
+    Attributes:
+        ahead: The estimate, between the bounds ``low`` and ``high``.
+        doubt: By how much corrected times may be off in general.
+        paradoxes: When an effect still precedes its cause after the correction, and by how much.
+    """
+
+    ahead: float = 0.0
+    low: float = -math.inf
+    high: float = math.inf
+    doubt: float = 0.0
+    paradoxes: list[tuple[float, float]] = dataclasses.field(default_factory=list)
+
+    def error(self, after: float, before: float) -> float:
+        """By how much corrected times may be off in a period."""
+        near = (size for at, size in self.paradoxes if after - size - 1 < at < before + size + 1)
+        return self.doubt + max(near, default=0.0)
+
+
+class _Bounds:
+    """``most[a, b]`` is the most that the clock of b can be ahead of the clock of a."""
+
+    def __init__(self, members: list[str]) -> None:
+        self.most = {(a, b): 0.0 if a == b else math.inf for a in members for b in members}
+
+    def add(self, a: str, b: str, limit: float) -> None:
+        """Adds a bound, as far as it does not contradict the others."""
+        most = self.most
+        allowed = max(limit, -most[b, a])
+        if allowed < most[a, b]:
+            for x, y in most:
+                most[x, y] = min(most[x, y], most[x, a] + allowed + most[b, y])
+
+
+def align(record: Record) -> dict[str, Clock]:
+    """Moves all events onto the median member's clock, and returns each member's clock."""
+    members = list(record.logs)
+    if not members:
+        return {}
+    pairs = [(a, b) for a, b in _ordered(record) if a.member and b.member not in ("", a.member)]
+    bounds = _bounds(record, pairs)
+    known = dict(bounds.most)
+    ahead: dict[str, float] = {}
+    first = min(members, key=lambda a: sum(min(known[a, b] + known[b, a], 1e3) for b in members))
+    for member in sorted(members, key=lambda b: known[first, b] + known[b, first]):
+        ahead[member] = _estimate(-bounds.most[member, first], bounds.most[first, member])
+        bounds.add(first, member, ahead[member])
+        bounds.add(member, first, -ahead[member])
+    zoned = [m for m in members if record.logs[m].events[0].zoned] or members
+    middle = statistics.median_low(ahead[member] for member in zoned)
+    base = next(member for member in (first, *zoned) if ahead[member] == middle)
+    clocks = {m: Clock(ahead[m] - middle, -known[m, base], known[base, m]) for m in members}
+    for member, log in record.logs.items():
+        for event in log.events:
+            event.at -= clocks[member].ahead
+    _note_errors(record, clocks, pairs)
+    return clocks
+
+
+def _delay(cause: Event, effect: Event) -> float:
+    """The longest time between two events that their rounded times allow."""
+    return effect.at - cause.at + (1.0 if cause.coarse or effect.coarse else 0.001)
+
+
+def _note_errors(record: Record, clocks: dict[str, Clock], ordered: _Pairs) -> None:
+    if (skew := max(abs(clock.ahead) for clock in clocks.values())) > 0.2:
+        for clock in clocks.values():
+            if record.unsigned.first("stop late fsync silence"):  # their times are not corrected
+                clock.doubt = skew
+            elif record.form is not HASHICORP:  # whose rules rely less on a common clock
+                clock.doubt = min((clock.high - clock.low) / 2, 30)
+    for cause, effect in ordered:
+        if (delay := _delay(cause, effect)) < -0.01:
+            for event in (cause, effect):
+                clocks[event.member].paradoxes.append((event.at, -delay))
+    if (worst := max((-_delay(*pair) for pair in ordered), default=0.0)) > 0.1:
+        record.notes.append(
+            f"Some lines are {seconds(worst)} out of order, so a clock was set, lines are missing, "
+            "or the logs are from different clusters. Audit a shorter period for better results."
+        )
+
+
+def _bounds(record: Record, ordered: _Pairs) -> _Bounds:
+    bounds = _Bounds(list(record.logs))
+    for cause, effect in sorted(ordered, key=lambda pair: -_delay(*pair)):
+        bounds.add(cause.member, effect.member, _delay(cause, effect))
+    pairs = itertools.combinations(() if record.form is ZOOKEEPER else record.logs, 2)
+    loose = [(a, b) for a, b in pairs if bounds.most[a, b] + bounds.most[b, a] > 4 * _PROMPT]
+    matches = [(*_commonest_gap(record, bounds, a, b), a, b) for a, b in loose]
+    for count, gap, a, b in sorted(matches, reverse=True):
+        if count and -bounds.most[b, a] - _PROMPT < gap < bounds.most[a, b] + _PROMPT:
+            bounds.add(a, b, gap + _PROMPT)
+            bounds.add(b, a, _PROMPT - gap)
+    return bounds
+
+
+def _estimate(low: float, high: float) -> float:
+    """The simplest offset within the bounds: none, a time zone, or the smallest that fits."""
+    nearest = min(max(0.0, low), high)
+    if low <= (zone := round(nearest / ZONE_STEP) * ZONE_STEP) <= high:
+        return float(zone)
+    return (low + high) / 2 if high - low < 2.5 else nearest
+
+
+def _ordered(record: Record) -> Iterator[tuple[Event, Event]]:
+    """Pairs of events of which the first cannot have happened after the second."""
+    wins = {event.term: event for event in record.all("won") if event.term}
+    yield from itertools.pairwise(wins[term] for term in sorted(wins))
+    if record.form is ETCD:
+        yield from _etcd_votes(record)
+    elif record.form is HASHICORP:
+        for timeout in record.all("timeout"):
+            if timeout.peer and timeout.term in wins:
+                yield wins[timeout.term], timeout
+        return
+    else:
+        yield from _zookeeper_votes(record)
+    rejoined: dict[str, set[int]] = collections.defaultdict(set)
+    for follows in record.all("follows"):
+        if (won := wins.get(follows.term)) and won.member == follows.peer:
+            chosen = record.log(won.member).last("chosen", before=won.at)
+            if chosen or record.form is ETCD:
+                yield chosen or won, follows
+            if chosen and (
+                decided := record.log(follows.member).last("follower", before=follows.at)
+            ):
+                log = record.log(won.member)
+                end = log.first("candidate start", won.at)
+                joined = log.all("reached", chosen.at, end.at if end else math.inf, follows.member)
+                if joined and follows.term not in rejoined[follows.member]:
+                    yield decided, joined[-1]
+                rejoined[follows.member].add(follows.term)
+
+
+def _etcd_votes(record: Record) -> Iterator[tuple[Event, Event]]:
+    candidacies = {(e.member, e.term): e for e in record.all("candidate") if not e.detail}
+    votes = {(e.member, e.peer, e.term): e for e in record.all("voted")}
+    for event in record.all("voted higher"):
+        if event.detail in ("", "MsgVote") and (cause := candidacies.get((event.peer, event.term))):
+            yield cause, event
+    for event in record.all("answer"):
+        if event.detail == "MsgVote" and (
+            vote := votes.get((event.peer, event.member, event.term))
+        ):
+            yield vote, event
+
+
+def _zookeeper_votes(record: Record) -> Iterator[tuple[Event, Event]]:
+    """A member sends a ballot only after it has entered the election, and also to itself."""
+    ballots = [(event, ballot(event)) for event in record.all("asked")]
+    entered: dict[object, Event | None] = {}
+    for event, vote in ballots:
+        if event.peer == event.member:
+            began = record.log(event.member).last("asks", before=event.at)
+            entered.setdefault((event.peer, vote), began)
+    for event, vote in ballots:
+        if any(vote) and (began := entered.get((event.peer, vote))):
+            yield began, event
+
+
+def _etcd_reactions(a: Timeline, b: Timeline) -> Iterator[tuple[Event, list[Event]]]:
+    """Like `_hashicorp_reactions`. Both ends log a new connection, and voters answer at once."""
+    me, other = b.events[0].member, a.events[0].member
+    connections = a.all("reached", peer=me)
+    for reached in b.all("reached", peer=other)[:40]:
+        yield reached, connections
+    for voted in b.all("voted", peer=other)[:40]:
+        yield voted, [e for e in a.all("candidate") if e.term == voted.term and not e.detail]
+
+
+def _hashicorp_reactions(a: Timeline, b: Timeline) -> Iterator[tuple[Event, list[Event]]]:
+    """Lines of b that promptly follow a line of a, each with the lines that it may follow."""
+    me, other = b.events[0].member, a.events[0].member
+    campaigns = collections.defaultdict(list)  # by the leader that a gave up on
+    for candidate in a.all("candidate"):
+        if timeout := a.last("timeout", before=candidate.at):
+            campaigns[timeout.peer].append(candidate)
+    for asked in b.all("asked", peer=other)[:100]:
+        if asked.detail not in ("", me):  # a leader may have been paused
+            yield asked, campaigns[asked.detail]
+    wins = {event.term: event for event in a.all("won")}
+    for follower in b.all("follower"):
+        before = b.last("candidate leader start", before=follower.at)
+        if before and before.kind == "candidate" and before.term in wins:
+            prompt = a.all("reached", wins[before.term].at, wins[before.term].at + _PROMPT, me)
+            yield follower, prompt
+        elif before and before.kind == "leader" and (own := b.last("won", before=before.at)):
+            if not (won := wins.get(own.term + 1)):
+                continue
+            if not a.last("timeout retry", won.at - 3, won.at):  # a transfer
+                yield follower, a.all("candidate", won.at - 1, won.at)
+            elif not b.last("silence", follower.at - 10, follower.at):  # it wakes from a pause
+                yield follower, a.all("reached backs_up", won.at, won.at + 9, me)[:1]
+    for behind in b.all("behind")[:100]:
+        yield behind, a.all("backs_up", peer=me)
+
+
+def _commonest_gap(record: Record, bounds: _Bounds, a: str, b: str) -> tuple[int, float]:
+    """The offset of b from a that explains the most reactions, and how many it explains.
+
+    hashicorp/raft does not log granted votes, and its other lines do not say which request they
+    answer, so they have to be matched by their rhythm.
+    """
+    gaps, reactions = [], set()
+    find = _hashicorp_reactions if record.form is HASHICORP else _etcd_reactions
+    for sign, x, y in ((1, a, b), (-1, b, a)):
+        for effect, causes in find(record.logs[x], record.logs[y]):
+            for cause in causes[:200]:
+                gap = sign * (effect.at - cause.at)
+                if -bounds.most[b, a] <= gap <= bounds.most[a, b] and not effect.coarse:
+                    gaps.append(gap)
+                    reactions.add(effect)
+    gaps.sort()
+    groups = (gaps[i : bisect.bisect(gaps, gap + _PROMPT)] for i, gap in enumerate(gaps))
+    best = max(groups, key=lambda g: (len(g) + (abs(g[0]) < _PROMPT), -abs(g[0])), default=[])
+    return (len(best), statistics.median(best)) if 4 * len(best) > len(reactions) else (0, 0.0)

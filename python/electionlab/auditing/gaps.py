@@ -1,0 +1,122 @@
+"""Finds the places where lines are missing from a log.
+
+A server goes through its roles and terms in a fixed order. If a line cannot follow the one before
+it, something was cut out in between. A cut that leaves a possible sequence goes unnoticed here.
+"""
+
+from __future__ import annotations
+
+import math
+import re
+from collections.abc import Iterator
+
+from electionlab.auditing.terms import ballot
+from electionlab.auditing.timeline import Timeline
+from electionlab.logs.events import Event, Format
+from electionlab.logs.formats import ETCD, HASHICORP, ZOOKEEPER
+
+#: Stands for the time before a log begins, when the member presumably led or followed a leader.
+_CALM = Event("calm", -math.inf)
+#: For each kind of line, the kinds that may come before it. A start may come at any time.
+_COMES_AFTER = {
+    ETCD: {
+        "candidate": "timeout candidate transfer",
+        "won": "candidate",
+        "no_quorum": "calm won",
+        "timeout": "calm start follower candidate transfer timeout",
+        "transfer": "calm start follower transfer timeout",
+        "follower": "calm start follower candidate won no_quorum transfer timeout",
+    },
+    HASHICORP: {
+        "timeout": "calm follower timeout",
+        "candidate": "calm follower timeout retry",
+        "retry": "candidate",
+        "won": "candidate",
+        "silence": "calm won silence",
+        "no_quorum": "calm won silence",
+        "follower": "calm start timeout retry candidate won silence no_quorum",
+    },
+    ZOOKEEPER: {
+        "asks": "start timeout resigns follower follows chosen observer",
+        "observer": "asks",
+        "follower": "asks",
+        "chosen": "asks",
+        "follows": "follower follows observer",
+        "won": "chosen",
+        "timeout": "calm follower follows",
+        "resigns": "calm chosen won resigns",
+    },
+}
+_OWN_TERM = re.compile(r"\[term: (\d{1,18})\]")
+
+_Gaps = Iterator[tuple[Event, Event]]
+
+
+def gaps_in(log: Timeline, form: Format) -> list[tuple[float, float]]:
+    """The periods in which at least one line is certainly missing."""
+    found = list(_out_of_order(log, _COMES_AFTER[form]))
+    if form is ETCD:
+        found += [*_etcd_terms(log), *_etcd_leaders(log)]
+    else:
+        found += _hashicorp_terms(log) if form is HASHICORP else _zookeeper_epochs(log)
+    # Equal lines within one second may have been dropped as duplicates.
+    return [(a.at, b.at) for a, b in found if not (b.coarse and b.at - a.at < 1.01)]
+
+
+def _out_of_order(log: Timeline, comes_after: dict[str, str]) -> _Gaps:
+    before = _CALM
+    for event in log.all(" ".join(["start", *comes_after])):
+        if event.kind != "start" and before.kind not in comes_after[event.kind].split():
+            yield before, event
+        before = event
+
+
+def _etcd_terms(log: Timeline) -> _Gaps:
+    """An etcd member's term rises only if it runs for election or reports a higher one."""
+    before = _CALM
+    for event in log.all("timeout candidate follower follows won asked answer higher"):
+        expected = event.term - (event.kind == "candidate" and not event.detail)
+        if event.kind == "higher" and (own := _OWN_TERM.search(event.text)):
+            expected = int(own[1])
+        if expected > max(before.term, 1) and (
+            before is not _CALM or event.kind not in ("timeout", "asked", "higher", "follower")
+        ):
+            yield before, event
+        before = event
+
+
+def _etcd_leaders(log: Timeline) -> _Gaps:
+    """An etcd member reports the loss of each leader that it has followed."""
+    before = _CALM
+    for event in log.all("lost follows start won"):
+        followed = before.peer if before.kind == "follows" else ""
+        if before is _CALM:
+            possible = event.kind != "follows"
+        elif before.kind == "won":
+            possible = event.kind == "start" or event.term == before.term
+        else:
+            possible = event.kind == "start" or followed == event.peer * (event.kind == "lost")
+        if not possible:
+            yield before, event
+        before = event
+
+
+def _hashicorp_terms(log: Timeline) -> _Gaps:
+    """A candidate that stays a candidate skips no term."""
+    before = _CALM
+    for event in log.all("follower candidate won"):
+        if before.kind == "candidate" and 0 < before.term < event.term - (event.kind != "won"):
+            yield before, event
+        before = event
+
+
+def _zookeeper_epochs(log: Timeline) -> _Gaps:
+    """A member's vote for itself carries the last epoch that it has joined."""
+    before, joined = _CALM, 0
+    for event in log.all("won follows asked"):
+        if event.kind != "asked":
+            before, joined = event, event.term
+        elif event.peer == event.member == str((vote := ballot(event))[4]):
+            if 0 < joined < vote[2]:
+                yield before, event
+            before, joined = event, vote[2]

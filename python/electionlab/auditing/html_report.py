@@ -1,0 +1,62 @@
+"""An audit as one HTML page. It has no scripts, loads nothing, and escapes all text."""
+
+from __future__ import annotations
+
+import base64
+from collections.abc import Sequence
+from html import escape
+
+from electionlab.auditing.changes import Change, iso
+
+_STYLE = """
+body { font: 15px/1.45 system-ui, sans-serif; color: #1b1b1b; background: #fff;
+       max-width: 62em; margin: 2em auto; padding: 0 1em; overflow-wrap: anywhere }
+h1 { font-size: 1.45em } h2 { font-size: 1em; margin: 0 } p { margin: .4em 0 }
+img { max-width: 100% } section { border-top: 1px solid #ccc; padding: .8em 0; break-inside: avoid }
+.cause { background: #b3261e; color: #fff; border-radius: 3px; padding: .1em .5em; margin: 0 .5em }
+.unknown { background: #595959 } .transferred, .stopped { background: #0072b2 }
+.note { background: #fff4d6; padding: .3em .6em } summary, footer { color: #595959 }
+summary { font-size: 13px; cursor: pointer } pre { white-space: pre-wrap }
+td, pre { font: 12px/1.4 ui-monospace, monospace } td { vertical-align: top; padding-right: 1em }
+td:first-child { white-space: nowrap } td:nth-child(2) { min-width: 8em }
+"""
+_POLICY = "default-src 'none'; style-src 'unsafe-inline'; img-src data:"
+
+
+def report_of(
+    headline: str,
+    remarks: Sequence[str],
+    notes: Sequence[str],
+    png: bytes,
+    changes: Sequence[Change],
+) -> str:
+    """The page's text. The picture is left out if it is empty."""
+    title, data = escape(headline), base64.b64encode(png).decode()
+    return "\n".join([
+        '<!doctype html>\n<html lang="en">\n<head>\n<meta charset="utf-8">',
+        f'<meta http-equiv="Content-Security-Policy" content="{_POLICY}">',
+        '<meta name="viewport" content="width=device-width, initial-scale=1">',
+        f"<title>{title}</title>\n<style>{_STYLE}</style>\n</head>\n<body>\n<h1>{title}</h1>",
+        *(f"<p>{escape(remark)}</p>" for remark in remarks),
+        *(f'<p class="note">{escape(note)}</p>' for note in notes),
+        data and f'<img alt="Roles over time" src="data:image/png;base64,{data}">',
+        *map(_section, changes),
+        "<footer>Written by electionlab audit. Times are in UTC, corrected for the clock offsets.",
+        "</footer>\n</body>\n</html>\n",
+    ])  # fmt: skip
+
+
+def _section(change: Change) -> str:
+    who = f"{change.from_ or '?'} → {change.to}, term {change.term}"
+    rows = "".join(
+        f"<tr><td>{iso(line.at)[11:-1]}<td>{escape(line.member)}<td>{escape(line.message)}"
+        for line in change.evidence
+    )
+    lines = "\n".join(f"{line.file}:{line.line}: {line.text}" for line in change.evidence)
+    warning = change.yardstick and f'<p class="note">{escape(change.yardstick)}</p>'
+    return (
+        f'<section><h2>{iso(change.at)} <span class="cause {change.cause}">{change.cause}</span> '
+        f"{escape(who)}, {change.outage} without a leader</h2>\n"
+        f"<p>{escape(change.sentence)}</p>{warning}\n<table>{rows}</table>\n"
+        f"<details><summary>Original lines</summary><pre>{escape(lines)}</pre></details></section>"
+    )

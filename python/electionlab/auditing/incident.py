@@ -1,0 +1,355 @@
+"""The facts about one change of leader, from which `causes` draws its conclusion."""
+
+from __future__ import annotations
+
+import dataclasses
+import itertools
+import math
+import re
+from collections.abc import Sequence
+
+from electionlab.auditing.settings import Settings
+from electionlab.auditing.terms import Term, ballot
+from electionlab.auditing.timeline import Record, time_of
+from electionlab.logs.events import Event
+from electionlab.logs.formats import ETCD, HASHICORP, ZOOKEEPER
+from electionlab.logs.lines import first_time
+
+#: Lines that show that a member's process is running.
+ALIVE = (
+    "timeout retry candidate won follower follows asked answer heard higher no_quorum resigns "
+    "silence link probe reached learner"
+)
+_EXITS = "no_quorum resigns follower candidate start stop died disk_error removed"
+#: Errors that say that the other end closed the connection, as opposed to falling silent.
+CLOSED = re.compile(r"EOF|reset|refused|[bB]roken pipe")
+
+
+@dataclasses.dataclass(frozen=True)
+class Verdict:
+    """A cause, its sentence, its evidence, and the time of the failure if a line shows it."""
+
+    cause: str
+    text: str
+    evidence: Sequence[Event | None]
+    began: float | None = None
+
+
+class Incident:
+    """The end of one leader's term and the election of the next leader.
+
+    Attributes:
+        old, new: The ids of the two leaders.
+        since, elected: When they were elected. ``until`` is when the one after them was.
+        own: The old leader's log.
+        exit: The first line in which the old leader no longer leads, if its log has one.
+        doubts: For each follower that gave up on the old leader, the line in which it did.
+        noticed: When the first of the followers that mattered gave up.
+        witnessed: Whether the old leader's log reaches back to before the trouble.
+        slack: By how much times in different logs may be off.
+    """
+
+    def __init__(
+        self, record: Record, old: Term, won: Event, span: tuple[float, float], settings: Settings,
+        clock_error: float,
+    ) -> None:  # fmt: skip
+        self.record, self.form, self.settings, self.won = record, record.form, settings, won
+        self.old, self.term = old.leader, old.number
+        self.new = won.member if won.kind == "won" else won.peer
+        self.timeout, self.elected = settings.timeout, won.at
+        self.since, self.until = span
+        self.name, self.own = record.called(self.old), record.log(self.old)
+        self.others = [member for member in record.members if member != self.old]
+        self.clock_error = clock_error
+        self.slack = 0.02 + clock_error + 0.5 * won.coarse
+        self.exit = self._exit()
+        self.doubts = {m: doubt for m in self.others if (doubt := self._doubt(m))}
+        latest = max((doubt.at for doubt in self.doubts.values()), default=self.elected)
+        anchor = min(latest, self.left)
+        recent = [d for d in self.doubts.values() if d.at > anchor - 2 * self.timeout - self.slack]
+        self.first_doubt = min(recent, key=time_of, default=None)
+        self.noticed = self.first_doubt.at if self.first_doubt else anchor
+        self.witnessed = self._reaches_back()
+        if self.exit and not self._is_seamless(self.exit):
+            self.exit, self.witnessed = None, False
+        if not self.exit and record.all("asked answer reached", self.noticed, peer=self.old):
+            self.witnessed = False  # it lived on, so its log was cut off
+
+    @property
+    def left(self) -> float:
+        """When the old leader's log shows that it no longer leads."""
+        return self.exit.at if self.exit else math.inf
+
+    def exited(self, kinds: str) -> Event | None:
+        """`exit`, if it is of one of these kinds."""
+        return self.exit if self.exit and self.exit.kind in kinds.split() else None
+
+    @property
+    def onset(self) -> float:
+        """When the first line tells of the trouble."""
+        return min(self.noticed, self.left)
+
+    def covered(self, member: str) -> bool:
+        """Whether a member's log seems complete for the incident, so that its silence counts."""
+        events = self.record.log(member).events
+        end = min(self.elected, self.onset + 20 * self.timeout)
+        if not events or self.record.has_gap(member, self.onset - self.timeout, end):
+            return False
+        last = max(self.elected, self.left if member == self.old else 0)
+        if self._first_line(member) > last + self.slack + 0.1 * self.timeout:
+            return False
+        if events[-1].at > end - self.slack - 0.1 * self.timeout:
+            return True
+        if self.form is HASHICORP:  # a follower may have nothing to say, unlike a candidate
+            role = self.record.log(member).last("follower timeout candidate won")
+            heard = self.record.all("asked timeout", events[-1].at + self.timeout, peer=member)
+            waits = not role or role.kind == "follower" or role.at > end - 2.1 * self.timeout
+            return waits and not heard
+        return not self.record.all("asked answer reached", end - self.slack, peer=member)
+
+    def uncovered(self) -> list[str]:
+        """The members whose logs are missing or incomplete for the incident."""
+        return [member for member in self.record.members if not self.covered(member)]
+
+    def has_all_logs(self) -> bool:
+        """Whether the log of every voter seems complete for the incident."""
+        return sum(map(self.covered, self.record.logs)) >= self.record.size
+
+    def knows_timeout(self) -> bool:
+        """Whether etcd's timeout is certain. One that was logged only later may be a new one."""
+        logged = self.record.all("election", before=self.elected)
+        return self.settings.source == "given" or bool(logged)
+
+    def _exit(self) -> Event | None:
+        # hashicorp/raft may report a higher term long after the term that it concerned.
+        found = self.own.first(_EXITS + " higher" * (self.form is ETCD), self.since)
+        if found and found.kind == "follower" and self.form is ETCD:  # also its first line of all
+            return self.own.first("start", found.at, found.at + 0.2 + found.coarse) or found
+        return found
+
+    def _doubt(self, member: str) -> Event | None:
+        log = self.record.log(member)
+        if self.form is HASHICORP:
+            doubts = log.all("timeout", self.since, self.elected, self.old)
+            if self.term and not doubts:  # the term identifies it even if the clocks are off
+                near = log.all("timeout", self.elected - 60, self.elected + 60, self.old)
+                doubts = [e for e in near if e.term == self.term and e.at < self.elected]
+            stale = min(self.left, self.elected) - 4 * self.timeout
+            last = log.last("follower candidate", before=self.elected)
+            calm = last and last.kind == "follower" and last.at < stale
+            return doubts[-1] if doubts and not calm else None
+        followed = log.all("follows", self.since, self.elected, self.old)
+        followed = [event for event in followed if event.term != self.won.term]
+        doubt = log.first(
+            "timeout start", followed[-1].at if followed else self.since, self.elected
+        )
+        return doubt if doubt and doubt.kind == "timeout" else None
+
+    def _first_line(self, member: str) -> float:
+        first = self.record.log(member).events[0]
+        quiet = first_time(first.text) - self.record.beginnings[first.file]
+        return first.at - (quiet if quiet > 0 else 0)
+
+    def _reaches_back(self) -> bool:
+        if not self.own.events:
+            return False
+        began = self._first_line(self.old)
+        return began < self.noticed - self.timeout or bool(self.own.first("won", before=self.left))
+
+    def _is_seamless(self, exit: Event) -> bool:
+        """Whether a leader of this term can write that line next. If not, lines are missing."""
+        if exit.kind != "stop" and self.record.has_gap(self.old, exit.at - 1e-6, exit.at):
+            return False
+        if self.own.first("won leader", self.since + 30, exit.at) and self.since > -math.inf:
+            return False
+        if self.new == self.old and exit.at > self.elected + self.slack:
+            return False
+        # If it rejoined under a later leader long before, the line belongs to a later term.
+        margin = self.slack + (10 if self.form is HASHICORP else 2) * self.timeout
+        kinds = "reached backs_up asked" if self.form is HASHICORP else "asked answer"
+        if self.form is not ZOOKEEPER and self.record.all(
+            kinds, self.elected, exit.at - margin, self.old
+        ):
+            return False
+        role = self.own.last("won follower candidate", before=self.since + 1e-6)
+        if self.form is HASHICORP and role and (role.kind, role.term) != ("won", self.term):
+            return False
+        if self.form is ETCD:
+            lost = self.own.first("lost follows timeout", exit.at)
+            if exit.kind == "higher" and not (
+                lost and (lost.kind, lost.peer) == ("lost", self.old)
+            ):
+                return False
+            follower = self.own.first("follower", exit.at)
+            stated = re.search(r"\[term: (\d{1,18})\]", exit.text)
+            terms = {"start": exit.term, "higher": stated and int(stated[1])}
+            terms["no_quorum"] = follower.term if follower else self.term
+            right = not self.term or terms.get(exit.kind, self.term) == self.term
+            return right and exit.kind not in ("follower", "candidate")
+        if exit.kind == "start" and not self.own.last("won", before=exit.at):
+            return exit.at > self.noticed - 4 * self.timeout  # or else it came before this term
+        if exit.kind == "follower":
+            if exit.at > self.elected + self.slack and self.record.all(
+                "asked", self.noticed, exit.at + self.timeout / 2, self.old
+            ):
+                return False  # it had already stepped down and run for election
+            logs = (self.own, self.record.unsigned)
+            tidies_up = any(log.first("aborts higher", exit.at - 1, exit.at + 1) for log in logs)
+            return self.form is HASHICORP and (tidies_up or exit.at < self.elected + self.slack)
+        if exit.kind == "resigns" and (
+            votes := self.own.all("asked", exit.at, exit.at + 2, self.old)
+        ):
+            return self.term in (0, ballot(votes[0])[2])
+        return exit.kind != "candidate"
+
+    def deadline(self) -> float:
+        """By when a leader that is running but has lost its majority must have stepped down."""
+        doubts = sorted(doubt.at for doubt in self.doubts.values())
+        needed, beat = (self.record.size + 1) // 2, self.settings.heartbeat
+        lost = doubts[needed - 1] if len(doubts) >= needed else self.elected
+        if self.form is not ETCD:
+            return lost + 1.5 * beat * (self.form is ZOOKEEPER) + self.slack
+        if self.exited("no_quorum") or self.left < self.elected:
+            return lost + self.timeout + 3 * beat + self.slack
+        # etcd checks once per timeout whether a majority has answered since the last check. The
+        # checks keep the rhythm that began with its election, unless it has missed a tick.
+        wait = self.timeout
+        steady = self.own.last("won late handover", self.noticed - 3600, self.noticed)
+        if steady and steady.kind == "won" and not steady.coarse:
+            wait = min(wait, beat + (steady.at - self.noticed - 2 * beat - self.slack) % wait)
+        return self.noticed + 1.5 * beat + wait + self.slack
+
+    def stepped_down(self) -> bool:
+        """Whether the old leader stepped down for lack of a majority, and did so in time."""
+        in_time = self.left < self.deadline() + 30 * (
+            self.form is HASHICORP and self.term + 1 == self.won.term
+        )
+        return bool(self.exited("no_quorum resigns")) and in_time
+
+    def unseen_leader(self) -> Event | None:
+        """A line which implies a leader in between, whose election no log shows."""
+        if self.form is not HASHICORP or self.won.term <= self.term + 1:
+            return None
+        for leads in self.record.all("silence no_quorum", self.since, self.elected):
+            log = self.record.log(leads.member)
+            after = self.since if leads.member == self.old else -math.inf
+            role = log.last("follower candidate won leader", after, leads.at)
+            if role and role.kind in ("follower", "candidate") and role.term < self.won.term:
+                return leads
+        if not self.doubts.get(self.new):
+            for follower in self.own.all("follower", self.since, self.elected)[::-1]:
+                calm = follower.at + 4 * self.timeout
+                if calm < self.elected and not self.own.first(
+                    "timeout non_voter", follower.at, calm
+                ):
+                    return None if self.settings.source == "assumed" else follower
+        return None
+
+    def last_before_lull(self) -> Event | None:
+        """The last line before a period in which the missing logs may hide another leader."""
+        if not self.term or self.won.term == self.term + 1:
+            return None
+        log = self.record.log(self.won.member)
+        if self.form is HASHICORP and (ran := log.last("candidate", before=self.elected)):
+            before = log.last("timeout retry follower", before=ran.at)
+            if before and before.kind == "follower":  # whoever led the term before handed over
+                return ran
+            late = log.events[0].kind != "asked" and self._first_line(ran.member) > self.onset
+            if late and self.new not in (self.old, *self.doubts):
+                return ran
+        if self.has_all_logs():
+            return None
+        if not self.covered(self.won.member):
+            return self.won
+        if self.form is not HASHICORP:  # whoever saw the election would have seen the other one
+            seen = self.form is ETCD and (self.won.member != self.old or self.new == self.old)
+            return None if seen and not log.first("start", self.onset, self.elected) else self.won
+        tries = self.record.all("timeout retry no_quorum", self.onset - 1e-6, self.elected)
+        if not (self.exit or self.doubts):
+            return self.won
+        pairs = itertools.pairwise([*tries, self.won])
+        return next((a for a, b in pairs if b.at - a.at > 3 * self.timeout), None)
+
+    def errors(self, after: float, before: float) -> list[Event]:
+        """The others' failures to talk to the old leader."""
+        return self.record.all("link probe", after, before, self.old) if self.old else []
+
+    def closed(self) -> list[Event]:
+        """The lines in which others find their connections to the old leader closed."""
+        wait = 0.5 if self.form is ZOOKEEPER else 2.2 * self.timeout
+        found = self.errors(max(self.since, self.noticed - wait - self.slack), self.elected + 0.5)
+        found += self.doubts.values()
+        return sorted((event for event in found if CLOSED.search(event.detail)), key=time_of)
+
+    def refusal(self, member: str, after: float, before: float) -> Event | None:
+        """A line which shows that nothing listened on a member's port."""
+        errors = self.record.all("link probe", after, before, member) if member else []
+        return next((event for event in errors if "refused" in event.detail), None)
+
+    def stall(self, member: str, kinds: str, at: float) -> Event | None:
+        """A member's report of a stall that explains a timeout at the time ``at``."""
+        logs = [self.record.log(member), *[self.record.unsigned] * (member == self.old)]
+        patience = self.timeout - 3 * self.settings.heartbeat
+        for log in logs:
+            for event in log.all(kinds, at - self.slack - 0.2 * self.timeout, at + 3600):
+                began = event.at - event.span
+                if event.span >= max(patience, self.timeout / 3) and (
+                    self.since - self.timeout < began < at - patience / 2 + self.slack
+                ):
+                    return event
+        return None
+
+    def deliveries(self, sender: str, receiver: str, before: float) -> list[tuple[Event, float]]:
+        """The vote requests that arrived in the incident, each with its least possible delay."""
+        after = max(self.since, self.onset - 2 * self.slack)
+        found = []
+        for asked in self.record.log(receiver).all("asked", after, before, sender):
+            sent = self.record.log(sender).last("candidate pre_vote", before=asked.at + self.slack)
+            if sent and self._is_cut(sender, sent.at, asked.at - self.slack - 0.1 * self.timeout):
+                continue  # it may have asked again since
+            unknown = 0.0 if self.form is ETCD and asked.at < self.left else math.nan
+            found.append((asked, asked.at - sent.at if sent else unknown))
+        return found
+
+    def _is_cut(self, member: str, after: float, before: float) -> bool:
+        ended = self.record.log(member).events[-1].at < before
+        return after < before and (ended or self.record.has_gap(member, after, before))
+
+    def prompt(self, sender: str, receiver: str, before: float) -> Event | None:
+        """The first vote request that arrived without delay."""
+        found = self.deliveries(sender, receiver, before)
+        limit = 0.1 * self.timeout + self.slack
+        return next((asked for asked, delay in found if delay < limit), None)
+
+    def failed_at(self, verdict: Verdict) -> float:
+        """When the old leader stopped working. If no line says, the timeouts suggest a time."""
+        began = verdict.began
+        if began is None:
+            # The first of several random timeouts tends to be a little above the minimum.
+            began = self.noticed - self.timeout * (1 if self.form is ZOOKEEPER else 1.25)
+            if self.exited("no_quorum") and self.form is HASHICORP and self.left <= self.noticed:
+                began = self.left - (self.settings.lease or self.timeout / 2)
+            elif self.exited("no_quorum") and self.form is ETCD and self.left <= self.noticed:
+                began = self.left - 1.5 * self.timeout  # it takes one to two timeouts to notice
+            elif self.exited("no_quorum resigns"):
+                began = min(began, self.left - self.timeout)
+        if (
+            self.form is HASHICORP
+            and verdict.cause in ("stopped", "isolated", "oneway")
+            and (doubt := self.doubts.get(self.new))
+        ):  # the old leader's clock may be off, but the winner's timer limits the error
+            began = min(max(began, doubt.at - 4 * self.timeout), doubt.at - self.timeout)
+        return min(max(began, self.since) if self.since < self.elected else began, self.elected)
+
+    def split_votes(self) -> list[Event]:
+        """The lines which show that candidates blocked each other in a term that nobody won."""
+        after = max(self.since, self.onset - self.slack)
+        found = self.record.all("split", after, self.elected)
+        if self.form is ETCD:
+            ran = self.record.all("candidate", after, self.elected)
+            rivals = {(event.member, event.term) for event in ran if not event.detail}
+            found = [
+                e for e in self.record.all("asked", after, self.elected)
+                if e.detail == "MsgVote" and {(e.member, e.term), (e.peer, e.term)} <= rivals
+            ]  # fmt: skip
+        return [event for event in found if self.term < event.term < self.won.term]

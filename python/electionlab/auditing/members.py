@@ -1,0 +1,319 @@
+"""Works out which member wrote each line. File names are only the last resort."""
+
+from __future__ import annotations
+
+import collections
+import itertools
+import os
+import re
+from collections.abc import Iterator, Sequence
+
+from electionlab._util.untrusted import shown
+from electionlab.auditing.timeline import Record, Timeline, time_of
+from electionlab.logs.events import Event, Format
+from electionlab.logs.formats import ETCD, HASHICORP, ZOOKEEPER
+from electionlab.logs.scan import Log
+
+MOST_MEMBERS = 50
+#: A server in hashicorp/raft's text or JSON, with its id and its address.
+_SERVER = re.compile(
+    r"""(?:\{Voter |\{Nonvoter |\bID[\\"']*: ?[\\"']*)([^ \\"',}]{1,260})"""
+    r"""[\\"', ]+(?:Address[\\"']*: ?[\\"']*)?([^ \\"',}]+)"""
+)
+_ID_FIELD = re.compile(r'(?:leader|server)-id(?:=|\\?":)[\\"]*([^ \\",}]+)')
+_ADDRESS_FIELD = re.compile(r'(?:leader|server)-addr(?:ess)?(?:=|\\?":)[\\"]*([^ \\",}]+)')
+_NAMED = re.compile(r"([^ ]+) \(Addr: (?:tcp/)?([^ )]+)")
+_ROTATION = re.compile(r"(?:[-._]\d{4}[-\dT._]{4,}|\.\d+|\.gz|\.log|\.jsonl?|\.txt)(?=$|[-.])")
+#: Lines that do not name their author, and the line that it always writes next.
+_FOLLOWED_BY = {
+    "won": "leader", "timeout": "candidate", "retry": "candidate", "no_quorum": "follower",
+    "start": "follower", "higher": "follower", "stop": "handover", "resigns": "candidate",
+    "silence": "follower",
+}  # fmt: skip
+#: In hashicorp/raft, a member never writes these about itself.
+_ABOUT_OTHERS = {"replicates", "reached", "aborts", "link", "silence", "asked", "timeout"}
+
+Piece = list[Event]
+
+
+def record_of(logs: Sequence[Log]) -> Record:
+    """Sorts the events of some files by member.
+
+    Raises:
+        ValueError: The files are not the logs of one cluster.
+    """
+    form, notes = _format_of(logs)
+    events = [event for log in logs for event in log.events.get(form, ())]
+    names, known = _resolve_addresses(events) if form is HASHICORP else ({}, set())
+    pieces = [piece for log in logs for piece in _pieces(log.events.get(form, []))]
+    _sign_by_elimination(pieces, known)
+    by_member: dict[str, list[Event]] = collections.defaultdict(list)
+    for piece in sorted(pieces, key=lambda piece: (piece[0].at, piece[-1].at)):
+        for event in piece:
+            by_member[event.member].append(event)
+    unsigned = Timeline(by_member.pop("", ()))
+    mentioned = {event.peer for event in events if event.kind != "follows" or form is ETCD}
+    members = sorted((mentioned | known | set(by_member)) - {""})
+    if len(members) > MOST_MEMBERS:
+        raise ValueError(f"the logs mention {len(members)} members: must be at most {MOST_MEMBERS}")
+    timelines = {member: _timeline(by_member[member]) for member in sorted(by_member)}
+    record = Record(
+        form, timelines, unsigned, members, names, 0, notes, {log.name: log.began for log in logs}
+    )
+    if form is ETCD:
+        record.names = _etcd_names(record)
+    record.members.sort(key=record.name)
+    record.size = _size(record)
+    _check_one_cluster(record)
+    return record
+
+
+def _format_of(logs: Sequence[Log]) -> tuple[Format, list[str]]:
+    notes, found = [], {}
+    for log in logs:
+        name = shown(log.name, 200)
+        if log.damage and not log.events:
+            raise ValueError(f"{name}: {log.damage}")
+        if log.empty:
+            notes.append(f"{name} is empty.")
+        elif not log.events:
+            raise ValueError(
+                f"{name}: not recognised; must be the log of an etcd, Consul, Nomad, Vault "
+                "(hashicorp/raft) or ZooKeeper server, as plain or gzipped text"
+            )
+        elif log.damage:
+            notes.append(f"{name} was read only in part, because {log.damage}.")
+        for form, events in log.events.items():
+            if any(event.kind not in ("stop", "died") for event in events):
+                found[form] = name
+    if len(found) > 1:
+        which = " and ".join(f"{form.name} in {name}" for form, name in found.items())
+        raise ValueError(f"the logs are from different systems ({which}): pass one cluster's logs")
+    if all(log.empty for log in logs):
+        raise ValueError(f"{shown(logs[0].name, 200)}: is empty; must be the log of a server")
+    return next(iter(found or [form for log in logs for form in log.events])), notes
+
+
+def _resolve_addresses(events: Sequence[Event]) -> tuple[dict[str, str], set[str]]:
+    """Replaces hashicorp/raft's addresses by ids. Returns the names by id, and all ids."""
+    ids: dict[str, str] = {}
+    for event in events:
+        if "oter " in event.text or "Address" in event.text:
+            ids.update((address, member) for member, address in _SERVER.findall(event.text))
+        elif (address := _ADDRESS_FIELD.search(event.text)) and (
+            member := _ID_FIELD.search(event.text)
+        ):
+            ids[address[1]] = member[1]
+    servers = (_NAMED.match(event.detail) for event in events if event.kind == "server")
+    names = {ids.get(named[2], named[2]): named[1] for named in servers if named}
+    for event in events:
+        if event.kind == "server" and event.peer:
+            at = re.sub(r"\{'IP': '([^']*)', 'Port': (\d+).*", r"\1:\2", event.peer)
+            names[ids.get(at, at)], event.peer = event.detail, ""
+    names = {member: name.removesuffix(".global") for member, name in names.items()}
+    aliases = {name: member for member, name in names.items()} | ids
+    for event in events:
+        server = _SERVER.search(event.peer)
+        event.peer = server[1] if server else aliases.get(event.peer, event.peer)
+        event.member = aliases.get(event.member, event.member)
+        if event.kind == "asked":
+            event.detail = aliases.get(event.detail, event.detail)
+    return names, set(ids.values()) | {e.peer for e in events if e.kind in _ABOUT_OTHERS} - {""}
+
+
+def _authors(events: Piece) -> set[str]:
+    return {event.member for event in events} - {""}
+
+
+def _pieces(events: Piece) -> Iterator[Piece]:
+    """Splits a file into the parts that single members wrote, and signs their events."""
+    hosts: dict[str, Piece] = collections.defaultdict(list)
+    for event in events:
+        hosts[re.sub(r" \S+\[\d+\]?$", "", event.source)].append(event)
+    if len(hosts) > MOST_MEMBERS:  # the prefix changes from line to line, so it names no host
+        hosts = {"": events}
+        for event in events:
+            event.source = ""
+    for host in hosts.values():
+        processes: dict[str, Piece] = collections.defaultdict(list)
+        shared = len(_authors(host)) > 1
+        for event in host:
+            processes[event.source if shared else ""].append(event)
+        for process in processes.values():
+            for piece in [process] if len(_authors(process)) == 1 else _concatenated(process):
+                _sign(piece)
+                yield piece
+
+
+def _concatenated(events: Piece) -> list[Piece]:
+    """Splits a stream where its time jumps back, because the next file begins there."""
+    pieces = [events[:1]]
+    for before, event in itertools.pairwise(events):
+        if event.at < before.at - 1 - event.coarse:
+            pieces.append([])
+        pieces[-1].append(event)
+    return pieces if len(pieces) <= MOST_MEMBERS else [events]
+
+
+def _sign(piece: Piece) -> None:
+    authors = _authors(piece)
+    signed = [event for event in piece if event.member]
+    turns = sum(a.member != b.member for a, b in itertools.pairwise(signed))
+    if authors and turns < len(authors):  # one member after the other
+        before = signed[0]
+        for after, event in zip(_next_signed(piece, signed[-1]), piece, strict=True):
+            if event.member:
+                before = event
+            else:
+                nearer = abs(after.at - event.at) < abs(before.at - event.at)
+                event.member = (after if nearer else before).member
+        return
+    taken: set[tuple[str, Event]] = set()
+    for place, event in enumerate(piece):
+        if not event.member and (kind := _FOLLOWED_BY.get(event.kind)):
+            for after in piece[place : place + 30]:
+                near = abs(after.at - event.at) < 0.1
+                if (
+                    after.kind == kind
+                    and near
+                    and after.member != event.peer
+                    and (event.kind, after) not in taken
+                ):
+                    event.member = after.member
+                    taken.add((event.kind, after))
+                    break
+
+
+def _next_signed(piece: Piece, last: Event) -> Piece:
+    return [last := event if event.member else last for event in reversed(piece)][::-1]
+
+
+def _stem(event: Event) -> str:
+    return event.source or _ROTATION.sub("", event.file)
+
+
+def _sign_by_elimination(pieces: list[Piece], known: set[str]) -> None:
+    """Finds the authors of pieces that name none, or only an address that nobody else uses.
+
+    The author is not among the peers that the piece mentions, and it wrote no other piece at the
+    same time. If that leaves several, the piece goes with the file that it was rotated from.
+    """
+    alone = [piece for piece in pieces if len(_authors(piece)) <= 1]
+    todo = [p for p in alone if not p[0].member or (known and p[0].member not in known)]
+    done = [piece for piece in alone if piece not in todo]
+
+    # Without a list of the servers, an even number of them are probably the peers of one author.
+    listed = any(e.kind == "start" and _SERVER.search(e.text) for piece in pieces for e in piece)
+    all_known = len(known) > 2 and (listed or len(known) % 2 == 1)
+
+    def author(piece: Piece) -> str:
+        meanwhile = [p for p in done if p[0].at < piece[-1].at and piece[0].at < p[-1].at]
+        for other in meanwhile:  # two exports of one log may overlap
+            texts = {event.text for event in other}
+            if len(texts.intersection(event.text for event in piece[:8] + piece[-8:])) >= 8:
+                return other[0].member
+        others = {e.peer for e in piece if e.kind in _ABOUT_OTHERS and known}
+        others |= {p[0].member for p in meanwhile}
+        if len(known) > 2 and len(known - others) == 1:
+            return min(known - others)
+        for key in (_stem, lambda event: os.path.dirname(event.file)):
+            same = {p[0].member for p in done if key(p[0]) == key(piece[0])}
+            if len(same) == 1 and not same & others and not piece[0].member:
+                return min(same)
+        return ""
+
+    while todo:
+        piece = next(filter(author, todo), None) or max(todo, key=len)
+        member = author(piece) or piece[0].member
+        if all_known and known <= {e.peer for e in piece if e.kind in _ABOUT_OTHERS - {"timeout"}}:
+            raise ValueError(
+                f"{shown(piece[0].file, 200)}: mixes lines of several members that do not say "
+                "who wrote them; pass one file per member, or keep a prefix that names the host"
+            )
+        if not member and any(e.kind in ("follower", "candidate", "leader") for e in piece):
+            first, used = piece[0], {p[0].member for p in done}
+            choices = (os.path.basename(_stem(first)), first.file, f"{first.file}:{first.line}")
+            member = next((name for name in choices if name not in used), "")
+        for event in piece:
+            event.member = member
+        todo.remove(piece)
+        done += [piece] if member else []
+
+
+def _timeline(events: Piece) -> Timeline:
+    """Drops duplicate lines, and makes the times increase strictly."""
+    firsts: dict[tuple[object, ...], Event] = {}
+
+    def is_new(e: Event) -> bool:
+        first = firsts.setdefault((e.kind, e.at, e.peer, e.term, e.span, e.detail), e)
+        return first is e or (e.coarse and first.file == e.file)
+
+    events = list(filter(is_new, events))
+    runs = [list(run) for _, run in itertools.groupby(events, lambda e: e.coarse and e.at)]
+    for place, run in enumerate(runs):
+        if run[0].coarse:  # exact lines in the same second narrow the time down
+            low, high = run[0].at, run[0].at + 1
+            if place and low < runs[place - 1][-1].at < high:
+                low = runs[place - 1][-1].at
+            if place + 1 < len(runs) and low < runs[place + 1][0].at < high:
+                high = runs[place + 1][0].at
+            for event in run:
+                event.at = (low + high) / 2
+    events.sort(key=time_of)
+    for before, event in itertools.pairwise(events):
+        event.at = max(event.at, before.at + 1e-6)
+    return Timeline(events)
+
+
+def _etcd_names(record: Record) -> dict[str, str]:
+    pairs = (pair.partition("=") for e in record.all("urls") for pair in e.detail.split(","))
+    by_url = {url: name for name, _, url in pairs}
+    names = {e.peer: by_url.get(e.detail.strip("[']"), "") for e in record.all("url")}
+    for event in record.all("name"):
+        named = re.match(r"\{Name:([^ ]*)", event.detail)
+        names[event.member] = named[1] if named else event.detail
+    uses = collections.Counter(name for member, name in names.items() if member)
+    return {
+        member: name if uses[name] == 1 else f"{name} ({member})"
+        for member, name in names.items()
+        if member and name
+    }
+
+
+def _size(record: Record) -> int:
+    if voters := record.all("voters"):
+        return len(voters[-1].detail.split())
+    observers = {event.member for event in record.all("observer")}
+    count = len(set(record.members) - observers)
+    if record.form is HASHICORP:  # an address and an id may be the same member
+        tallies = re.findall(r"tally\W+(\d\d?)", " ".join(e.text for e in record.all("won")[-1:]))
+        if tallies and count // 2 + 1 != int(tallies[0]):
+            return max(1, 2 * int(tallies[0]) - 1)
+    return max(count, 3)
+
+
+def mixed(why: str) -> ValueError:
+    """The error for logs that contradict each other."""
+    return ValueError(
+        f"the logs are from different clusters, or the cluster was rebuilt: {shown(why)}; pass "
+        "the logs of one cluster"
+    )
+
+
+def _check_one_cluster(record: Record) -> None:
+    clusters = {event.detail: event.file for event in record.all("cluster") if event.detail}
+    if len(clusters) > 1:
+        raise mixed(" and ".join(f"{file} has cluster id {id}" for id, file in clusters.items()))
+    firsts: dict[str, tuple[Event, set[str]]] = {}
+    for start in record.all("start") if record.form is HASHICORP else ():
+        addresses = {address for _, address in _SERVER.findall(start.text)}
+        if len(addresses) > 1 and (index := re.search(r"\bindex\W+(\d+)", start.text)):
+            first, known = firsts.setdefault(index[1], (start, addresses))
+            if (first.member, first.file) != (start.member, start.file) and not known & addresses:
+                raise mixed(f"{first.file} and {start.file} list entirely different servers")
+    if record.form is not ZOOKEEPER:  # whose members are numbered alike in every cluster
+        circles = {m: {m, *(e.peer for e in log.events)} - {""} for m, log in record.logs.items()}
+        for a, b in itertools.combinations(circles, 2):
+            linked = any(c & circles[a] and c & circles[b] for c in circles.values())
+            if min(len(circles[a]), len(circles[b])) > 2 and not linked:
+                raise mixed(f"{record.called(a, b)} have no peer in common")

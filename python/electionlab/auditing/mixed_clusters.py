@@ -1,0 +1,92 @@
+"""Notices logs of different clusters whose members have the same names.
+
+ZooKeeper numbers the members of every cluster alike and logs no cluster id, so only their histories
+tell two clusters apart. A contradiction is an error. A mere lack of agreement gets a note.
+"""
+
+from __future__ import annotations
+
+import itertools
+from collections.abc import Iterator
+
+from electionlab.auditing.clocks import Clock
+from electionlab.auditing.members import mixed
+from electionlab.auditing.terms import ballot
+from electionlab.auditing.timeline import Record, Timeline, seconds
+from electionlab.logs.events import Event, Format
+from electionlab.logs.formats import ETCD, ZOOKEEPER
+from electionlab.logs.lines import ZONE_STEP
+
+#: A clock offset of more than this many seconds is suspicious.
+_USUAL_SKEW = 2
+
+
+def check_one_history(record: Record) -> None:
+    """Raises a ValueError if two lines disagree about the election of one term."""
+    first: dict[int, Event] = {}
+    for event in record.all("won"):
+        other = first.setdefault(event.term, event)
+        if event.term and (other.member != event.member or abs(other.at - event.at) > 1):
+            raise mixed(f"term {event.term} is won both at {_place(other)} and at {_place(event)}")
+    first.clear()
+    for event in record.all("follows") if record.form is ETCD else ():
+        if (other := first.setdefault(event.term, event)).peer != event.peer:
+            raise mixed(
+                f"{_place(other)} and {_place(event)} name two leaders for term {event.term}"
+            )
+    if record.form is ZOOKEEPER:
+        _check_ballots(record)
+
+
+def _place(event: Event) -> str:
+    return f"{event.file}:{event.line}"
+
+
+def _check_ballots(record: Record) -> None:
+    """Two members that exchanged votes must have logged some of the same transaction ids."""
+    heard = {
+        member: [(e.peer, (v := ballot(e))[1], v[2], v[3]) for e in log.all("asked")]
+        for member, log in record.logs.items()
+    }  # the sender, the round, the epoch and the id
+    # An id holds an epoch and a counter. Ids whose counter is 0 occur in every cluster.
+    zxids = {member: {v[3] for v in votes if v[3] % 2**32} for member, votes in heard.items()}
+    for a, b in itertools.combinations(filter(zxids.get, zxids), 2):
+        ours, theirs = (
+            {vote[1:3] for vote in heard[x] if vote[0] == y and vote[3] in zxids[x]}
+            for x, y in ((a, b), (b, a))
+        )
+        epochs = {epoch for _, epoch in ours} & {epoch for _, epoch in theirs}
+        agreed = {vote[2] for vote in heard[a] if vote[3] in zxids[b]}
+        epochs -= agreed  # a few ids may be equal by chance
+        if len(epochs) > 2 * len(agreed) and (ours & theirs or len(epochs) > 1):
+            files = " and ".join(record.logs[member].events[0].file for member in (a, b))
+            raise mixed(f"{files} show entirely different votes in epoch {min(epochs)}")
+
+
+def doubts(record: Record, clocks: dict[str, Clock]) -> Iterator[str]:
+    """Notes on logs that may not belong together, although they could."""
+    facts = {member: _history(log, record.form) for member, log in record.logs.items()}
+    for a, b in itertools.combinations(filter(facts.get, facts), 2):
+        if not any(link & facts[a] and link & facts[b] for link in facts.values()):
+            yield (
+                f"The logs of {record.called(a, b)} have no election in common, so they cover "
+                "different periods or are from different clusters."
+            )
+            return
+    for member, clock in clocks.items():
+        if abs(clock.ahead) > _USUAL_SKEW and clock.ahead % ZONE_STEP:
+            yield (
+                f"The logs fit together only if the clock of {record.called(member)} is off by "
+                f"{seconds(abs(clock.ahead))}. If it is not, they are from different clusters."
+            )
+            return
+
+
+def _history(log: Timeline, form: Format) -> set[object]:
+    """Facts that other members of the same cluster log too."""
+    if form is ZOOKEEPER:
+        ballots = {ballot(event)[1:] for event in log.all("asked")}
+        return {vote for vote in ballots if vote[1]}  # every cluster's first election looks alike
+    found = {(event.term, event.member) for event in log.all("won")}
+    found |= {(event.term, event.peer) for event in log.all("follows timeout")}
+    return {fact for fact in found if all(fact)}

@@ -1,0 +1,381 @@
+"""Why a running leader lost its majority: the followers failed, or the links were slow or cut."""
+
+from __future__ import annotations
+
+import itertools
+import re
+from collections.abc import Iterator
+
+from electionlab.auditing.incident import ALIVE, CLOSED, Incident, Verdict
+from electionlab.auditing.settings import settings_at
+from electionlab.auditing.timeline import seconds, time_of
+from electionlab.logs.events import Event
+from electionlab.logs.formats import ETCD, HASHICORP, ZOOKEEPER
+
+_Delays = list[tuple[Event, float]]
+
+
+def quorum_lost(case: Incident) -> Verdict | None:
+    """The leader stepped down, and too many of the others were down or stalled at that time."""
+    if not case.stepped_down():
+        return None
+    record = case.record
+    down = {member: sign for member in case.others if (sign := _down(case, member))}
+    stalled = {m: sign for m in case.others if m not in down and (sign := _stalled(case, m))}
+    heard = case.own.all("asked heard", case.left, case.elected, case.new)
+    if was_left_out(case) and (case.form is HASHICORP or not heard):
+        stalled = {}  # followers that merely woke up would have reached it
+    if stalled and _lagging(case):
+        stalled = {}  # late heartbeats also put off their timeouts
+    if record.size - len(down) - len(stalled) > record.size // 2:
+        return None
+    states = [
+        f"{record.called(*group)} {'were' if len(group) > 1 else 'was'} {state}"
+        for group, state in ((down, "down"), (stalled, "paused or stalled"))
+        if group
+    ]
+    text = f"{case.name} was well, but it had no quorum while {' and '.join(states)}"
+    closed = [e.at for e in case.own.all("link", case.left - 2.2 * case.timeout, case.left)]
+    began = closed[0] if closed and not stalled else None
+    return Verdict("quorum", text, [case.exit, *down.values(), *stalled.values()], began)
+
+
+def _down(case: Incident, member: str) -> Event | None:
+    log, at = case.record.log(member), case.left
+    last = log.last("start stop died follows", before=at)
+    if last and last.kind in ("stop", "died"):
+        return last
+    if last and last.kind == "start" and last.at > max(at - case.timeout, case.since):
+        return last
+    refusal = case.refusal(member, max(case.since, at - case.timeout), at + case.timeout)
+    restart = log.last("start", at - 30, case.elected + 30)
+    if refusal and restart and case.form is HASHICORP and not was_left_out(case):
+        return restart  # this holds even if the clocks could not be aligned
+    alive = log.first("timeout retry asked voted behind follows start", at - case.slack)
+    if alive:
+        doubt = case.doubts.get(member)
+        outlived = doubt and doubt.at > at - case.timeout
+        seen = alive.at < case.elected or refusal
+        return alive if alive.kind == "start" and seen and not outlived else None
+    if case.new != case.old and case.refusal(case.old, case.noticed - case.timeout, case.elected):
+        return None  # the leader was running, so it is a firewall that refuses
+    return case.refusal(member, max(case.since, at - 2 * case.timeout - 5), case.elected)
+
+
+def _stalled(case: Incident, member: str) -> Event | None:
+    """A running follower times out soon after its leader has stepped down."""
+    if stall := case.stall(member, "fsync pause", case.left):
+        return stall
+    log = case.record.log(member)
+    timeout = max(case.timeout, settings_at(case.record, case.settings, member, case.left).timeout)
+    if case.form is ETCD and not case.knows_timeout():
+        timeout = max(timeout, 1.0)  # it may still have had the default
+    doubt = case.doubts.get(member)
+    if not case.covered(member) or (doubt and doubt.at < case.left):
+        return None
+    if burst := _woke_with_backlog(case, member):
+        return burst
+    woke = log.first("timeout retry higher behind start", case.left - case.slack)
+    limit = {ETCD: 2.1, HASHICORP: 2.6, ZOOKEEPER: 1.2}[case.form] * timeout
+    if case.form is ZOOKEEPER and doubt and CLOSED.search(doubt.detail):
+        limit = 0.3 * timeout  # its read neither timed out nor noticed the closed connection
+    deadline = case.left + limit + case.slack
+    if case.form is not ETCD and log.first("asked", case.left, deadline):
+        return None
+    if min(woke.at if woke else case.elected, case.elected) > deadline:
+        if woke and woke.at < case.elected + 3 * timeout:
+            return woke
+        return case.won if case.form is HASHICORP and log.events[-1].at > case.left else None
+    return None
+
+
+def _woke_with_backlog(case: Incident, member: str) -> Event | None:
+    """A line which shows that a follower's timer stood still while its messages waited."""
+    doubt = case.doubts.get(member)
+    if case.form is ETCD:  # behind a cut of that length, it would have timed out first
+        for asked, delay in case.deliveries(case.old, member, case.elected)[:1]:
+            if delay > 0.1 * case.timeout + 2 * case.slack and not (doubt and doubt.at < asked.at):
+                return asked
+    elif case.form is HASHICORP and not case.own.first("link", case.left, case.elected):
+        # Its overdue answer comes at the very moment at which an overdue timer fires.
+        after = case.left + 0.2 * case.timeout
+        answers = case.own.all("aborts", after, case.elected + 0.1, member)[:1]
+        answers += case.own.all("pre_vote won", after, case.elected + 0.1)[:1] if doubt else []
+        timer = min(case.doubts.values(), key=time_of, default=None)
+        if timer and not timer.coarse and any(abs(e.at - timer.at) < 0.03 for e in answers):
+            return timer
+    return None
+
+
+def _late_requests(case: Incident, before: float) -> Iterator[_Delays]:
+    """For each link that had any, the vote requests that were slow to arrive."""
+    patience = case.settings.lease or case.timeout
+    for sender, receiver in itertools.permutations(case.record.logs, 2):
+        found = case.deliveries(sender, receiver, before)
+        if case.form is ZOOKEEPER:  # only a round's first notification has a known time of sending
+            found = [pair for pair in found if re.search(r"e:LOOKING,|LOOKING \(n", pair[0].detail)]
+            rounds = itertools.groupby(found, lambda pair: round(pair[0].at - pair[1], 4))
+            found = [next(pairs) for _, pairs in rounds]
+        if late := [pair for pair in found if 0.12 < (pair[1] - case.slack) / patience < 2]:
+            yield late
+
+
+def _spread(case: Incident, late: _Delays) -> float:
+    """How many timeouts lie between the first and the last of these arrivals."""
+    times = [event.at for event, _ in late] or [0.0]
+    return (max(times) - min(times)) / case.timeout
+
+
+def _lagging(case: Incident) -> _Delays:
+    """The late requests on links that were slow repeatedly. After a repair, that happens once."""
+    for timeouts, needed in ((1, 1), (8, 2)) if case.form is ETCD else ((0, 1),):
+        links = list(_late_requests(case, case.elected + timeouts * case.timeout))
+        again = [link for link in links if _spread(case, link) > 0.3]
+        if len(again) >= needed and any(
+            link[0][0].at < case.elected + case.slack for link in links
+        ):
+            return [pair for link in again for pair in link]
+    return []
+
+
+def unevenly_late(case: Incident, sender: str) -> bool:
+    """Whether a member's requests arrived late at different times, which no repair explains."""
+    firsts = [link[0] for link in _late_requests(case, case.elected) if link[0][0].peer == sender]
+    return _spread(case, firsts) > 0.3
+
+
+def _slow_rounds(case: Incident) -> _Delays:
+    """The slow round trips of a hashicorp/raft winner, by its own clock."""
+    log = case.record.log(case.new)
+    if case.form is not HASHICORP or not (ran := log.last("candidate", before=case.elected)):
+        return []
+    steps = [ran, *log.all("pre_vote", ran.at, case.elected), case.won]
+    steps += log.all("reached backs_up", case.elected, case.elected + case.timeout)[:1]
+    lease = case.settings.lease or case.timeout
+    rounds = ((b, b.at - a.at) for a, b in itertools.pairwise(steps))
+    return [(event, took) for event, took in rounds if 0.2 * lease < took < 2 * lease]
+
+
+def slow(case: Incident) -> Verdict | None:
+    """Messages kept arriving, but late."""
+    if case.record.all("link start", case.onset - case.timeout, case.elected):
+        return None
+    late = _lagging(case)
+    if not late and case.stepped_down() and _back_in_touch(case) < case.elected + 2 * case.timeout:
+        late = [pair for link in _late_requests(case, case.elected) for pair in link]
+        if _spread(case, late) < 0.15 or case.won.coarse:
+            # A follower that the leader missed briefly, and then heard again, was late too.
+            recent = max(case.since, case.left - 10 * case.timeout)
+            missed = case.own.all("silence", recent, case.left - case.timeout)
+            briefly = len(missed) > 1 and all(e.span < 1.5 * case.settings.lease for e in missed)
+            late = rounds if len(rounds := _slow_rounds(case)) + briefly > 1 else []
+    if not late:
+        return None
+    asked, delay = max(late, key=lambda pair: pair[1])
+    text = (
+        f"Messages kept arriving but took {seconds(delay)} or more, so the timeout of "
+        f"{seconds(case.settings.lease or case.timeout)} is too short for this network"
+    )
+    return Verdict("timeout", text, [case.first_doubt, case.exit, asked])
+
+
+def cut(case: Incident) -> Verdict | None:
+    """The leader and its followers were running, but did not hear each other."""
+    back = _back_in_touch(case)
+    side = [m for m in (case.new, *case.doubts) if m != case.old and not _sided_with_old(case, m)]
+    end = min(back, case.elected + 2 * case.timeout) - 0.1 * case.timeout
+    if case.form is not ETCD:  # they reconnect slowly, so a later message may follow the repair
+        end = min(end, case.elected)
+    heard = _first([case.prompt(m, case.old, case.elected + 2 * case.slack) for m in side])
+    spoke = _first([case.prompt(case.old, m, end) for m in side])
+    left_out = was_left_out(case) and not case.own.first(
+        "heard", case.left, case.elected + case.slack
+    )
+    evidence = [case.first_doubt, case.exit]
+    got_through = case.form is ZOOKEEPER and any(
+        case.deliveries(case.old, member, case.elected) for member in side
+    )
+    broken = None
+    if heard:
+        broken = None if spoke or got_through else _could_not_send(case, heard, left_out)
+        broken = broken or _heard_in_vain(case)
+    if broken:
+        text = f"{case.name} still heard the others, but its own messages did not reach them"
+        return Verdict("oneway", text, [*evidence, heard, broken])
+    if not case.stepped_down():
+        return _briefly_cut(case) if left_out and not heard else None
+    deaf = left_out and not heard and (spoke or _kept_following(case))
+    if deaf or _unanswered(case, spoke) or _only_its_reads_failed(case):
+        text = f"The others still heard {case.name}, but their answers did not reach it"
+        return Verdict("oneway", text, [*evidence, spoke])
+    closed = case.closed()
+    if case.form is ZOOKEEPER and closed and closed[0].at < case.left + case.slack:
+        errors = case.record.all("learner slow_ack", closed[0].at - 0.2, case.left + 0.1)
+        if errors and CLOSED.search(errors[0].detail) and closed[0].at < case.noticed + 0.1:
+            text = f"The connections of {case.name} were reset while all members were running"
+            return Verdict("isolated", text, [*evidence, errors[0]], closed[0].at)
+    if (
+        (left_out and not heard and not got_through)
+        or _campaigned_unheard(case)
+        or _both_ends_timed_out(case)
+        or 2 * sum(_link_failed(case, member) for member in case.others) >= case.record.size
+    ):
+        text = (
+            f"{case.name} kept running, but stepped down because it was cut off from the majority "
+            "(in one direction or both)"
+        )
+        return Verdict("isolated", text, evidence)
+    return None
+
+
+def _heard_in_vain(case: Incident) -> Event | None:
+    """A vote that reached a former ZooKeeper leader while its own votes were long overdue."""
+    if case.form is not ZOOKEEPER or not case.stepped_down():
+        return None
+    logged = [member for member in case.others if member in case.record.logs]
+    arrived = [e.at for m in logged for e, _ in case.deliveries(case.old, m, case.elected)]
+    end = min(arrived, default=case.elected) - case.timeout
+    votes = case.own.all("asked", case.left + case.timeout, end)
+    return next((vote for vote in votes if vote.peer in logged), None)
+
+
+def _unanswered(case: Incident, request: Event | None) -> bool:
+    """Whether the old leader heard nothing after a request that was certainly answered."""
+    if not request or not (case.form is ZOOKEEPER or " cast " in request.text):
+        return False
+    end = request.at + case.timeout
+    received = case.own.all("asked answer heard higher", request.at - case.slack, end)
+    return all(e.peer == case.old for e in received) and case.own.first(ALIVE, end) is not None
+
+
+def _only_its_reads_failed(case: Incident) -> bool:
+    """Whether the streams to an etcd leader broke, while those to its followers kept working."""
+    return (
+        case.form is ETCD
+        and case.noticed >= case.left
+        and case.has_all_logs()
+        and not case.errors(case.left - 2 * case.timeout, case.elected + case.timeout)
+        and 2 * sum(_link_failed(case, member) for member in case.others) >= case.record.size
+    )
+
+
+def _kept_following(case: Incident) -> bool:
+    """Whether etcd's followers timed out so late that they must have had heartbeats to the end."""
+    requests = case.record.all("asked", case.left - 2 * case.timeout, case.elected)
+    signs = [*case.doubts.values(), *(event for event in requests if event.peer != case.old)]
+    latest = case.left + case.timeout - case.settings.heartbeat + 2 * case.slack
+    sure = case.form is ETCD and case.settings.source != "assumed"
+    return sure and bool(signs) and all(event.at > latest for event in signs)
+
+
+def _first(events: list[Event | None]) -> Event | None:
+    return min(filter(None, events), key=time_of, default=None)
+
+
+def _sided_with_old(case: Incident, member: str) -> bool:
+    """Whether a member was left out of the election too."""
+    if member == case.new:
+        return False
+    after = case.doubts[member].at
+    joined = case.record.log(member).first("follows" if case.form is ETCD else "follower", after)
+    return not joined or joined.at > case.elected + 0.2 * case.timeout + case.slack
+
+
+def was_left_out(case: Incident) -> bool:
+    """Whether the election took place without the old leader."""
+    slack = 0.05 if case.form is HASHICORP else case.slack  # there, the winner logs both times
+    return _back_in_touch(case) > case.elected + 0.2 * case.timeout + slack
+
+
+def _back_in_touch(case: Incident) -> float:
+    """When the old leader was first in touch with the new one."""
+    if case.new == case.old:
+        return case.elected
+    if case.form is HASHICORP:
+        logs = (case.record.log(case.new), case.record.unsigned)
+        signs = [
+            e
+            for log in logs
+            for e in log.all("reached backs_up", case.elected, case.until, case.old)
+        ]
+        if case.won.kind != "won":
+            return case.elected  # only the winner's log could show otherwise
+    else:
+        signs = case.own.all("follows higher", case.noticed - case.slack, case.until)
+    return signs[0].at if signs else case.until
+
+
+def _could_not_send(case: Incident, heard: Event, left_out: bool) -> Event | None:
+    """A line which shows that the outgoing links failed, and not the leader's disk."""
+    first = case.first_doubt if case.form is ETCD else case.doubts.get(heard.peer)
+    if first and heard.at > first.at + 0.2 * case.timeout + 2 * case.slack:
+        return None  # it missed an earlier request, so this one came after a repair
+    if case.exited("no_quorum resigns") and case.form is not ETCD:
+        return case.exit if left_out else None
+    if case.exited("no_quorum") and heard.at < case.left:
+        return case.exit
+    answered = case.record.all("answer", heard.at - case.slack, case.elected, case.old)
+    if case.form is not ETCD or answered:
+        return None
+    if case.exited("no_quorum") and heard.at < case.left + case.timeout / 2:
+        return case.exit
+    return _broken_link(case)
+
+
+def _broken_link(case: Incident) -> Event | None:
+    """A connection to the old leader that failed although neither end restarted.
+
+    etcd's connections have heartbeats of their own, and time out after five seconds.
+    """
+    end = min(case.noticed + 5.5, case.until - case.timeout)
+    if again := case.own.all("timeout", case.elected + case.timeout, end, case.new):
+        end = again[0].at - case.timeout  # it lost the new leader too, which is another fault
+    for error in case.errors(case.noticed - 2 * case.timeout, end):
+        ends = (case.own, case.record.log(error.member))
+        then = [log.first("start stop reached", error.at - 0.5) for log in ends]
+        alone = {e.peer for e in ends[1].all("link", error.at - 0.3, error.at + 0.3)} <= {case.old}
+        if alone and not any(event and event.kind != "reached" for event in then):
+            return error
+    return None
+
+
+def _briefly_cut(case: Incident) -> Verdict | None:
+    """The cut healed before the leader's deadline. A pause does not break connections."""
+    alive = case.own.first(ALIVE, case.noticed - case.timeout, case.left - 0.2 * case.timeout)
+    if case.form is ETCD and (broken := _broken_link(case)) and (alive or broken.at < case.left):
+        text = f"{case.name} was cut off from the majority until after the election"
+        return Verdict("isolated", text, [case.first_doubt, broken, case.exit])
+    return None
+
+
+def _campaigned_unheard(case: Incident) -> bool:
+    """Whether the followers that the leader lacked ran for election without reaching it."""
+    heard = case.own.all("asked", case.noticed - case.slack, case.elected)
+    unheard = [
+        member for member, doubt in case.doubts.items()
+        if doubt.at + case.timeout + case.slack
+        < min((e.at for e in heard if e.peer == member), default=case.elected)
+    ]  # fmt: skip
+    return 2 * len(unheard) >= case.record.size
+
+
+def _both_ends_timed_out(case: Incident) -> bool:
+    """Whether a ZooKeeper leader and its followers waited for each other at the same time."""
+    own = case.record.all("learner", case.left - case.timeout, case.left + case.slack)
+    theirs = [doubt for doubt in case.doubts.values() if doubt.at < case.left + case.timeout / 2]
+    silent = sum("timed out" in doubt.detail for doubt in theirs)
+    return 2 * silent >= case.record.size and any("timed out" in event.detail for event in own)
+
+
+def _link_failed(case: Incident, member: str) -> bool:
+    """Whether the leader's connection to a follower broke or hung although the follower ran."""
+    log = case.record.log(member)
+    after, before = case.left - 2 * case.timeout, case.elected + 0.5 * case.timeout
+    if case.form is ZOOKEEPER or log.first("start stop", after - 5, before + 1):
+        return False
+    errors = case.own.all("link", after, before, member) + log.all("link", after, before, case.old)
+    if any("reset" in event.detail for event in errors):
+        return log.first(ALIVE + " behind", case.left, before) is not None
+    alive = log.first("timeout asked", case.left, before)
+    answers = case.own.all("aborts", case.left - case.timeout, case.until, member)
+    return bool(alive and answers and alive.at + 0.2 * case.timeout < answers[0].at)

@@ -1,0 +1,161 @@
+"""The result of an audit, as values, as text and as a table."""
+
+from __future__ import annotations
+
+import collections
+import dataclasses
+import importlib.util
+import os
+from typing import TYPE_CHECKING, Any
+
+from electionlab._util.validation import path_of, whole_number
+from electionlab.auditing.changes import Change, Member, wrapped
+from electionlab.auditing.html_report import report_of
+from electionlab.auditing.timeline import seconds
+from electionlab.auditing.to_trace import Views
+from electionlab.traces.observed import ObservedTrace
+
+if TYPE_CHECKING:
+    import pandas as pd
+    from matplotlib.axes import Axes
+
+    from electionlab.plot.sizes import Size
+
+_COLUMNS = ("at", "from", "to", "term", "without_leader_ms", "cause", "sentence", "evidence")
+#: With more changes than this, the picture would be unreadable.
+_MOST_DRAWN = 100
+_SOURCES = {
+    "given": "as given", "logged": "read from the logs", "inferred": "inferred from the logs",
+    "assumed": "assumed; set it with --election-timeout",
+}  # fmt: skip
+
+
+@dataclasses.dataclass(frozen=True, repr=False)
+class Audit:
+    """The leader changes that `audit` found. Print it for a report.
+
+    Attributes:
+        system: "etcd", "hashicorp/raft" or "ZooKeeper".
+        members: The members, in the order of the nodes in `trace`.
+        changes: The changes, oldest first.
+        election_timeout_ms: The election timeout (ZooKeeper: syncLimit ticks).
+        heartbeat_ms: The heartbeat interval (ZooKeeper: tickTime).
+        settings_source: Whether the timeout was "given", "logged", "inferred" or "assumed".
+        crash_failover_ms: The range of 98% of simulated failovers with these settings.
+        notes: What was missing or odd in the logs.
+    """
+
+    system: str
+    members: tuple[Member, ...]
+    changes: tuple[Change, ...]
+    election_timeout_ms: float
+    heartbeat_ms: float
+    settings_source: str
+    crash_failover_ms: tuple[int, int] | None
+    notes: tuple[str, ...]
+    _views: Views = dataclasses.field(compare=False)
+
+    @property
+    def headline(self) -> str:
+        """The number of changes and their causes, in one line."""
+        count = len(self.changes)
+        causes = collections.Counter(change.cause for change in self.changes).most_common()
+        listed = ", ".join(f"{times} {cause}" for cause, times in causes)
+        text = f"{self.system}: {count or 'no'} leader change{'s' * (count != 1)}"
+        return f"{text} ({listed})" if count else f"{text} in these logs"
+
+    @property
+    def remarks(self) -> list[str]:
+        """Sentences about the settings and the clocks."""
+        found = [
+            f"Election timeout: {seconds(self.election_timeout_ms / 1e3)} "
+            f"({_SOURCES[self.settings_source]})."
+        ]
+        if self.crash_failover_ms:
+            low, high = (seconds(limit / 1e3) for limit in self.crash_failover_ms)
+            found.append(f"In the simulation, an election after a crash takes {low} to {high}.")
+        if (
+            len(
+                clocks := [
+                    f"{'server ' * m.name.isdecimal()}{m.name} {m.clock}"
+                    for m in self.members
+                    if m.files
+                ]
+            )
+            > 1
+        ):
+            found.append(f"Clock offsets: {', '.join(clocks)}.")
+        return found
+
+    def __str__(self) -> str:
+        about = [self.headline, *self.remarks, *(f"Note: {note}" for note in self.notes)]
+        head = "\n".join(line for text in about for line in wrapped(text, ""))
+        return "\n\n".join([head, *map(str, self.changes)])
+
+    def __repr__(self) -> str:
+        return f"<Audit of {self.headline}>"
+
+    def summary(self) -> dict[str, Any]:
+        """The document that ``--json`` prints."""
+        return {name: value for name, value in vars(self).items() if name != "_views"} | {
+            "members": [dataclasses.asdict(member) for member in self.members],
+            "changes": [change.summary() for change in self.changes],
+        }
+
+    def to_frame(self) -> pd.DataFrame:
+        """One row per change, with the column names of ``--json``."""
+        import pandas as pd
+
+        frame = pd.DataFrame([change.summary() for change in self.changes], columns=list(_COLUMNS))
+        return frame.assign(at=pd.to_datetime(frame["at"], utc=True))
+
+    @property
+    def trace(self) -> ObservedTrace:
+        """The members' roles from shortly before the first change until after the last one."""
+        return self._views.trace(0, len(self.changes) - 1)
+
+    def trace_of(self, change: int) -> ObservedTrace:
+        """The trace around one change, given by its index in `changes`."""
+        index = whole_number("change", change, 0, len(self.changes) - 1)
+        return self._views.trace(index, index)
+
+    def plot(
+        self, change: int | None = None, *, ax: Axes | None = None, size: Size | None = None
+    ) -> Axes:
+        """Draws the members' roles and the causes.
+
+        Args:
+            change: The index of the one change to draw, or None for all.
+            ax: Axes to draw on, or None for a new figure.
+            size: The format of a new figure: "screen" (the default), "paper" or "slide".
+        """
+        from electionlab.auditing.plot import plot_changes
+
+        if change is None:
+            total = seconds(sum(one.without_leader_ms for one in self.changes) / 1e3)
+            title = f"The cluster has no working leader for {total} in all"
+            return plot_changes(
+                self.trace, self.changes, title if self.changes else self.headline, ax=ax, size=size
+            )
+        trace, one = self.trace_of(change), self.changes[change]
+        title = f"{one.to} takes over after {one.outage} without a leader"
+        return plot_changes(trace, [one], title, ax=ax, size=size)
+
+    def to_html(self, path: str | os.PathLike[str]) -> None:
+        """Writes a report as a single page without scripts, to attach to an incident."""
+        picture = b""
+        if 0 < len(self.changes) <= _MOST_DRAWN and importlib.util.find_spec("matplotlib"):
+            from electionlab.auditing.plot import png_of
+
+            picture = png_of(self.plot, len(self.members))
+        page = report_of(self.headline, self.remarks, self.notes, picture, self.changes)
+        path_of("path", path).write_text(page, encoding="utf-8")
+
+    def to_debugger(self, path: str | os.PathLike[str]) -> None:
+        """Writes the debugger's page for `trace`, with the sentence of each change as a caption."""
+        trace, captions = self.trace, {}
+        times, steps = trace.columns["time_ns"], trace.columns["step"]
+        for change in self.changes:
+            row = times.searchsorted((change.at.timestamp() - trace.system["began"]) * 1e9 + 1e4)
+            captions[f"Term {change.term}: {change.sentence}"] = int(steps[row - 1])
+        trace.to_html(path, bookmarks=captions)

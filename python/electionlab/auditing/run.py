@@ -1,0 +1,248 @@
+"""Runs an audit from the files to the result."""
+
+from __future__ import annotations
+
+import datetime
+import itertools
+import math
+import os
+import re
+from collections.abc import Iterable, Iterator
+from pathlib import Path
+
+from electionlab._util.untrusted import log_blocks, shown
+from electionlab._util.validation import above_zero, milliseconds, path_of, whole_number
+from electionlab.auditing.causes import after_unseen_leader, judge
+from electionlab.auditing.changes import Change, Evidence, Member, iso
+from electionlab.auditing.clocks import Clock, align
+from electionlab.auditing.gaps import gaps_in
+from electionlab.auditing.incident import Incident, Verdict
+from electionlab.auditing.members import MOST_MEMBERS, record_of
+from electionlab.auditing.mixed_clusters import check_one_history, doubts
+from electionlab.auditing.result import Audit
+from electionlab.auditing.settings import Settings, settings_at, settings_of, yardstick
+from electionlab.auditing.terms import Term, complete, terms_of
+from electionlab.auditing.timeline import Record, seconds, time_of
+from electionlab.auditing.to_trace import Views
+from electionlab.logs.events import Event
+from electionlab.logs.formats import ETCD, HASHICORP, ZOOKEEPER
+from electionlab.logs.scan import scan
+
+#: The logs of three real etcd servers whose leaders were broken on purpose.
+EXAMPLE = Path(__file__).with_name("example")
+
+Paths = str | os.PathLike[str] | Iterable[str | os.PathLike[str]]
+
+
+def audit(
+    paths: Paths = (),
+    *,
+    example: bool = False,
+    election_timeout_ms: float | None = None,
+    heartbeat_ms: float | None = None,
+    members: int | None = None,
+) -> Audit:
+    """Finds every leader change in the logs of a cluster, and explains why it happened.
+
+    Args:
+        paths: The logs of some or all members of an etcd, Consul, Nomad, Vault or ZooKeeper
+            cluster, in any order. They may be gzipped or rotated. A folder stands for the files
+            in it, and "-" for the standard input.
+        example: Audit the logs of a real etcd cluster that come with the package.
+        election_timeout_ms: The election timeout (ZooKeeper: tickTime times syncLimit). By default
+            it is read from the logs.
+        heartbeat_ms: The heartbeat interval (ZooKeeper: tickTime). By default it is read from the
+            logs.
+        members: The number of voting members. By default it is read from the logs.
+
+    Raises:
+        ValueError: The files are empty, of an unknown format, or from more than one cluster.
+        OSError: A file cannot be read.
+
+    Example:
+        >>> import electionlab as el
+        >>> [change.cause for change in el.audit(example=True).changes]
+        ['paused', 'disk', 'quorum']
+    """
+    timeout, beat = (
+        None if value is None else above_zero(name, milliseconds(name, value)) / 1e3
+        for name, value in (
+            ("election_timeout_ms", election_timeout_ms),
+            ("heartbeat_ms", heartbeat_ms),
+        )
+    )
+    size = None if members is None else whole_number("members", members, 1, MOST_MEMBERS)
+    files = _files(paths, example)
+    logs = [scan(name, log_blocks(path)) for name, path in files.items()]
+    record = record_of(logs)
+    record.size = size or record.size
+    complete(record)
+    check_one_history(record)
+    clocks = align(record)
+    record.notes += doubts(record, clocks)
+    record.gaps = {member: gaps_in(log, record.form) for member, log in record.logs.items()}
+    if not (record.unsigned.events or any(log.thinned for log in logs)):  # those leave gaps too
+        record.notes += _about_gaps(record)
+    settings = settings_of(record, timeout, beat)
+    terms = terms_of(record)
+    cases = list(_incidents(record, terms, settings, clocks))
+    usual = yardstick(record.form, settings, record.size)
+    return Audit(
+        system=record.form.name,
+        members=tuple(_member(record, m, clocks.get(m, Clock())) for m in record.members),
+        changes=tuple(itertools.starmap(_change, cases)),
+        election_timeout_ms=round(settings.timeout * 1e3, 3),
+        heartbeat_ms=round(settings.heartbeat * 1e3, 3),
+        settings_source=settings.source,
+        crash_failover_ms=(round(usual[0] * 1e3), round(usual[1] * 1e3)) if usual else None,
+        notes=(*record.notes, *_about_logs(record), *_about_terms(record, terms)),
+        _views=Views(record, cases),
+    )
+
+
+def _files(paths: Paths, example: bool) -> dict[str, Path]:
+    several = isinstance(paths, Iterable) and not isinstance(paths, (str, bytes))
+    given = [path_of("paths", path) for path in (paths if several else [paths])]  # type: ignore[union-attr]
+    if example:
+        if given:
+            raise ValueError(f"paths={str(given[0])!r}: must be left out for the example")
+        return {path.name: path for path in sorted(EXAMPLE.iterdir())}
+    files = [
+        file
+        for path in given
+        for file in (filter(Path.is_file, path.rglob("*")) if path.is_dir() else [path])
+    ]
+    if not files:
+        raise ValueError(f"paths={list(map(str, given))}: must name at least one log file")
+    return {"stdin" if str(file) == "-" else str(file): file for file in sorted(files)}
+
+
+def _incidents(
+    record: Record, terms: list[Term], usual: Settings, clocks: dict[str, Clock]
+) -> Iterator[tuple[Incident, Verdict]]:
+    since = -math.inf
+    for place, (old, new) in enumerate(itertools.pairwise(terms)):
+        since = old.began.at if old.began else since
+        if new.began:
+            later = (term.began.at for term in terms[place + 2 : place + 9] if term.began)
+            settings = settings_at(record, usual, old.leader, since)
+            span = (since, next(later, math.inf))
+            error = clocks.get(old.leader, Clock()).error(*span)
+            case = Incident(record, old, new.began, span, settings, error)
+            if followed := case.unseen_leader() or case.last_before_lull():
+                span = (followed.at, span[1])
+                later_case = Incident(record, Term(0, "", None), new.began, span, settings, error)
+                yield later_case, after_unseen_leader(case)
+            else:
+                yield case, judge(case)
+
+
+def _utc(at: float) -> datetime.datetime:
+    return datetime.datetime.fromtimestamp(at, datetime.timezone.utc)
+
+
+def _change(case: Incident, verdict: Verdict) -> Change:
+    record, took = case.record, case.elected - case.failed_at(verdict)
+    split = case.split_votes()
+    sentence = verdict.text
+    if split:
+        terms = sorted({event.term for event in split})
+        where = f"term {terms[0]}" if len(terms) == 1 else f"{len(terms)} terms"
+        sentence += f"; split votes in {where} prolonged the election"
+    if barred := record.all("non_voter", case.elected - took, case.elected)[:1]:
+        sentence += f"; {record.called(barred[0].member)} could not run, because it was not a voter"
+    warning = ""
+    usual = yardstick(record.form, case.settings, record.size)
+    if usual and took > 1.15 * usual[1] + case.slack and verdict.cause != "quorum":
+        assumed = case.settings.source == "assumed"
+        warning = (
+            f"With {'the assumed' if assumed else 'your'} settings an election after a crash takes "
+            f"{seconds(usual[0])} to {seconds(usual[1])}; this one took {seconds(took)}, so look "
+            "for a second cause."
+        )
+    lines = {(e.file, e.line): e for e in (*verdict.evidence, *split[:2], *barred, case.won) if e}
+    return Change(
+        at=_utc(case.elected),
+        from_=record.name(case.old) or None,
+        to=record.name(case.new),
+        term=case.won.term,
+        without_leader_ms=round(took * 1e3),
+        estimated=verdict.began is None or case.won.coarse,
+        cause=verdict.cause,
+        sentence=re.sub("^(server|the) ", lambda word: word[0].capitalize(), sentence) + ".",
+        evidence=tuple(_evidence(record, e) for e in sorted(lines.values(), key=time_of)),
+        yardstick=warning,
+    )
+
+
+def _evidence(record: Record, event: Event) -> Evidence:
+    return Evidence(
+        _utc(event.at), record.name(event.member), shown(event.file), event.line,
+        shown(event.text, 8000), record.gist(event),
+    )  # fmt: skip
+
+
+def _member(record: Record, member: str, clock: Clock) -> Member:
+    files = tuple(map(shown, dict.fromkeys(event.file for event in record.log(member).events)))
+    low, high = (round(x * 1e3) if math.isfinite(x) else None for x in (clock.low, clock.high))
+    offset = None if low is None and high is None else round(clock.ahead * 1e3)
+    return Member(record.name(member), shown(member), files, offset, (low, high))
+
+
+def _about_logs(record: Record) -> Iterator[str]:
+    missing = [member for member in record.members if member not in record.logs]
+    if not record.logs:
+        yield (
+            "No line about an election could be read, so changes may have been missed. The servers "
+            "must log at level INFO or finer, with a date and time in every line. If you exported "
+            "the logs from a log service, export the raw lines."
+        )
+    elif len(record.logs) < record.size:
+        count = record.size - len(record.logs)
+        who = (
+            record.called(*missing)
+            if len(missing) == count
+            else f"{count} of {record.size} members"
+        )
+        yield f"Log lines are missing from {who}, so some causes may be unknown."
+    if record.unsigned.first("won late fsync silence"):
+        yield "Some lines do not say who wrote them. One file per member gives better results."
+    roles = record.all("follower candidate")
+    if any(event.coarse for event in roles):
+        hint = " etcd logs milliseconds with --logger=zap." if record.form is ETCD else ""
+        yield f"The logs give times in whole seconds, so durations are rough.{hint}"
+    if roles and not any(event.zoned for event in roles):
+        yield "The logs name no time zone, so their times are taken as UTC."
+
+
+def _about_gaps(record: Record) -> Iterator[str]:
+    for member, gaps in record.gaps.items():
+        if inner := [gap for gap in gaps if math.isfinite(gap[0])]:
+            start, end = (iso(_utc(at)) for at in min(inner))
+            yield f"The log of {record.called(member)} lacks lines between {start} and {end}."
+
+
+def _about_terms(record: Record, terms: list[Term]) -> Iterator[str]:
+    if unseen := [term for term in terms[1:] if not term.began]:
+        which = ", ".join(f"{record.called(t.leader)} in term {t.number}" for t in unseen[:10])
+        more = f" and {len(unseen) - 10} more" * (len(unseen) > 10)
+        yield f"Some elections are not listed, because the winner's log lacks them: {which}{more}."
+    since = max((term.began.at for term in terms if term.began), default=-math.inf)
+    settled = {ETCD: "follows", HASHICORP: "follower leader", ZOOKEEPER: "follows won"}[record.form]
+    waiting = {}
+    for member, log in record.logs.items():
+        ended = log.all("no_quorum resigns", since) or log.all("lost", since, peer=member)
+        if ended and (not terms or terms[-1].leader == member):
+            why = " because no majority answered it" * (ended[0].kind == "no_quorum")
+            yield (
+                f"At {iso(_utc(ended[0].at))}, {record.called(member)} stopped leading{why} "
+                f"({shown(ended[0].file)}:{ended[0].line}), but the logs show no successor."
+            )
+        last = log.last(settled, since)
+        if candidate := log.first("candidate", last.at if last else since):
+            waiting[member] = candidate.at
+    if waiting:
+        yield (
+            f"When the logs end, {record.called(*waiting)} still had no leader, since "
+            f"{iso(_utc(min(waiting.values())))}."
+        )

@@ -1,0 +1,130 @@
+"""The cluster's timeouts, and how long the simulation says a failover takes with them."""
+
+from __future__ import annotations
+
+import dataclasses
+import functools
+import math
+import re
+import statistics
+from typing import Any
+
+import numpy as np
+
+from electionlab.auditing.timeline import Record
+from electionlab.logs.events import Format
+from electionlab.logs.formats import ETCD, HASHICORP
+from electionlab.model.presets import etcd_options, presets
+from electionlab.sweeps.failover import simulate_failovers
+
+_TRIALS = 400
+#: Likely values of hashicorp/raft's timeouts in seconds, the likeliest first.
+_USUAL = (1, 5, 2, 3, 0.5, 10, 7, 0.3, 0.2, 0.1, 0.05, 15)
+
+
+@dataclasses.dataclass(frozen=True)
+class Settings:
+    """The timing of a cluster, in seconds.
+
+    Attributes:
+        timeout: How long a follower waits for its leader, at least.
+        heartbeat: The heartbeat interval, or ZooKeeper's tick.
+        source: "given", "logged", "inferred" (from the timing of lines) or "assumed".
+        pre_vote: Whether candidates ask for pre-votes.
+        lease: How long a hashicorp/raft leader waits for a majority, or 0 if that is not known.
+    """
+
+    timeout: float
+    heartbeat: float
+    source: str
+    pre_vote: bool = False
+    lease: float = 0.0
+
+
+def settings_of(record: Record, timeout: float | None, heartbeat: float | None) -> Settings:
+    """The settings that were given, or else those that the logs show, or else the defaults."""
+
+    def logged(kind: str) -> float:
+        values = [value for e in record.all(kind) if (value := e.span or min(e.term, 1e7))]
+        return statistics.mode(values) if values else 0.0
+
+    if record.form is ETCD:
+        pre_vote = any(event.detail for event in record.all("candidate"))
+        stated, beat = logged("election"), heartbeat or logged("heartbeat")
+        wait = timeout or stated or 10 * (beat or 0.1)
+        found = Settings(wait, beat or wait / 10, "logged" if stated else "assumed", pre_vote)
+    elif record.form is HASHICORP:
+        found = _hashicorp(record, timeout)
+    else:
+        tick, limit = heartbeat or logged("tick") / 1000 or 2.0, logged("sync_limit")
+        found = Settings(tick * (limit or 5), tick, "logged" if limit else "assumed")
+    if timeout:
+        found = dataclasses.replace(found, timeout=timeout, source="given")
+    return dataclasses.replace(found, heartbeat=heartbeat or found.heartbeat)
+
+
+def settings_at(record: Record, usual: Settings, member: str, at: float) -> Settings:
+    """The settings with which an etcd member was last started, which may be unusual."""
+    timeout, beat = (record.log(member).last(kind, before=at) for kind in ("election", "heartbeat"))
+    if timeout and beat and timeout.span and beat.span and usual.source != "given":
+        return dataclasses.replace(usual, timeout=timeout.span, heartbeat=beat.span)
+    return usual
+
+
+def timer_lengths(record: Record, member: str, after: float, before: float) -> list[float]:
+    """How long a hashicorp/raft candidate waited each time, which is one to two timeouts."""
+    log = record.log(member)
+    pairs = (
+        (log.last("candidate pre_vote", after, e.at), e) for e in log.all("retry", after, before)
+    )
+    return [end.at - began.at for began, end in pairs if began]
+
+
+def _hashicorp(record: Record, given: float | None) -> Settings:
+    """Only Vault logs its settings, but timers that fire give them away."""
+    waits = [w for m in record.logs for w in timer_lengths(record, m, -math.inf, math.inf)[:3]]
+    for log in record.logs.values():
+        for timeout in log.all("timeout")[:10]:
+            if not timeout.peer and (began := log.last("follower", before=timeout.at)):
+                waits.append(timeout.at - began.at)
+    typical = statistics.median_low(waits) if waits else 0.0
+    # A leader complains about a silent follower as soon as the lease has run out.
+    spans = [event.span for event in record.all("silence") if event.span > 0.04]
+    round_ones = [round(span - span % 0.025, 3) for span in spans if span % 0.025 < 0.008]
+    lease = min(statistics.multimode(round_ones), default=0.0)
+    if round_ones.count(lease) < 3 and (lease > min([*spans, given or typical or 5]) + 0.001):
+        lease = 0.0
+    stated = re.search(
+        r"LeaseTimeout:([1-9]\d{6,11})", "".join(e.text for e in record.all("lease"))
+    )
+    if stated:
+        lease = int(stated[1]) / 1e9
+    choices = (2 * lease, lease, *_USUAL)
+    fits = next((t for t in choices if t and t <= typical <= 2.1 * t), 0.0)
+    wait = given or (2 * lease if stated or (lease and fits > 2 * lease) else fits or 2 * lease)
+    source = "logged" if stated else "inferred" if wait else "assumed"
+    return Settings(wait or 1.0, (wait or 1.0) / 10, source, bool(record.all("pre_vote")), lease)
+
+
+@functools.lru_cache(maxsize=16)
+def yardstick(form: Format, settings: Settings, size: int) -> tuple[float, float] | None:
+    """The range of 98% of simulated failovers after a silent crash of the leader, in seconds."""
+    timeout, beat = round(settings.timeout * 1e3), round(settings.heartbeat * 1e3)
+    if not (3 <= size <= 15 and 2 <= 2 * beat <= timeout <= min(200 * beat, 100_000)):
+        return None
+    options: dict[str, Any]
+    if form is ETCD:
+        name, options = "etcd", etcd_options(timeout // beat * beat, beat, settings.pre_vote)
+    elif form is HASHICORP:
+        # A follower checks for silence every one to two timeouts, so it may need up to three.
+        name, options = "hashicorp_raft", {
+            "election_timeout_ms": (timeout, 3 * timeout), "heartbeat_interval_ms": beat,
+            "quorum_timeout_ms": timeout, "pre_vote": settings.pre_vote,
+        }  # fmt: skip
+    else:
+        name, options = "zookeeper", {"tick_time_ms": beat, "sync_limit": timeout // beat}
+    took, _ = simulate_failovers(presets[name].make(size, **options), timeout, 2 * beat, 1, _TRIALS)
+    if not len(took):
+        return None
+    low, high = np.percentile(took, (1, 99)) / 1e3
+    return float(low), float(high)

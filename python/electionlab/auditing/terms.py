@@ -1,0 +1,177 @@
+"""Finds who led in which term. Terms give the order, so this needs no common clock."""
+
+from __future__ import annotations
+
+import dataclasses
+import re
+
+from electionlab.auditing.timeline import Record, Timeline
+from electionlab.logs.events import Event
+from electionlab.logs.formats import HASHICORP, ZOOKEEPER
+
+_LOOKING = re.compile(r"n\.state:LOOKING|LOOKING \(n")
+
+
+@dataclasses.dataclass
+class Term:
+    """A term that had a leader.
+
+    Attributes:
+        number: The term or epoch, or 0 if it is not known.
+        leader: The leader's id, or "" if it is not known.
+        began: The line that shows the election, or None if the logs only show its result.
+    """
+
+    number: int
+    leader: str
+    began: Event | None
+
+
+def complete(record: Record) -> None:
+    """Fills in the terms and leaders that a line leaves out, from the lines around it."""
+    for log in record.logs.values():
+        if record.form is HASHICORP:
+            _complete_hashicorp(log)
+        elif record.form is ZOOKEEPER:
+            _complete_zookeeper(log, record.size)
+        else:
+            for timeout in log.all("timeout"):
+                lost = log.first("lost follower timeout", timeout.at, timeout.at + 1)
+                timeout.peer = lost.peer if lost else ""
+        for won in log.all("won"):
+            candidate = log.last("candidate won", won.at - 60, won.at)
+            if candidate and candidate.kind == "candidate":
+                won.term = max(won.term, candidate.term)  # old versions omit it
+    if record.form is ZOOKEEPER:
+        _believe_winners(record)
+
+
+def _believe_winners(record: Record) -> None:
+    """A ZooKeeper leader's own word is better than what a follower's ballots suggest."""
+    winners = {won.term: won.member for won in record.all("won")}
+    for member, log in record.logs.items():
+        agrees = [
+            e.peer == winners[e.term] for e in log.all("follows") if e.peer and e.term in winners
+        ]
+        if 2 * sum(agrees) <= len(agrees) > 0:
+            record.notes.append(
+                f"The log of {record.called(member)} disagrees with the others about who led, so "
+                "lines are missing or the logs are from different clusters."
+            )
+        for event in log.all("follows timeout"):
+            event.peer = winners.get(event.term, event.peer)
+
+
+def _complete_hashicorp(log: Timeline) -> None:
+    for timeout in log.all("timeout"):
+        if candidate := log.first("candidate", timeout.at, timeout.at + 2):
+            timeout.term = candidate.term - 1
+    for follows in log.all("follows"):  # Consul's gossip, which a restarted member hears again
+        after = log.first("timeout follows start", follows.at)
+        if after and after.kind == "timeout" and after.peer == follows.peer:
+            follows.term = after.term
+
+
+def ballot(event: Event) -> tuple[int, ...]:
+    """A ZooKeeper notification as (decided, round, epoch, zxid, leader). The highest one wins."""
+    pairs = re.findall(r"n\.(\w+):(\w+)", event.detail)
+    pairs = pairs or [pair[::-1] for pair in re.findall(r"\b(\w+) \(n\.(\w+)", event.detail)]
+    fields = {name.lower(): value for name, value in pairs}
+    try:
+        numbers = [int(fields[name][:18], 0) for name in ("round", "peerepoch", "zxid", "leader")]
+    except (KeyError, ValueError):
+        return (0, 0, 0, 0, 0)
+    return (fields.get("state") == "LEADING", *numbers)
+
+
+def _outcome(votes: list[Event], size: int) -> tuple[int, ...]:
+    """The ballot that a member settled on, given the notifications that it received."""
+    cast = [(ballot(vote), vote) for vote in votes]
+    own = [vote for vote, line in cast if line.peer == line.member]
+    last = own[-1] if own else max(vote for vote, _ in cast)
+    for leads in dict.fromkeys(vote for vote, _ in reversed(cast) if vote[0]):
+        backers = {
+            line.peer for vote, line in cast
+            if vote[4] == leads[4]
+            and (vote[1] == leads[1] == last[1] or not _LOOKING.search(line.detail))
+        }  # fmt: skip
+        if 2 * len(backers) > size:  # a leader without a majority is stale
+            return leads
+    return last
+
+
+def _complete_zookeeper(log: Timeline, size: int) -> None:
+    for follows in log.all("follows"):
+        stated = follows.term
+        decided = log.last("follower", before=follows.at)
+        looking = decided and log.last("asks", before=decided.at)
+        if decided and looking and (votes := log.all("asked", looking.at, decided.at)):
+            leads, _, epoch, _, leader = _outcome(votes, size)
+            follows.peer, follows.term = str(leader), min(epoch + (not leads), 2**32)
+            if follows.peer == follows.member or stated > epoch + 1:
+                follows.peer = ""  # these votes may belong to an earlier election
+        after = log.first("epoch asks", follows.at)
+        if stated:
+            follows.term = stated
+        elif after and after.kind == "epoch":
+            follows.term = after.term
+        elif after and (own := log.all("asked", after.at, after.at + 1, follows.member)):
+            # Its first vote in the next election carries its epoch, unless it failed to sync.
+            epoch = min(ballot(own[0])[2], 2**32)
+            follows.term = epoch if epoch >= follows.term else 0
+    for timeout in log.all("timeout"):
+        before = log.last("follows asks", before=timeout.at)
+        if before and before.kind == "follows":
+            timeout.peer, timeout.term = before.peer, before.term
+
+
+def terms_of(record: Record) -> list[Term]:
+    """The terms that had a leader, in order."""
+    found: dict[int, Term] = {}
+    for event in record.all("won"):
+        found[event.term] = Term(event.term, event.member, event)
+    for event in record.all("follows"):
+        own = record.log(event.peer).first("won", event.at - 2, event.at + 2)
+        if event.peer and not (own and record.form is ZOOKEEPER):
+            found.setdefault(event.term, Term(event.term, event.peer, event))
+    for event in record.all("timeout"):
+        if event.peer:
+            found.setdefault(event.term, Term(event.term, event.peer, None))
+    terms = [found[number] for number in sorted(found) if number > 0]
+    if terms and (first := terms[0].began) and first.kind == "follows":
+        doubts = record.all("timeout", before=first.at)
+        leads_on = record.form is ZOOKEEPER and any(
+            ballot(vote)[2] == first.term and vote.peer == vote.member
+            for vote in record.all("asked", before=first.at)
+        )
+        if leads_on or any(doubt.term == first.term for doubt in doubts):
+            terms[0].began = None  # a follower merely found its leader again
+    if terms and terms[0].began and (earlier := _leader_before(record, terms[0].began)) is not None:
+        terms.insert(0, Term(0, earlier, None))
+    return terms
+
+
+def _leader_before(record: Record, first: Event) -> str | None:
+    """Who led when the logs begin: an id, "" for somebody unknown, or None for nobody."""
+    if first.term == 1 or (first.term == 2 and record.form is not ZOOKEEPER):
+        return None  # the Raft systems spend term 1 on their initial configuration
+    if lost := record.all("lost", before=first.at):
+        return lost[-1].peer
+    winner = first.member if first.kind == "won" else first.peer
+    for member, log in record.logs.items():
+        limit = first.at + 60 * (member != winner)  # a paused leader notices its successor late
+        ended = log.first("no_quorum resigns aborts won chosen start timeout", before=limit)
+        if ended and ended.kind in ("no_quorum", "resigns", "aborts"):
+            if votes := log.all("asked", ended.at, ended.at + 2, member):  # they state its epoch
+                # A server also resigns if it was chosen but never got to lead.
+                led = "sufficient" in ended.detail or ended.at > first.at
+                return member if led and ballot(votes[0])[2] == first.term - 1 else ""
+            rivals = len(record.logs) < record.size or record.all("won", first.at, ended.at)
+            unsure = rivals or log.events[0].at > first.at + 1 or record.gaps[member]
+            return "" if ended.at > first.at + 1 and unsure else member
+    for log in record.logs.values():
+        began = log.first("timeout candidate start follower", before=first.at)
+        if began and record.form is ZOOKEEPER and began.kind == "timeout":
+            broken = {e.peer for e in log.all("link", began.at - 0.5, began.at + 0.5)}
+            return broken.pop() if len(broken) == 1 else ""
+    return None

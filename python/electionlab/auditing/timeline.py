@@ -1,0 +1,121 @@
+"""The events of each member in order of time, and what is known about the cluster as a whole."""
+
+from __future__ import annotations
+
+import bisect
+import collections
+import dataclasses
+import math
+import operator
+import re
+from collections.abc import Iterable
+
+from electionlab._util.untrusted import shown
+from electionlab.logs.events import Event, Format
+
+time_of = operator.attrgetter("at")
+_ID = re.compile(r"[0-9a-f-]{12,36}")
+_CLUTTER = re.compile(
+    r"^.{0,200}?(?:@\d+\] -|raft:|INFO:|WARN:| [IWEN] \|) +| \[logterm[^\]]{0,90}\]"
+    r"| \w+=\{'Restore\S+ \w+\}|, message format version.*| servers=.*|^ +"
+)
+
+
+class Timeline:
+    """Looks up events by kind and time. Kinds are separated by spaces, and bounds are exclusive."""
+
+    def __init__(self, events: Iterable[Event] = ()) -> None:
+        self.events = sorted(events, key=time_of)
+        self._kinds: dict[str, list[Event]] = collections.defaultdict(list, {"*": self.events})
+        for event in self.events:
+            self._kinds[event.kind].append(event)
+
+    def all(
+        self, kinds: str, after: float = -math.inf, before: float = math.inf, peer: str = ""
+    ) -> list[Event]:
+        """The events of these kinds ("*" for any), optionally only those about one peer."""
+        found = self._slices(kinds, after, before, slice(None))
+        return sorted((e for e in found if not peer or e.peer == peer), key=time_of)
+
+    def first(self, kinds: str, after: float = -math.inf, before: float = math.inf) -> Event | None:
+        """The first such event."""
+        return min(self._slices(kinds, after, before, slice(1)), key=time_of, default=None)
+
+    def last(self, kinds: str, after: float = -math.inf, before: float = math.inf) -> Event | None:
+        """The last such event."""
+        return max(self._slices(kinds, after, before, slice(-1, None)), key=time_of, default=None)
+
+    def _slices(self, kinds: str, after: float, before: float, part: slice) -> list[Event]:
+        found: list[Event] = []
+        for kind in kinds.split():
+            if events := self._kinds[kind]:
+                low = bisect.bisect_right(events, after, key=time_of)
+                places = range(low, bisect.bisect_left(events, before, key=time_of))[part]
+                found += events[places.start : places.stop]
+        return found
+
+
+@dataclasses.dataclass
+class Record:
+    """Everything that the logs of one cluster say.
+
+    Attributes:
+        form: The system.
+        logs: The events of each member whose log was given, by its id.
+        unsigned: Events from a shared stream whose author is not known.
+        members: The ids of all members that are mentioned.
+        names: The members' names by id, where known.
+        size: The number of voting members.
+        notes: What the reader should know about the input.
+        beginnings: The first time in each file.
+        gaps: For each member, the periods in which its log lacks lines.
+    """
+
+    form: Format
+    logs: dict[str, Timeline]
+    unsigned: Timeline
+    members: list[str]
+    names: dict[str, str]
+    size: int
+    notes: list[str]
+    beginnings: dict[str, float]
+    gaps: dict[str, list[tuple[float, float]]] = dataclasses.field(default_factory=dict)
+
+    def log(self, member: str) -> Timeline:
+        """A member's events. There are none if its log is missing."""
+        return self.logs.get(member) or Timeline()
+
+    def all(
+        self, kinds: str, after: float = -math.inf, before: float = math.inf, peer: str = ""
+    ) -> list[Event]:
+        """Like `Timeline.all`, for all logs together."""
+        logs = (*self.logs.values(), self.unsigned)
+        return sorted((e for log in logs for e in log.all(kinds, after, before, peer)), key=time_of)
+
+    def has_gap(self, member: str, after: float, before: float) -> bool:
+        """Whether a known gap in a member's log reaches into this period."""
+        return any(start < before and after < end for start, end in self.gaps.get(member, ()))
+
+    def name(self, member: str) -> str:
+        """A member's name, or else its id, safe to print."""
+        return shown(self.names.get(member, member), 80)
+
+    def gist(self, event: Event) -> str:
+        """An event's line without the clutter and with names for ids, safe to print."""
+        text = _CLUTTER.sub("", self.form.message(event))
+        return shown(_ID.sub(lambda id: self.names.get(id[0], id[0]), text), 180)
+
+    def called(self, *members: str) -> str:
+        """How a sentence refers to some members."""
+        names = sorted({self.name(member) or "the old leader" for member in members})
+        *rest, last = (f"server {name}" if name.isdecimal() else name for name in names)
+        return f"{', '.join(rest)} and {last}" if rest else last
+
+
+def seconds(span: float) -> str:
+    """A length of time for people."""
+    if abs(span) < 0.9995:
+        return f"{round(span * 1000)} ms"
+    if abs(span) < 120:
+        return f"{span:.1f} s"
+    return f"{span / 60:.0f} min" if abs(span) < 7200 else f"{span / 3600:.1f} h"

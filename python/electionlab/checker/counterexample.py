@@ -1,0 +1,500 @@
+"""Describes, replays, draws and saves the runs that the checker finds."""
+
+from __future__ import annotations
+
+import copy
+import math
+import os
+from collections.abc import Iterator, Mapping, Sequence
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+from electionlab._core import PendingEvent, seed_that_draws
+from electionlab._util.validation import whole_number
+from electionlab.cluster.cluster import Cluster
+from electionlab.model.actions import Action
+from electionlab.model.network import Machine, Network
+from electionlab.model.protocols import Protocol
+from electionlab.model.user_protocol import UserProtocol
+
+if TYPE_CHECKING:
+    from matplotlib.axes import Axes
+
+    from electionlab.debugger.widget import Debugger
+    from electionlab.traces.trace import Trace
+
+#: The delay of messages and timers in a replay, so long that nothing happens on its own.
+NEVER_MS = 4e8
+#: Between two steps of a replay, ms; the checker knows an order, not times.
+STEP_MS = 10.0
+
+
+class CheckedState(NamedTuple):
+    """The state that is passed to a predicate. The predicate must not modify it.
+
+    Attributes:
+        nodes: One dict per actor, node 1 first: node, role, leader, epoch, disk, durable, memory
+            and (running) timers. A crashed node's memory is empty, or None in a Python protocol.
+            With `Timing`, clock readings are relative to now, so 5.0 means in 5 ms on that clock.
+            Readings older than the horizon appear as minus the horizon.
+        messages: One dict per message in flight: from, to, kind and fields.
+        partition: The current partition, such as ``"1 2 | 3"``, or an empty string.
+    """
+
+    nodes: tuple[dict[str, Any], ...]
+    messages: tuple[dict[str, Any], ...]
+    partition: str
+
+    @property
+    def leaders(self) -> list[int]:
+        """The nodes that act as leader."""
+        return [node["node"] for node in self.nodes if node["role"] == "leader"]
+
+
+def state_of(cluster: Cluster) -> CheckedState:
+    """A cluster as the checker's predicates see one."""
+    actors = range(1, cluster.actors + 1)
+    kept = ("node", "role", "leader", "epoch", "disk", "durable", "memory", "log")
+    every = [cluster.node_fields(number) for number in actors]  # plain data, even for Python
+    nodes = [
+        {name: node[name] for name in kept} | {"timers": sorted(node["timers_due_ms"])}
+        for node in every
+    ]
+    messages = [
+        {"from": p.peer, "to": p.node, "kind": p.message_kind, "fields": p.fields}
+        for p in cluster.pending
+        if p.kind == "message"
+    ]
+    cuts = [f"{a} -/-> {b}" for a in actors for b in actors if a != b and cluster.is_cut(a, b)]
+    return CheckedState(tuple(nodes), tuple(sorted(messages, key=repr)), ", ".join(cuts))
+
+
+class ReplayedRun:
+    """A list of steps that is replayed in a cluster where nothing happens on its own."""
+
+    _network = "multiset"
+    _tick_ms: float | None = None
+
+    def __init__(self, name: str, steps: list[dict[str, Any]]) -> None:
+        self.name = name
+        self.steps = steps
+
+    def _start(self) -> Cluster:
+        """A cluster in which every actor has just started."""
+        raise NotImplementedError
+
+    def _time_of(self, number: int) -> float:
+        """When a step is taken, ms."""
+        raise NotImplementedError
+
+    def __len__(self) -> int:
+        return len(self.steps)
+
+    def __repr__(self) -> str:
+        return f"<Run to {self.name} in {in_steps(len(self))}>"
+
+    def __str__(self) -> str:
+        lines = [f"{self.name}, {in_steps(len(self))}:"]
+        for number, reasons in enumerate(self._told(), 1):
+            lines.append(f"{number:>4}  " + ("\n" + " " * 10).join(reasons))
+        return "\n".join(lines)
+
+    def notes(self) -> list[list[str]]:
+        """The nodes' reasons for what they did, as one list per step."""
+        return [reasons[1:] for reasons in self._told()]
+
+    def _told(self) -> list[list[str]]:
+        """For each step, its description followed by the node's reasons."""
+        cluster, events = self._replay(len(self.steps))
+        trace = cluster.trace
+        frame = trace.to_frame()
+        told: list[list[str]] = []
+        begin, ticks = events[0], 0
+        for step, end in zip(self.steps, events[1:], strict=True):
+            if step["step"] == "tick" and self._tick_ms is not None:
+                ticks += 1
+                told.append([f"time advances to {ticks * self._tick_ms:g} ms"])
+                continue
+            rows = frame[(frame["step"] > begin) & (frame["step"] <= end)]
+            notes = [str(text) for text in rows.loc[rows["kind"] == "note", "text"]]
+            told.append([in_words(step), *notes])
+            begin = end
+        return told
+
+    def _replay(self, last: int) -> tuple[Cluster, list[int]]:
+        """A cluster after `last` steps, and the event that ends each step, the start first."""
+        cluster = self._start()
+        events = [cluster.events]
+        for number, step in enumerate(self.steps[:last]):
+            if step["step"] != "start":  # all of those happen at time 0
+                cluster.run(until=self._time_of(number))
+            if step["step"] != "tick":
+                take(cluster, step, self._network)
+            events.append(cluster.events)
+        return cluster, events
+
+    def cluster(self, step: int | None = None) -> Cluster:
+        """Returns a cluster after ``step`` steps (by default all), to inspect, undo or continue.
+
+        Nothing happens on its own in this cluster, so you deliver messages and fire timers
+        yourself. Without `Timing`, only the order of the steps is meaningful. They are placed 10 ms
+        apart so that they can be drawn.
+        """
+        most = len(self.steps)
+        last = most if step is None else whole_number("step", step, 0, most)
+        return self._replay(last)[0]
+
+    def debug(self, **options: Any) -> Debugger:
+        """Opens the debugger at the start of this run; see `electionlab.Cluster.debug`.
+
+        After the last step nothing happens on its own, so you choose each message and timer.
+        """
+        from electionlab import debugger
+
+        cluster, events = self._replay(len(self.steps))
+        cluster.seek(events[0])
+        return debugger.show(cluster, by_hand=True, **{"view": "full", **options})
+
+    @property
+    def trace(self) -> Trace:
+        """The whole run as a trace, extended slightly so that the final state is visible."""
+        cluster = self.cluster()
+        cluster.run_for(STEP_MS if self._tick_ms is None else self._tick_ms)
+        return cluster.trace
+
+    def plot(self, *, ax: Axes | None = None, **options: Any) -> Axes:
+        """Draws the run's space-time diagram. Takes the same options as `Trace.plot`."""
+        return self.trace.plot(ax=ax, **options)
+
+    def save(self, path: str | os.PathLike[str]) -> None:
+        """Writes the run as a trace file, which `electionlab replay` repeats."""
+        self.trace.save(path)
+
+
+class Run(ReplayedRun):
+    """A run that the checker found. You can print it, draw it or replay it up to any step.
+
+    Attributes:
+        name: The invariant that its last step breaks, or what its last state shows.
+        steps: One dict per step, with step ("deliver", "fire", "crash", ...), node and details.
+        states: The initial state, followed by the state after each step.
+        cut: The groups of the partition that exists from the start, or None.
+        options: The options that single nodes have in place of the protocol's.
+    """
+
+    def __init__(
+        self,
+        name: str,
+        protocol: Protocol | UserProtocol,
+        steps: list[dict[str, Any]],
+        states: list[CheckedState],
+        network: str,
+        initial_leader: int | None,
+        tick_ms: float | None,
+        clocks_show_ms: float = 0.0,
+        rates: Mapping[int, float] | None = None,
+    ) -> None:
+        super().__init__(name, steps)
+        self.states = states
+        self._clocks_show_ms, self._rates = clocks_show_ms, dict(rates or {})
+        self.cut: list[list[int]] | None = None
+        self.options: dict[str, Any] = {}
+        self._protocol = protocol
+        self._network = network
+        self._initial_leader = initial_leader
+        self._tick_ms = tick_ms
+
+    def _start(self) -> Cluster:
+        def machine(rate: float) -> Machine:
+            return Machine(
+                timer_lateness_ms=NEVER_MS,
+                clock_offset_ms=self._clocks_show_ms,
+                clock_drift_ppm=(rate - 1) * 1e6,
+            )
+
+        cluster = Cluster(
+            self._protocol,
+            network=Network(one_way_delay_ms=NEVER_MS),
+            machine=machine(1.0),
+            machines={node: machine(rate) for node, rate in self._rates.items()},
+            options=self.options,
+            initial_leader=self._initial_leader,
+            one_leader_at_a_time=self.name == "one_leader_at_a_time",
+            seed=_seed_that_draws(self.steps),
+        )
+        if not any(step["step"] == "start" for step in self.steps):
+            for _ in range(cluster.actors):
+                cluster.step()
+        if self.cut is not None:
+            take(cluster, {"step": "partition", "groups": self.cut, "one_way": False})
+        return cluster
+
+    def _time_of(self, number: int) -> float:
+        if self._tick_ms is None:
+            return STEP_MS * (number + 1)
+        passed = [step["step"] for step in self.steps[: number + 1]].count("tick")
+        return self._tick_ms * passed
+
+    def and_then(self, steps: Sequence[dict[str, Any]]) -> Run:
+        """Returns this run extended by more steps."""
+        return self._like(self._protocol, [*self.steps, *steps])
+
+    def taken_by(self, protocol: Protocol | UserProtocol) -> tuple[Run, list[int]]:
+        """Replays this run with another protocol, for as many steps as possible.
+
+        A missing message is replaced by one of the same kind on the same link. A running timer can
+        fire at any moment. With `Timing` it must fire exactly when due, unless it is early or late
+        in this run too. Timers that only the other protocol sets fire before time advances.
+
+        Returns:
+            The other protocol's run, and its length after 0, 1, 2, ... steps of this run.
+        """
+        other = copy.copy(self)
+        other._protocol, other.steps, other.states = protocol, [], []
+        begun = copy.copy(other)
+        begun.steps = self.steps  # what is drawn at the start depends on what is to come
+        here, there = self._start(), begun._start()
+        other.states.append(state_of(there))
+        ends = [0]
+
+        def go_on(step: dict[str, Any]) -> None:
+            taken = step if step["step"] == "tick" else take(there, step, self._network, alike=True)
+            other.steps.append(taken)
+            other.states.append(state_of(there))
+
+        for number, step in enumerate(self.steps):
+            if self._tick_ms is not None and step["step"] in ("fire", "tick"):
+                if step["step"] == "tick":
+                    while (timer := next(_due_only_there(here, there), None)) is not None:
+                        go_on(timer)
+                    ends[-1] = len(other.steps)
+                if not _in_time(step, here, there):
+                    break
+            here.run(until=self._time_of(number))
+            there.run(until=self._time_of(number))
+            try:
+                go_on(step)
+            except ValueError:
+                break
+            ends.append(len(other.steps))
+            if step["step"] != "tick":
+                take(here, step, self._network)
+        return other, ends
+
+    def _like(self, protocol: Protocol | UserProtocol, steps: list[dict[str, Any]]) -> Run:
+        run = copy.copy(self)
+        run._protocol, run.steps = protocol, steps
+        cluster, events = run._replay(len(steps))
+        run.states = []
+        for event in events:
+            cluster.seek(event)
+            run.states.append(state_of(cluster))
+        return run
+
+
+#: How many seeds to try in order to reproduce a run's random choices.
+_MOST_SEEDS = 1 << 26
+
+
+def _seed_that_draws(steps: Sequence[Mapping[str, Any]]) -> int:
+    """A seed with which the nodes make the same random choices as in these steps."""
+    lives: dict[int, int] = {}
+    drawn: dict[int, int] = {}
+    draws = []
+    for step in steps:
+        node = step.get("node", 0)
+        if step["step"] in ("crash", "reboot"):
+            lives[node] = lives.get(node, 0) + 1
+            drawn[node] = 0
+        if "draw" in step:
+            number = drawn.get(node, 0)
+            drawn[node] = number + 1
+            draws.append((node, lives.get(node, 0), number, step["draw"], step["of"]))
+    seed = seed_that_draws(draws, _MOST_SEEDS) if draws else 0
+    if seed is None:
+        raise ValueError(f"steps: no seed below {_MOST_SEEDS} makes these {len(draws)} draws")
+    return seed
+
+
+def words(fields: Mapping[str, Any]) -> str:
+    """Fields and their values as the traces write them."""
+    return ", ".join(
+        f"{name} ({words(value)})" if isinstance(value, Mapping) else f"{name} {value}"
+        for name, value in fields.items()
+    )
+
+
+def in_steps(count: int) -> str:
+    """A number of steps in words."""
+    return "1 step" if count == 1 else f"{count} steps"
+
+
+def in_words(step: Mapping[str, Any]) -> str:
+    """A step of a `Run` as a line of text."""
+    if "draw" in step:
+        drawn = {name: value for name, value in step.items() if name not in ("draw", "of")}
+        return f"{in_words(drawn)}, and draws {step['draw'] + 1} of {step['of']}"
+    kind = step["step"]
+    if "message" in step:
+        m = step["message"]
+        what = m["kind"] + (f"({words(m['fields'])})" if m["fields"] else "")
+        return {
+            "deliver": f"node {m['to']} receives {what} from node {m['from']}",
+            "arrive_in_vain": f"{what} from node {m['from']} does not reach node {m['to']}",
+            "lose": f"{what} from node {m['from']} to node {m['to']} is lost",
+            "duplicate": f"{what} from node {m['from']} to node {m['to']} is duplicated",
+        }[kind]
+    node: Any = step.get("node")
+    if kind == "fire":
+        about = f" about node {step['about']}" if "about" in step else ""
+        return f"node {node}: timer {step['timer']}{about} fires"
+    if kind == "partition":
+        sign = " -/-> " if step["one_way"] else " | "
+        return "the network is cut: " + sign.join(
+            " ".join(str(n) for n in group) for group in step["groups"]
+        )
+    if kind == "act":
+        return f"by hand: {Action(step['action'])!r}"
+    if kind == "command":
+        return f"node {node} gets the command {step['command']}({words(step['fields'])})"
+    return {
+        "start": f"node {node} starts",
+        "tick": "time passes",
+        "heal": "the network heals",
+        "crash": f"node {node} crashes",
+        "restart": f"node {node} restarts",
+        "restart_empty": f"node {node} restarts with an empty disk",
+        "reboot": f"node {node} crashes and restarts immediately",
+        "pause": f"node {node} pauses",
+        "resume": f"node {node} resumes",
+    }[kind]
+
+
+def _timer_name(step: Mapping[str, Any]) -> str:
+    return str(step["timer"]) + (f" about {step['about']}" if "about" in step else "")
+
+
+def _due_ms(cluster: Cluster) -> dict[tuple[int, str], float]:
+    """When each armed timer of the nodes that run is due, in a replay."""
+    nodes = [cluster.node(n) for n in range(1, cluster.actors + 1)]
+    return {
+        (node.node, timer): due_ms - NEVER_MS
+        for node in nodes
+        if node.role not in ("down", "paused")
+        for timer, due_ms in node.timers_due_ms.items()
+    }
+
+
+def _due_only_there(here: Cluster, there: Cluster) -> Iterator[dict[str, Any]]:
+    """Timers of one cluster whose time has come, and that are not armed in another."""
+    for (node, timer), at_ms in _due_ms(there).items():
+        armed = (node, timer) in _due_ms(here)
+        if at_ms <= there.now and not armed and " about " not in timer:
+            yield {"step": "fire", "node": node, "timer": timer}
+
+
+def _in_time(step: Mapping[str, Any], here: Cluster, there: Cluster) -> bool:
+    """Whether a timer may fire, or time pass, in one cluster when it may in another."""
+    due_here, due_there = _due_ms(here), _due_ms(there)
+    late = {timer for timer, at_ms in due_there.items() if at_ms <= there.now}
+    if step["step"] == "fire":
+        timer = (step["node"], _timer_name(step))
+        return timer in late or due_there.get(timer, 0.0) <= due_here[timer]
+    return all(due_here.get(timer, math.inf) <= there.now for timer in late)
+
+
+def _in_flight(cluster: Cluster, message: Mapping[str, Any], *, alike: bool) -> PendingEvent | None:
+    """Finds the message. With `alike`, falls back to the oldest of its kind on that link."""
+    found = [
+        pending
+        for pending in cluster.pending
+        if pending.kind == "message"
+        and pending.node == message["to"]
+        and pending.peer == message["from"]
+        and pending.message_kind == message["kind"]
+    ]
+    for pending in found:
+        if pending.fields == message["fields"]:
+            return pending
+    if message.get("long_ago"):
+        for pending in found:
+            if _may_be(pending.fields, message["fields"]):
+                return pending
+    return min(found, key=lambda pending: pending.message) if found and alike else None
+
+
+def _may_be(fields: Any, asked: Any) -> bool:
+    """Whether they are equal, but for moments so long ago that the checker forgot them."""
+    if isinstance(asked, Mapping):
+        return fields.keys() == asked.keys() and all(_may_be(fields[k], asked[k]) for k in asked)
+    if isinstance(asked, list):
+        return len(fields) == len(asked) and all(map(_may_be, fields, asked))
+    return bool(fields <= asked if isinstance(asked, float) else fields == asked)
+
+
+def take(
+    cluster: Cluster, step: Mapping[str, Any], network: str = "multiset", *, alike: bool = False
+) -> dict[str, Any]:
+    """Applies a step of a `Run` to a cluster that is in the state before that step.
+
+    Args:
+        cluster: The cluster to change.
+        step: The step to take.
+        network: How messages in flight are kept.
+        alike: If the message is not in flight, use one of the same kind on the same link.
+
+    Returns:
+        The step that was taken.
+
+    Raises:
+        ValueError: It cannot be taken there.
+    """
+    kind = step["step"]
+    node: Any = step.get("node")
+    taken = dict(step)
+    if "message" in step:
+        pending = _in_flight(cluster, step["message"], alike=alike)
+        if pending is None:
+            raise ValueError(f"step={in_words(step)!r}: there is no such message in flight")
+        taken["message"] = dict(step["message"], fields=pending.fields)
+        if kind == "lose":
+            cluster.drop(pending)
+        elif kind == "duplicate":
+            cluster.duplicate(pending)
+        else:
+            if network == "duplicating":  # the one that arrives is not taken out
+                cluster.duplicate(pending)
+            cluster.deliver(pending)
+    elif kind == "fire":
+        cluster.fire(node, step["timer"], about=step.get("about"))
+    elif kind == "crash":
+        cluster.crash(node)
+    elif kind == "restart":
+        cluster.restart(node)
+    elif kind == "restart_empty":
+        cluster.restart(node, lose_disk=True)
+    elif kind == "reboot":
+        cluster.crash(node)
+        cluster.restart(node)
+    elif kind == "pause":
+        cluster.pause(node)
+    elif kind == "resume":
+        cluster.resume(node)
+    elif kind == "partition" and step["one_way"]:
+        cluster.cut(step["groups"][0], step["groups"][1])
+    elif kind == "partition":
+        cluster.partition(*step["groups"])
+    elif kind == "heal":
+        cluster.heal()
+    elif kind == "start":
+        cluster.step()
+    elif kind == "act":
+        cluster.act(step["action"])
+    else:
+        cluster.command(node, step["command"], **step["fields"])
+    return taken
+
+
+__all__: Sequence[str] = [
+    "NEVER_MS", "STEP_MS", "CheckedState", "ReplayedRun", "Run", "in_steps", "in_words", "state_of",
+    "take", "words",
+]  # fmt: skip

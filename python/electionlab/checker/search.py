@@ -1,0 +1,798 @@
+"""Explores every order of events within bounds, to find the shortest run that breaks an invariant.
+
+>>> import electionlab as el
+>>> result = el.check(el.Raft(nodes=3), bounds=el.Bounds(epoch=1, copies=1))
+>>> result.violated, result.exhausted
+(False, True)
+"""
+
+from __future__ import annotations
+
+import copy
+import dataclasses
+import os
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from typing import Any
+
+from electionlab import _core
+from electionlab._util.progress import Told, told
+from electionlab._util.validation import meant, truth, whole_number
+from electionlab.checker.counterexample import CheckedState, Run, in_steps, in_words
+from electionlab.checker.graph import StateGraph
+from electionlab.model.actions import Action
+from electionlab.model.protocols import OptionsByNode, Protocol, options_by_node
+from electionlab.model.user_protocol import UserProtocol
+
+
+@dataclasses.dataclass(frozen=True, kw_only=True)
+class Budget:
+    """The faults that the checker may inject in a run. Each count may also be ``"unlimited"``.
+
+    Attributes:
+        crashes: Maximum number of crashes. A crashed node keeps its disk.
+        restarts: Maximum number of restarts of crashed nodes.
+        reboots: Maximum number of reboots. A reboot is a crash and a restart in a single step, so
+            it produces fewer states.
+        lost_disks: Maximum number of restarts with an empty disk.
+        losses: Maximum number of lost messages.
+        duplicates: Maximum number of duplicated messages.
+        pauses: Maximum number of pauses. A paused node may resume at any moment.
+        partitions: Maximum number of partitions. A partition may heal at any moment.
+        partition_family: The partitions to try, such as ``[[{1}, {2, 3}], ...]``. The default is
+            every split into two groups, including services.
+        one_way: Also try partitions that block only one direction.
+        heals: Whether partitions can heal. If true, `check_eventually` assumes that they do.
+        cut_from_start: Start with the first partition of `partition_family` in place. It does not
+            count towards `partitions`.
+    """
+
+    crashes: int | str = 0
+    restarts: int | str = "unlimited"
+    reboots: int | str = 0
+    lost_disks: int | str = 0
+    losses: int | str = 0
+    duplicates: int | str = 0
+    pauses: int | str = 0
+    partitions: int | str = 0
+    partition_family: Sequence[Sequence[Iterable[int]]] | None = None
+    one_way: bool = False
+    heals: bool = True
+    cut_from_start: bool = False
+
+
+@dataclasses.dataclass(frozen=True, kw_only=True)
+class Bounds:
+    """Limits on a search. None means no limit.
+
+    The result lists the bounds that cut the search short. By default only memory is limited.
+
+    Attributes:
+        epoch: Highest epoch (term, ballot or view) that a node may reach. In `check_eventually`, if
+            the protocol declares its epoch fields, it counts from the lowest epoch still in use.
+        elections: Maximum number of elections in a run. An election starts when a node raises its
+            epoch because a timer fires, or in order to become a candidate.
+        depth: Maximum number of steps in a run. The "full" reduction does not count the steps that
+            it takes at once.
+        messages: Maximum number of messages in flight at once.
+        copies: Maximum number of identical messages in flight; further copies are ignored. Without
+            this bound, repeated heartbeats produce infinitely many states.
+        states: Stop soon after this many distinct states.
+        seconds: Stop soon after this many seconds.
+        memory_bytes: Stop soon after the states use this much memory, 1 GB by default.
+    """
+
+    epoch: int | None = None
+    elections: int | None = None
+    depth: int | None = None
+    messages: int | None = None
+    copies: int | None = None
+    states: int | None = None
+    seconds: float | None = None
+    memory_bytes: int | None = 1_000_000_000
+
+
+@dataclasses.dataclass(frozen=True, kw_only=True)
+class Timing:
+    """A model of time in whole ticks, for protocols whose safety depends on timing.
+
+    If a duration is not a whole number of ticks, its range is widened so that no possible behaviour
+    is missed.
+
+    Attributes:
+        tick_ms: The length of a tick.
+        one_way_delay_ms: The message delay, as a constant or a (min, max) pair.
+        clock_drift: Each time a timer is set, it may run at any rate from 1 - drift to 1 + drift.
+            The maximum is 0.9. A protocol that reads its clock needs `rates` instead.
+        rates: The speed of each node's clock and timers, such as ``{1: 1.25, 2: 0.8}``. Rates range
+            from 0.5 to 1.5 and default to 1. A tick must be a whole number of nanoseconds on every
+            clock.
+        horizon_ms: Clock readings older than this are treated as equal. The default is twice the
+            longest time among the protocol's options, plus the longest delay.
+        until_ms: Explore only up to this time, with clocks that show the time since the start. Use
+            it for protocols that act at fixed clock times. By default there is no limit.
+    """
+
+    tick_ms: float = 10.0
+    one_way_delay_ms: float | tuple[float, float] = 10.0
+    clock_drift: float = 0.0
+    rates: Mapping[int, float] | None = None
+    horizon_ms: float | None = None
+    until_ms: float | None = None
+
+
+class CheckError(RuntimeError):
+    """A handler or a predicate failed while the checker ran it.
+
+    Attributes:
+        result: The results up to the failure.
+    """
+
+    def __init__(self, message: str, result: CheckResult | EventualResult) -> None:
+        super().__init__(message)
+        self.result = result
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return type(self), (str(self), self.result)
+
+
+Predicate = Callable[[CheckedState], bool]
+StepPredicate = Callable[[CheckedState, CheckedState], bool]
+
+
+class CheckResult:
+    """The result of `check`.
+
+    Attributes:
+        protocol: The protocol that was checked.
+        invariants: The names of the invariants that were checked.
+        states: The number of distinct states, including the initial one. With symmetry, equivalent
+            states count once. Walks and swarms count every visit to a state.
+        transitions: The number of steps that were possible in these states.
+        terminal: The number of states with no possible step.
+        with_leader: The number of states in which a node acts as leader.
+        depth: The number of steps to the last new state.
+        levels: The number of new states at each distance from the start.
+        exhausted: Whether every state within the bounds was explored.
+        bounds_hit: The bounds that cut the search short: "epoch", "depth", "messages", "copies",
+            "elections", "states", "seconds", "memory", "runs" or "time" (`Timing.until_ms`).
+            "clock" means that a handler would behave differently at another clock reading. Without
+            `Timing` all clocks stay at 0, and with it only differences between readings are
+            modelled. "draws" means that a handler makes a random choice that is not explored.
+        interrupted: Whether the search was stopped on request.
+        by_signal: Whether Ctrl-C stopped it.
+        counterexamples: One run for each violated invariant. A breadth-first search finds a
+            shortest one.
+        witnesses: For each name in `sometimes`, a run that reaches such a state, or None.
+        seconds: How long the search took.
+        peak_bytes: The peak memory used for states.
+        omission_probability: An upper bound on the probability that a state was skipped because it
+            had the same fingerprint as another. It is 0 for an exact search.
+        collisions: In an exact search, the number of fingerprints that several states shared.
+        shortest: Whether the runs found are guaranteed to be as short as possible.
+    """
+
+    def __init__(
+        self, protocol: Protocol | UserProtocol, report: _core.CheckReport, request: dict[str, Any]
+    ) -> None:
+        result = report.result()
+        self.protocol = protocol
+        self.invariants: list[str] = result["invariants"]
+        self.states: int = result["states"]
+        self.transitions: int = result["transitions"]
+        self.terminal: int = result["terminal"]
+        self.with_leader: int = result["with_leader"]
+        self.depth: int = max(result["depth"], 0)
+        self.levels: list[int] = result["levels"]
+        self.exhausted: bool = result["exhausted"]
+        self.bounds_hit: list[str] = result["bounds_hit"]
+        self.interrupted: bool = result["interrupted"]
+        self.by_signal: bool = result["by_signal"]
+        self.seconds: float = result["seconds"]
+        self.peak_bytes: int = result["peak_bytes"]
+        self.omission_probability: float = result["omission_probability"]
+        self.collisions: int = result["collisions"]
+        self.shortest: bool = result["shortest"]
+        self.nondeterminism: str = result["nondeterminism"]
+
+        def run(name: str, steps: list[dict[str, Any]], number: int, of: str) -> Run:
+            states = [CheckedState(*state) for state in report.states(number, of)]
+            return _run(name, protocol, steps, states, request, result["clocks_show_ms"])
+
+        self.counterexamples = [
+            run(violation["invariant"], violation["steps"], number, "violation")
+            for number, violation in enumerate(result["violations"])
+        ]
+        self.witnesses: dict[str, Run | None] = {
+            witness["name"]: (
+                None
+                if witness["steps"] is None
+                else run(witness["name"], witness["steps"], number, "witness")
+            )
+            for number, witness in enumerate(result["witnesses"])
+        }
+        self._asked = request
+        self._report: _core.CheckReport | None = report
+
+    def __getstate__(self) -> dict[str, Any]:
+        return self.__dict__ | {"_report": None}  # the engine's report cannot be pickled
+
+    def graph(self, limit: int = 60) -> StateGraph:
+        """Returns a graph of the states nearest to the start, for drawing.
+
+        Args:
+            limit: The maximum number of states, from 1 to 100,000.
+
+        Raises:
+            ValueError: ``limit`` is out of range, or the result was pickled.
+            CheckError: A handler or a predicate raised an exception.
+        """
+        most = whole_number("limit", limit, 1, 100_000)
+        if self._report is None:
+            raise ValueError("result: was pickled, so it has only its statistics and runs")
+        try:
+            found = self._report.graph(most)
+        except Exception as failure:
+            raise CheckError(f"{type(failure).__name__}: {failure}", self) from failure
+        return StateGraph(self.protocol, self.invariants, found)
+
+    @property
+    def bounds(self) -> Bounds:
+        """The bounds that the search was given."""
+        return Bounds(**self._asked["bounds"])
+
+    @property
+    def violated(self) -> bool:
+        """Whether the search found a violation."""
+        return bool(self.counterexamples)
+
+    @property
+    def proved(self) -> bool:
+        """Whether all reachable states were explored without a violation or hitting a bound."""
+        return self.exhausted and not self.bounds_hit and not self.violated
+
+    @property
+    def counterexample(self) -> Run | None:
+        """The first of `counterexamples`, or None if there is none."""
+        return self.counterexamples[0] if self.counterexamples else None
+
+    def __repr__(self) -> str:
+        return f"<CheckResult {self.verdict}, {self.states} states>"
+
+    @property
+    def verdict(self) -> str:
+        """A one-line summary of the result."""
+        if self.counterexamples:
+            run = self.counterexamples[0]
+            more = "" if self.shortest else ", perhaps in fewer"
+            return f"{run.name} is violated in {in_steps(len(run))}{more}"
+        if self.proved:
+            return "nothing is violated: every reachable state was seen"
+        if self.exhausted:
+            bounds, timing = self._asked["bounds"], self._asked["timing"] or {}
+            others = {
+                "clock": "the modelled clock readings" if timing else "frozen clocks",
+                "draws": "one seed's random choices",
+                "time": f"{timing.get('until_ms')} ms",
+            }
+            said = ", ".join(
+                others.get(name) or f"{name} <= {bounds[name]}" for name in self.bounds_hit
+            )
+            return (
+                f"nothing is violated within the bounds ({said}); this proves nothing beyond them"
+            )
+        if self.interrupted:
+            return "nothing is violated so far, but the search was stopped"
+        if self.witnesses and None not in self.witnesses.values() and not self.invariants:
+            return "every requested state was found"
+        return ("nothing is violated so far, but the search hit a bound: ") + ", ".join(
+            self.bounds_hit
+        )
+
+    def __str__(self) -> str:
+        passed_over = ""
+        if self.omission_probability:
+            passed_over = (
+                f"; the probability of a missed state is below {self.omission_probability:.1g}"
+            )
+        lines = [
+            f"{self.protocol!r}: {self.verdict}",
+            f"  checked: {', '.join(self.invariants) or 'nothing'}",
+            f"  {self.states:,} states, {self.transitions:,} steps between them, to depth "
+            f"{self.depth}; {self.seconds:.2f} s, {self.peak_bytes / 1e6:.1f} MB{passed_over}",
+        ]
+        for name, witness in self.witnesses.items():
+            found = "not found" if witness is None else f"in {in_steps(len(witness))}"
+            lines.append(f"  sometimes {name}: {found}")
+        if self.nondeterminism:
+            lines.append(f"  not deterministic: {self.nondeterminism}")
+        return "\n".join(lines)
+
+
+def _named(
+    name: str, predicates: Any, of: str = "a CheckedState"
+) -> list[tuple[str, Callable[..., bool]]]:
+    if predicates is None:
+        return []
+    if callable(predicates):
+        predicates = [predicates]
+    if isinstance(predicates, str) or not isinstance(predicates, Iterable):
+        raise ValueError(f"{name}={predicates!r}: must be functions of {of}, or a dict of them")
+    if not isinstance(predicates, Mapping):
+        predicates = {getattr(p, "__name__", ""): p for p in predicates}
+    for title, predicate in predicates.items():
+        if not isinstance(title, str) or not title or not callable(predicate):
+            raise ValueError(
+                f"{name}={{{title!r}: {predicate!r}}}: must be functions of {of} by name"
+            )
+    return [(title, _asked(predicate)) for title, predicate in predicates.items()]
+
+
+def _asked(predicate: Callable[..., bool]) -> Callable[..., bool]:
+    """The predicate as the engine calls it; `ValueError` if it says neither True nor False."""
+    name = getattr(predicate, "__name__", "predicate")
+
+    def ask(*states: Any) -> bool:
+        said = predicate(*(CheckedState(*state) for state in states))
+        return truth(f"{name}({', '.join(['state'] * len(states))})", said)
+
+    return ask
+
+
+def _run(
+    name: str,
+    protocol: Protocol | UserProtocol,
+    steps: list[dict[str, Any]],
+    states: list[CheckedState],
+    request: Mapping[str, Any],
+    clocks_show_ms: float,
+) -> Run:
+    leader = request["initial_leader"] or None
+    timing = request["timing"] or {"tick_ms": None, "rates": None}
+    tick = None if timing["tick_ms"] is None else float(timing["tick_ms"])
+    rates = dict(timing["rates"] or ())
+    network = request["network"]
+    run = Run(name, protocol, steps, states, network, leader, tick, clocks_show_ms, rates)
+    run.options = request["options"]
+    if request["faults"]["cut_from_start"]:
+        run.cut = request["faults"]["partition_family"][0]
+    return run
+
+
+def _request(
+    protocol: Any,
+    faults: Budget | None,
+    bounds: Bounds | None,
+    timing: Timing | None,
+    network: str,
+    commands: Iterable[Action],
+    initial_leader: int | None,
+    options: OptionsByNode | None,
+) -> dict[str, Any]:
+    """Builds the part of the request that all kinds of check share."""
+    if not isinstance(protocol, (Protocol, UserProtocol)):
+        raise ValueError(f"protocol={protocol!r}: must be a protocol such as electionlab.Raft(3)")
+    for name, value, kind in (
+        ("faults", faults, Budget),
+        ("bounds", bounds, Bounds),
+        ("timing", timing, Timing),
+    ):
+        if value is not None and not isinstance(value, kind):
+            raise ValueError(f"{name}={value!r}: must be an electionlab.{kind.__name__}")
+    budget = dataclasses.asdict(faults or Budget())
+    family = budget["partition_family"]
+    if family is not None:
+        try:
+            budget["partition_family"] = [[sorted(group) for group in split] for split in family]
+        except TypeError:
+            raise ValueError(
+                f"partition_family={family!r}: must be a list such as [[{{1}}, {{2, 3}}]]"
+            ) from None
+    return {
+        "network": network,
+        "faults": budget,
+        "bounds": dataclasses.asdict(bounds or Bounds()),
+        "timing": None if timing is None else _timing(timing),
+        "initial_leader": initial_leader or 0,
+        "commands": _commands(commands),
+        "options": options_by_node(options),
+    }
+
+
+def _timing(timing: Timing) -> dict[str, Any]:
+    if not isinstance(timing.rates, (Mapping, type(None))):
+        raise ValueError(f"timing.rates={timing.rates!r}: must be a dict {{node: rate}}")
+    rates = None if timing.rates is None else [[n, rate] for n, rate in timing.rates.items()]
+    return {**dataclasses.asdict(timing), "rates": rates}
+
+
+class _HiddenMessages:
+    """Replaces `CheckedState.messages` in a reduced search, which skips most sets of messages."""
+
+    def __init__(self, reduction: str) -> None:
+        self._reduction = reduction
+
+    def _refuse(self, *_: object) -> Any:
+        raise ValueError(
+            f"reduction={self._reduction!r}: must be 'none' if a predicate reads state.messages"
+        )
+
+    __iter__ = __len__ = __getitem__ = __eq__ = __hash__ = _refuse
+
+    def hide_from(self, ask: Callable[..., bool]) -> Callable[..., bool]:
+        return lambda *states: ask(*((nodes, self, cut) for nodes, _, cut in states))
+
+
+def _explore(
+    protocol: Protocol | UserProtocol,
+    request: dict[str, Any],
+    always: list[tuple[str, Predicate]],
+    sometimes: list[tuple[str, Predicate]],
+    progress: bool | Told | None,
+    eventually: tuple[str, Predicate] | None = None,
+    between: list[tuple[str, Any]] | None = None,
+) -> _core.CheckReport:
+    if request.get("reduction", "none") != "none":
+        hidden = _HiddenMessages(request["reduction"])
+        always, sometimes, between = (
+            [(name, hidden.hide_from(ask)) for name, ask in named]
+            for named in (always, sometimes, between or [])
+        )
+    with told(progress) as tell:
+        return _core.CheckReport(
+            protocol.engine_name if isinstance(protocol, Protocol) else protocol,
+            protocol.nodes,
+            protocol.options if isinstance(protocol, Protocol) else {},
+            request,
+            always,
+            sometimes,
+            None if tell is None else lambda p: tell(p) is not False,
+            eventually,
+            between or [],
+        )
+
+
+def _raise(failure: Any, result: CheckResult | EventualResult) -> None:
+    if failure is not None and not isinstance(failure, KeyboardInterrupt):
+        raise CheckError(f"{type(failure).__name__}: {failure}", result) from (
+            failure if isinstance(failure, BaseException) else None
+        )
+
+
+def _commands(commands: Iterable[Action]) -> list[dict[str, Any]]:
+    given = []
+    if isinstance(commands, (str, Mapping)) or not isinstance(commands, Iterable):
+        raise ValueError(f"commands={commands!r}: must be a list, such as [el.command(1, 'Read')]")
+    for command in commands:
+        if not isinstance(command, Mapping) or command.get("action") != "command":
+            raise ValueError(f"commands={command!r}: must be actions such as el.command(1, 'Read')")
+        given.append({k: v for k, v in command.items() if k in ("node", "command", "fields")})
+    return given
+
+
+def check(
+    protocol: Protocol | UserProtocol,
+    invariants: Sequence[str | Predicate] | None = None,
+    *,
+    faults: Budget | None = None,
+    bounds: Bounds | None = None,
+    timing: Timing | None = None,
+    network: str = "multiset",
+    between: Mapping[str, StepPredicate] | Iterable[StepPredicate] | None = None,
+    sometimes: Mapping[str, Predicate] | Iterable[Predicate] | None = None,
+    commands: Iterable[Action] = (),
+    initial_leader: int | None = None,
+    options: OptionsByNode | None = None,
+    symmetry: bool = False,
+    drop_stale: bool = False,
+    reduction: str = "none",
+    search: str = "breadth",
+    exact: bool = False,
+    runs: int | None = None,
+    seed: int = 0,
+    stop_at_first: bool = True,
+    threads: int | None = None,
+    debug: bool = False,
+    progress: bool | Told | None = None,
+) -> CheckResult:
+    """Checks a protocol's invariants under every order of events, within bounds.
+
+    The checker runs the same protocol code as the simulator. By default it ignores time, so a
+    message may arrive and a running timer may fire at any moment. An invariant that holds then
+    holds for all delays and timeouts. A protocol whose safety depends on time will fail the check
+    unless you pass ``timing``.
+
+    Args:
+        protocol: The protocol to check, such as `Raft(nodes=3)` or a `UserProtocol`.
+        invariants: What must always hold, as functions of a `CheckedState` or as names:
+            ``"one_leader_per_epoch"``, ``"one_leader_at_a_time"``, or a promise or property from
+            ``protocol.about``. The default is all of the protocol's promises, plus one leader per
+            epoch if it has epochs.
+        faults: Which faults may occur, and how often. By default there are none.
+        bounds: Limits on the search. By default it stops at 1 GB of memory. A protocol whose epochs
+            keep rising has infinitely many states.
+        timing: Model time, using these message delays and the protocol's own timeouts.
+        network: The order of delivery. With "multiset", any message in flight may arrive next. With
+            "fifo", each link delivers in order. "duplicating" is like "multiset", but a message may
+            arrive any number of times.
+        between: What must hold for every step, as named functions of the `CheckedState` before and
+            after it. This is the slowest kind of check, because it makes a call per step.
+        sometimes: What should be reachable, as named functions of a `CheckedState`. Use it to show
+            that a check is not vacuous.
+        commands: Commands that clients may issue, such as ``[el.command(1, "Propose", value=7)]``.
+            Each is issued at most once, at any moment. A command to ``"leader"`` can go to any node
+            that acts as leader.
+        initial_leader: Start as if every node had just heard from this leader.
+        options: Overrides the protocol's options for some nodes, as for `Cluster`.
+        symmetry: Merge states that differ only in how the nodes are numbered. The protocol must
+            declare that it treats all nodes alike. The initial leader and the nodes that commands
+            mention keep their numbers.
+        drop_stale: Discard messages that can no longer have an effect. This reaches the same node
+            states with a much smaller search. The protocol must declare which messages are stale.
+        reduction: Skip orders of events that cannot lead the nodes to anything new: "none",
+            "shortest" or "full". The verdict stays the same. "full" saves the most, while
+            "shortest" still guarantees a shortest run. Both need a breadth-first search without
+            timing, FIFO links or a bound on messages, and predicates cannot read messages.
+        search: The search strategy. "breadth" (breadth-first) finds a shortest run. "depth" is
+            depth-first. "walks" tries random runs up to the depth bound, 200 steps by default.
+            "swarm" runs small randomised depth-first searches in batches of 16, doubling their
+            depth and size with each batch (Holzmann, Joshi and Groce 2011).
+        exact: Compare whole states instead of 64-bit fingerprints. This is slower and uses one
+            thread, but never misses a state. Requires a "breadth" search without `symmetry`.
+        runs: Number of random walks (1000 by default) or swarm searches (128 by default).
+        seed: Random seed for walks and swarms, from 0 to 2^62.
+        stop_at_first: Stop at the first violation. If false, find a run for each violated
+            invariant.
+        threads: The number of threads, by default one per core. It does not affect the result.
+            Protocols and predicates written in Python use one thread.
+        debug: Run each handler twice to detect nondeterminism. With `drop_stale`, also verify that
+            the discarded messages are really stale.
+        progress: Whether to show progress. By default it appears after 2 s. If you pass a function,
+            it is called periodically with a dict (states, transitions, depth, frontier, bytes,
+            seconds) and can return False to stop the search.
+
+    Returns:
+        The result. If you stop the search with Ctrl-C, it holds what was found so far.
+
+    Raises:
+        ValueError: An argument is unknown or out of range; the message names it.
+        CheckError: A handler or a predicate raised an exception. The error's ``result`` holds what
+            was found until then.
+    """
+    if isinstance(invariants, str) or callable(invariants):
+        invariants = [invariants]
+    if not isinstance(invariants, (Iterable, type(None))):
+        raise ValueError(
+            f"invariants={invariants!r}: must be names such as 'one_leader_at_a_time', or "
+            "functions of a CheckedState"
+        )
+    invariants = None if invariants is None else list(invariants)
+    names = None if invariants is None else [i for i in invariants if isinstance(i, str)]
+    functions = [i for i in invariants or () if not isinstance(i, str)]
+    cores = os.cpu_count() or 1
+    request = _request(protocol, faults, bounds, timing, network, commands, initial_leader, options)
+    request |= {
+        "symmetry": truth("symmetry", symmetry),
+        "drop_stale": truth("drop_stale", drop_stale),
+        "reduction": reduction,
+        "search": search,
+        "exact": truth("exact", exact),
+        "runs": (1000 if search == "walks" else 128) if runs is None else runs,
+        "seed": seed,
+        "twice": truth("debug", debug),
+        "threads": cores if threads is None else whole_number("threads", threads, 1, 256),
+        "stop_at_first": truth("stop_at_first", stop_at_first),
+        "invariants": names,
+    }
+    always, wanted = _named("invariants", functions), _named("sometimes", sometimes)
+    of_steps = _named("between", between, "two CheckedStates")
+    report = _explore(protocol, request, always, wanted, progress, between=of_steps)
+    result = CheckResult(protocol, report, request)
+    _raise(report.result()["failure"], result)
+    return result
+
+
+class EventualResult:
+    """The result of `check_eventually`: whether every fair run reaches a goal.
+
+    Attributes:
+        protocol: The protocol that was checked.
+        goal: The name of the goal.
+        states: The number of distinct states explored before the goal is reached.
+        transitions: The number of steps that were possible in these states.
+        exhausted: Whether all such states were explored.
+        interrupted: Whether the search was stopped on request.
+        bounds_hit: The bounds that cut the search short.
+        prefix: The steps that lead to a cycle, or to a state in which nothing more has to happen.
+            None if no counterexample was found.
+        cycle: Steps that can repeat forever without reaching the goal. Empty if the run ends after
+            `prefix`, and None if no counterexample was found.
+        shift: How much each round of the cycle raises all epochs. Apart from that, the cycle ends
+            in the state in which it began.
+        seconds: How long the search took.
+    """
+
+    def __init__(
+        self,
+        protocol: Protocol | UserProtocol,
+        goal: str,
+        report: _core.CheckReport,
+        request: dict[str, Any],
+    ) -> None:
+        result = report.result(liveness=True)
+        self.protocol = protocol
+        self.goal = goal
+        self.states: int = result["states"]
+        self.transitions: int = result["transitions"]
+        self.exhausted: bool = result["exhausted"]
+        self.interrupted: bool = result["interrupted"]
+        self.bounds_hit: list[str] = result["bounds_hit"]
+        self.seconds: float = result["seconds"]
+        self.prefix: Run | None = None
+        self.cycle: list[dict[str, Any]] | None = result["cycle"]
+        self.shift: int = result["shift"]
+        self._unrolled: Callable[[int], Any] | None = report.unrolled
+        if self.cycle is not None:
+            states = [CheckedState(*state) for state in report.states(0, "prefix")]
+            name = f"never {goal}"
+            show_ms = result["clocks_show_ms"]
+            self.prefix = _run(name, protocol, result["prefix"], states, request, show_ms)
+
+    @property
+    def violated(self) -> bool:
+        """Whether the search found a fair run that never reaches the goal."""
+        return self.cycle is not None
+
+    @property
+    def proved(self) -> bool:
+        """Whether every fair run reaches the goal. Always false if a bound was hit."""
+        return self.exhausted and not self.bounds_hit and not self.violated
+
+    def __getstate__(self) -> dict[str, Any]:
+        return self.__dict__ | {"_unrolled": None}  # the engine's report cannot be pickled
+
+    def __repr__(self) -> str:
+        return f"<EventualResult {self.verdict}, {self.states} states>"
+
+    def run(self, rounds: int = 1) -> Run:
+        """The counterexample: `prefix`, followed by ``rounds`` repetitions of the cycle.
+
+        Raises:
+            ValueError: No such run was found, or `rounds` is out of range.
+        """
+        rounds = whole_number("rounds", rounds, 0, 1000)
+        if self._unrolled is None:
+            raise ValueError("result: was pickled, so it has only its prefix and its cycle")
+        if self.prefix is None:
+            raise ValueError(f"rounds={rounds}: there is no run to show ({self.verdict})")
+        steps, states = self._unrolled(rounds)
+        run = copy.copy(self.prefix)
+        run.steps, run.states = steps, [CheckedState(*state) for state in states]
+        return run
+
+    @property
+    def verdict(self) -> str:
+        """A one-line summary of the result."""
+        if self.prefix is not None and self.cycle:
+            higher = f", raising the epochs by {self.shift} each time" if self.shift else ""
+            return (
+                f"{self.goal} may never happen: {in_steps(len(self.prefix))}, and then "
+                f"{in_steps(len(self.cycle))} repeated forever{higher}"
+            )
+        if self.prefix is not None:
+            return (
+                f"{self.goal} may never happen: the run can stop after {in_steps(len(self.prefix))}"
+            )
+        if self.proved:
+            return f"{self.goal} happens in every fair run"
+        if self.interrupted:
+            return "no run misses the goal so far, but the search was stopped"
+        return f"no run misses the goal within the bounds: {', '.join(self.bounds_hit)}"
+
+    def __str__(self) -> str:
+        lines = [f"{self.protocol!r}: {self.verdict}"]
+        if self.prefix is not None and self.cycle is not None:
+            lines.append(str(self.prefix))
+            if self.cycle:
+                lines.append("and then, repeated forever:")
+                lines += [f"{number:>4}  {in_words(s)}" for number, s in enumerate(self.cycle, 1)]
+        return "\n".join(lines)
+
+
+def check_eventually(
+    protocol: Protocol | UserProtocol,
+    goal: Predicate,
+    *,
+    faults: Budget | None = None,
+    bounds: Bounds | None = None,
+    timing: Timing | None = None,
+    network: str = "multiset",
+    commands: Iterable[Action] = (),
+    initial_leader: int | None = None,
+    options: OptionsByNode | None = None,
+    progress: bool | Told | None = None,
+) -> EventualResult:
+    """Checks whether every fair run eventually reaches a goal.
+
+    A run is fair if no event that stays possible is postponed forever. So messages eventually
+    arrive, timers fire, time passes, and pauses and partitions end. Faults, restarts and commands
+    do not have to happen.
+
+    If the protocol declares its epoch fields (Raft's terms, the rounds of Paxos ballots), states
+    count as equal when all their epochs differ by the same amount. This lets the checker find
+    cycles in which every round uses new epochs. It verifies such a cycle by repeating it three
+    times with the actual epochs.
+
+    Args:
+        protocol: The protocol to check, such as `Raft(nodes=3)` or a `UserProtocol`.
+        goal: A function of a `CheckedState` that should eventually return True. If the protocol
+            declares its epoch fields, the goal must not depend on their absolute values.
+        faults: Which faults may occur, as for `check`.
+        bounds: Limits on the search. A run that has to take a step beyond them is not reported,
+            because its outcome is unknown.
+        timing: The model of time, as for `check`.
+        network: The order of delivery, as for `check`.
+        commands: Commands that clients may issue, as for `check`.
+        initial_leader: Start as if every node had just heard from this leader.
+        options: Overrides the protocol's options for some nodes, as for `Cluster`.
+        progress: As for `check`.
+
+    Raises:
+        ValueError: An argument is unknown or out of range; the message names it.
+        CheckError: A handler or the goal raised an exception, the goal depends on absolute epoch
+            values, or the declared epoch fields do not behave like epochs.
+    """
+    if not callable(goal):
+        raise ValueError(f"goal={goal!r}: must be a function of a CheckedState")
+    request = _request(protocol, faults, bounds, timing, network, commands, initial_leader, options)
+    request["invariants"] = []
+    name = getattr(goal, "__name__", "the goal")
+    report = _explore(protocol, request, [], [], progress, (name, _asked(goal)))
+    result = EventualResult(protocol, name, report, request)
+    _raise(report.result(liveness=True)["failure"], result)
+    return result
+
+
+def state_graph(
+    protocol: Protocol | UserProtocol,
+    invariants: Any = None,
+    *,
+    limit: int = 60,
+    **options: Any,
+) -> StateGraph:
+    """Returns a graph of the states nearest to the start, for drawing.
+
+    Args:
+        protocol: The protocol to explore, such as `LeLann(nodes=2)` or a `UserProtocol`.
+        invariants: As for `check`. States and steps that violate one are marked.
+        limit: The maximum number of states, from 1 to 100,000.
+        **options: As for `check`: faults, bounds, timing, network, between, commands,
+            initial_leader, options, symmetry.
+
+    Raises:
+        ValueError: An argument is unknown or out of range; the message names it.
+        CheckError: A handler or a predicate raised an exception.
+    """
+    most = whole_number("limit", limit, 1, 100_000)
+    allowed = ("faults", "bounds", "timing", "network", "between", "commands", "initial_leader",
+               "options", "symmetry")  # fmt: skip
+    for name in options:
+        if name not in allowed:
+            raise ValueError(f"{name}={options[name]!r}: {meant(name, allowed)}")
+    # Stop the search immediately, because the graph needs only its setup.
+    result = check(protocol, invariants, progress=lambda _: False, threads=1, **options)
+    return result.graph(most)
+
+
+__all__: Sequence[str] = [
+    "Bounds",
+    "Budget",
+    "CheckError",
+    "CheckResult",
+    "CheckedState",
+    "EventualResult",
+    "Run",
+    "Timing",
+    "check",
+    "check_eventually",
+    "state_graph",
+]

@@ -1,0 +1,275 @@
+"""Shortens a run that breaks an invariant, by delta debugging its faults and schedule.
+
+>>> import electionlab as el
+>>> cluster = el.Cluster(el.Bully(nodes=3), one_leader_at_a_time=True, seed=1)
+>>> _ = cluster.partition([1], [2, 3])
+>>> _ = cluster.run(stop="violation")
+>>> len(el.shrink(cluster)) < cluster.events
+True
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from typing import Any, TypeVar
+
+from electionlab._util.validation import truth
+from electionlab.checker.counterexample import NEVER_MS, STEP_MS, ReplayedRun, in_steps, take
+from electionlab.cluster.cluster import Cluster
+from electionlab.model import network
+from electionlab.traces.trace import Trace
+
+Step = dict[str, Any]
+
+#: Actions to omit, because their effects are separate steps or do not matter in a replay.
+_OTHERWISE = ("fire", "slow", "set_disk", "start")
+Holds = Callable[[Cluster], bool]
+T = TypeVar("T")
+
+
+class ShrunkRun(ReplayedRun):
+    """A minimal run that breaks an invariant. Removing any one step removes the violation.
+
+    Attributes:
+        name: The invariant that its last step breaks.
+        steps: One dict per step, with step ("deliver", "fire", "crash", ...), node, details and the
+            time at_ms.
+        steps_before: The number of steps in the original run, up to the violation.
+        replays: How many runs were tried.
+    """
+
+    def __init__(
+        self, name: str, steps: list[Step], original: Cluster, steps_before: int, replays: int
+    ) -> None:
+        super().__init__(name, steps)
+        self._original = original
+        self.steps_before = steps_before
+        self.replays = replays
+
+    def __repr__(self) -> str:
+        return f"<Run to {self.name} in {in_steps(len(self))}, shrunk from {self.steps_before}>"
+
+    def _start(self) -> Cluster:
+        return _by_hand(self._original, record=True)
+
+    def _time_of(self, number: int) -> float:
+        return float(self.steps[number]["at_ms"])
+
+
+def _by_hand(original: Cluster, *, record: bool) -> Cluster:
+    """A run's initial cluster, changed so that nothing happens on its own."""
+    config = dict(original.config)
+    never = network.Network(one_way_delay_ms=NEVER_MS)
+    still = {
+        "processing_ms": 0.0, "write_delay_ms": 0.0, "start_ms": 0.0, "timer_lateness_ms": NEVER_MS,
+    }  # fmt: skip
+    config["network"] = never.to_config()
+    config["every_node"] = config["every_node"] | still
+    config["nodes"] = [
+        {"node": each["node"], "config": each["config"] | still} for each in config["nodes"]
+    ]
+    config["actions"] = []
+    cluster = Cluster.__new__(Cluster)
+    cluster._start(original.protocol, config, record)
+    for _ in range(cluster.actors):
+        cluster.step()
+    return cluster
+
+
+def _steps_of(cluster: Cluster) -> list[Step]:
+    """What happened at the nodes of a run, as steps that can be taken by hand.
+
+    What happened to links is left out: a message that did not arrive is one that nobody delivers.
+    """
+    trace = cluster.trace
+    steps: list[Step] = []
+    empty: set[int] = set()  # nodes that are down and have lost their disks
+    for number in range(len(trace)):
+        row = trace.row(number)
+        kind, node = row["kind"], row.get("node", 0)
+        done = trace.action(number)
+        step: Step | None = None
+        if kind == "deliver":
+            message = {
+                "from": row["peer"], "to": node, "kind": row["message_kind"],
+                "fields": trace.message(number) or {},
+            }  # fmt: skip
+            step = {"step": "deliver", "node": node, "message": message}
+        elif kind == "timer":
+            step = {"step": "fire", "node": node, "timer": row["timer"]}
+            if row.get("peer"):
+                step["about"] = row["peer"]
+        elif done is not None and done["action"] == "send":
+            step = {"step": "act", "node": 0, "action": dict(done)}
+        elif done is not None and node:
+            step = _step_of(done, empty)
+        if step is not None:
+            steps.append(step | {"at_ms": row["time_ns"] / 1e6, "event": row["step"]})
+    return steps
+
+
+def _step_of(done: Mapping[str, Any], empty: set[int]) -> Step | None:
+    """An action as a step by hand; None: one that did nothing to a node."""
+    kind, node = done["action"], done["node"]
+    if kind == "restart":
+        lost = node in empty or done.get("lose_disk", False)
+        empty.discard(node)
+        return {"step": "restart_empty" if lost else "restart", "node": node}
+    if done.get("lose_disk"):
+        empty.add(node)
+    if kind in _OTHERWISE:
+        return None
+    if kind in ("crash", "pause", "resume"):
+        return {"step": kind, "node": node}
+    if kind == "command":
+        return {"step": kind, "node": node, "command": done["command"], "fields": done["fields"]}
+    return {"step": "act", "node": node, "action": dict(done)}
+
+
+class _Trials:
+    """Runs by hand of some of the steps of a run, in their order."""
+
+    def __init__(self, original: Cluster, invariant: str, holds: Holds | None) -> None:
+        self._start = _by_hand(original, record=False)
+        self._invariant = invariant
+        self._holds = holds
+        self.count = 0
+
+    def broken(self, cluster: Cluster) -> bool:
+        if self._holds is not None:
+            return not self._holds(cluster)
+        return any(v["invariant"] == self._invariant for v in cluster.violations)
+
+    def violating(self, steps: Sequence[Step]) -> list[Step] | None:
+        """The steps that were taken, up to the first violation; None: there is none.
+
+        A step that cannot be taken where it comes is passed over.
+        """
+        self.count += 1
+        cluster = self._start.fork()
+        taken: list[Step] = []
+        if self.broken(cluster):
+            return taken
+        for step in steps:
+            cluster.run(until=step["at_ms"])
+            try:
+                taken.append(take(cluster, step, alike=True))
+            except ValueError:
+                continue
+            if self.broken(cluster):
+                return taken
+        return None
+
+
+def _ddmin(steps: list[T], fails: Callable[[Sequence[T]], list[T] | None]) -> list[T]:
+    """Zeller and Hildebrandt's minimising delta debugging: the result is 1-minimal.
+
+    Args:
+        steps: A list of steps that fails.
+        fails: Given a subset, returns the steps up to the failure, or None if it does not fail.
+    """
+
+    def first(candidates: Iterable[list[T]]) -> list[T] | None:
+        return next((taken for c in candidates if (taken := fails(c)) is not None), None)
+
+    parts = 2
+    while len(steps) >= 2:
+        size = -(-len(steps) // parts)
+        cuts = [(at, min(at + size, len(steps))) for at in range(0, len(steps), size)]
+        # "Reduce to subset", then "reduce to complement"; with two parts these are the same.
+        smaller = first(steps[a:b] for a, b in cuts)
+        if smaller is not None:
+            steps, parts = smaller, 2
+            continue
+        if len(cuts) > 2:
+            smaller = first(steps[:a] + steps[b:] for a, b in cuts)
+        if smaller is not None:
+            steps, parts = smaller, max(parts - 1, 2)
+        elif parts < len(steps):
+            parts = min(2 * parts, len(steps))
+        else:
+            return steps
+    if len(steps) == 1 and fails([]) is not None:
+        return []
+    return steps
+
+
+def smallest(steps: Sequence[T], fails: Callable[[Sequence[T]], bool]) -> list[T]:
+    """Reduces a failing list of steps until no single step can be removed."""
+    return _ddmin(list(steps), lambda some: list(some) if fails(some) else None)
+
+
+def _first_violation(cluster: Cluster, holds: Holds) -> int | None:
+    """The event after which something does not hold any more."""
+    past = cluster.fork()
+    for event in range(cluster.actors, cluster.events + 1):
+        past.seek(event)
+        if not holds(past):
+            return event
+    return None
+
+
+def shrink(run: Trace | Cluster, invariant: str | Holds | None = None) -> ShrunkRun:
+    """Reduces a run that breaks an invariant to a minimal one, by delta debugging.
+
+    The events at the nodes (deliveries, timers, crashes, restarts, pauses, commands and manual
+    changes) become a list of steps. Subsets of the list are replayed in a fresh cluster, each step
+    at its original time, until no single step can be removed. These replays ignore link settings
+    and timeouts. A lost message is simply never delivered.
+
+    Args:
+        run: A recorded cluster, or a trace; it is not changed.
+        invariant: A name from ``cluster.violations``, or a function of a cluster that returns
+            whether the invariant holds. The default is the first invariant that the run broke.
+
+    Raises:
+        ValueError: The run does not break the invariant, or replaying its steps does not. That can
+            happen if the violation depends on how long writes took, for example.
+
+    Source:
+        A. Zeller, R. Hildebrandt: Simplifying and isolating failure-inducing input. IEEE
+        Transactions on Software Engineering 28(2), 2002; algorithm ddmin.
+    """
+    if not isinstance(run, (Trace, Cluster)):
+        raise ValueError(f"run={run!r}: must be an electionlab.Cluster or a Trace")
+    cluster = run if isinstance(run, Cluster) else run.replay()
+    if not cluster.records:
+        raise ValueError("run: was not recorded; make the cluster with record=True")
+    holds = invariant if callable(invariant) else None
+    if callable(invariant):
+        name = getattr(invariant, "__name__", "the invariant")
+        function = invariant
+
+        def holds(at: Cluster) -> bool:
+            return truth(f"{name}(cluster)", function(at))
+
+        last = _first_violation(cluster, holds)
+    else:
+        found = cluster.violations
+        if invariant is not None:
+            found = [v for v in found if v["invariant"] == invariant]
+        name = found[0]["invariant"] if found else str(invariant)
+        last = found[0]["step"] if found else None
+    if last is None:
+        broke = sorted({v["invariant"] for v in cluster.violations})
+        raise ValueError(
+            f"invariant={invariant!r}: the run does not break it; it breaks "
+            f"{', '.join(broke) or 'nothing that it was asked to watch'}"
+        )
+    trials = _Trials(cluster, name, holds)
+    before = [step for step in _steps_of(cluster) if step["event"] <= last]
+    steps = trials.violating(before)
+    if steps is None:
+        raise ValueError(
+            f"invariant={name!r}: the run does not break it when its {in_steps(len(before))} are "
+            "replayed; the violation depends on something else, such as write delays or a link"
+        )
+    steps = _ddmin(steps, trials.violating)
+    # Space the steps evenly for pictures, unless that changes the run.
+    even = [step | {"at_ms": STEP_MS * number} for number, step in enumerate(steps, 1)]
+    if trials.violating(even) == even:
+        steps = even
+    return ShrunkRun(name, steps, cluster, len(before), trials.count)
+
+
+__all__: Sequence[str] = ["ShrunkRun", "shrink", "smallest"]

@@ -1,0 +1,195 @@
+"""A case asks a question, and answers it by measuring runs with and without a fix."""
+
+from __future__ import annotations
+
+import dataclasses
+import re
+import textwrap
+from collections.abc import Callable, Mapping, Sequence
+from typing import TYPE_CHECKING, Any, TypeVar
+
+from electionlab._util.validation import Named, whole_number
+from electionlab.classroom.case_studies.panels import Panel
+from electionlab.cluster.cluster import Cluster
+from electionlab.sweeps.chunks import Columns
+from electionlab.sweeps.run import for_each_seed
+
+if TYPE_CHECKING:
+    import numpy.typing as npt
+    from matplotlib.axes import Axes
+
+    from electionlab.plot.sizes import Size
+
+_WIDTH = 100
+T = TypeVar("T")
+
+
+Fact = int | float | str
+
+
+@dataclasses.dataclass(frozen=True, kw_only=True)
+class Findings:
+    """The results of a case's runs.
+
+    Attributes:
+        facts: The measured values in display order. Each name includes its unit.
+        clusters: The example runs, by label.
+        panels: What a picture shows, top to bottom.
+    """
+
+    facts: dict[str, Fact]
+    clusters: dict[str, Cluster]
+    panels: tuple[Panel, ...]
+
+
+def findings(facts: dict[str, Fact], clusters: dict[str, Cluster], *panels: Panel) -> Findings:
+    """Collects the results of a case's runs."""
+    return Findings(facts=facts, clusters=clusters, panels=panels)
+
+
+@dataclasses.dataclass(frozen=True, kw_only=True)
+class CaseResult:
+    """The result of running a case.
+
+    Attributes:
+        case: The case.
+        seed: The seed of the example runs. Rates use this seed and the following ones.
+        runs: The number of runs behind each rate.
+        facts: The measured values in display order. Each name includes its unit.
+        clusters: The example runs, by label.
+        panels: What `plot` draws, top to bottom.
+    """
+
+    case: Case
+    seed: int
+    runs: int
+    facts: dict[str, Fact]
+    clusters: dict[str, Cluster]
+    panels: tuple[Panel, ...]
+
+    def plot(self, *, ax: Sequence[Axes] | None = None, size: Size | None = None) -> list[Axes]:
+        """Draws the case: its runs with and without the fix, one panel each.
+
+        Args:
+            ax: As many axes as there are `panels`, or None for a new figure.
+            size: The format of a new figure: "screen" (the default), "paper" or "slide".
+
+        Returns:
+            The axes.
+
+        Raises:
+            ValueError: There are not as many axes as panels.
+        """
+        from electionlab.classroom.case_studies.plot import plot_panels
+
+        return plot_panels(self, ax=ax, size=size)
+
+    def __str__(self) -> str:
+        wide = max(len(name) for name in self.facts)
+        lines = [f"{self.case.title} (seed {self.seed}, rates over {self.runs} runs)", ""]
+        lines += [*_filled(self.case.question), "", *_filled(self.case.story), ""]
+        lines += [f"  {name:<{wide}}  {shown(value)}" for name, value in self.facts.items()]
+        return "\n".join([*lines, "", *_filled(f"Source: {self.case.source}")])
+
+
+@dataclasses.dataclass(frozen=True, kw_only=True)
+class Case:
+    """A use case or a known hard case of leader election that can be run.
+
+    Attributes:
+        name: Its key in `electionlab.cases`.
+        title: A few words.
+        kind: "use" or "hard".
+        question: The question that the case answers.
+        story: What happens, and why.
+        source: Where it was described first, or best.
+        play: A function that takes the seed and the number of runs, and returns the findings.
+    """
+
+    name: str
+    title: str
+    kind: str
+    question: str
+    story: str
+    source: str
+    play: Callable[[int, int], Findings] = dataclasses.field(repr=False)
+
+    def run(self, *, seed: int = 1, runs: int = 50) -> CaseResult:
+        """Runs the case, with and without its fix.
+
+        Args:
+            seed: The seed of the example runs, at least 0. Rates also use the following seeds.
+            runs: The number of runs behind each rate, at least 1.
+
+        Returns:
+            The measured facts, the clusters and the pictures.
+
+        Raises:
+            ValueError: An argument is out of range.
+        """
+        runs = whole_number("runs", runs, 1, 100_000)
+        seed = whole_number("seed", seed, 0, 2**62)
+        found = self.play(seed, runs)
+        return CaseResult(
+            case=self, seed=seed, runs=runs, facts=found.facts, clusters=found.clusters,
+            panels=found.panels,
+        )  # fmt: skip
+
+
+def case(text: str) -> Callable[[Callable[[int, int], Findings]], Case]:
+    """Returns a decorator that turns a function into a case.
+
+    Args:
+        text: Paragraphs: "name (kind): title"; the question; the story; "Source: ...".
+    """
+    head, question, story, source = [" ".join(part.split()) for part in text.split("\n\n")]
+    name, kind, title = re.fullmatch(r"(\w+) \((\w+)\): (.*)", head).groups()  # type: ignore[union-attr]
+
+    def decorate(play: Callable[[int, int], Findings]) -> Case:
+        play.__qualname__ += ".play"  # where pickle finds it once the case has taken its name
+        return Case(
+            name=name, title=title, kind=kind, question=question, story=story, play=play,
+            source=source.removeprefix("Source: "),
+        )  # fmt: skip
+
+    return decorate
+
+
+class Cases(Named[Case]):
+    """Cases by name."""
+
+    kind = "case"
+
+
+def shown(value: Fact) -> str:
+    """A fact as text, times to the tenth of a millisecond."""
+    return f"{value:,.3f}".rstrip("0").rstrip(".") if isinstance(value, float) else f"{value}"
+
+
+def _filled(text: str) -> list[str]:
+    return textwrap.wrap(text, _WIDTH)
+
+
+# --- what plays share -----------------------------------------------------------------------------
+
+
+def median(values: npt.ArrayLike) -> float:
+    """The median, to the thousandth."""
+    import numpy as np
+
+    return round(float(np.median(np.asarray(values, float))), 3)
+
+
+def measure(
+    seed: int, runs: int, play: Callable[..., T], read: Callable[[T], Mapping[str, Any]], **how: Any
+) -> Columns:
+    """Calls ``play(seed=..., **how)`` for consecutive seeds, and collects what `read` returns."""
+    return for_each_seed(lambda number: read(play(seed=number, **how)), runs, seed=seed)
+
+
+def count(
+    seed: int, runs: int, play: Callable[..., T], holds: Callable[[T], bool], **how: Any
+) -> int:
+    """Counts the runs for which `holds` is true."""
+    found = measure(seed, runs, play, lambda played: {"holds": holds(played)}, **how)
+    return int(found["holds"].sum())

@@ -1,0 +1,352 @@
+"""Finds, replays, grades and compares submitted runs."""
+
+from __future__ import annotations
+
+import collections
+import csv
+import dataclasses
+import os
+import re
+import unicodedata
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+import numpy as np
+import numpy.typing as npt
+
+from electionlab._util import untrusted as outside
+from electionlab._util.untrusted import for_spreadsheet, shown
+from electionlab._util.validation import path_of
+from electionlab.classroom.grading import Criterion, Grade, Task, is_count, tasks
+from electionlab.cluster.replay import replayed
+from electionlab.traces.file_format import read_sealed
+from electionlab.traces.trace import Trace, TraceError
+
+if TYPE_CHECKING:
+    import pandas as pd
+
+#: Names under which traces are handed in; editors, browsers and mail programs add endings.
+_TRACE_NAME = re.compile(r"(?!\.).*?(\.jsonl?(\.txt)?(\.gz)?)", re.IGNORECASE | re.DOTALL)
+
+
+class Grades(list[Grade]):
+    """The grades of all files.
+
+    Attributes:
+        left_out: The files that were skipped because their names do not look like traces.
+        nothing_from: The students on the list of seeds who submitted nothing.
+    """
+
+    def __init__(
+        self,
+        grades: Iterable[Grade] = (),
+        *,
+        left_out: Sequence[str] = (),
+        nothing_from: Sequence[str] = (),
+    ) -> None:
+        super().__init__(grades)
+        self.left_out = tuple(left_out)
+        self.nothing_from = tuple(nothing_from)
+
+
+def grade(
+    paths: Iterable[str | os.PathLike[str]] | str | os.PathLike[str],
+    task: Task | str,
+    *,
+    seeds: Mapping[str, int] | str | os.PathLike[str] | None = None,
+) -> Grades:
+    """Grades submitted traces.
+
+    The engine replays each file and compares it row by row, so a forged or edited trace earns no
+    points. A bad file does not affect the others. Runs that start alike get a hint for the teacher.
+
+    Args:
+        paths: Trace files or folders. Folders are searched recursively for ``*.jsonl`` and
+            ``*.json``, optionally followed by ``.txt`` or ``.gz``.
+        task: A task, or the name of one in `electionlab.tasks`.
+        seeds: The required seed of each student, as a mapping or as a CSV file of names and seeds.
+            A student is identified by the name of the file or its folder. By default, any seed is
+            accepted.
+
+    Returns:
+        A grade for each file, in the order given, folders sorted.
+
+    Raises:
+        ValueError: A file or the task does not exist, a folder has no traces, or the list of seeds
+            is invalid.
+    """
+    if isinstance(task, str):
+        task = tasks[task]
+    if isinstance(seeds, (str, os.PathLike)):
+        seeds = read_seeds(seeds)
+    several = [paths] if isinstance(paths, (str, os.PathLike)) else list(paths)
+    files, left_out = _files(several)
+    wanted = None if seeds is None else _Seeds(seeds)
+    found = [_grade(file, task, wanted) for file in files]
+    return Grades(
+        _with_hints(found),
+        left_out=left_out,
+        nothing_from=() if wanted is None else wanted.unused(),
+    )
+
+
+def grades_frame(grades: Iterable[Grade]) -> pd.DataFrame:
+    """Returns a table with one row per grade.
+
+    Returns:
+        The columns are who, task, passed, points (0 to 1), missing (the unmet criteria), same_as,
+        hint and run. Text that a spreadsheet would read as a formula is prefixed with an
+        apostrophe.
+    """
+    import pandas as pd
+
+    names = ("who", "task", "passed", "points", "missing", "same_as", "hint", "run")
+    lines = [
+        (
+            for_spreadsheet(one.who),
+            for_spreadsheet(one.task),
+            one.passed,
+            one.points,
+            "; ".join(f"{c.name}: {c.said}" for c in one.criteria if not c.met),
+            for_spreadsheet(", ".join(one.same_as)),
+            one.hint,
+            one.run,
+        )
+        for one in grades
+    ]
+    return pd.DataFrame(lines, columns=list(names))
+
+
+# --- files ----------------------------------------------------------------------------------------
+
+
+class _File(NamedTuple):
+    """A trace that was handed in.
+
+    Attributes:
+        path: Where it is.
+        who: Whose it is, as it is shown.
+        names: What may be the student's name, the likeliest first.
+    """
+
+    path: Path
+    who: str
+    names: Sequence[str]
+
+
+def _files(paths: Sequence[str | os.PathLike[str]]) -> tuple[list[_File], list[str]]:
+    """The traces, and what is left out."""
+    found: list[_File] = []
+    left_out: list[str] = []
+    for given in paths:
+        path = path_of("paths", given)
+        if path.is_dir():
+            before = len(found)
+            for name in sorted(_inside(path, left_out), key=lambda name: name.split("/")):
+                match = _TRACE_NAME.fullmatch(os.path.basename(name))
+                if match:
+                    who = name[: -len(match[1])]
+                    found.append(_File(path / name, shown(who, 200), who.split("/")))
+                else:
+                    left_out.append(shown(path / name))
+            if len(found) == before:
+                more = f"; left out: {', '.join(left_out)}" if left_out else ""
+                raise ValueError(f"{shown(path)}: there is no trace (*.jsonl) in this folder{more}")
+        elif os.path.lexists(path):
+            match = _TRACE_NAME.fullmatch(path.name)
+            who = path.name[: -len(match[1])] if match else path.name
+            found.append(_File(path, shown(who, 200), [who, path.absolute().parent.name]))
+        else:
+            raise ValueError(f"{shown(path)}: there is no such file")
+    if not found:
+        raise ValueError("paths: must name at least one trace file or folder")
+    found = list({os.path.abspath(file.path): file for file in found}.values())
+    times = collections.Counter(file.who for file in found)
+    return [
+        file if times[file.who] == 1 else file._replace(who=shown(file.path)) for file in found
+    ], left_out
+
+
+def _inside(folder: Path, left_out: list[str]) -> Iterator[str]:
+    """All files below a folder, by name; folders that are links, empty or closed are left out."""
+
+    def closed(error: OSError) -> None:
+        left_out.append(shown(f"{error.filename}/ ({error.strerror})"))
+
+    for base, folders, names in os.walk(folder, onerror=closed):
+        for name in folders:
+            if os.path.islink(os.path.join(base, name)):
+                left_out.append(shown(os.path.join(base, name)) + "/ (a link)")
+        if not folders and not names and base != os.fspath(folder):
+            left_out.append(shown(base) + "/ (empty)")
+        if folders and len(Path(base).parts) - len(folder.parts) >= outside.DEEPEST:
+            left_out.append(shown(base) + "/*/ (nested too deeply)")
+            folders.clear()
+        for name in names:
+            yield os.path.relpath(os.path.join(base, name), folder)
+
+
+def _grade(file: _File, task: Task, seeds: _Seeds | None) -> _Judged:
+    def judged(*criteria: Criterion, run: str = "", beginning: _Beginning | None = None) -> _Judged:
+        plain = tuple(one._replace(said=shown(one.said)) for one in criteria)
+        return _Judged(Grade(file.who, task.name, plain, run), beginning)
+
+    def refused(text: str) -> _Judged:
+        return judged(Criterion("file", False, text))
+
+    seed = None if seeds is None else seeds.of(file.names)
+    if seeds is not None and seed is None:
+        return judged(Criterion("seed", False, "this name is not in the list of seeds"))
+    try:
+        trace = read_sealed(file.path)
+        rules = task.rules_of_header(trace.header, seed) if _is_recipe(trace.header) else []
+        if any(not rule.met for rule in rules):  # nothing else is worth a replay
+            return judged(*rules)
+        cluster = replayed(trace)
+        valid = Criterion("file", True, f"replayed, {cluster.events} events")
+        found = task.judge(cluster, seed=seed)
+        return judged(valid, *found.criteria, run=found.run, beginning=_Beginning.of(cluster.trace))
+    except TraceError as error:
+        return refused(str(error).removeprefix(f"{shown(file.path)}: "))
+    except OSError as error:
+        return refused(error.strerror or str(error))
+    except Exception as error:  # whatever one file does, the others are judged
+        return refused(f"cannot be judged: {type(error).__name__}: {error}")
+
+
+def _is_recipe(header: Mapping[str, Any]) -> bool:
+    """Whether the rules can be asked; if not, the replay tells what is wrong."""
+    asked = header.get("protocol")
+    return (
+        isinstance(asked, dict)
+        and isinstance(asked.get("name"), str)
+        and isinstance(asked.get("options"), dict)
+        and "nodes" in asked
+        and isinstance(header.get("config"), dict)
+    )
+
+
+# --- seeds ----------------------------------------------------------------------------------------
+
+
+def read_seeds(path: str | os.PathLike[str]) -> dict[str, int]:
+    """Reads a CSV file with a student's name and seed on each line.
+
+    Fields are separated by commas, semicolons or tabs. A header and any further columns are
+    ignored.
+
+    Raises:
+        ValueError: It is not such a file; the message names the line.
+        OSError: The file cannot be read.
+    """
+    source = shown(path_of("seeds", path))
+    try:
+        lines = outside.read_text(path).decode().split("\n")
+        mark = next((mark for mark in "\t;," if mark in lines[0]), ",")
+        seeds: dict[str, int] = {}
+        for number, row in enumerate(csv.reader(lines, delimiter=mark, strict=True), start=1):
+            cells = [cell.strip() for cell in row[:2]]
+            if not any(cells) or (number == 1 and not cells[-1].isdecimal()):
+                continue
+            if len(cells) < 2 or not re.fullmatch("[0-9]{1,18}", cells[1]):
+                raise ValueError(f"line {number}: must be a name and a seed, such as ann,101")
+            if cells[0] in seeds:
+                raise ValueError(f"line {number}: {cells[0]!r} already has a seed")
+            seeds[cells[0]] = int(cells[1])
+    except (ValueError, csv.Error) as error:
+        raise ValueError(f"{source}: {shown(error)}") from None
+    if not seeds:
+        raise ValueError(f"{source}: must have a name and a seed in each line, such as ann,101")
+    return seeds
+
+
+class _Seeds:
+    """Finds the seed of whoever handed in a file."""
+
+    def __init__(self, seeds: Mapping[str, int]) -> None:
+        if not isinstance(seeds, Mapping) or not all(
+            isinstance(name, str) and is_count(seed) for name, seed in seeds.items()
+        ):
+            raise ValueError(f"seeds={seeds!r}: must be seeds by name, such as {{'ann': 101}}")
+        self._names = {self._plain(name): name for name in seeds}
+        self._seeds = seeds
+        self._used: set[str] = set()
+
+    @staticmethod
+    def _plain(name: str) -> str:
+        """Systems write one and the same name in several ways."""
+        return unicodedata.normalize("NFC", name).casefold().strip()
+
+    def of(self, names: Iterable[str]) -> int | None:
+        """The seed of the first of these names that has one."""
+        for given in names:
+            name = self._names.get(self._plain(given))
+            if name is not None:
+                self._used.add(name)
+                return self._seeds[name]
+        return None
+
+    def unused(self) -> list[str]:
+        return [shown(name) for name in self._seeds if name not in self._used]
+
+
+# --- runs that begin alike ------------------------------------------------------------------------
+
+
+class _Beginning(NamedTuple):
+    """Tells whether two runs begin alike, without keeping them.
+
+    Attributes:
+        sums: For each row, a number that is equal where all rows up to it are.
+        telling: Rows up to the first thing that was done from outside; all, if nothing was. Runs of
+            one protocol and seed have the same rows before that, whoever made them.
+    """
+
+    sums: npt.NDArray[np.uint64]
+    telling: int
+
+    @staticmethod
+    def of(trace: Trace) -> _Beginning:
+        columns = trace.columns
+        mixed = np.zeros(len(trace), dtype=np.uint64)
+        for name in ("time_ns", "kind", "node", "peer", "detail", "role", "leader", "epoch"):
+            mixed = (mixed ^ columns[name].astype(np.uint64)) * np.uint64(0x9E3779B97F4A7C15)
+            mixed ^= mixed >> np.uint64(29)
+        places = np.arange(1, len(trace) + 1, dtype=np.uint64) * np.uint64(0xBF58476D1CE4E5B9)
+        acts = np.flatnonzero(columns["kind"] == trace.row_kinds.index("action"))
+        telling = int(acts[0]) + 1 if acts.size else len(trace)
+        return _Beginning(np.cumsum(mixed * (places | np.uint64(1)), dtype=np.uint64), telling)
+
+    def common(self, other: _Beginning) -> int:
+        """How many rows both runs begin with; 0 if that is less than half of the shorter one."""
+        least = min(self.telling, other.telling)
+        if not least or self.sums[least - 1] != other.sums[least - 1]:
+            return 0
+        shorter = min(len(self.sums), len(other.sums))
+        differ = np.flatnonzero(self.sums[:shorter] != other.sums[:shorter])
+        rows = int(differ[0]) if differ.size else shorter
+        return rows if 2 * rows >= shorter else 0
+
+
+class _Judged(NamedTuple):
+    grade: Grade
+    beginning: _Beginning | None = None
+
+
+def _with_hints(judged: Sequence[_Judged]) -> Iterator[Grade]:
+    for one, own in judged:
+        alike = [
+            (other.who, rows)
+            for other, theirs in judged
+            if own and theirs and own is not theirs and (rows := own.common(theirs))
+        ]
+        if own is None or not alike:
+            yield one
+            continue
+        names = ", ".join(who for who, _ in alike[:5])
+        names += f" and {len(alike) - 5} more" if len(alike) > 5 else ""
+        most = max(rows for _, rows in alike)
+        share = "all" if most == len(own.sums) else f"the first {most} of"
+        hint = f"{share} {len(own.sums)} rows match those of {names}; they may follow one example"
+        yield dataclasses.replace(one, same_as=tuple(who for who, _ in alike), hint=hint)

@@ -1,0 +1,125 @@
+"""Loads trace files by replaying the run and comparing every row."""
+
+from __future__ import annotations
+
+import io
+import os
+from typing import Any
+
+from electionlab import _core
+from electionlab._util.untrusted import Budget, OutsideError, shown
+from electionlab.cluster.cluster import Cluster
+from electionlab.traces.file_format import Sealed, read_sealed
+from electionlab.traces.observed import ObservedTrace
+from electionlab.traces.trace import Trace, TraceError
+
+
+def load_trace(path: str | os.PathLike[str], *, protocol: Any = None) -> Trace:
+    """Reads a trace; see `electionlab.Trace.load`."""
+    file = read_sealed(path)
+    if "observed" in file.header:
+        return ObservedTrace.of(file, protocol=protocol)
+    return replayed(file, protocol=protocol).trace
+
+
+def load_cluster(
+    path: str | os.PathLike[str],
+    *,
+    protocol: Any = None,
+    cluster_type: type[Cluster] = Cluster,
+) -> Cluster:
+    """Replays a trace file and returns the cluster at the end of that run.
+
+    Args:
+        path: A file that ``Trace.save`` wrote.
+        protocol: The protocol object, if the run used a protocol written in Python.
+        cluster_type: `electionlab.Cluster`, or a class derived from it.
+
+    Raises:
+        TraceError: As for ``Trace.load``.
+    """
+    return replayed(read_sealed(path), protocol=protocol, cluster_type=cluster_type)
+
+
+def replayed(
+    file: Sealed, *, protocol: Any = None, cluster_type: type[Cluster] = Cluster
+) -> Cluster:
+    """The cluster in which a file's run has just happened; arguments as for `load_cluster`.
+
+    Each row is compared soon after it is made, so that a file costs no more than its own rows.
+    """
+    recipe = _recipe(file)
+    budget = Budget(len(file.rows))
+    comparison = _Comparison(file, budget)
+    try:
+        cluster = budget.run(cluster_type._from_recipe, recipe, protocol, comparison.go_on)
+        budget.run(comparison.end, cluster)
+    except TraceError:
+        raise
+    except OutsideError as error:
+        raise TraceError(f"{file.name}: {error}") from None
+    except KeyError as error:
+        raise TraceError(f"{file.name}: cannot be replayed: {error} is missing") from error
+    except Exception as error:
+        raise TraceError(f"{file.name}: cannot be replayed: {shown(error)}") from error
+    return cluster
+
+
+def _recipe(file: Sealed) -> dict[str, Any]:
+    """The header's part that a replay needs."""
+    header, name = file.header, file.name
+    if "observed" in header:
+        raise TraceError(f"{name}: a trace of real servers cannot be replayed")
+    shape: dict[str, type] = {
+        "protocol": dict, "config": dict, "journal": list, "events": int, "end_ns": int,
+        "hash": str, "rows": int,
+    }  # fmt: skip
+    for entry, kind in shape.items():
+        if not isinstance(header.get(entry), kind) or isinstance(header.get(entry), bool):
+            raise TraceError(f"{name}: the header's {entry!r} is missing or not a {kind.__name__}")
+    for entry in ("events", "end_ns", "rows"):
+        if not 0 <= header[entry] < 2**63:
+            raise TraceError(f"{name}: the header's {entry!r} is out of range")
+    rows = file.rows.count(b"\n")
+    if rows != header["rows"]:
+        raise TraceError(f"{name}: altered: {rows} rows instead of {header['rows']}")
+    if header["events"] > rows:  # every event has a row
+        raise TraceError(f"{name}: altered: {header['events']} events in {rows} rows")
+    return {k: header[k] for k in ("protocol", "config", "journal", "events", "end_ns")}
+
+
+class _Comparison:
+    """Compares the rows of a running replay with those of the file."""
+
+    def __init__(self, file: Sealed, budget: Budget) -> None:
+        self._file = file
+        self._rows = io.BytesIO(file.rows)
+        self._compared = 0
+        self._next_look = 0
+        self._budget = budget
+
+    def go_on(self, cluster: Cluster) -> None:
+        """Called every few milliseconds. A comparison gets more expensive with each action."""
+        self._budget.check()
+        if cluster.events >= self._next_look:
+            self._compare(cluster.trace)
+            self._next_look = cluster.events * 9 // 8 + 1
+
+    def end(self, cluster: Cluster) -> None:
+        trace = cluster.trace
+        self._compare(trace)
+        if self._rows.read(1) or trace.hash != self._file.header["hash"]:
+            raise TraceError(f"{self._file.name}: altered: its rows do not match the replay")
+
+    def _compare(self, trace: Trace) -> None:
+        for made in trace.row_lines(self._compared):
+            if self._rows.readline() != made.encode() + b"\n":
+                raise TraceError(
+                    f"{self._file.name}: line {self._compared + 2} does not match the replay: the "
+                    "file was altered or written by another engine (it says "
+                    f"{shown(repr(self._file.header.get('engine')), 40)}, this is "
+                    f"{_core.__version__!r})"
+                )
+            self._compared += 1
+            if self._compared % 1000 == 0:
+                self._budget.check()

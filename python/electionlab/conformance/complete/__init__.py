@@ -1,0 +1,1 @@
+"""Judges a complete record by replaying it event by event."""

@@ -1,0 +1,433 @@
+"""Judges a complete record by reconstructing each server's state, event by event.
+
+A server may always do less than the model. It may ignore a message, refuse a request, step down or
+commit late. It is accused only if it does something that the model would not do in the same state.
+"""
+
+from __future__ import annotations
+
+import dataclasses
+from collections.abc import Callable
+from typing import NamedTuple
+
+from electionlab.conformance import rules
+from electionlab.conformance import spec as model
+from electionlab.conformance.complete.storage import Queued, Storage
+from electionlab.conformance.record import (
+    FROM_LEADER,
+    NOBODY,
+    Disk,
+    Event,
+    Log,
+    Message,
+    Record,
+    Voters,
+)
+from electionlab.conformance.rules import BrokenRuleError, at, listed, no_quorum
+
+
+class _Request(NamedTuple):
+    """The request that a server is handling, with both logs as they were before it."""
+
+    message: Message
+    line: int
+    senders: Log
+    own: Log
+    commit: int
+
+
+@dataclasses.dataclass
+class _Server:
+    name: str
+    storage: Storage
+    term: int = 0
+    vote: str = NOBODY
+    log: Log = dataclasses.field(default_factory=Log)
+    role: str = "follower"
+    commit: int = 0
+    #: The lab does not show the commit index after a restart, so this is its upper bound.
+    restored_commit: int = 0
+    shown_voters: Voters | None = None
+    term_line: int = 0
+    votes: dict[int, int] = dataclasses.field(default_factory=dict)  # the line, by term
+    writes: dict[int, Disk] = dataclasses.field(default_factory=dict)  # by line
+    request: _Request | None = None
+    granted: set[str] = dataclasses.field(default_factory=set)
+    in_flight: set[Message] = dataclasses.field(default_factory=set)  # positive replies to it
+    #: As leader: its term, its first own entry, its latest change, and the acknowledgements.
+    led: int | None = None
+    first_own: int = 0
+    change: int = 0
+    matched: dict[str, int] = dataclasses.field(default_factory=dict)
+
+    def count(self, m: Message) -> None:
+        self.in_flight.discard(m)
+        if m.ok and m.term == self.term:
+            if m.kind == "VoteReply":
+                self.granted.add(m.sender)
+            elif m.kind == "AppendReply":
+                self.matched[m.sender] = max(self.matched.get(m.sender, 0), m.at or 0)
+
+    def changed(self, line: int) -> None:
+        self.storage.states.append(Disk(self.term, self.vote, self.log, line))
+
+
+class Replay:
+    """Judges the events of a complete record, which must be in their true order.
+
+    Args:
+        record: The record that has these events.
+        lenient: Whether a reply may have arrived, or been repeated, without a line that says so.
+
+    Attributes:
+        excused: The accusations that were dropped for this reason.
+    """
+
+    def __init__(self, record: Record, lenient: bool) -> None:
+        self._record, self._lenient = record, lenient
+        self.excused: list[BrokenRuleError] = []
+        self._quorums = model.Quorums.of(record)
+        self._servers: dict[str, _Server] = {}
+        self._queued: dict[Message, Queued] = {}
+        self._leaders: dict[int, tuple[str, int]] = {}
+        #: Each time that the committed log grew: the leader's term, the log and the event.
+        self._commits: list[tuple[int, Log, Event]] = []
+        self._highest_term = record.first_term
+        for name, disk in record.disks.items():
+            s = self._add(name, disk, min(record.commit, disk.log.last))
+            if name == record.leader:
+                s.role, s.led, s.first_own = "leader", s.term, s.log.last + 1 - s.commit
+                self._leaders[s.term] = name, 0
+
+    def _add(self, name: str, disk: Disk, commit: int) -> _Server:
+        s = _Server(name, Storage(disk), disk.term, disk.vote, disk.log, commit=commit)
+        s.writes = {-1: Disk(), 0: disk}
+        self._servers[name] = s
+        self._highest_term = max(self._highest_term, disk.term)
+        return s
+
+    def judge(self, e: Event) -> None:
+        """Raises `BrokenRuleError` if no allowed run continues with this event."""
+        s = self._servers.get(e.server)
+        if s is None:
+            if e.term is None:
+                return
+            log = Log().extended(e.last or 0, None)
+            s = self._add(e.server, Disk(e.term, e.vote or NOBODY, log, e.line), e.commit or 0)
+        elif e.kind == "restart":
+            self._restart(s, e)
+            return
+        s.shown_voters = e.voters
+        if e.term is not None and e.term != s.term:
+            self._new_term(s, e, e.term)
+        if e.vote is not None and e.vote != s.vote:
+            self._grant(s, e, e.vote)
+        if e.role is not None and e.role != s.role:
+            self._new_role(s, e, e.role)
+        if e.last is not None and e.last != s.log.last:
+            self._new_length(s, e, e.last)
+        if e.commit is not None and e.commit != s.commit:
+            self._new_commit(s, e, e.commit)
+        if e.message is not None:
+            (self._send if e.kind == "send" else self._receive)(s, e, e.message)
+        elif e.kind != "state":
+            self._other(s, e)
+
+    def _voters(self, s: _Server, back: int = 1) -> Voters | None:
+        """The server's voters if they are known, or with ``back=2`` those before them."""
+        if self._record.voters is None:
+            return s.shown_voters
+        return s.log.changes[-back][1] if len(s.log.changes) >= back else self._record.voters
+
+    # --- elections --------------------------------------------------------------------------------
+
+    def _new_term(self, s: _Server, e: Event, term: int) -> None:
+        if not model.adopts(s.term, term):
+            raise rules.older_term(term, s.term, s.term_line)
+        if s.role == e.role == "leader" and not model.leads_on():
+            deed = f"moves from term {s.term} to term {term} without stepping down as leader"
+            raise BrokenRuleError("leader_keeps_its_term", deed, s.term_line)
+        runs = e.role != "follower"
+        # A message that records leave out, such as a refused PreVote, can carry any existing term.
+        if term - runs > self._highest_term:
+            deed = f"enters term {term}, but no election has gone beyond term {self._highest_term}"
+            raise BrokenRuleError("terms_come_from_elections", deed)
+        self._highest_term = max(self._highest_term, term)
+        s.term, s.term_line, s.vote, s.role, s.granted = term, e.line, NOBODY, "follower", set()
+        if runs:
+            known = self._voters(s), self._voters(s, 2)
+            if all(voters and not self._quorums.runs(s.name, voters) for voters in known):
+                deed = f"runs for election in term {term}, although it is not a voter"
+                raise BrokenRuleError("only_voters_run", deed)
+            s.role, s.vote, s.votes[term] = "candidate", s.name, e.line
+        s.changed(e.line)
+
+    def _grant(self, s: _Server, e: Event, to: str) -> None:
+        asked = s.request
+        if asked and (asked.message.kind, asked.message.sender) != ("VoteRequest", to):
+            asked = None
+        if asked and not model.adopts(s.term, asked.message.term):
+            raise rules.stale_term(to, asked.message.term, s.term, asked.line)
+        if not model.grants_after(s.vote, to):
+            raise rules.second_vote(s.term, to, s.vote, s.votes.get(s.term, 0))
+        if asked is None:
+            if to == s.name:
+                return
+            deed = f"votes for server {to} in term {s.term} without handling a request from it"
+            raise BrokenRuleError("message_was_sent", deed)
+        theirs = asked.message.at_term or 0, asked.message.at or 0
+        last_term = s.log.term_at(s.log.last)
+        if last_term is not None and not model.grants_log((last_term, s.log.last), theirs):
+            raise rules.stale_log(to, theirs, (last_term, s.log.last), asked.line)
+        if s.vote != to:
+            s.vote, s.votes[s.term] = to, e.line
+            s.changed(e.line)
+
+    def _new_role(self, s: _Server, e: Event, role: str) -> None:
+        if role == "leader":
+            self._win(s, e)
+        elif not model.becomes(s.role, role):
+            raise rules.same_term(role, s.term, s.role, s.term_line)
+        s.role = role
+
+    def _win(self, s: _Server, e: Event) -> None:
+        first, line = self._leaders.setdefault(s.term, (s.name, e.line))
+        if first != s.name and not model.may_share_term():
+            raise rules.second_leader(s.term, first, line)
+        if not model.becomes(s.role, "leader"):
+            raise rules.same_term("leader", s.term, s.role, s.term_line)
+        self._needs_quorum(s, e, lambda: self._count_votes(s))
+        for term, log, commit in reversed(self._commits):
+            if not model.may_lead(term, s.term, s.log.agrees(log, log.last)):
+                raise rules.incomplete_leader(s.term, log.last, commit)
+            if term < s.term:
+                break
+        s.led, s.first_own, s.change, s.matched = s.term, s.log.last + 1, 0, {}
+
+    def _count_votes(self, s: _Server) -> None:
+        voters = self._voters(s)
+        if voters and not self._quorums.wins(s.name, voters, frozenset(s.granted)):
+            votes = listed({s.name, *s.granted})
+            deed = f"leads term {s.term} with the votes of {votes}, {no_quorum(voters)}"
+            raise BrokenRuleError("leader_has_quorum", deed, s.term_line)
+
+    def _needs_quorum(self, s: _Server, e: Event, count: Callable[[], None]) -> None:
+        """Counts the replies that have arrived, and if need be also those in flight."""
+        try:
+            count()
+        except BrokenRuleError as broken:
+            for m in list(s.in_flight) if self._lenient else ():
+                s.count(m)
+            try:
+                count()
+            except BrokenRuleError:
+                raise broken from None
+            self.excused.append(broken.by(s.name, e.line))
+
+    # --- logs -------------------------------------------------------------------------------------
+
+    def _new_length(self, s: _Server, e: Event, last: int) -> None:
+        if s.role == "leader" and last < s.log.last:
+            deed = f"shortens its log from {s.log.last} to {last} entries while it leads"
+            raise BrokenRuleError("leader_append_only", deed)
+        bootstraps = s.log.last == 0 and s.request is None and (s.term, e.commit) == (1, last)
+        if s.role == "leader" or bootstraps:
+            s.log = s.log.extended(last, s.term)
+            s.commit = last if bootstraps else s.commit
+            s.changed(e.line)
+            return
+        self._accept(s, e)
+        if last < s.log.last:
+            raise self._dropped(s, last + 1)
+        if last > s.log.last:
+            deed = f"has {last} entries, but its leaders' messages leave it with {s.log.last}"
+            raise BrokenRuleError("log_matching", deed)
+
+    def _dropped(self, s: _Server, index: int) -> BrokenRuleError:
+        rule = "no_committed_entry_lost" if index <= s.commit else "acknowledged_entries_kept"
+        deed = f"drops its entries from index {index} on, although no new entry conflicts with them"
+        return BrokenRuleError(rule, deed, s.request.line if s.request else 0)
+
+    def _accept(self, s: _Server, e: Event) -> model.Appended | None:
+        """Lets the server accept the message from a leader that it is handling, if there is one."""
+        if s.request is None or s.request.message.kind not in FROM_LEADER:
+            return None
+        m, line, leaders, own, _ = s.request
+        if not model.adopts(s.term, m.term):
+            raise rules.stale_term(m.sender, m.term, s.term, line)
+        result = model.appends(own, leaders, m)
+        previous = m.at or 0
+        if result is None:
+            if m.kind == "Heartbeat":
+                return None
+            reason = f"its own entry {previous} is from term {own.term_at(previous)}"
+            if previous > own.last:
+                reason = f"its log ends at entry {own.last}"
+            deed = f"accepts what follows entry {previous} of term {m.at_term}, although {reason}"
+            raise BrokenRuleError("log_matching", deed, line)
+        log, end = result.log, result.acknowledged
+        if e.last == end and None in (own.term_at(end), leaders.term_at(end)):
+            log = leaders.prefix(end)  # entries of unknown terms may have been in conflict
+        if log != s.log:
+            s.log = log
+            s.changed(e.line)
+        return result
+
+    def _new_commit(self, s: _Server, e: Event, commit: int) -> None:
+        accepted = self._accept(s, e) if s.role != "leader" and commit > s.commit else None
+        rules.check_commit(commit, s.commit, s.log.last)
+        if s.role == "leader":
+            self._needs_quorum(s, e, lambda: self._count_replicas(s, commit))
+        elif accepted is None or commit > accepted.commit:
+            allowed = max(s.commit, accepted.commit if accepted else 0)
+            deed = f"commits entry {commit}, but leaders have confirmed its log only to {allowed}"
+            raise BrokenRuleError("commit_follows_leader", deed, s.request.line if s.request else 0)
+        s.commit = commit
+        _, log, earlier = self._commits[-1] if self._commits else (0, Log(), e)
+        index = min(commit, log.last)
+        if not model.may_both_commit(s.log.agrees(log, index)):
+            deed = f"commits a different entry {index} than server {earlier.server} did"
+            raise BrokenRuleError(
+                "state_machine_safety", f"{deed} {at(earlier.line)}", earlier.line
+            )
+        if commit > log.last:
+            self._commits.append((s.term, s.log.prefix(commit), e))
+
+    def _count_replicas(self, s: _Server, commit: int) -> None:
+        voters, names = self._voters(s), self._quorums.servers
+        s.matched[s.name] = s.log.last
+        own = max(commit, s.first_own)
+        matched = [s.matched.get(name, 0) for name in names]
+        ranks = tuple((index >= commit) + (index >= own) for index in matched)
+        if voters is None or self._quorums.commits(s.name, voters, ranks):
+            return
+        if self._quorums.commits(s.name, voters, tuple(2 * bool(rank) for rank in ranks)):
+            deed = (
+                f"commits entry {commit} from an earlier term by counting its copies, before a "
+                f"quorum has acknowledged an entry of its own term {s.term}"
+            )
+            raise BrokenRuleError("commit_in_own_term", deed)
+        holders = listed(name for name, rank in zip(names, ranks, strict=True) if rank)
+        deed = f"commits entry {commit} with acknowledgements from {holders}, {no_quorum(voters)}"
+        raise BrokenRuleError("commit_has_quorum", deed)
+
+    # --- messages ---------------------------------------------------------------------------------
+
+    def _receive(self, s: _Server, e: Event, m: Message) -> None:
+        queued = self._queued.get(m)
+        if queued is None or queued.lost:
+            deed = f"receives a message ({m.kind}) from server {m.sender}, which "
+            if queued is None or not queued.lost:
+                raise BrokenRuleError("message_was_sent", deed + "never sent it")
+            rule, what, line = queued.lost
+            deed += f"had to store {what} first, but restarted without it at line {line}"
+            broken = BrokenRuleError(rule, deed, line).by(s.name, e.line)
+            if not (self._lenient and self._servers[m.sender].storage.could_repeat(m, line)):
+                raise broken
+            self.excused.append(broken)
+        self._servers[m.sender].storage.arrived(queued, e.line)
+        s.request = _Request(m, e.line, queued.log, s.log, s.commit)
+        s.count(m)
+
+    def _send(self, s: _Server, e: Event, m: Message) -> None:
+        if m.kind in FROM_LEADER and s.led != s.term:
+            self._win(s, e)
+        elif m.kind.endswith("Reply") and m.receiver != s.name:
+            self._reply(s, e, m)
+        if claim := self._false_claim(s, m):
+            raise rules.false_message(m, claim)
+        if m.ok and m.receiver in self._servers:
+            self._servers[m.receiver].in_flight.add(m)
+        # If equal messages are queued, an arrival proves only that the first one could leave.
+        if m not in self._queued or self._queued[m].lost:
+            self._queued[m] = s.storage.queue(e.line, e.durable)
+
+    def _false_claim(self, s: _Server, m: Message) -> str:
+        if claim := rules.false_claim(m, s.term, max(s.commit, s.restored_commit), s.log.last):
+            return claim
+        index = m.at or 0
+        if m.at_term is not None and s.log.term_at(index) not in (None, m.at_term):
+            return f"term {m.at_term} for entry {index}, which is from term {s.log.term_at(index)}"
+        return ""
+
+    def _reply(self, s: _Server, e: Event, m: Message) -> None:
+        asked = s.request
+        if asked and asked.message.term != s.term and model.adopts(s.term, asked.message.term):
+            deed = f"answers a request of term {asked.message.term}, but stays in term {s.term}"
+            raise BrokenRuleError("newer_term_adopted", deed, asked.line)
+        if m.ok and m.kind == "VoteReply":
+            self._grant(s, e, m.receiver)
+        # Committed entries match every later leader's, so etcd acknowledges them unseen.
+        elif (
+            m.ok and m.at and not (asked and asked.message.term == s.term and m.at <= asked.commit)
+        ):
+            accepted = self._accept(s, e)
+            if accepted is None or m.at > accepted.acknowledged:
+                deed = f"acknowledges entry {m.at}, which it has not compared with the leader's"
+                raise BrokenRuleError("log_matching", deed, asked.line if asked else 0)
+            if e.last is not None and e.last != s.log.last:
+                deed = f"has {e.last} entries, but the accepted message leaves it with {s.log.last}"
+                raise BrokenRuleError("log_matching", deed, asked.line if asked else 0)
+        s.request = None
+
+    # --- restarts, changes of members, and what only the lab records ------------------------------
+
+    def _restart(self, s: _Server, e: Event) -> None:
+        log, term, vote = None, e.term, e.vote or NOBODY
+        if e.detail is not None:
+            term, vote, log, _ = s.writes.get(e.detail, s.writes[0])
+            s.restored_commit = max(s.restored_commit, s.commit)
+        elif e.last is not None:
+            # An application may install a snapshot without telling the library.
+            log = s.storage.find_log(e.last) or Log().extended(e.last, None)
+        if term is not None:
+            s.storage.restore_vote(term, vote, e.line)
+        if log is not None:
+            s.storage.restore_log(log, e.line)
+            s.log = log
+        if term is not None:
+            rules.check_commit(e.commit or 0, 0, s.log.last)
+            if self._commits and (e.commit or 0) > max(s.commit, self._commits[-1][1].last):
+                deed = f"restarts with the commit index {e.commit}, which no leader has reached"
+                raise BrokenRuleError("commit_follows_leader", deed)
+            s.term, s.term_line, s.vote, s.commit = term, e.line, vote, e.commit or 0
+            s.role, s.led, s.request = "follower", None, None
+            s.storage.restarted(Disk(term, vote, s.log, e.line))
+            self._highest_term = max(self._highest_term, term)
+
+    def _other(self, s: _Server, e: Event) -> None:
+        if e.kind == "write":
+            s.writes[e.line] = s.storage.states[-1]
+        elif e.kind == "change":
+            self._change(s, e)
+        elif e.kind == "accept":
+            self._accept(s, e)
+        elif e.kind == "discard":
+            before = s.log
+            self._accept(s, e)
+            if e.detail <= before.common(s.log):
+                raise self._dropped(s, e.detail)
+        elif e.kind == "read" and (term := max(self._leaders, default=0)) > s.term:
+            name, line = self._leaders[term]
+            deed = f"answers a read in term {s.term}, but server {name} won term {term} {at(line)}"
+            raise BrokenRuleError("replaced_leaders_answer_no_read", deed, line)
+        elif e.kind == "answer" and not model.answers_read(s.commit >= s.first_own):
+            deed = f"answers a read before it has committed an entry of its term {s.term}"
+            raise BrokenRuleError("read_after_own_commit", deed)
+
+    def _change(self, s: _Server, e: Event) -> None:
+        # In etcd a change takes effect when it is applied, so it need not wait for the no-op.
+        on_apply = self._record.voters is None
+        before, changing = self._voters(s), s.change > s.commit
+        reason = ""
+        if not model.begins_change(on_apply or s.commit >= s.first_own, changing):
+            what = f"the change in entry {s.change}" if changing else "an entry of its own term"
+            reason = f"before it has committed {what}"
+        elif before and e.detail and not self._quorums.may_follow(before, e.detail):
+            reason = f"from {listed(before[0])} to {listed(e.detail[0])} in a single step"
+        if reason:
+            raise BrokenRuleError("one_configuration_at_a_time", f"changes the members {reason}")
+        s.change = s.log.last + on_apply  # etcd records the change before it appends the entry
+        if not on_apply:
+            s.log = s.log._replace(changes=(*s.log.changes, (s.change, e.detail)))
+            s.changed(e.line)

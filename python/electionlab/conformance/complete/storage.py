@@ -1,0 +1,113 @@
+"""What a server may find on its disk after a crash.
+
+A record shows when a server's state changes, but not when the change is stored. A restart may
+therefore restore any earlier state, back to the last one that was certainly stored. A state was
+certainly stored if a message that had to wait for it has arrived.
+"""
+
+from __future__ import annotations
+
+import bisect
+import dataclasses
+
+from electionlab.conformance.record import NOBODY, Disk, Log, Message
+from electionlab.conformance.rules import BrokenRuleError, at
+
+
+@dataclasses.dataclass(slots=True)
+class Queued:
+    """A message that a server has queued.
+
+    Attributes:
+        log: The sender's log at that moment.
+        needs: The position in `Storage.states` that must be stored before the message leaves.
+        lost: If a restart has undone that state: the rule, what was lost, and the restart's line.
+    """
+
+    line: int
+    log: Log
+    needs: int = 0
+    lost: tuple[str, str, int] | None = None
+
+
+class Storage:
+    """The states that one server has been in, and how many of them are certainly stored."""
+
+    def __init__(self, first: Disk) -> None:
+        self.states = [first]
+        self._stored = 0
+        self._proof = ""
+        self._queued: list[Queued] = []
+
+    def queue(self, line: int, durable: bool) -> Queued:
+        """Notes a message that is queued in the current state."""
+        queued = Queued(line, self.states[-1].log)
+        if durable:
+            queued.needs = len(self.states) - 1
+            self._queued.append(queued)
+        return queued
+
+    def arrived(self, queued: Queued, line: int) -> None:
+        """Notes that one of the server's messages has arrived."""
+        if queued.needs > self._stored:
+            self._stored = queued.needs
+            self._proof = f" before its message of line {queued.line} arrived at line {line}"
+
+    def could_repeat(self, reply: Message, line: int) -> bool:
+        """Whether the server has been in a state since a line in which it could send this reply."""
+        grants = reply.kind == "VoteReply" and reply.ok
+        last = (reply.at or 0) if reply.acknowledges else 0
+        since = self.states[bisect.bisect(self.states, line, key=lambda state: state.line) :]
+        return any(
+            s.term == reply.term and s.log.last >= last and (s.vote == reply.receiver or not grants)
+            for s in since
+        )
+
+    def find_log(self, last: int) -> Log | None:
+        """The log of this length that a restart restores, or None if it was never that long.
+
+        If several logs fit, the entries in which they differ get an unknown term.
+        """
+        logs = [state.log for state in self.states[self._stored :] if state.log.last >= last]
+        if not logs:
+            return None
+        shared = min(last, *(logs[0].common(log) for log in logs))
+        return logs[0].prefix(shared).extended(last, None)
+
+    def restore_log(self, log: Log, line: int) -> None:
+        """Checks that a restored log has every stored entry that no leader has replaced."""
+        kept, later = self.states[-1].log.last, self.states[-1].log
+        losses = {}
+        for place in range(len(self.states) - 1, self._stored - 1, -1):
+            own = self.states[place].log
+            kept, later = min(kept, own.common(later)), own
+            if log.agrees(own, kept):
+                break
+            losses[place] = ("acknowledged_entries_kept", f"its entry {kept}", line)
+        self._undo(losses)
+
+    def restore_vote(self, term: int, vote: str, line: int) -> None:
+        """Checks that a restored term and vote are no older than the stored ones."""
+        losses = {}
+        for place in range(self._stored, len(self.states)):
+            state = self.states[place]
+            if term < state.term:
+                losses[place] = ("term_never_decreases", f"its term {state.term}", line)
+            elif term == state.term and state.vote not in (NOBODY, vote):
+                what = f"its vote of term {term} for server {state.vote}"
+                losses[place] = ("one_vote_per_term", what, line)
+        self._undo(losses)
+
+    def _undo(self, losses: dict[int, tuple[str, str, int]]) -> None:
+        if self._stored in losses:
+            rule, what, _ = losses[self._stored]
+            line = self.states[self._stored].line
+            when = f"had to store{self._proof}" if self._proof else f"had on disk {at(line)}"
+            raise BrokenRuleError(rule, f"restarts without {what}, which it {when}", line)
+        for queued in self._queued:
+            queued.lost = queued.lost or losses.get(queued.needs)
+
+    def restarted(self, disk: Disk) -> None:
+        """Begins the server's next life with the state that it has restored."""
+        self.states.append(disk)
+        self._stored, self._proof, self._queued = len(self.states) - 1, "", []

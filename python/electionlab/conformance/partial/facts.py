@@ -1,0 +1,247 @@
+"""Collects what is certain about a record with gaps, and checks each server's own sequence.
+
+Only the order of each server's own lines counts, so the servers' clocks may differ by any amount.
+"""
+
+from __future__ import annotations
+
+import collections
+import dataclasses
+import math
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from electionlab.conformance import rules
+from electionlab.conformance import spec as model
+from electionlab.conformance.partial.timeline import Timeline
+from electionlab.conformance.record import (
+    FROM_LEADER,
+    NOBODY,
+    Entry,
+    Event,
+    Message,
+    Record,
+    Voters,
+)
+from electionlab.conformance.rules import BrokenRuleError, at
+
+
+@dataclasses.dataclass(slots=True)
+class _Memory:
+    """What a server must remember. Most fields come with the line that shows them."""
+
+    term: tuple[int, int] = (0, 0)
+    vote: tuple[str, int] = (NOBODY, 0)
+    role: tuple[str, int] | None = None
+    kept: tuple[int, int] = (0, 0)  # the entries that it has led with or acknowledged in this term
+    commit: int = 0
+
+
+def _vote_in(e: Event) -> tuple[str, int, str] | None:
+    """The voter, the term and the candidate, if the event shows a vote."""
+    m = e.message
+    if m and m.kind == "VoteReply" and m.ok:
+        return m.sender, m.term, m.receiver
+    if m and m.kind == "VoteRequest" and e.durable:
+        return m.sender, m.term, m.sender
+    vote = e.vote or (e.server if e.role in ("candidate", "leader") else NOBODY)
+    return (e.server, e.term, vote) if vote and e.term is not None else None
+
+
+class Setting(NamedTuple):
+    """What the whole record says about one cluster, because a later line can excuse an earlier one.
+
+    Attributes:
+        missing: What the record may leave out; see `electionlab.conform`.
+        last_restart: By server, the line after which it cannot have restarted.
+        supporters: The recorded votes, by term and candidate.
+        every_vote: Whether there are no other votes.
+        voters: The voters of all elections, if they are known.
+    """
+
+    record: Record
+    missing: str
+    last_restart: dict[str, float]
+    supporters: dict[tuple[int, str], set[str]]
+    every_vote: bool
+    voters: Voters | None
+
+    @staticmethod
+    def of(record: Record, events: Sequence[Event], missing: str) -> Setting:
+        """Reads all events of a cluster."""
+        restarts = dict.fromkeys(record.servers, math.inf if missing == "restarts" else 0)
+        supporters, started = collections.defaultdict(set), set()
+        for e in events:
+            if vote := _vote_in(e):
+                supporters[vote[1:]].add(vote[0])
+            if e.kind in ("crash", "restart"):
+                restarts[e.server] = max(restarts[e.server], e.line)
+            started.add(e.server)
+        voters = record.voters if record.fixed else None
+        every_vote = record.format == "text" and missing == "nothing"
+        if every_vote and not voters:  # further servers would only make a quorum larger
+            voters = tuple(sorted(started)), ()
+        return Setting(record, missing, restarts, supporters, every_vote, voters)
+
+
+class Facts:
+    """What some events of one cluster prove, whatever happened between them.
+
+    Attributes:
+        final: The votes that no crash can have undone: the candidate and line, by term and voter.
+        leaders: The leader and the line that first shows it, by term.
+        acknowledged: The highest acknowledgement that arrived and its line, by sender and term.
+        sent: The line that sends each numbered message.
+
+    Raises:
+        BrokenRuleError: Two of the events contradict each other.
+    """
+
+    def __init__(self, setting: Setting, events: Sequence[Event]) -> None:
+        self.setting, self.record, self.events = setting, setting.record, events
+        self._hidden_restarts = hidden = setting.missing == "restarts"
+        self.timelines = {s: Timeline(line, hidden) for s, line in setting.last_restart.items()}
+        self.final: dict[int, dict[str, tuple[str, int]]] = collections.defaultdict(dict)
+        self.leaders: dict[int, tuple[str, int]] = {}
+        self.acknowledged: dict[tuple[str, int], tuple[int, int]] = {}
+        self.sent: dict[Message, int] = {}
+        self._memory: dict[str, _Memory] = collections.defaultdict(_Memory)
+        self._stored: dict[str, _Memory] = collections.defaultdict(_Memory)
+        self._applied: dict[int, Event] = {}
+        self._arrived = {e.message for e in events if e.kind == "receive"}
+        self._log_ends: dict[tuple[int, str], list[Entry]] = collections.defaultdict(list)
+        self._asked: set[tuple[int, str]] = set()
+        for e in events:
+            try:
+                self._add(e)
+            except BrokenRuleError as broken:
+                broken.line = e.line
+                raise
+
+    def candidates_log(self, term: int, server: str) -> Entry | None:
+        """The last entry with which a server ran for a term, if that is certain."""
+        ends, timeline = self._log_ends.get((term, server)), self.timelines[server]
+        if not ends or len(ends) > 1 or term in timeline.repeated:
+            return None
+        if self._hidden_restarts and (term, server) not in self._asked:
+            return None  # it may have crashed before its requests left, and run again
+        inherited = timeline.campaigns[term].inherited
+        return None if inherited and inherited[0] != ends[0].at else ends[0]
+
+    def _forget(self, e: Event) -> None:
+        """Forgets what a restart just before this event can have lost."""
+        memory, stored = self._memory[e.server], self._stored[e.server]
+        if e.kind in ("crash", "restart"):
+            self._memory[e.server] = _Memory(stored.term, stored.vote, ("follower", e.line))
+        elif self._hidden_restarts and memory.term != stored.term:
+            self._memory[e.server] = _Memory(stored.term, stored.vote, ("follower", memory.term[1]))
+        # A candidate or leader of its stored term cannot have restarted, or it would be a follower.
+        elif self._hidden_restarts and (e.term != stored.term[0] or e.role in (None, "follower")):
+            self._memory[e.server] = _Memory(stored.term, stored.vote, memory.role)
+
+    def _add(self, e: Event) -> None:
+        self._forget(e)
+        m, memory = e.message, self._memory[e.server]
+        if e.term is not None and e.term != memory.term[0]:
+            if not model.adopts(memory.term[0], e.term):
+                raise rules.older_term(e.term, *memory.term)
+            memory = self._memory[e.server] = _Memory((e.term, e.line), commit=memory.commit)
+        if e.term is not None and e.vote == NOBODY and memory.vote[0] != NOBODY:
+            raise rules.second_vote(e.term, NOBODY, *memory.vote)
+        if e.role == "leader" and e.term is not None:
+            self._leads(e, e.server, e.term)
+        if m is not None:
+            self._message(e, m)
+        stores = self._shows_disk(e)
+        if vote := _vote_in(e):
+            self._vote(e, *vote, stores)
+        if stores:
+            self._stored[e.server] = _Memory(memory.term, memory.vote)
+        if e.term and e.role:
+            self._role(e, e.term, e.role, memory)
+        self._log(e, memory)
+        own = vote[2] if vote and vote[:2] == (e.server, e.term) else e.vote
+        self.timelines[e.server].add(e, own, stores)
+
+    def _shows_disk(self, e: Event) -> bool:
+        """Whether the term and vote in this event were certainly stored."""
+        m = e.message
+        if m is None or not e.durable:
+            return e.kind == "stored"
+        if e.kind == "receive":
+            return m.sender == e.server and m.term == e.term
+        # Without a number, the arrival could be that of an equal message from a later life.
+        return m.number is not None and m in self._arrived
+
+    def _message(self, e: Event, m: Message) -> None:
+        if m.kind in FROM_LEADER:
+            self._leads(e, m.sender, m.term)
+        if m.ok and m.kind in FROM_LEADER and e.term and not model.adopts(e.term, m.term):
+            raise rules.stale_term(m.sender, m.term, e.term)
+        if e.kind == "send":
+            if claim := rules.false_claim(m, e.term, e.commit, e.last):
+                raise rules.false_message(m, claim)
+            if m.number is not None:
+                self.sent[m] = e.line
+        elif m.acknowledges:
+            key = m.sender, m.term
+            self.acknowledged[key] = max((m.at or 0, e.line), self.acknowledged.get(key, (0, 0)))
+        elif m.kind == "VoteRequest" and m.at is not None and m.at_term is not None:
+            self._asked.add((m.term, m.sender))
+            self._runs_with(m.term, m.sender, Entry(m.at_term, m.at, e.line))
+
+    def _runs_with(self, term: int, server: str, end: Entry) -> None:
+        ends = self._log_ends[term, server]
+        if not ends or ends[0][:2] != end[:2]:
+            ends.append(end)
+
+    def _role(self, e: Event, term: int, role: str, memory: _Memory) -> None:
+        if memory.role and memory.role[0] != role and not model.becomes(memory.role[0], role):
+            raise rules.same_term(role, term, *memory.role)
+        memory.role = role, e.line
+        if role == "candidate" and (end := e.log_end):
+            self._runs_with(term, e.server, end)
+
+    def _vote(self, e: Event, voter: str, term: int, to: str, stores: bool) -> None:
+        memory = self._memory[voter]
+        if voter == e.server and term == e.term:
+            if not model.grants_after(memory.vote[0], to):
+                raise rules.second_vote(term, to, *memory.vote)
+            if memory.vote[0] == NOBODY:
+                memory.vote = to, e.line
+        if stores or voter != e.server or e.line > self.setting.last_restart[voter]:
+            first, line = self.final[term].setdefault(voter, (to, e.line))
+            if not model.grants_after(first, to):
+                raise rules.second_vote(term, to, first, line).by(voter)
+        if to != voter and self.setting.last_restart.get(to) == 0:
+            self.final[term].setdefault(to, (to, e.line))  # the candidate has voted for itself
+
+    def _leads(self, e: Event, server: str, term: int) -> None:
+        first, line = self.leaders.setdefault(term, (server, e.line))
+        if first != server and not model.may_share_term():
+            raise rules.second_leader(term, first, line).by(server)
+
+    def _log(self, e: Event, memory: _Memory) -> None:
+        if e.commit is not None:
+            rules.check_commit(e.commit, memory.commit, e.last)
+            memory.commit = e.commit
+        if e.kind == "apply":
+            index, value = e.detail
+            first = self._applied.setdefault(index, e)
+            if not model.may_both_commit(first.detail == e.detail):
+                deed = (
+                    f"applies {value} as entry {index}, but server {first.server} applied "
+                    f"{first.detail[1]} {at(first.line)}"
+                )
+                raise BrokenRuleError("state_machine_safety", deed, first.line)
+        if e.term is None:
+            return
+        last, (kept, line) = e.length, memory.kept
+        if last is not None and last < kept:
+            rule = "leader_append_only" if e.role == "leader" else "acknowledged_entries_kept"
+            deed = f"shortens its log to {last} entries, but it had {kept} in this term {at(line)}"
+            raise BrokenRuleError(rule, deed, line)
+        if e.role == "leader" and last is not None:
+            memory.kept = last, e.line
+        elif e.kind == "send" and e.message and e.message.acknowledges:
+            memory.kept = max(memory.kept, (e.message.at or 0, e.line))

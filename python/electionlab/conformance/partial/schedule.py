@@ -1,0 +1,320 @@
+"""Puts the servers' events into one order, and supplies the missing votes and acknowledgements.
+
+An event can be placed once its causes can have happened. For example, a leader's first event waits
+until a quorum of servers have each reached a gap in which they can vote for it. Placing an event
+never makes a cause impossible, so there is no need to backtrack. If every server has to wait, then
+no order and no choice of quorums explains the record.
+"""
+
+from __future__ import annotations
+
+import bisect
+import collections
+from collections.abc import Callable, Iterator, Mapping
+from typing import Any, NamedTuple
+
+from electionlab.conformance import rules
+from electionlab.conformance import spec as model
+from electionlab.conformance.partial.facts import Facts
+from electionlab.conformance.partial.history import History
+from electionlab.conformance.record import FROM_LEADER, NOBODY, Entry, Event, Message, Voters
+from electionlab.conformance.rules import BrokenRuleError, Budget, listed, no_quorum
+
+
+class _Gap(NamedTuple):
+    """The line after which a server can do something, or the line that rules it out."""
+
+    line: int
+    possible: bool = True
+
+
+#: Yields the accusation to make if the wait never ends, for as long as it has to wait.
+_Wait = Iterator[BrokenRuleError]
+#: A method that returns a `_Wait`, and its arguments.
+_Cause = tuple[Any, ...]
+
+
+class Schedule:
+    """The search for an order.
+
+    Attributes:
+        elections: Each election that needs unrecorded votes, as a sentence, by term.
+    """
+
+    def __init__(self, facts: Facts, history: History, budget: Budget) -> None:
+        self._facts, self._history, self._budget = facts, history, budget
+        self._record, self._timelines = facts.record, facts.timelines
+        self._quorums = model.Quorums.of(facts.record)
+        self._fixed = facts.record.voters if facts.record.fixed else None
+        self._placed = dict.fromkeys(facts.record.servers, 0)  # each server's last placed line
+        self._line = 0  # of the event that is being placed
+        self._happened: set[_Cause] = set()
+        self._held = self._held_entries()
+        self.elections: dict[int, str] = {}
+
+    def complete(self) -> None:
+        """Places all events, or raises `BrokenRuleError`."""
+        runs = {server: self._run(server) for server in self._placed}
+        while runs:
+            before = dict(self._placed)
+            waits = {server: wait for server, run in runs.items() if (wait := next(run, None))}
+            if waits and before == self._placed:
+                # The other servers merely wait for the one that looks furthest ahead.
+                raise max(waits.values(), key=lambda wait: (wait.earlier, -wait.line))
+            runs = {server: runs[server] for server in waits}
+            self._budget.spend(len(runs))
+
+    def _run(self, server: str) -> _Wait:
+        for e in self._timelines[server].events:
+            self._line = e.line
+            for cause in self._causes(e):
+                if cause not in self._happened:
+                    for wait in cause[0](*cause[1:]):
+                        wait.line = e.line
+                        yield wait
+                        self._line = e.line
+                    self._happened.add(cause)
+            self._placed[server] = e.line
+
+    def _causes(self, e: Event) -> Iterator[_Cause]:
+        """What must have happened before an event."""
+        m = e.message
+        if e.term and e.role == "leader":
+            yield self._elected, e.term
+        elif e.term and self._fixed and e.role != "candidate":
+            yield self._began, e.term, self._fixed[0]
+        if e.term and e.vote != e.server and e.vote in self._placed:
+            yield self._began, e.term, (e.vote,)
+        if e.last and e.last_term:
+            yield self._elected, e.last_term
+            yield self._appended, e.last_term, e.last
+        if m is not None:
+            yield from self._causes_of_message(e, m)
+        if e.term and e.commit:
+            yield self._committed, e.term, e.commit
+        campaign = self._timelines[e.server].campaigns.get(e.term or 0)
+        if campaign and e.line in campaign.rises:
+            yield self._replicated, e.term, *campaign.rises[e.line]
+
+    def _causes_of_message(self, e: Event, m: Message) -> Iterator[_Cause]:
+        arrives = e.kind == "receive"
+        if m.kind in FROM_LEADER or m.acknowledges:
+            yield self._elected, m.term
+            yield self._appended, m.term, (m.at or 0) + m.entries
+        if m.commit:
+            yield self._committed, m.term, m.commit
+        if m.kind == "VoteReply" and m.ok:
+            yield self._began, m.term, (m.receiver,)
+            yield (self._voted, m) if arrives else (self._compared_logs, e, m)
+        elif arrives and m.acknowledges:
+            yield self._acknowledged, m
+        elif arrives and m.kind == "VoteRequest":
+            yield self._began, m.term, (m.sender,)
+        elif arrives:
+            yield self._entered, m.sender, m.term
+
+    # --- waiting ----------------------------------------------------------------------------------
+
+    def _reached(self, server: str, gap: _Gap) -> bool:
+        return gap.possible and self._placed[server] >= gap.line
+
+    def _wait(self, server: str, gap: _Gap, rule: str, what: str) -> _Wait:
+        if not self._reached(server, gap):
+            deed = f"lacks {what} at line {gap.line}, but line {self._line} requires it by then"
+            wait = BrokenRuleError(rule, deed, gap.line).by(server)
+            while not self._reached(server, gap):
+                yield wait
+
+    def _gather(
+        self, gaps: Mapping[str, _Gap], enough: Callable[[frozenset[str]], object]
+    ) -> Iterator[tuple[frozenset[str], int]]:
+        """Waits for enough servers. Yields those that are ready, and the last line in the way."""
+        while not enough(ready := self._ready(gaps)):
+            yield ready, max((gap.line for s, gap in gaps.items() if s not in ready), default=0)
+
+    def _ready(self, gaps: Mapping[str, _Gap]) -> frozenset[str]:
+        self._budget.spend(len(gaps))
+        return frozenset(server for server, gap in gaps.items() if self._reached(server, gap))
+
+    def _gap_in(self, server: str, term: int, line: int) -> _Gap:
+        """Where a server can store something in a term, but not before a line."""
+        timeline = self._timelines[server]
+        line = max(line, timeline.terms.last_below(term))
+        return _Gap(line, not timeline.has_left(term, line))
+
+    # --- elections --------------------------------------------------------------------------------
+
+    def _vote_gap(self, voter: str, term: int, to: str) -> _Gap:
+        vote, line = self._facts.final[term].get(voter, (NOBODY, 0))
+        if not model.grants_after(vote, to):
+            return _Gap(line, False)
+        shown = self._timelines[voter].votes.get(term, {}).items()
+        return self._gap_in(voter, term, max((n for vote, n in shown if vote != to), default=0))
+
+    def _candidacy_gap(self, server: str, term: int) -> _Gap:
+        # A candidate may ask for votes before it has stored its own, so a crash can undo it.
+        restarts = self._timelines[server].last_restart
+        return _Gap(0) if restarts else self._vote_gap(server, term, server)
+
+    def _entered(self, server: str, term: int) -> _Wait:
+        if not self._timelines[server].last_restart:
+            gap = self._gap_in(server, term, 0)
+            yield from self._wait(server, gap, "message_was_sent", f"the term {term}")
+
+    def _began(self, term: int, candidates: tuple[str, ...]) -> _Wait:
+        if term > self._record.first_term:
+            gaps = {server: self._candidacy_gap(server, term) for server in candidates}
+            for _, line in self._gather(gaps, bool):
+                rule, who = "terms_come_from_elections", "no server can"
+                if len(candidates) == 1:
+                    rule, who = "message_was_sent", f"the candidate {candidates[0]} cannot"
+                deed = f"shows that {who} have run for election in term {term} by then"
+                yield BrokenRuleError(rule, deed, line)
+
+    def _voted(self, m: Message) -> _Wait:
+        gap = self._vote_gap(m.sender, m.term, m.receiver)
+        what = f"its vote of term {m.term} for server {m.receiver}"
+        yield from self._wait_for_disk(m, gap, "one_vote_per_term", what)
+        while refusal := self._refusal(m.sender, m.term, m.receiver):
+            yield refusal
+
+    def _compared_logs(self, e: Event, m: Message) -> _Wait:
+        own = e.log_end
+        if own is None and e.last and e.commit:  # its last term is at least that of its commit
+            own = Entry(self._history.committed_term(m.term, e.commit), e.last, e.line)
+        while refusal := self._refusal(m.sender, m.term, m.receiver, own):
+            yield refusal
+
+    def _refusal(
+        self, voter: str, term: int, to: str, own: Entry | None = None
+    ) -> BrokenRuleError | None:
+        """Says why a server's log keeps it from voting for a candidate, if it does."""
+        theirs = self._facts.candidates_log(term, to)
+        if theirs and voter != to:
+            for entry in [own] if own else self._entries_at_vote(voter, term, to):
+                if not model.grants_log(entry[:2], theirs[:2]):
+                    line = theirs.line if own else entry.line
+                    return rules.stale_log(to, theirs[:2], entry[:2], line).by(voter)
+        return None
+
+    def _entries_at_vote(self, voter: str, term: int, to: str) -> Iterator[Entry]:
+        """Entries that a server certainly has when it stores its vote of a term."""
+        held = self._held[voter]
+        count = bisect.bisect(held, (term,))
+        if count and held[count - 1][1].at:
+            since, entry = held[count - 1]
+            # Any leader that lacks the entry could have overwritten it.
+            if all(self._history.newest(t, entry.at)[:2] == entry[:2] for t in range(since, term)):
+                yield entry
+        # The winner can only have given it entries that would not have kept it from voting.
+        later = self._timelines[voter].holds.get(term)
+        if later and later.term < term and self._leader(term) == to:
+            yield later
+
+    def _held_entries(self) -> dict[str, list[tuple[int, Entry]]]:
+        """For each server, entries that were on its disk, sorted by the term that it was in."""
+        held = collections.defaultdict(list)
+        for (server, term), (index, line) in self._facts.acknowledged.items():
+            held[server].append((term, self._history.newest(term, index, line)))
+        return {s: sorted([*held[s], *self._timelines[s].holds.items()]) for s in self._placed}
+
+    def _leader(self, term: int) -> str:
+        return self._facts.leaders.get(term, (NOBODY, 0))[0]
+
+    def _elected(self, term: int) -> _Wait:
+        leader, record = self._leader(term), self._record
+        if leader and not (leader == record.leader and term == record.first_term):
+            yield from self._won(term, leader)
+        elif self._fixed and term > record.first_term:  # only its entries are recorded
+            attempts = [self._won(term, server) for server in self._fixed[0]]
+            while all(next(attempt, None) for attempt in attempts):
+                deed = f"shows that term {term} has entries, although no server can have won it"
+                yield BrokenRuleError("leader_has_quorum", deed)
+
+    def _won(self, term: int, leader: str) -> _Wait:
+        campaign, setting = self._timelines[leader].campaigns[term], self._facts.setting
+        for gap in (self._candidacy_gap(leader, term), _Gap(campaign.ran)):
+            yield from self._wait(
+                leader, gap, "leader_has_quorum", f"the leadership of term {term}"
+            )
+        options = [setting.voters] if setting.voters else sorted(campaign.voters)
+        if not options:
+            return
+        self._budget.spend(10 * Budget.PER_EVENT)
+        recorded, gaps = setting.supporters[term, leader], {}
+        for voter in {s for new, old in options for s in new + old} - {leader}:
+            if refusal := self._refusal(voter, term, leader):
+                gaps[voter] = _Gap(refusal.earlier, False)
+            elif voter in recorded or not setting.every_vote:
+                gaps[voter] = self._vote_gap(voter, term, leader)
+
+        def wins(granted: frozenset[str]) -> bool:
+            return any(self._ask(self._quorums.wins, leader, v, granted) for v in options)
+
+        for ready, line in self._gather(gaps, wins):
+            votes = f"at most the votes of {listed({leader, *ready})}, {no_quorum(options[0])}"
+            deed = f"leads term {term} with {votes}"
+            yield BrokenRuleError("leader_has_quorum", deed, line).by(leader)
+        ready = self._ready(gaps)
+        known, spare = ready & recorded, sorted(ready - recorded)
+        count = bisect.bisect(range(len(spare)), False, key=lambda n: wins(known.union(spare[:n])))
+        if count:
+            votes = f"unrecorded votes from {listed(spare[:count])}"
+            self.elections[term] = f"server {leader} can have won term {term} with {votes}"
+
+    def _ask(self, question: Callable[..., Any], *arguments: Any) -> Any:
+        self._budget.spend_once(arguments, 200 + len(self._placed) ** 2)
+        return question(*arguments)
+
+    # --- entries ----------------------------------------------------------------------------------
+
+    def _appended(self, term: int, index: int) -> _Wait:
+        if leader := self._leader(term):
+            gap = _Gap(self._timelines[leader].campaigns[term].lasts.last_below(index))
+            yield from self._wait(leader, gap, "log_matching", f"entry {index}")
+
+    def _acknowledged(self, m: Message) -> _Wait:
+        timeline, index = self._timelines[m.sender], m.at or 0
+        # A later leader may replace the entries that were not committed.
+        kept = min(index, self._history.committed.get(m.term, 0))
+        line = max(timeline.lasts_in[m.term].last_below(index), timeline.lasts.last_below(kept))
+        gap = self._gap_in(m.sender, m.term, line)
+        what = f"the log that it acknowledged up to entry {index} in term {m.term}"
+        return self._wait_for_disk(m, gap, "acknowledged_entries_kept", what)
+
+    def _wait_for_disk(self, m: Message, gap: _Gap, rule: str, what: str) -> _Wait:
+        if gap.line == self._timelines[m.sender].terms.last_below(m.term):
+            rule, what = "term_never_decreases", f"the term {m.term}"
+        if sent := self._facts.sent.get(m):
+            gap = _Gap(max(sent, gap.line), gap.possible and gap.line <= sent)
+        return self._wait(m.sender, gap, rule, what)
+
+    def _committed(self, term: int, index: int) -> _Wait:
+        leader = self._leader(term)
+        if leader and self._history.is_own(term, index) and term > self._record.first_term:
+            gap = _Gap(self._timelines[leader].campaigns[term].commits.last_below(index))
+            what = f"the commit of entry {index} as the leader of term {term}"
+            yield from self._wait(leader, gap, "commit_follows_leader", what)
+        yield from self._replicated(term, index, None)
+
+    def _replicated(self, term: int, index: int, shown: Voters | None) -> _Wait:
+        """Waits for a quorum that stores an entry by the end of a term, and never loses it."""
+        voters, leader, gaps = shown or self._fixed, self._leader(term), {}
+        if voters is None:
+            return
+        own = self._history.is_own(term, index) and term > self._record.first_term
+        for server in {*voters[0], *voters[1]}:
+            timeline = self._timelines[server]
+            line = max(timeline.lasts.last_below(index), timeline.terms.last_below(term * own))
+            gaps[server] = _Gap(line, not timeline.has_left(term, line))
+
+        def commits(holders: frozenset[str]) -> object:
+            matched = tuple(2 * (server in holders) for server in self._quorums.servers)
+            return self._ask(self._quorums.commits, leader or voters[0][0], voters, matched)
+
+        for ready, line in self._gather(gaps, commits):
+            deed = (
+                f"shows that entry {index} is committed in term {term} with copies on at most "
+                f"{listed(ready)}, {no_quorum(voters)}"
+            )
+            yield BrokenRuleError("commit_has_quorum", deed, line)

@@ -1,0 +1,168 @@
+"""One server's recorded events, indexed to say where an unrecorded action fits between them.
+
+A vote or an acknowledgement that has left a server is on its disk, so no crash can undo it. The
+action therefore comes after the last line that shows the server without it.
+"""
+
+from __future__ import annotations
+
+import bisect
+import collections
+import dataclasses
+
+from electionlab.conformance.record import Entry, Event, Voters
+
+
+class Series:
+    """The values that one number takes, line by line."""
+
+    __slots__ = ("_lines", "values")
+
+    def __init__(self) -> None:
+        #: Only the values that are below all later ones.
+        self.values: list[int] = []
+        self._lines: list[int] = []
+
+    def add(self, value: int | None, line: int) -> None:
+        """Notes the value on a line, unless the line does not show it."""
+        if value is not None:
+            kept = bisect.bisect_left(self.values, value)
+            self.values[kept:], self._lines[kept:] = [value], [line]
+
+    def change(self, value: int | None) -> int:
+        """How far a value is above the latest one, or 0 if either is unknown."""
+        return value - self.values[-1] if self.values and value is not None else 0
+
+    def last_below(self, value: int) -> int:
+        """The last line that shows less than a value, or 0."""
+        count = bisect.bisect_left(self.values, value)
+        return self._lines[count - 1] if count else 0
+
+
+@dataclasses.dataclass(slots=True)
+class Campaign:
+    """What a server shows as the candidate and then the leader of one term.
+
+    Attributes:
+        ran: Its last line as candidate.
+        led: Its latest event as leader.
+        inherited: The length of its log when it was elected, and the line that shows it.
+        voters: The configurations under which it may have won, if the record reveals them.
+        rises: The higher commit indexes that it reaches as leader, by line, each with the voters
+            who were counted if these are known.
+    """
+
+    ran: int = 0
+    led: Event | None = None
+    inherited: tuple[int, int] | None = None
+    voters: set[Voters] = dataclasses.field(default_factory=set)
+    lasts: Series = dataclasses.field(default_factory=Series)
+    commits: Series = dataclasses.field(default_factory=Series)
+    rises: dict[int, tuple[int, Voters | None]] = dataclasses.field(default_factory=dict)
+
+    def add(self, e: Event, last: int | None, commit: int | None) -> None:
+        """Notes an event that belongs to this campaign."""
+        electing = e.role == "candidate" or e.kind == "elected"
+        if electing and last is not None:
+            self.inherited = last, e.line
+        if e.voters and (electing or (self.voters and not self.led)):
+            self.voters.add(e.voters)
+        if e.role != "candidate":
+            if commit and self.commits.change(commit) > 0:
+                self.rises[e.line] = commit, self._counted(e, commit)
+            self.led = e
+        self.lasts.add(last, e.line)
+        self.commits.add(commit, e.line)
+
+    def _counted(self, e: Event, commit: int) -> Voters | None:
+        before = self.led
+        if before is None or before.commit is None or before.voters != e.voters:
+            return None
+        # To change the voters and change them back, the leader would have to commit a new entry.
+        return e.voters if commit <= (before.last or 0) else None
+
+
+class Timeline:
+    """What one server's lines show.
+
+    Args:
+        last_restart: The line after which the server cannot have restarted.
+        hidden_restarts: Whether restarts may be missing from the record.
+
+    Attributes:
+        lasts_in: The length of its log during each term.
+        votes: For each term, the last line that shows each vote, including `NOBODY`.
+        holds: For each term, the last entry that it shows and that no crash can have lost.
+        repeated: The terms that it may have lost in a crash and then run for again. They have no
+            campaign, because its lines may describe either attempt.
+    """
+
+    def __init__(self, last_restart: float, hidden_restarts: bool) -> None:
+        self.last_restart, self._hidden_restarts = last_restart, hidden_restarts
+        self.events: list[Event] = []
+        self.terms, self.lasts = Series(), Series()
+        self.lasts_in: dict[int, Series] = collections.defaultdict(Series)
+        self.votes: dict[int, dict[str, int]] = collections.defaultdict(dict)
+        self.holds: dict[int, Entry] = {}
+        self.campaigns: dict[int, Campaign] = collections.defaultdict(Campaign)
+        self.repeated: set[int] = set()
+        self._firm = [(0, 0)]  # the terms that it cannot lose, each with the line from which on
+        self._unstored: list[int] = []  # the terms of campaigns that a crash could still undo
+        self._commits: dict[int, int] = {}  # the latest one that it shows in each term
+        self._leading: int | None = None
+
+    def has_left(self, term: int, line: int) -> bool:
+        """Whether the server can never be in a term again after a line."""
+        later = bisect.bisect(self._firm, (term + 1, 0))
+        return later < len(self._firm) and self._firm[later][1] <= line
+
+    def add(self, e: Event, vote: str | None, stored: bool) -> None:
+        """Notes the next event, the vote that it shows, and whether its state is on the disk."""
+        self.events.append(e)
+        falls = self.terms.change(e.term) < 0
+        if e.kind in ("crash", "restart") or falls:
+            for term in self._unstored:
+                if term > self._firm[-1][0] and (falls or not self.campaigns[term].led):
+                    self._repeats(term)
+            self._unstored, self._leading = [], None
+        if e.term is None:
+            return
+        last, end, firm = e.length, e.log_end, e.line > self.last_restart
+        self.terms.add(e.term, e.line)
+        if last is not None:
+            self.lasts.add(last, e.line)
+            self.lasts_in[e.term].add(last, e.line)
+        if e.commit is not None:
+            self._commits[e.term] = e.commit
+        if vote is not None:
+            self.votes[e.term][vote] = e.line
+        if (firm or stored) and e.term > self._firm[-1][0]:
+            self._firm.append((e.term, e.line))
+        if end and (firm or (stored and e.kind == "send")):
+            self.holds[e.term] = end
+        goes_on = e.role is None and e.term == self._leading and not self._hidden_restarts
+        if (e.role in ("candidate", "leader") or goes_on) and e.term not in self.repeated:
+            self._campaign(e, e.term, last)
+        if e.role is not None:
+            self._leading = e.term if e.role == "leader" else None
+
+    def _campaign(self, e: Event, term: int, last: int | None) -> None:
+        if term not in self.campaigns:
+            self._unstored.append(term)
+        campaign, commit, m = self.campaigns[term], e.commit, e.message
+        sends = m and (e.kind, m.kind) == ("send", "AppendEntries")
+        if commit is None and sends and m and m.commit is not None:
+            # The lab records a step's commit before the messages that it queued earlier.
+            commit = max(m.commit, self._commits.get(term, 0))
+        again = campaign.led and (e.role == "candidate" or self._leading != term)
+        if again or campaign.lasts.change(last) < 0 or campaign.commits.change(commit) < 0:
+            self._repeats(term)
+            return
+        if e.role == "candidate":
+            campaign.ran = e.line
+        if e.role != "candidate" or not self._hidden_restarts or term == self._firm[-1][0]:
+            campaign.add(e, last, commit)
+
+    def _repeats(self, term: int) -> None:
+        self.repeated.add(term)
+        self.campaigns.pop(term, None)

@@ -1,0 +1,1 @@
+"""Readers for the formats in which implementations of Raft record their events."""

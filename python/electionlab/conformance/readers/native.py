@@ -1,0 +1,273 @@
+"""Reads the rows of one of the lab's own traces, without replaying the run.
+
+Rows and fields may be missing, so the checksum is ignored. The header supplies the initial state.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Iterable
+from typing import Any
+
+from electionlab._util.validation import whole_number
+from electionlab.conformance.record import NOBODY, Disk, Event, Log, Message, Record, number
+from electionlab.conformance.rules import RULES
+from electionlab.model.protocols import make_protocol
+from electionlab.traces.trace import VERSION
+
+_KINDS = {
+    "VoteRequest": "VoteRequest", "TransferVoteRequest": "VoteRequest", "VoteReply": "VoteReply",
+    "AppendEntries": "AppendEntries", "AppendReply": "AppendReply", "Heartbeat": "Heartbeat",
+    "RoundHeartbeat": "Heartbeat", "HeartbeatReply": "HeartbeatReply",
+    "RoundHeartbeatReply": "HeartbeatReply", "InstallSnapshot": "InstallSnapshot",
+}  # fmt: skip
+_NEEDED = {
+    "VoteRequest": {"last_log"}, "VoteReply": {"granted"}, "AppendReply": {"success", "index"},
+    "AppendEntries": {"previous", "entries", "commit"}, "InstallSnapshot": {"applied"},
+}  # fmt: skip
+#: Rows do not show logs, but the handlers' notes tell what happens to them.
+_NOTE = re.compile(
+    r"adopts the newer term (?P<follower>\d+)|leads term (?P<leader>\d+)"
+    r"|appends a \w+ configuration as entry (?P<change>\d+)|appends .* as entry (?P<last>\d+)"
+    r"|commits and applies the entries up to index (?P<commit>\d+)"
+    r"|(?:stores the entries|replaces its log with the snapshot) up to index (?P<accept>\d+)"
+    r"|discards its entries from index (?P<discard>\d+)|answers the read in term (?P<read>\d+)"
+    r"|returns the state at entry (?P<answer>\d+)"
+    r"|grants its vote in term \d+ to node (?P<vote>\d+)"
+)
+_CHANGE = re.compile("AddVoter|AddLearner|RemoveMember|ChangeVoters")
+_ROLES = ("follower", "candidate", "leader")
+
+
+def read(header: dict[str, Any], lines: Iterable[bytes]) -> Record:
+    """Reads the lines that follow the header.
+
+    Raises:
+        ValueError: The trace is of another protocol, or a field has the wrong type.
+    """
+    line, rows = 1, 0
+    try:
+        reader = _Reader(header)
+        for line, text in enumerate(lines, start=2):
+            try:
+                row = json.loads(text.decode())
+            except (ValueError, RecursionError):
+                continue  # the count of rows reveals it
+            if "format" in row:
+                raise ValueError("a second trace begins here; each run needs a file of its own")
+            if "checksum" not in row:
+                rows += 1
+                reader.add(line, row)
+    except ValueError as error:
+        raise ValueError(f"line {line}: {error}") from None
+    except (AttributeError, LookupError, TypeError):
+        raise ValueError(f"line {line}: does not follow the schema of a trace") from None
+    record = reader.record
+    if rows != header.get("rows"):
+        record.gap = 1, f"announces more or fewer rows than the {rows:,} in the file"
+    if record.gap:
+        record.missing = "restarts"
+        if '"action": "duplicate"' in json.dumps(header):
+            # If the original's row is missing, a late copy looks like a new message.
+            for e in record.events:
+                if e.kind == "send":
+                    e.kind, e.message = "state", None
+    return record
+
+
+def _beginning(header: dict[str, Any]) -> Record:
+    """The cluster before its first event."""
+    if header.get("version") != VERSION:
+        raise ValueError(f"version={header.get('version')!r}: must be {VERSION}")
+    name = header["protocol"]["name"].removesuffix("_at_work")
+    nodes = whole_number("nodes", header["protocol"]["nodes"], 1, 10_240)
+    record = Record("electionlab", [], [str(node) for node in range(1, nodes + 1)])
+    observed = header.get("observed")
+    if observed and name in ("etcd", "hashicorp", "raft") and not observed["services"]:
+        record.replayable, record.gap = False, (1, "says that the run was observed from outside")
+        return record
+    if name not in ("raft", "raft_log"):
+        raise ValueError(f"this is a trace of {name!r}; it must be one of 'raft' or 'raft_log'")
+    given = header["protocol"].get("options", {})
+    used = ("logs", "terms", "voters", "non_voters", "quorum")
+    options = make_protocol(name, nodes, {key: given[key] for key in used if key in given}).options
+    learners = set(map(str, options["non_voters"]))
+    voters = [s for s in map(str, options.get("voters") or record.servers) if s not in learners]
+    record.voters, record.fixed = (tuple(voters), ()), name == "raft"
+    if "unsafe" not in options["quorum"]:
+        record.quorum = options["quorum"]
+    for place, server in enumerate(record.servers):
+        log, first = Log(), options["logs"][place] if options["logs"] else ()
+        if first and record.fixed:
+            term, index = (first["term"], first["index"]) if isinstance(first, dict) else first
+            log = log.extended(index, term)
+        else:
+            for term in first:
+                log = log.extended(log.last + 1, term)
+        term = options["terms"][place] if options["terms"] else log.term_at(log.last)
+        record.disks[server] = Disk(term or 0, NOBODY, log)
+    if leader := header.get("config", {}).get("initial_leader"):
+        record.leader = str(whole_number("initial_leader", leader, 1, nodes))
+        record.commit = int(not record.fixed and not options["logs"])
+        term = 1 + max(disk.term for disk in record.disks.values())
+        for server in {*voters, *learners}:
+            log = Log().extended(1, term) if record.commit else record.disks[server].log
+            record.disks[server] = Disk(term, record.leader, log)
+    return record
+
+
+class _Reader:
+    def __init__(self, header: dict[str, Any]) -> None:
+        self.record = _beginning(header)
+        setup = json.dumps(header)
+        if re.search(r'"action": "(set_state|send)"', setup):
+            self.record.doubt = 1, "states or messages in this run were made by hand"
+        self._static_logs = self.record.fixed  # as in the election-only Raft
+        if self.record.voters and "journal" in header:
+            self.record.fixed |= not _CHANGE.search(setup)
+        #: The row of each server's latest delivery, which shows its state after that step.
+        self._delivered: dict[str, dict[str, Any]] = {}
+        self._durable = {"VoteReply", "AppendReply", "AppendEntries"}
+        if '"vote_requests_wait_for_disk": false' not in setup:
+            self._durable.add("VoteRequest")
+        self._step = self._time = 0
+        self._sent: set[int | None] = set()
+        self._won = {self.record.leader}
+        #: Each server's writes since it started, as (when it completes, line).
+        self._writes: dict[str, list[tuple[int, int]]] = {s: [(0, 0)] for s in self.record.servers}
+        #: The restarts of servers that have lost their disks, and have been silent ever since.
+        self._retired: dict[str, Event] = {}
+        self._changes: dict[tuple[int | None, int], Event] = {}
+
+    def _gap(self, line: int, what: str = "lacks a field") -> None:
+        self.record.gap = self.record.gap or (line, what)
+        self.record.replayable &= what != "lacks a field"
+
+    def add(self, line: int, row: dict[str, Any]) -> None:
+        kind, step, time = row.get("kind"), number(row, "step"), row.get("time_ns")
+        if kind is None or step is None or type(time) is not int:
+            self._gap(line)
+            time = None
+        else:
+            if step - self._step not in (0, 1) or time < self._time:
+                self._gap(line, "does not directly follow the row before it")
+            self._step, self._time = step, time
+        e = Event(line, str(number(row, "node")), time=time)
+        if e.server not in self._writes:
+            if "node" not in row and kind in ("send", "deliver", "view", "note", "write"):
+                self._gap(line)
+            return
+        if not self._fill(e, kind, row):
+            return
+        if self._static_logs:
+            log = self.record.disks[e.server].log
+            e.last, e.last_term = log.last, log.term_at(log.last)
+        if e.server in self._retired and e.term:
+            self._retired.pop(e.server).kind = "restart"
+        self.record.events.append(e)
+
+    def _fill(self, e: Event, kind: str | None, row: dict[str, Any]) -> bool:
+        """Completes an event, and returns whether the row matters."""
+        if kind in ("view", "leader", "send"):
+            if "role" not in row or "epoch" not in row:
+                self._gap(e.line)
+            elif row["role"] in _ROLES:
+                e.role, e.term = row["role"], number(row, "epoch") or None
+            if kind == "leader" and e.server not in self._won:
+                self._gap(e.line, "lacks the note that belongs to it")
+        if kind == "deliver":
+            self._delivered[e.server] = row
+        if kind in ("send", "deliver"):
+            return self._message(e, kind == "send", row)
+        if kind == "note":
+            return self._note(e, row)
+        if kind == "action":
+            return self._action(e, row)
+        if kind == "write":
+            e.kind = "write"
+            self._writes[e.server].append((number(row, "other_ns") or self._time, e.line))
+        elif kind == "violation" and row.get("text") in RULES:
+            e.kind, e.detail = "broken", row["text"]
+        return e.kind != "state" or e.role is not None
+
+    def _action(self, e: Event, row: dict[str, Any]) -> bool:
+        action, writes = row.get("action"), self._writes[e.server]
+        if action is None:
+            self._gap(e.line)
+        if action == "crash":
+            e.kind = "crash"
+            writes[:] = [(0, max(line for done, line in writes if done <= max(self._time, 0)))]
+        elif action == "restart" and row.get("role", "down") == "down":
+            if "lose_disk true" in row.get("text", ""):
+                writes[:] = [(0, -1)]
+            e.kind, e.detail = "restart", writes[-1][1]
+            if e.detail == -1 and not self._static_logs:
+                e.kind = "crash"
+                self._retired.setdefault(e.server, e)
+        return e.kind != "state"
+
+    def _note(self, e: Event, row: dict[str, Any]) -> bool:
+        if "text" not in row or "epoch" not in row:
+            self._gap(e.line)
+        found = _NOTE.match(row.get("text", "")[:200])
+        if found is None or found.lastgroup is None:
+            return False
+        what, value = found.lastgroup, int(found[found.lastgroup])
+        after = row if what in ("last", "change") else self._delivered.get(e.server, {})
+        if "step" in row and row["step"] == after.get("step"):
+            leads = row.get("role") == after.get("role") == "leader"
+            if leads or after is not row:
+                e.term, e.role = number(after, "epoch") or None, "leader" if leads else None
+        if what in _ROLES:
+            e.role, e.term = what, value
+            if what == "leader":
+                self._won.add(e.server)
+        elif what == "vote":
+            e.vote = str(value)
+        elif what in ("last", "commit"):
+            setattr(e, what, value)
+        elif what == "change":  # the first message that carries the entry reveals the voters
+            e.kind, e.last = what, value
+            self._changes[number(row, "epoch"), value] = e
+        else:
+            e.kind, e.detail = what, value
+        return True
+
+    def _message(self, e: Event, sends: bool, row: dict[str, Any]) -> bool:
+        kind, fields = _KINDS.get(row.get("message_kind", "")), row.get("fields", {})
+        if kind is None and "message_kind" in row:
+            return False
+        peer, term = str(row.get("peer")), number(fields, "term")
+        if kind is None or term is None or peer not in self._writes:
+            self._gap(e.line)
+            return False
+        if term == 0:  # a failure detector's sign of life
+            return False
+        end = fields.get("last_log", fields.get("previous", {"term": None, "index": None}))
+        if "message" not in row or not _NEEDED.get(kind, set()) <= fields.keys() or len(end) < 2:
+            self._gap(e.line)
+        entries = fields.get("entries", fields.get("applied", ()))
+        ok = fields.get("granted", fields.get("success"))
+        m = Message(
+            kind, e.server if sends else peer, peer if sends else e.server, term,
+            None if ok is None else bool(ok), number(fields if "index" in fields else end, "index"),
+            number(end, "term"), len(entries),
+            len(entries) if "applied" in fields else number(fields, "commit"),
+            number(row, "message"),
+        )  # fmt: skip
+        e.kind, e.message, e.durable = "send" if sends else "receive", m, kind in self._durable
+        if not sends:
+            if m.number not in self._sent:
+                self._gap(e.line, "receives a message that no earlier line sends")
+            return True
+        if m.number in self._sent and m.number is not None:
+            return False  # the network has made a copy
+        self._sent.add(m.number)
+        for index, entry in enumerate(entries if self._changes else (), start=(m.at or 0) + 1):
+            members = entry.get("members") or {}
+            halves = [tuple(map(str, members.get(half, "?"))) for half in ("voters", "old_voters")]
+            change = self._changes.pop((entry.get("term"), index), None)
+            if change and halves[0] and {*halves[0], *halves[1]} <= self._writes.keys():
+                change.detail = tuple(halves)
+        return True

@@ -1,0 +1,186 @@
+"""The rules that a run can break, and the accusations that both judges make."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from electionlab.conformance import spec as model
+from electionlab.conformance.record import NOBODY, Event, Message, Voters, in_order
+
+#: Each rule, and the promise that the checker or the museum reports once breaking it does harm.
+RULES = {
+    "term_never_decreases": "one_leader_per_epoch",
+    "terms_come_from_elections": "one_leader_per_epoch",
+    "newer_term_adopted": "leader_completeness",
+    "leader_keeps_its_term": "one_leader_per_epoch",
+    "one_vote_per_term": "one_leader_per_epoch",
+    "vote_for_up_to_date_log": "leader_completeness",
+    "only_voters_run": None,
+    "leader_has_quorum": "one_leader_per_epoch",
+    "one_leader_per_epoch": "one_leader_per_epoch",
+    "stale_term_rejected": "leader_completeness",
+    "log_matching": "log_matching",
+    "leader_append_only": "leader_append_only",
+    "acknowledged_entries_kept": "leader_completeness",
+    "no_committed_entry_lost": "no_committed_entry_lost",
+    "leader_completeness": "leader_completeness",
+    "commit_has_quorum": "leader_completeness",
+    "commit_in_own_term": "leader_completeness",
+    "commit_follows_leader": "state_machine_safety",
+    "commit_never_decreases": "state_machine_safety",
+    "commit_within_log": "state_machine_safety",
+    "state_machine_safety": "state_machine_safety",
+    "one_configuration_at_a_time": "leader_completeness",
+    "replaced_leaders_answer_no_read": "replaced_leaders_answer_no_read",
+    "read_after_own_commit": None,
+    "message_matches_state": None,
+    "message_was_sent": None,
+}
+
+
+class BrokenRuleError(Exception):
+    """No allowed run explains the event that is being judged.
+
+    Attributes:
+        rule: A key of `RULES`.
+        deed: What the event's server does, as a sentence without its subject.
+        earlier: The line that the event contradicts, or 0.
+        server: The subject of `deed`, if it may be another server.
+        line: The event's line.
+    """
+
+    def __init__(self, rule: str, deed: str, earlier: int = 0) -> None:
+        super().__init__(deed)
+        self.rule, self.deed, self.earlier = rule, deed, earlier
+        self.server: str | None = None
+        self.line = 0
+
+    def by(self, server: str | None, line: int = 0) -> BrokenRuleError:
+        """Fills in `server` and `line`."""
+        self.server, self.line = server, line
+        return self
+
+
+class OutOfStepsError(Exception):
+    """The search has used up its `Budget`."""
+
+
+class Budget:
+    """Limits a search by steps rather than by time, so that all machines give the same verdict."""
+
+    #: What it costs to look at one event once.
+    PER_EVENT = 10
+    #: The steps that every record gets, in addition to those for its events.
+    BASE = 3_000_000
+
+    def __init__(self, events: int) -> None:
+        self._left = self.BASE + 3 * self.PER_EVENT * events
+        self._paid: set[object] = set()
+
+    def spend(self, steps: int = 1) -> None:
+        """Raises `OutOfStepsError` if that many steps are not left."""
+        self._left -= steps
+        if self._left < 0:
+            raise OutOfStepsError
+
+    def spend_once(self, question: object, steps: int) -> None:
+        """Pays for a question whose answer is cached."""
+        if question not in self._paid:
+            self._paid.add(question)
+            self.spend(steps)
+
+
+def at(line: int) -> str:
+    """Says when something happened."""
+    return f"at line {line}" if line else "at the start"
+
+
+def listed(servers: Iterable[str]) -> str:
+    """Writes a set of servers as {1, 2}."""
+    return "{" + ", ".join(in_order(set(servers))) + "}"
+
+
+def no_quorum(voters: Voters) -> str:
+    """Ends a sentence that lists too few servers."""
+    return "which is not a quorum of " + " and of ".join(listed(half) for half in voters if half)
+
+
+def older_term(term: int, before: int, line: int) -> BrokenRuleError:
+    """A server's term decreases."""
+    deed = f"goes back to term {term}, but it was in term {before} {at(line)}"
+    return BrokenRuleError("term_never_decreases", deed, line)
+
+
+def second_vote(term: int, to: str, first: str, line: int) -> BrokenRuleError:
+    """A server changes its vote."""
+    deed = f"grants its vote of term {term} to server {to}"
+    if to == NOBODY:
+        deed = f"shows no vote in term {term}"
+    deed += f", but it had granted it to server {first} {at(line)}"
+    return BrokenRuleError("one_vote_per_term", deed, line)
+
+
+def same_term(role: str, term: int, before: str, line: int) -> BrokenRuleError:
+    """A server becomes candidate or leader without a new election."""
+    if role == "candidate":
+        deed = f"runs for election without raising its term {term}"
+        return BrokenRuleError("terms_come_from_elections", deed, line)
+    deed = f"acts as the leader of term {term}, although it is a {before}"
+    return BrokenRuleError("leader_has_quorum", deed, line)
+
+
+def false_claim(m: Message, term: int | None, commit: int | None, last: int | None) -> str:
+    """Says what a message claims although its sender's state is different, if anything."""
+    if term not in (None, m.term):
+        return f"term {m.term}, but it is in term {term}"
+    if m.kind.endswith("Reply") and not m.acknowledges:
+        return ""
+    if commit is not None and (m.commit or 0) > commit:
+        return f"the commit index {m.commit}, but its own is {commit}"
+    end = (m.at or 0) + m.entries
+    if last is not None and (end > last or (m.kind == "VoteRequest" and m.at not in (None, last))):
+        return f"the last index {end}, but its log ends at entry {last}"
+    return ""
+
+
+def false_message(m: Message, claim: str) -> BrokenRuleError:
+    """A message misstates its sender's state."""
+    deed = f"sends server {m.receiver} a message ({m.kind}) with {claim}"
+    return BrokenRuleError("message_matches_state", deed)
+
+
+def second_leader(term: int, first: str, line: int) -> BrokenRuleError:
+    """A server leads a term that already has a leader."""
+    deed = f"leads term {term}, but server {first} led the same term {at(line)}"
+    return BrokenRuleError("one_leader_per_epoch", deed, line)
+
+
+def stale_log(to: str, theirs: tuple[int, int], own: tuple[int, int], line: int) -> BrokenRuleError:
+    """A server votes for a candidate whose log is behind. Logs are given as (term, index)."""
+    deed = (
+        f"votes for server {to}, whose log ends with entry {theirs[1]} of term {theirs[0]}, "
+        f"although its own log reaches entry {own[1]} of term {own[0]}"
+    )
+    return BrokenRuleError("vote_for_up_to_date_log", deed, line)
+
+
+def stale_term(sender: str, term: int, own: int, line: int = 0) -> BrokenRuleError:
+    """A server obeys a message from an older term."""
+    deed = f"accepts a request of term {term} from server {sender}, although it is in term {own}"
+    return BrokenRuleError("stale_term_rejected", deed, line)
+
+
+def incomplete_leader(term: int, index: int, commit: Event) -> BrokenRuleError:
+    """A leader lacks a committed entry."""
+    deed = f"leads term {term} without entry {index}, which server {commit.server} committed"
+    return BrokenRuleError("leader_completeness", f"{deed} {at(commit.line)}", commit.line)
+
+
+def check_commit(commit: int, before: int, last: int | None) -> None:
+    """Checks the range of a commit index."""
+    if commit != before and not model.moves_commit(before, commit):
+        deed = f"lowers its commit index from {before} to {commit} without a restart"
+        raise BrokenRuleError("commit_never_decreases", deed)
+    if last is not None and not model.may_commit(commit, last):
+        deed = f"has the commit index {commit}, but its log ends at entry {last}"
+        raise BrokenRuleError("commit_within_log", deed)

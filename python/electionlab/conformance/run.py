@@ -1,0 +1,342 @@
+"""Reads a record, chooses a judge for it, and returns the verdict."""
+
+from __future__ import annotations
+
+import dataclasses
+import io
+import itertools
+import json
+import os
+import re
+import textwrap
+from collections.abc import Iterable
+from typing import TYPE_CHECKING, Any, Literal, NamedTuple
+
+from electionlab._util import untrusted as outside
+from electionlab._util.validation import no_such, path_of, whole_number
+from electionlab.conformance.complete.replay import Replay
+from electionlab.conformance.excerpt import Excerpt
+from electionlab.conformance.partial.search import explain
+from electionlab.conformance.readers import etcd, text
+from electionlab.conformance.readers import native as lab
+from electionlab.conformance.record import Event, Record
+from electionlab.conformance.rules import RULES, BrokenRuleError, Budget, OutOfStepsError, listed
+from electionlab.conformance.spec import MOST_SERVERS
+from electionlab.model.protocols import Protocol
+from electionlab.traces.observed import ObservedTrace
+from electionlab.traces.trace import FORMAT, Trace
+
+if TYPE_CHECKING:
+    from matplotlib.axes import Axes
+
+    from electionlab.plot.sizes import Size
+
+#: What a record may leave out.
+MISSING = {
+    "nothing": "the record is complete",
+    "events": "events may be missing, but every restart is recorded",
+    "restarts": "any event may be missing, even a restart",
+}
+_MOST_BYTES = 256_000_000
+#: A large gap shows within this many lines.
+_NEAR = 200
+#: The rules that even a small gap can seem to break before it leaves a sign.
+_LIKE_GAPS = (
+    "commit_has_quorum", "commit_in_own_term", "commit_follows_leader", "terms_come_from_elections",
+    "leader_has_quorum", "log_matching", "message_was_sent",
+)  # fmt: skip
+
+
+@dataclasses.dataclass(frozen=True, kw_only=True)
+class Conformance:
+    """Whether Raft allows a recorded run.
+
+    Attributes:
+        verdict: "valid", "invalid" or "unknown".
+        event: The first event that no allowed run explains, counted from 0, or None.
+        line: That event's line in the file, counted from 1, or None.
+        rule: The rule that the event breaks, or None; docs/conform.md lists the rules.
+        sentence: The reason for the verdict.
+        protects: The promise that the checker reports once breaking this rule does harm, if any.
+        evidence: The text of that line and of the line that it contradicts, by line number.
+        explanation: For a valid record with gaps, the elections that need unrecorded votes.
+        events: The number of events in the record.
+        format: "etcd", "electionlab" or "text".
+        missing: What the record was allowed to leave out; see `conform`.
+        assumption: The same in words.
+    """
+
+    verdict: Literal["valid", "invalid", "unknown"]
+    event: int | None = None
+    line: int | None = None
+    rule: str | None = None
+    sentence: str
+    protects: str | None = None
+    evidence: dict[int, str] = dataclasses.field(default_factory=dict, repr=False)
+    explanation: tuple[str, ...] = dataclasses.field(default=(), repr=False)
+    events: int
+    format: str
+    missing: str
+    assumption: str = dataclasses.field(repr=False)
+    _record: Record = dataclasses.field(repr=False, compare=False)
+
+    def summary(self) -> dict[str, Any]:
+        """Returns the attributes as a dictionary, as ``--json`` prints them."""
+        return {name: value for name, value in vars(self).items() if name != "_record"}
+
+    def __str__(self) -> str:
+        head = f": line {self.line} (event {self.event}) breaks {self.rule}" if self.rule else ""
+        lines = [self.verdict + head, *textwrap.wrap(self._headline + ".", 96)]
+        lines += [f"{n:>7} | {outside.shown(line, 400)}" for n, line in self.evidence.items()]
+        return "\n".join([*lines, *textwrap.wrap(f"Assumed: {self.assumption}.", 96)])
+
+    def _repr_pretty_(self, printer: Any, cycle: bool) -> None:
+        printer.text(str(self))
+
+    @property
+    def _headline(self) -> str:
+        return self.sentence[0].upper() + self.sentence[1:]
+
+    def _excerpt(self, size: int) -> Excerpt:
+        reason = f"{self.rule}: {self.sentence}"
+        return Excerpt(self._record, list(self.evidence), self.line, reason, size)
+
+    @property
+    def trace(self) -> ObservedTrace:
+        """Up to 2,000 events that lead to the verdict, one per millisecond."""
+        return self._excerpt(2000).trace
+
+    def plot(self, *, ax: Axes | None = None, events: int = 24, size: Size | None = None) -> Axes:
+        """Draws a space-time diagram around the refused event, or else of the end of the run.
+
+        Args:
+            ax: Axes to draw on, or None for a new figure.
+            events: How many events to show before each line of `evidence`; 1 to 1000.
+            size: The format of a new figure: "screen" (the default), "paper" or "slide".
+        """
+        from electionlab.conformance.plot import plot_excerpt
+
+        excerpt = self._excerpt(whole_number("events", events, 1, 1000))
+        return plot_excerpt(excerpt, self._headline, ax=ax, size=size)
+
+    def to_html(self, path: str | os.PathLike[str]) -> None:
+        """Writes a debugger page of `trace`, which opens at the refused event."""
+        excerpt = self._excerpt(2000)
+        bookmarks = {
+            f"Line {n}: {self.sentence if n == self.line else 'the earlier event'}.": step
+            for n, step in excerpt.steps().items()
+        }
+        title = f"{self.verdict}: {self.rule}" if self.rule else self.verdict
+        renamed = [(n, name) for n, name in enumerate(excerpt.servers, start=1) if str(n) != name]
+        title += "".join(f", node {node} is server {name}" for node, name in renamed)
+        excerpt.trace.to_html(path, title=title, bookmarks=bookmarks, view="full")
+
+
+def conform(
+    trace: str | os.PathLike[str] | Trace,
+    protocol: str | Protocol | type[Protocol] = "raft",
+    *,
+    pattern: str | os.PathLike[str] | None = None,
+    missing: str | None = None,
+    servers: int | None = None,
+) -> Conformance:
+    """Judges whether Raft allows a recorded run.
+
+    Args:
+        trace: A `Trace`, or a file of at most 256 MB, which may be gzipped. The file can be a state
+            trace of etcd's raft library, a trace of this lab, or a text log. "-" is the standard
+            input.
+        protocol: "raft", "raft_log", `Raft` or `RaftLog`. All mean the whole of Raft with any of
+            its variants. For a text log, an instance also supplies ``servers`` and the quorum.
+        pattern: A pattern file that describes a text log. The default is the ready pattern "mit".
+        missing: What the record may leave out: "nothing", "events" (but no restart) or "restarts"
+            (and any other event). By default, a trace counts as complete unless it shows signs of
+            gaps, and a text log may leave out events.
+        servers: The number of servers in the cluster of a text log.
+
+    Returns:
+        The verdict. For an invalid run, it names the first event that no allowed run explains.
+
+    Raises:
+        ValueError: An argument is out of range, or the file is not a record of Raft.
+        OSError: A file cannot be read.
+
+    Example:
+        >>> import electionlab as el
+        >>> el.conform(el.museum.run("double-vote").run.cluster().trace).rule
+        'one_vote_per_term'
+    """
+    name = getattr(protocol, "name", protocol)
+    if name not in ("raft", "raft_log"):
+        raise ValueError(f"protocol={name!r}: must be 'raft' or 'raft_log'")
+    if missing not in (None, *MISSING):
+        raise no_such("missing", missing, MISSING)
+    if servers is not None:
+        servers = whole_number("servers", servers, 1, MOST_SERVERS)
+    elif isinstance(protocol, Protocol):
+        servers = protocol.nodes
+    phrases = None if pattern is None else text.read_pattern(pattern)
+    source = "trace" if isinstance(trace, Trace) else path_of("trace", trace)
+    try:
+        if isinstance(trace, Trace):
+            data = "\n".join(trace.file_lines()).encode()
+        elif str(source) == "-":
+            data = _in_utf8(outside.read_input(_MOST_BYTES))
+        else:
+            data = _in_utf8(outside.read_bytes(source, _MOST_BYTES))
+        record = _read(data, phrases, servers)
+    except ValueError as error:
+        raise ValueError(outside.shown(f"{source}: {error}")) from None
+    if isinstance(protocol, Protocol) and record.format == "text":
+        record.quorum = protocol.options["quorum"]
+    return _judge(record, missing, data)
+
+
+def _in_utf8(data: bytes) -> bytes:
+    if data[:2] in (b"\xff\xfe", b"\xfe\xff"):  # as PowerShell redirects output
+        return data.decode("utf-16", errors="replace").encode()
+    return data.removeprefix(b"\xef\xbb\xbf")
+
+
+def _read(data: bytes, pattern: text.Pattern | None, servers: int | None) -> Record:
+    if not data or data.isspace():
+        raise ValueError("the file is empty")
+    lines = io.BytesIO(data)
+    if pattern is None:
+        first = data[: outside.MOST_TEXT].partition(b"\n")[0].strip()
+        if first.startswith(b"{") and json.dumps(FORMAT).encode() in first:
+            return lab.read(outside.parse_json(next(lines)), lines)
+        if first.startswith(b"{") or re.search(rb'"tag": ?"trace"', data):
+            return etcd.read(lines)
+    return text.read(lines, pattern or text.read_pattern("mit"), servers)
+
+
+class _Finding(NamedTuple):
+    """What a judge has found while it assumed that `missing` may be missing.
+
+    Attributes:
+        doubt: A reason why there is no verdict, even if a rule seems to be broken.
+        certain_at: The line at which a replay stopped.
+    """
+
+    missing: str
+    broken: BrokenRuleError | None = None
+    doubt: str = ""
+    explanation: tuple[str, ...] = ()
+    certain_at: int = 0
+
+
+def _replay(record: Record, events: Iterable[Event], lenient: bool) -> _Finding:
+    replay = Replay(record, lenient)
+    for e in events:
+        try:
+            replay.judge(e)
+        except BrokenRuleError as broken:
+            # Once a mistake is certain, its earlier occurrences need no other explanation.
+            same = (first for first in replay.excused if first.rule == broken.rule)
+            return _Finding("nothing", next(same, broken.by(e.server, e.line)), certain_at=e.line)
+    if not replay.excused:
+        return _Finding("nothing")
+    doubt = (
+        "the trace may just lack the line that sends or receives a reply, so pass "
+        "--missing nothing if it is complete, or --missing events if it is not"
+    )
+    return _Finding("nothing", replay.excused[0], doubt)
+
+
+def _search(record: Record, missing: str) -> _Finding:
+    budget, explanation = Budget(len(record.events)), []
+    try:
+        for reset, events in itertools.groupby(record.events, lambda e: e.kind == "reset"):
+            explanation += [] if reset else explain(record, list(events), missing, budget)
+    except BrokenRuleError as broken:
+        return _Finding(missing, broken)
+    except OutOfStepsError:
+        return _Finding(missing, doubt="the search ran out of steps, so judge the record in parts")
+    return _Finding(missing, explanation=tuple(explanation))
+
+
+def _mistake_before_gap(record: Record) -> _Finding | None:
+    """Replays a trace up to its first sign of a gap, because a mistake can later look like one."""
+    if record.gap is None or not record.replayable:
+        return None
+    sign = record.gap[0]
+    found = _replay(record, (e for e in record.events if e.line < sign), lenient=True)
+    if found.broken is None or found.doubt:
+        return None
+    suspect = record.missing == "restarts" or found.broken.rule in _LIKE_GAPS
+    return None if suspect and sign - found.certain_at <= _NEAR else found
+
+
+def _find(record: Record, asked: str | None) -> _Finding:
+    missing = asked or record.missing
+    if obstacle := _obstacle(record):
+        return _Finding(missing, doubt=obstacle)
+    # Unlike the lab's traces, those of etcd do not say whether they are complete.
+    guessed = asked is None and record.format == "etcd"
+    if guessed and (found := _mistake_before_gap(record)):
+        return found
+    if missing == "nothing" and record.replayable:
+        found = _replay(record, record.events, guessed)
+    else:
+        found = _search(record, missing)
+    if not found.broken and (e := next((e for e in record.events if e.kind == "broken"), None)):
+        deed = "breaks a promise in a part of its state that only the simulator could see"
+        return _Finding(missing, BrokenRuleError(e.detail, deed).by(e.server, e.line))
+    return found
+
+
+def _obstacle(record: Record) -> str:
+    """Says why a record cannot be judged at all, if that is so."""
+    if len(record.servers) > MOST_SERVERS:
+        return f"the record names {len(record.servers)} servers, but the model has {MOST_SERVERS}"
+    if not any(e.term is not None or e.message or e.detail or e.commit for e in record.events):
+        if record.format == "text":
+            return "the pattern finds no term, vote or entry in these lines, so adapt its phrases"
+        if not record.disks:  # the header of a lab trace already describes an allowed start
+            return "no event shows a term, a vote or an entry"
+    return ""
+
+
+def _assumption(record: Record, asked: str | None, found: _Finding) -> str:
+    words = MISSING[found.missing]
+    if record.gap and not asked and found.missing != "nothing":
+        words += " (line {} {})".format(*record.gap)
+    silent = set(record.servers) - {e.server for e in record.events}
+    if silent and record.format == "etcd":
+        words += outside.shown(f"; the servers {listed(silent)} have no lines in the file")
+    restarted = found.broken and found.broken.rule.endswith("never_decreases")
+    if restarted and record.format == "text" and not asked:
+        words += "; if the server restarted or an old instance still prints, use --missing restarts"
+    return words
+
+
+def _judge(record: Record, asked: str | None, data: bytes) -> Conformance:
+    missing, broken, doubt, explanation, _ = found = _find(record, asked)
+    lines = [e.line for e in record.events if e.kind != "reset"]
+    about: dict[str, Any] = {
+        "events": len(lines), "format": record.format, "missing": missing, "_record": record,
+        "assumption": _assumption(record, asked, found),
+    }  # fmt: skip
+    if broken is None:
+        if doubt:
+            return Conformance(verdict="unknown", sentence=doubt, **about)
+        sentence = f"the search found votes, logs and an order that fit all {len(lines):,} events"
+        if missing == "nothing" and record.replayable:
+            sentence = f"Raft allows all {len(lines):,} events"
+        return Conformance(verdict="valid", sentence=sentence, explanation=explanation, **about)
+    sentence = outside.shown(f"server {broken.server} {broken.deed}", 600)
+    if record.doubt and broken.line >= record.doubt[0]:
+        doubt = record.doubt[1]
+    if doubt:
+        sentence = f"at line {broken.line}, {sentence}; however, {doubt}"
+        return Conformance(verdict="unknown", sentence=sentence, **about)
+    evidence = {
+        number: outside.shown(line.decode(errors="replace").strip())
+        for number, line in enumerate(io.BytesIO(data), start=1)
+        if number in (broken.earlier, broken.line)
+    }
+    return Conformance(
+        verdict="invalid", event=lines.index(broken.line), line=broken.line, rule=broken.rule,
+        sentence=sentence, protects=RULES[broken.rule], evidence=evidence, **about,
+    )  # fmt: skip

@@ -1,0 +1,282 @@
+"""Asks the engine's Raft what a server may do.
+
+Each question puts one node of an `electionlab.RaftLog` cluster into a state, gives it one input and
+looks at the result, or at the promises that the engine finds broken. Raft's rules only compare
+terms and indexes, so a question replaces them with their ranks. A long record then asks just a few
+hundred different questions, and these are cached.
+"""
+
+from __future__ import annotations
+
+import functools
+import json
+from collections.abc import Iterable, Mapping
+from typing import Any, NamedTuple
+
+from electionlab.cluster.cluster import Cluster
+from electionlab.conformance.record import NOBODY, Log, Message, Record, Voters
+from electionlab.model.protocols import RaftLog
+
+MOST_SERVERS: int = RaftLog.about["max_nodes"]
+_cached = functools.lru_cache(maxsize=50_000)
+
+
+def _prepared(protocol: RaftLog, node: int, **state: Any) -> Cluster:
+    cluster = Cluster(protocol, seed=0)
+    cluster.settle()
+    cluster.set_state(node, **state)
+    return cluster
+
+
+def _give(cluster: Cluster, kind: str, sender: int, node: int, **fields: Any) -> Any:
+    """Delivers a message, and returns the fields of the reply if there is one."""
+    cluster.send(kind, sender, node, **fields)
+    cluster.deliver(kind, sender, node)
+    return next((event.fields for event in cluster.pending_events() if event.message_kind), None)
+
+
+def _entries(terms: Iterable[int]) -> list[dict[str, int]]:
+    return [{"term": term} for term in terms]
+
+
+def _rank(value: int, own: int) -> int:
+    """Returns 1, 2 or 3 for a value that is below, equal to or above the server's own."""
+    return 2 + (value > own) - (value < own)
+
+
+@_cached
+def _adopts(term: int) -> bool:
+    cluster = _prepared(RaftLog(2), 1, current_term=2)
+    return bool(_give(cluster, "Heartbeat", 2, 1, term=term)["term"] == term)
+
+
+def adopts(own: int, term: int) -> bool:
+    """Whether a server ends up in the term of a message that it handles."""
+    return _adopts(_rank(term, own))
+
+
+@_cached
+def leads_on() -> bool:
+    """Whether a leader still leads after it has adopted a newer term."""
+    cluster = _leader(True, False)
+    _give(cluster, "HeartbeatReply", 2, 1, term=3)
+    return cluster.node(1).role == "leader"
+
+
+@_cached
+def becomes(before: str, role: str) -> bool:
+    """Whether a server can take another role within a term, given the input that leads to it."""
+    cluster = _prepared(RaftLog(2), 1, current_term=2, role=before, voted_for=1, votes=[1])
+    if role == "leader":
+        _give(cluster, "VoteReply", 2, 1, term=2, granted=True)
+    else:
+        _give(cluster, "TimeoutNow" if role == "candidate" else "Heartbeat", 2, 1, term=2)
+    return (cluster.node(1).role, cluster.node(1).epoch) == (role, 2)
+
+
+@_cached
+def _grants(vote: int, last_term: int, last: int) -> bool:
+    cluster = _prepared(RaftLog(3), 1, current_term=4, voted_for=vote, log=_entries([2, 2]))
+    end = {"term": last_term, "index": last}
+    return bool(_give(cluster, "VoteRequest", 2, 1, term=4, last_log=end)["granted"])
+
+
+def grants_after(vote: str, candidate: str) -> bool:
+    """Whether a server's earlier vote in a term lets it vote for a candidate."""
+    return _grants(0 if vote == NOBODY else 2 if vote == candidate else 3, 2, 2)
+
+
+def grants_log(own: tuple[int, int], theirs: tuple[int, int]) -> bool:
+    """Whether a server votes for a candidate, given the (term, index) at the end of both logs."""
+    return _grants(0, _rank(theirs[0], own[0]), _rank(theirs[1], own[1]))
+
+
+class Appended(NamedTuple):
+    """A follower's log after it accepts entries, and how far it may acknowledge and commit."""
+
+    log: Log
+    acknowledged: int
+    commit: int
+
+
+@_cached
+def _appends(
+    log: tuple[int, ...], previous: int, end: int, commit: int
+) -> tuple[bool, int, int] | None:
+    cluster = _prepared(RaftLog(2), 1, current_term=2, log=_entries(log))
+    reply = _give(
+        cluster, "AppendEntries", 2, 1, term=2, commit=commit,
+        previous={"term": 2 if previous else 0, "index": previous},
+        entries=_entries([2] * (end - previous)),
+    )  # fmt: skip
+    node = cluster.node(1)
+    changed = tuple(entry.term for entry in node.log or ()) != log
+    return (changed, reply["index"], node["commit_index"]) if reply["success"] else None
+
+
+def appends(own: Log, leaders: Log, message: Message) -> Appended | None:
+    """What a follower does with its leader's message, or None if it rejects the message.
+
+    One entry in the question stands for all entries between two indexes that matter. Its term is 2
+    if it is the same as the leader's, and 1 if not.
+    """
+    previous, commit = message.at or 0, message.commit or 0
+    end = previous + message.entries
+    points = sorted({0, previous, end, commit, own.last})
+    log = tuple(1 + own.agrees(leaders, i) for i in points if 0 < i <= own.last)
+    answer = _appends(log, points.index(previous), points.index(end), points.index(commit))
+    if answer is None:
+        return None
+    return Appended(leaders.prefix(end) if answer[0] else own, points[answer[1]], points[answer[2]])
+
+
+@_cached
+def _moves_commit(commit: int) -> bool:
+    cluster = _prepared(RaftLog(2), 1, current_term=2, log=_entries([2, 2, 2]), commit_index=2)
+    _give(cluster, "AppendEntries", 2, 1, term=2, commit=commit, previous={"term": 2, "index": 3})
+    return bool(cluster.node(1)["commit_index"] == commit)
+
+
+def moves_commit(own: int, commit: int) -> bool:
+    """Whether a follower takes over its leader's commit index."""
+    return _moves_commit(_rank(commit, own))
+
+
+def commits_old_entry() -> bool:
+    """Whether a leader commits an entry of an earlier term just because everybody has it."""
+    return bool(Quorums(("1", "2"), '"majority"').commits("1", (("1", "2"), ()), (1, 1)))
+
+
+@_cached
+def _keeps(promise: str, *nodes: tuple[str, int, tuple[int, ...], int]) -> bool:
+    """Whether the engine's promise holds for nodes with these roles, terms, logs and commits."""
+    cluster = _prepared(RaftLog(2), 1, current_term=1)
+    for node, (role, term, log, commit) in enumerate(nodes, start=1):
+        cluster.set_state(
+            node, role=role, leader=node * (role == "leader"), current_term=term,
+            log=_entries(log), commit_index=commit,
+        )  # fmt: skip
+    return all(violation["invariant"] != promise for violation in cluster.violations)
+
+
+def may_share_term() -> bool:
+    """Whether two servers may lead the same term."""
+    return _keeps("one_leader_per_epoch", ("leader", 2, (), 0), ("leader", 2, (), 0))
+
+
+def may_lead(commit_term: int, term: int, has_entry: bool) -> bool:
+    """Whether a server may lead a term, with or without an entry that some term has committed."""
+    leader = "leader", _rank(term, commit_term), (1,) * has_entry, 0
+    return _keeps("leader_completeness", ("follower", 2, (1,), 1), leader)
+
+
+def may_both_commit(same: bool) -> bool:
+    """Whether two servers may commit the same entry, or different entries, at one index."""
+    return _keeps("state_machine_safety", ("follower", 2, (2,), 1), ("follower", 2, (1 + same,), 1))
+
+
+def may_commit(commit: int, last: int) -> bool:
+    """Whether a server may have a commit index, given the length of its log."""
+    return _keeps("no_committed_entry_lost", ("follower", 2, (2, 2), _rank(commit, last)))
+
+
+def _leader(established: bool, changing: bool) -> Cluster:
+    return _prepared(
+        RaftLog(3, reads="unchecked"), 1, role="leader", current_term=2, log=_entries([1, 2, 2]),
+        commit_index=1 + established,
+        configurations=[{"index": 3 * changing, "members": {"voters": [1, 2]}}],
+    )  # fmt: skip
+
+
+@_cached
+def begins_change(established: bool, changing: bool) -> bool:
+    """Whether a leader appends a configuration.
+
+    Args:
+        established: Whether it has committed an entry of its own term.
+        changing: Whether the previous configuration is still uncommitted.
+    """
+    cluster = _leader(established, changing)
+    cluster.command(1, "AddLearner", member=3)
+    return len(cluster.node(1).log or ()) > 3
+
+
+@_cached
+def answers_read(established: bool) -> bool:
+    """Whether a leader answers a read; see `begins_change` for the argument."""
+    cluster = _leader(established, False)
+    cluster.command(1, "Read")
+    return bool(cluster.node(1)["more"]["reads"]["answered"])
+
+
+class Quorums(NamedTuple):
+    """The questions whose answers depend on the members of the cluster."""
+
+    servers: tuple[str, ...]
+    quorum: str
+
+    @staticmethod
+    def of(record: Record) -> Quorums:
+        """The quorums of a recorded cluster."""
+        return Quorums(tuple(record.servers), json.dumps(record.quorum))
+
+    def _id(self, server: str) -> int:
+        return self.servers.index(server) + 1
+
+    def _members(self, voters: Voters) -> Mapping[str, list[int]]:
+        new, old = (sorted(set(map(self._id, half))) for half in voters)
+        return {"voters": new, "old_voters": old}
+
+    def _prepared(self, server: str, voters: Voters, **state: Any) -> tuple[Cluster, int, int]:
+        """Returns a cluster, the server's node, and another node that can send to it."""
+        node, nodes = self._id(server), max(len(self.servers), 2)
+        quorum = json.loads(self.quorum) if len(self.servers) > 1 else "majority"
+        if isinstance(quorum, dict):  # it was checked for the voters, which may not be all nodes
+            quorum["unsafe"] = True
+        state.setdefault("configurations", [{"members": self._members(voters)}])
+        cluster = _prepared(RaftLog(nodes, quorum=quorum), node, current_term=2, **state)
+        return cluster, node, node % nodes + 1
+
+    @_cached
+    def runs(self, server: str, voters: Voters) -> bool:
+        """Whether a server runs for election when it is told to."""
+        cluster, node, other = self._prepared(server, voters)
+        _give(cluster, "TimeoutNow", other, node, term=2)
+        return cluster.node(node).epoch == 3
+
+    @_cached
+    def wins(self, server: str, voters: Voters, granted: frozenset[str]) -> bool:
+        """Whether a candidate becomes leader once these servers have granted their votes."""
+        cluster, node, other = self._prepared(server, voters)
+        _give(cluster, "TimeoutNow", other, node, term=2)
+        if cluster.node(node).role == "follower":  # a server may run while it is being removed
+            cluster.set_state(node, role="candidate", current_term=3)
+        for voter in sorted(granted - {server}):
+            _give(cluster, "VoteReply", self._id(voter), node, term=3, granted=True)
+        return cluster.node(node).role == "leader"
+
+    @_cached
+    def commits(self, server: str, voters: Voters, matched: tuple[int, ...]) -> int:
+        """How far a leader commits a log with one old entry and one entry of its own term.
+
+        Args:
+            server: The leader.
+            voters: Its configuration.
+            matched: For each of `servers`, how many of the two entries it has acknowledged.
+        """
+        progress = [{"match_index": index, "next_index": index + 1} for index in matched]
+        cluster, node, other = self._prepared(
+            server, voters, role="leader", log=_entries([1, 2]), progress=progress
+        )
+        _give(cluster, "HeartbeatReply", other, node, term=2)
+        return int(cluster.node(node)["commit_index"])
+
+    @_cached
+    def may_follow(self, before: Voters, after: Voters) -> bool:
+        """Whether one configuration may directly follow another."""
+        old, new = self._members(before), self._members(after)
+        cluster, _, _ = self._prepared(
+            self.servers[0], before, log=[{"term": 1, "members": new}],
+            configurations=[{"members": old}, {"index": 1, "members": new}],
+        )  # fmt: skip
+        return all(v["invariant"] != "one_configuration_at_a_time" for v in cluster.violations)

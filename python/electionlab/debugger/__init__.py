@@ -1,0 +1,93 @@
+"""The debugger: step through a run, break it and go back, in a notebook or in one HTML file.
+
+`electionlab.Cluster.debug` shows a Jupyter widget that drives the cluster itself.
+`electionlab.Trace.to_html` saves the same page with the engine inside, so it needs no Python.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Mapping
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+from electionlab._util.validation import path_of, whole_number
+from electionlab.cluster.cluster import Cluster
+from electionlab.debugger.observed import saved_run
+from electionlab.debugger.page import View, checked_view, page_of, write_page
+from electionlab.debugger.session import Positions, Session
+from electionlab.traces.observed import ObservedTrace
+from electionlab.traces.trace import Trace
+
+if TYPE_CHECKING:
+    from electionlab.debugger.widget import Debugger
+
+
+def show(
+    cluster: Cluster,
+    *,
+    positions: Positions | None = None,
+    height: int | None = None,
+    by_hand: bool = False,
+    bookmarks: Mapping[str, int] | None = None,
+    view: View = "simple",
+) -> Debugger:
+    """The debugger of a cluster as a widget; see `electionlab.Cluster.debug`.
+
+    Args:
+        cluster: The first branch.
+        positions: Where to draw the nodes. By default they form a ring.
+        height: In pixels, 300 to 4000. By default 500 for the simple view (660 with logs) and 860
+            for the full one.
+        by_hand: If true, nothing happens on its own after the end of the run.
+        bookmarks: Event numbers by name. The simple view shows the names as a story.
+        view: The view to open, "simple" or "full".
+
+    Raises:
+        ValueError: The run is not recorded, or an argument is out of range.
+        ModuleNotFoundError: The extra ``notebook`` is not installed.
+    """
+    session = Session(cluster, positions=positions, by_hand=by_hand, bookmarks=bookmarks)
+    checked_view(view)
+    heights = {"simple": 500 if cluster.node(1).log is None else 660, "full": 860}
+    if height is not None:
+        heights = dict.fromkeys(heights, whole_number("height", height, 300, 4000))
+    from electionlab.debugger.widget import Debugger
+
+    return Debugger(session, view=view, heights=heights)
+
+
+def html_of(
+    trace: Trace, *, title: str | None = None, view: View = "simple", **options: Any
+) -> str:
+    """The page of a run as text. The options are those of `Session`."""
+    if isinstance(trace, ObservedTrace):
+        run = saved_run(trace, title, **options)
+    else:
+        run = Session(trace.replay(), **options).saved(title)
+    return page_of(run.title, [run], view)
+
+
+def write_html(trace: Trace, path: str | os.PathLike[str], **options: Any) -> None:
+    """Writes the page of a run; see `electionlab.Trace.to_html`."""
+    write_page(path_of("path", path), html_of(trace, **options))
+
+
+def write_stories(
+    path: Path, title: str, stories: Mapping[str, tuple[Trace, Mapping[str, int]]]
+) -> None:
+    """Writes one page with several chapters. Each title maps to a run and its sentences."""
+    chapters = [
+        Session(trace.replay(), bookmarks=sentences).saved(chapter)
+        for chapter, (trace, sentences) in stories.items()
+    ]
+    write_page(path, page_of(title, chapters))
+
+
+def write_runs(path: Path, title: str, runs: Mapping[str, Trace]) -> None:
+    """Writes one page in which several runs share the engine. ``#run=NAME`` shows one of them."""
+    saved = [Session(trace.replay()).saved(name=name) for name, trace in runs.items()]
+    write_page(path, page_of(title, saved))
+
+
+__all__ = ["Session", "html_of", "show", "write_html", "write_runs", "write_stories"]

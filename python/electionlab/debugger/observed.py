@@ -1,0 +1,117 @@
+"""Prepares a trace of a real system for a saved page.
+
+The engine cannot replay such a trace, so the states that the page shows are built from its rows.
+The format is that of the session's "record" request (see `Recording` in web/sources.js).
+"""
+
+from __future__ import annotations
+
+import itertools
+import json
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any
+
+from electionlab.debugger.page import SavedRun, look_of
+from electionlab.debugger.session import Positions, checked_bookmarks, checked_positions
+from electionlab.traces.observed import ObservedTrace
+
+Row = dict[str, Any]
+_UNSEEN: Row = {
+    "role": "down", "leader": 0, "epoch": 0, "votes": None, "voted_for": 0, "disk": {},
+    "memory": {}, "log": None, "unsaved": [], "timers": {},
+}  # fmt: skip
+
+
+def saved_run(
+    trace: ObservedTrace,
+    title: str | None,
+    positions: Positions | None = None,
+    bookmarks: Mapping[str, int] | None = None,
+) -> SavedRun:
+    """The trace with a recording of its states. The arguments are those of `Trace.to_html`."""
+    rows = [{"fields": {}, **trace.row(i), "line": trace._core.line(i)} for i in range(len(trace))]
+    events = [list(group) for _, group in itertools.groupby(rows, lambda row: row.get("step"))]
+    for step, event in enumerate(events, start=1):
+        for row in event:
+            row["step"] = step
+    about = {
+        "protocol": trace.protocol, "epoch_word": trace.epoch_word, "members": trace.nodes,
+        "actors": trace.actors, "seed": None, "quorum": trace.nodes // 2 + 1, "timers": [],
+        "kinds": ["member"] * trace.nodes + trace.recipe["observed"]["services"], "commands": [],
+        "chunk": 256, "by_hand": False, "positions": checked_positions(positions, trace.actors),
+        **look_of(trace.message_kinds),
+    }  # fmt: skip
+    marks = [{"branch": 0, **mark} for mark in checked_bookmarks(bookmarks, len(events))]
+    head = {"about": about, "events": len(events), "key": 1, "timeline": _timeline(rows)}
+    head["opens_at"] = next((row["step"] for row in rows if row["kind"] == "violation"), 0)
+    lines = itertools.chain([head | {"bookmarks": marks}], rows, _states(events, trace.actors))
+    if title is None:
+        names = enumerate(trace.recipe["observed"].get("names", ()), start=1)
+        server = str(trace.system.get("server", trace.protocol))
+        title = ", ".join([server, *(f"node {node} is {name}" for node, name in names)])
+    return SavedRun(title, trace, "".join(json.dumps(line) + "\n" for line in lines))
+
+
+def _timeline(rows: Sequence[Row]) -> Row:
+    views = [row for row in rows if row["kind"] == "view"]
+    sends = [row for row in rows if row["kind"] == "send"]
+    return {
+        "rows": len(rows),
+        "starts": [[row["step"], row["time_ns"] / 1e6] for row in rows[::256]],
+        "views": {
+            "event": [row["step"] for row in views],
+            "ms": [row["time_ns"] / 1e6 for row in views],
+            **{name: [row.get(name, 0) for row in views] for name in ("node", "role", "epoch")},
+        },
+        "marks": [
+            [
+                row["step"],
+                row["time_ns"] / 1e6,
+                row.get("node", 0),
+                row["kind"],
+                row.get("action", ""),
+            ]
+            for row in rows
+            if row["kind"] in ("leader", "action", "violation")
+        ],
+        "kinds": sorted({row["message_kind"] for row in sends}),
+        "links": sorted({tuple(sorted((row["node"], row["peer"]))) for row in sends}),
+    }
+
+
+def _states(events: Sequence[list[Row]], actors: int) -> Iterator[Row]:
+    """The state before the first event and after each one. It is updated in place."""
+    nodes = {str(node): dict(_UNSEEN) for node in range(1, actors + 1)}
+    pending: dict[str, Row] = {}
+    state: Row = {
+        "event": 0,
+        "now": 0.0,
+        "nodes": nodes,
+        "pending": pending,
+        "cuts": [],
+        "broken": 0,
+    }
+    arrivals = {
+        row.get("message"): row["time_ns"] / 1e6
+        for row in itertools.chain(*events)
+        if row["kind"] in ("deliver", "drop")
+    }
+    yield state
+    for event in events:
+        for row in event:
+            state.update(event=row["step"], now=row["time_ns"] / 1e6)
+            state["broken"] += row["kind"] == "violation"
+            message = row.get("message", -1)
+            if row["kind"] == "view":
+                nodes[str(row["node"])] |= {
+                    key: row.get(key, 0) for key in ("role", "leader", "epoch")
+                }
+            elif row["kind"] == "send" and message in arrivals:
+                pending[f"m{message}"] = {
+                    "kind": "message", "node": row["peer"], "peer": row["node"], "timer": "",
+                    "message": message, "message_kind": row["message_kind"],
+                    "at": arrivals[message], "sent": state["now"], "fields": row["fields"],
+                }  # fmt: skip
+            else:
+                pending.pop(f"m{message}", None)
+        yield state

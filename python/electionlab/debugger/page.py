@@ -1,0 +1,154 @@
+"""A saved page: the debugger, its runs and the WebAssembly engine in one HTML file."""
+
+from __future__ import annotations
+
+import base64
+import dataclasses
+import gzip
+import hashlib
+import html
+import json
+import os
+import tempfile
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Any, Literal, cast, get_args
+
+from electionlab import _core
+from electionlab.plot.style import ROLES, TERMS, kind_styles
+from electionlab.traces.trace import Trace
+
+FOLDER = Path(__file__).parent / "web"
+#: Built by ``nox -s wasm``.
+ENGINE = FOLDER / "engine.wasm.gz"
+#: These files are joined, in this order, into the page's JavaScript module.
+SCRIPTS = (
+    "elements", "sources", "cells", "animation", "sentences", "simple_ring", "simple",
+    "signs", "ring", "space_time", "log", "inspector", "service", "beside", "menus", "page",
+    "frame", "engine", "saved",
+)  # fmt: skip
+STYLES = ("simple", "full", "cells")
+View = Literal["simple", "full"]
+
+
+@dataclasses.dataclass(frozen=True)
+class SavedRun:
+    """A run in a page.
+
+    Attributes:
+        title: Shown above the caption.
+        trace: What the page's engine replays.
+        recording: Every row and state, for playing the run without the engine.
+        name: If runs have names, the address picks one (``#run=raft``). Otherwise they are
+            chapters.
+    """
+
+    title: str
+    trace: Trace
+    recording: str
+    name: str = ""
+
+    @property
+    def why_replay(self) -> str:
+        """Why the page's engine cannot run it; empty if it can."""
+        protocol = self.trace.recipe["protocol"]
+        if "observed" in self.trace.recipe:
+            return "it shows a real system"
+        if protocol["in_python"]:
+            return "its protocol is written in Python"
+        return "its protocol was loaded from a library" if protocol.get("library") else ""
+
+
+def script() -> str:
+    """The page's module."""
+    return "\n".join((FOLDER / f"{name}.js").read_text(encoding="utf-8") for name in SCRIPTS)
+
+
+def style() -> str:
+    """The page's style sheet."""
+    return "\n".join((FOLDER / f"{name}.css").read_text(encoding="utf-8") for name in STYLES)
+
+
+def checked_view(view: Any) -> View:
+    """Returns the view, or raises ValueError if there is no such view."""
+    if view not in get_args(View):
+        raise ValueError(f"view={view!r}: must be 'simple' or 'full'")
+    return cast(View, view)
+
+
+def name_of(trace: Trace) -> str:
+    """The default title of a run."""
+    name = trace.protocol.replace("_", " ")
+    return f"{name[:1].upper()}{name[1:]}, {trace.nodes} nodes, seed {trace.seed}"
+
+
+def look_of(messages: Sequence[str]) -> dict[str, Any]:
+    """The colours of roles, terms and message kinds, which are the same as in the plots."""
+    return {
+        "messages": [
+            {"name": name, "colour": look.colour, "routine": look.marker in ("o", "d")}
+            for name, look in zip(messages, kind_styles(messages), strict=True)
+        ],
+        "roles": {name: {"colour": s.colour, "text": s.text} for name, s in ROLES.items()},
+        "terms": list(TERMS),
+    }
+
+
+def page_of(title: str, runs: Sequence[SavedRun], view: View = "simple") -> str:
+    """The text of a page. It includes the engine only if one of the runs can use it."""
+    live = not all(run.why_replay for run in runs)
+    blocks = "".join(map(_run_block, runs)) + (_engine_blocks() if live else "")
+    # The browser runs only this script and this style, whatever the data contain.
+    # 'wasm-unsafe-eval' lets that script compile WebAssembly. It does not allow eval().
+    code, look = script() + "\nstartPage(document);\n", style()
+    scripts = f"'{_digest(code)}'" + (" 'wasm-unsafe-eval'" if live else "")
+    policy = (
+        f"default-src 'none'; script-src {scripts}; style-src '{_digest(look)}'; "
+        "img-src data:; base-uri 'none'; form-action 'none'"
+    )
+    return (
+        '<!doctype html>\n<html lang="en">\n<head>\n<meta charset="utf-8">\n'
+        f'<meta http-equiv="Content-Security-Policy" content="{policy}">\n'
+        '<meta name="viewport" content="width=device-width, initial-scale=1">\n'
+        f"<title>{html.escape(title)}</title>\n<style>{look}</style>\n</head>\n"
+        f'<body class="el-page">\n<div id="debugger" data-view="{checked_view(view)}"></div>\n'
+        f"<noscript>This page needs JavaScript.</noscript>\n{blocks}"
+        f'<script type="module">{code}</script>\n</body>\n</html>\n'
+    )
+
+
+def _run_block(run: SavedRun) -> str:
+    *lines, _checksum = run.trace.file_lines()  # the page adds it when it saves a trace
+    labels = {"data-name": run.name, "data-replay": run.why_replay, "data-title": run.title}
+    return _block(labels, _packed(run.recording + "\n".join([*lines, ""])))
+
+
+def _engine_blocks() -> str:
+    looks = {  # for trace files that the reader opens
+        protocol["name"]: look_of([message["name"] for message in protocol["messages"]])
+        for protocol in (*_core.catalog(), *_core.catalog_at_work())
+    }
+    engine = _block({"id": "engine"}, ENGINE.read_bytes())
+    return engine + _block({"id": "looks"}, _packed(json.dumps(looks)))
+
+
+def _packed(text: str) -> bytes:
+    return gzip.compress(text.encode(), mtime=0)
+
+
+def _block(attributes: dict[str, str], data: bytes) -> str:
+    named = "".join(f' {name}="{html.escape(value)}"' for name, value in attributes.items())
+    text = base64.b64encode(data).decode()
+    return f'<script type="application/octet-stream"{named}>{text}</script>\n'
+
+
+def _digest(text: str) -> str:
+    return "sha256-" + base64.b64encode(hashlib.sha256(text.encode()).digest()).decode()
+
+
+def write_page(target: Path, text: str) -> None:
+    """Writes a page; an existing file is replaced atomically."""
+    with tempfile.TemporaryDirectory(dir=target.parent, prefix=".page-") as folder:
+        part = Path(folder, "part")
+        part.write_text(text, encoding="utf-8", newline="\n")
+        os.replace(part, target)

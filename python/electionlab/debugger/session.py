@@ -1,0 +1,157 @@
+"""The debugger without its page.
+
+The logic lives in the engine (cpp/electionlab/debugger), so a notebook and a saved page run the
+same code. This module checks the arguments, and adds colours and the export of files.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import math
+from collections.abc import Mapping
+from typing import Any
+
+from electionlab import _core
+from electionlab._util.validation import whole_number
+from electionlab.cluster.cluster import Cluster
+from electionlab.debugger.page import SavedRun, look_of, name_of, page_of
+from electionlab.traces.trace import Trace
+
+#: The actions that a page may request.
+ACTIONS = frozenset(_core.session_actions)
+
+Positions = Mapping[int, tuple[float, float]]
+
+
+class Session:
+    """Holds the branches of a run, and answers the page's requests.
+
+    Args:
+        cluster: The first branch. The session steps this object, not a copy.
+        positions: Where to draw the nodes. By default they form a ring.
+        by_hand: If true, nothing happens on its own after the end of the run.
+        bookmarks: The initial bookmarks, as event numbers by name.
+
+    Raises:
+        ValueError: The run is not recorded, or a position or a bookmark is out of range.
+    """
+
+    def __init__(
+        self,
+        cluster: Cluster,
+        *,
+        positions: Positions | None = None,
+        by_hand: bool = False,
+        bookmarks: Mapping[str, int] | None = None,
+    ) -> None:
+        if not isinstance(cluster, Cluster):
+            raise ValueError(f"cluster={cluster!r}: must be an electionlab.Cluster")
+        if not cluster.records:
+            raise ValueError("cluster: must have record=True; one with record=False cannot go back")
+        places = checked_positions(positions, cluster.actors)
+        options = {
+            "by_hand": by_hand,
+            "bookmarks": checked_bookmarks(bookmarks, cluster.last_event),
+            "look": look_of(cluster.trace.message_kinds) | {"positions": places},
+        }
+        self._core = _core.make_session(cluster, options)
+
+    @property
+    def branches(self) -> list[Cluster]:
+        """The cluster of each branch."""
+        return self._core.clusters()
+
+    @property
+    def current(self) -> int:
+        """The index of the branch on screen."""
+        return self._core.current
+
+    @property
+    def cluster(self) -> Cluster:
+        """The cluster of the branch on screen."""
+        return self.branches[self.current]
+
+    @property
+    def bookmarks(self) -> list[dict[str, Any]]:
+        """All bookmarks, each with its branch, event and label."""
+        return list(self._core.answer({"do": "state"})["bookmarks"])
+
+    def answer(self, request: Any) -> dict[str, Any]:
+        """Carries out a request of the page.
+
+        Args:
+            request: A dictionary. Its entry ``do`` names the request.
+
+        Returns:
+            The reply, with the request's ``id``. If the request was refused, ``error`` says why.
+        """
+        if not isinstance(request, Mapping):
+            return {"id": None, "error": "request: must be a dictionary"}
+        do = request.get("do")
+        try:
+            reply = self._export(request) if do == "export" else self._core.answer(dict(request))
+        except Exception as error:  # a user's protocol may raise anything, and the page waits
+            reply = {"error": str(error) or repr(error)}
+            with contextlib.suppress(Exception):
+                reply |= self._core.answer({"do": "state"})
+        return {"id": request.get("id"), "do": do} | reply
+
+    def saved(self, title: str | None = None, name: str = "") -> SavedRun:
+        """The branch on screen, ready to be put into a page."""
+        trace, recording = self._trace(), self._core.answer({"do": "record"})
+        if "error" in recording:
+            raise ValueError(recording["error"])
+        title = name_of(trace) if title is None else str(title)
+        return SavedRun(title, trace, recording["text"], name)
+
+    def _trace(self) -> Trace:
+        """The whole run of the branch on screen, even if it has gone back."""
+        copy = self.cluster.fork()
+        copy.seek(self._core.answer({"do": "state"})["last"])
+        return copy.trace
+
+    def _export(self, request: Mapping[str, Any]) -> dict[str, Any]:
+        what = request.get("what")
+        if what == "trace":
+            return {"text": "\n".join([*self._trace().file_lines(), ""])}
+        if what == "html":
+            run = self.saved()
+            return {"text": page_of(run.title, [run])}
+        raise ValueError(f"what={what!r}: must be 'trace' or 'html'")
+
+
+def checked_positions(positions: Positions | None, actors: int) -> dict[str, list[float]] | None:
+    """The positions as the page wants them. Raises ValueError if one is invalid."""
+    if positions is None:
+        return None
+    if not isinstance(positions, Mapping):
+        raise ValueError(f"positions={positions!r}: must be a dict {{node: (x, y)}}")
+    found = {}
+    for node, place in positions.items():
+        number = whole_number("positions", node, 1, actors)
+        try:
+            x, y = (float(value) for value in place)
+        except (TypeError, ValueError):
+            x = y = math.nan
+        if not (math.isfinite(x) and math.isfinite(y)):
+            raise ValueError(f"positions[{number}]={place!r}: must be two finite numbers")
+        found[str(number)] = [x, y]
+    return found
+
+
+def checked_bookmarks(bookmarks: Mapping[str, int] | None, events: int) -> list[dict[str, Any]]:
+    """The bookmarks as the page wants them. Raises ValueError if one is invalid."""
+    if bookmarks is None:
+        return []
+    if not isinstance(bookmarks, Mapping):
+        raise ValueError(f"bookmarks={bookmarks!r}: must be a dict {{name: event}}")
+    return [
+        {
+            "event": whole_number(f"bookmarks[{name!r}]", event, 0, events),
+            "label": str(name),
+        }
+        for name, event in bookmarks.items()
+    ]
+
+
+__all__ = ["ACTIONS", "Session"]

@@ -1,0 +1,52 @@
+"""The debugger as a Jupyter widget. It passes messages between the page and a session."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import anywidget
+import traitlets
+
+from electionlab.cluster.cluster import Cluster
+from electionlab.debugger.page import name_of, script, style
+from electionlab.debugger.session import Session
+
+
+class Debugger(anywidget.AnyWidget):
+    """A session, and the page that shows it.
+
+    Attributes:
+        session: Answers the page's requests.
+        view: The view to open, "simple" or "full".
+        heights: The height of each view in pixels.
+        title: Shown above the caption.
+    """
+
+    _esm = script()
+    _css = style()
+    view = traitlets.Unicode("simple").tag(sync=True)
+    heights = traitlets.Dict().tag(sync=True)
+    title = traitlets.Unicode().tag(sync=True)
+
+    def __init__(self, session: Session, **options: Any) -> None:
+        super().__init__(title=name_of(session.cluster.trace), **options)
+        self.session = session
+        self.on_msg(self._on_request)
+
+    def __repr__(self) -> str:
+        """The text that a notebook shows until the cell is run."""
+        return f"{self.title}: run this cell to see it live"
+
+    def _on_request(self, _widget: Any, request: Any, _buffers: Any) -> None:
+        self.send(self.session.answer(request))
+
+    @property
+    def cluster(self) -> Cluster:
+        """The cluster of the branch on screen."""
+        return self.session.cluster
+
+    @property
+    def bookmarks(self) -> dict[str, int]:
+        """The bookmarks of the branch on screen, in the form that `debug` and `to_html` take."""
+        session = self.session
+        return {m["label"]: m["event"] for m in session.bookmarks if m["branch"] == session.current}

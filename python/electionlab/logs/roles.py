@@ -1,0 +1,56 @@
+"""What the logs of real servers say about their roles."""
+
+from __future__ import annotations
+
+import dataclasses
+
+from electionlab.logs.events import Event
+
+
+@dataclasses.dataclass(frozen=True)
+class RealLeader:
+    """The leader of a real cluster.
+
+    Attributes:
+        node: Its number, from 1.
+        epoch: Its term (etcd) or epoch (ZooKeeper).
+        at_ms: When it began to lead, in ms since the cluster's start, according to its log.
+    """
+
+    node: int
+    epoch: int
+    at_ms: float
+
+
+@dataclasses.dataclass(frozen=True)
+class Sight:
+    """A line of a member's log that tells its role.
+
+    Attributes:
+        wall_ns: When, by the machine's clock.
+        role: "follower", "candidate" or "leader".
+        leader: Whom it follows; 0: nobody known.
+        epoch: Its term or epoch.
+    """
+
+    wall_ns: int
+    role: str
+    leader: int
+    epoch: int
+
+
+def sight_of(event: Event, before: Sight, node: int, peer: int) -> Sight | None:
+    """A member's view after an event in its log, or None if the event says nothing about it.
+
+    ``node`` is the member's number, and ``peer`` that of the event's peer, or 0.
+    """
+    role, leader = before.role, before.leader
+    if event.kind in ("follower", "candidate", "leader"):
+        role, leader = event.kind, node if event.kind == "leader" else peer
+    elif event.kind == "lost" and role != "leader":
+        leader = 0
+    elif event.kind in ("follows", "connected") and role != "leader":
+        leader = peer or leader
+    elif event.kind not in ("won", "epoch"):
+        return None
+    return Sight(event.wall_ns, role, leader, event.term or before.epoch)

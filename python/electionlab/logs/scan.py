@@ -1,0 +1,161 @@
+"""Finds the events in a log of any size.
+
+Two things keep this fast and small. Blocks of the file are searched for keywords, so most lines are
+never looked at. And of a line that repeats between two changes of leader, such as a complaint about
+a dead peer, only the first and the last few are parsed and kept.
+"""
+
+from __future__ import annotations
+
+import collections
+import dataclasses
+import itertools
+import re
+import time
+from collections.abc import Iterable, Iterator
+
+from electionlab._util.untrusted import OutsideError
+from electionlab.logs.events import Event, Format
+from electionlab.logs.formats import FORMATS, ZOOKEEPER
+from electionlab.logs.lines import first_time
+
+#: How many lines with the same keyword are kept after a turning point, and before the next.
+KEPT = 200
+_TURNING_POINTS = {"follows", "follower", "start"}
+#: How many turning points count under one leader. A member may rejoin or restart without end.
+_MOST_TURNS = 20
+_LONGEST_LINE = 8000
+_YEAR = re.compile(rb"(2\d\d\d)[-/]\d\d[-/]\d\d[T ]\d\d:")
+_EXCEPTION = re.compile(r"\bjavax?\.[\w.]{1,80}(?:Exception|Error)[^\"\\]{0,200}")
+
+#: A line's number, a keyword in it, its text, and the text of the next line.
+_Hit = tuple[int, str, bytes, bytes]
+
+
+@dataclasses.dataclass
+class Log:
+    """A file's events, for each format that was recognised in it."""
+
+    name: str
+    events: dict[Format, list[Event]] = dataclasses.field(default_factory=dict)
+    began: float = 0.0
+    empty: bool = True
+    damage: str = ""
+    thinned: bool = False
+
+
+def scan(name: str, blocks: Iterable[bytes]) -> Log:
+    """Reads a log, given as blocks of whole lines. A damaged file is read as far as possible."""
+    log, lines = Log(name), 1
+    scanners: dict[Format, _Scanner] = {}
+    try:
+        for block in blocks:
+            log.began = log.began or first_time(block[:10_000].decode(errors="replace"))
+            log.empty = log.empty and not block.strip()
+            if lines < 100_000 or not scanners:
+                for form in FORMATS:
+                    if form not in scanners and any(mark in block for mark in form.markers):
+                        scanners[form] = _Scanner(form, name)
+            for scanner in scanners.values():
+                scanner.read(block, lines)
+            lines += block.count(b"\n")
+    except OutsideError as error:
+        log.damage = str(error)
+    log.events = {form: scanner.finish() for form, scanner in scanners.items()}
+    log.thinned = any(scanner.thinned for scanner in scanners.values())
+    return log
+
+
+class _Scanner:
+    def __init__(self, form: Format, name: str) -> None:
+        self._form, self._name = form, name
+        self._year = time.gmtime().tm_year
+        self._events: list[Event] = []
+        self._seen: set[int] = set()
+        self._repeats = 0
+        self._counts: dict[str, int] = collections.defaultdict(int)
+        self._held: dict[str, collections.deque[_Hit]] = collections.defaultdict(
+            lambda: collections.deque(maxlen=KEPT)
+        )
+        self._turning, self._winning, self._telling = (
+            {word for word, rules in form.rules.items() if kinds & {rule.kind for rule in rules}}
+            for kinds in (_TURNING_POINTS, {"won"}, {"follows", "timeout"})
+        )
+        self._turns, self.thinned = 0, False
+        self._news: dict[str, bytes] = {}
+
+    def read(self, block: bytes, first_line: int) -> None:
+        if year := _YEAR.search(block, 0, 100_000):
+            self._year = int(year[1])
+        for hit in self._hits(block, first_line):
+            word = hit[1]
+            new_leader = word in self._winning or (word in self._telling and self._is_news(hit))
+            if new_leader or (word in self._turning and self._turns < _MOST_TURNS):
+                self._turns = 0 if new_leader else self._turns + 1
+                if self._parse(*hit):
+                    self._release()
+            elif self._counts[word] < KEPT:
+                self._counts[word] += 1
+                self._parse(*hit)
+            else:
+                self._held[word].append(hit)
+
+    def finish(self) -> list[Event]:
+        self._release()
+        events = sorted(self._events, key=lambda event: event.line)
+        steps = [b.at < a.at for a, b in itertools.pairwise(events) if a.at != b.at]
+        newest_first = sum(steps) > 2 + 0.75 * len(steps)  # as from journalctl -r
+        if newest_first:
+            events.sort(key=lambda event: -event.line)
+        return events
+
+    def _hits(self, block: bytes, number: int) -> Iterator[_Hit]:
+        found = []
+        for word in self._form.rules:
+            needle, end = word.encode(), 0
+            while (at := block.find(needle, end)) >= 0:
+                end = block.find(b"\n", at)
+                found.append((block.rfind(b"\n", 0, at) + 1, end, word))
+        before, java = 0, self._form is ZOOKEEPER
+        for start, end, word in sorted(found):
+            number += block.count(b"\n", before, start)
+            before = start
+            if end - start <= _LONGEST_LINE:
+                yield number, word, block[start:end], block[end + 1 : end + 400] if java else b""
+
+    def _is_news(self, hit: _Hit) -> bool:
+        """Whether a line tells of another leader than the last such line, without parsing it."""
+        _, word, line, _ = hit
+        found = self._form.news.search(line)
+        if not found or self._news.get(word) == found[1]:
+            return False
+        self._news[word] = found[1]
+        return True
+
+    def _release(self) -> None:
+        for hits in self._held.values():
+            self.thinned |= len(hits) == KEPT
+            for hit in hits:
+                self._parse(*hit)
+        self._held.clear()
+        self._counts.clear()
+
+    def _parse(self, number: int, word: str, line: bytes, following: bytes) -> bool:
+        """Keeps the events of a line, and returns whether it had any."""
+        # Two members may write equal lines, but a run of them is a part that was exported twice.
+        key = hash((word, line))
+        self._repeats += key in self._seen
+        if key in self._seen and self._repeats > 10:
+            return False
+        events = list(self._form.events(line.decode(errors="replace").strip(), word, self._year))
+        for event in events:
+            event.file, event.line = self._name, number
+            # Java prints the reason for a failure on the next line.
+            reason = _EXCEPTION.search(following.partition(b"\n")[0].decode(errors="replace"))
+            if reason and not event.detail:
+                event.detail = reason[0].strip()
+        if events and key not in self._seen:
+            self._seen.add(key)
+            self._repeats = 0
+        self._events += events
+        return bool(events)

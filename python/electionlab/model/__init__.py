@@ -1,0 +1,1 @@
+"""What is simulated: protocols, presets, the network and the actions."""

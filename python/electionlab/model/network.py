@@ -1,0 +1,341 @@
+"""What a cluster runs on: delays, links, machines, and what its leaders work on.
+
+Everything here is a value with keyword arguments in milliseconds; the engine checks it.
+"""
+
+from __future__ import annotations
+
+import dataclasses
+import math
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Any
+
+from electionlab import _core
+from electionlab._util.validation import milliseconds, whole_number
+
+# --- delays ---------------------------------------------------------------------------------------
+
+
+@dataclasses.dataclass(frozen=True)
+class Delay:
+    """A random duration. Create one with `exponential`, `normal` or a similar function.
+
+    Attributes:
+        spec: The engine's form: ``{"kind": "exponential", "mean_ms": 3.0, "min_ms": 1.0}``.
+    """
+
+    spec: Mapping[str, Any]
+
+    def sample_ms(self, size: int, *, seed: int = 0) -> Any:
+        """Draws random samples in the same way as the engine.
+
+        Args:
+            size: The number of samples.
+            seed: The random seed, 0 or greater.
+
+        Returns:
+            A float64 array of shape (size,), in milliseconds.
+        """
+        return _core.draw_distribution(
+            dict(self.spec),
+            whole_number("size", size, 0, 10**9),
+            whole_number("seed", seed, 0, 2**63 - 1),
+        )
+
+    def __repr__(self) -> str:
+        given = {k: v for k, v in self.spec.items() if k not in ("kind", "min_ms")}
+        if self.spec.get("min_ms"):
+            given["min_ms"] = self.spec["min_ms"]
+        return f"{self.spec['kind']}({', '.join(f'{k}={v!r}' for k, v in given.items())})"
+
+
+#: A number of ms (constant), a pair (uniform, both ends included) or a distribution.
+DelayLike = float | tuple[float, float] | Delay
+
+
+def _delay(kind: str, **parameters: Any) -> Delay:
+    return Delay(_core.check_distribution({"kind": kind, **parameters}, kind))
+
+
+def exponential(mean_ms: float, *, min_ms: float = 0.0) -> Delay:
+    """A delay of ``min_ms`` plus an exponentially distributed time with mean ``mean_ms``."""
+    return _delay("exponential", mean_ms=mean_ms, min_ms=min_ms)
+
+
+def normal(mean_ms: float, deviation_ms: float, *, min_ms: float = 0.0) -> Delay:
+    """A normally distributed delay, cut off below ``min_ms``."""
+    return _delay("normal", mean_ms=mean_ms, deviation_ms=deviation_ms, min_ms=min_ms)
+
+
+def lognormal(median_ms: float, sigma: float, *, min_ms: float = 0.0) -> Delay:
+    """A delay of ``min_ms`` plus a log-normally distributed time with median ``median_ms``.
+
+    ``sigma`` is the standard deviation of the logarithm.
+    """
+    return _delay("lognormal", median_ms=median_ms, sigma=sigma, min_ms=min_ms)
+
+
+def pareto(scale_ms: float, shape: float, *, min_ms: float = 0.0) -> Delay:
+    """A heavy-tailed delay: ``min_ms + scale_ms * (U ** (-1 / shape) - 1)`` for a uniform U."""
+    return _delay("pareto", scale_ms=scale_ms, shape=shape, min_ms=min_ms)
+
+
+def hyperexponential(
+    mean_ms: float, tail_mean_ms: float, tail_probability: float, *, min_ms: float = 0.0
+) -> Delay:
+    """A delay that is usually short and occasionally long.
+
+    It is ``min_ms`` plus an exponentially distributed time. The mean of that time is
+    ``tail_mean_ms`` with probability ``tail_probability``, and ``mean_ms`` otherwise.
+    """
+    return _delay(
+        "hyperexponential",
+        mean_ms=mean_ms,
+        tail_mean_ms=tail_mean_ms,
+        tail_probability=tail_probability,
+        min_ms=min_ms,
+    )
+
+
+def empirical(quantiles_ms: Sequence[float]) -> Delay:
+    """A delay that interpolates linearly between measured quantiles.
+
+    The quantiles must be at evenly spaced probabilities, from the minimum to the maximum.
+    """
+    if isinstance(quantiles_ms, (str, bytes, Mapping)) or not isinstance(quantiles_ms, Iterable):
+        raise ValueError(f"quantiles_ms={quantiles_ms!r}: must be a list of numbers, ascending")
+    return _delay("empirical", quantiles_ms=list(quantiles_ms))
+
+
+def percentiles(times_ms: Mapping[Any, float] | Iterable[Sequence[float]]) -> Delay:
+    """A delay with the given percentiles, such as ``{50: 8, 99: 60}``.
+
+    Between two neighbouring percentiles, it is the log-normal distribution that passes through
+    both. The first and the last piece continue outwards, so the delay has no upper limit.
+    """
+    pairs = _sorted_pairs("times_ms", times_ms, "percentiles to times, such as {50: 8, 99: 60}")
+    return _delay("percentiles", times_ms=pairs)
+
+
+def histogram(buckets_ms: Mapping[Any, float] | Iterable[Sequence[float]]) -> Delay:
+    """A delay that follows a cumulative histogram, as Prometheus exports it.
+
+    ``{1: 70, 2: 95, 4: 100}`` means that 70 samples took at most 1 ms, 95 at most 2 ms, and all 100
+    at most 4 ms. The last limit may be ``math.inf``. The first bucket begins at half its limit.
+    Beyond the last sample, the tail continues as a log-normal distribution with the same median.
+    """
+    from statistics import NormalDist
+
+    wanted = "limits above 0 to cumulative counts, such as {1: 70, 2: 95, 4: 100}"
+    buckets = _sorted_pairs("buckets_ms", buckets_ms, wanted)
+    bad = ValueError(f"buckets_ms={buckets_ms!r}: must map {wanted}")
+    if not buckets or not 1 <= buckets[-1][1] <= 1e13 or not 1e-5 <= buckets[0][0] < math.inf:
+        raise bad
+    total, start, before = buckets[-1][1], buckets[0][0] / 2, 0.0
+    times = {}  # by the share of samples below
+    for limit, count in buckets:
+        if count < before or not count.is_integer():
+            raise bad
+        end = milliseconds("buckets_ms", 2 * start if limit == math.inf else limit)
+        if count > before:  # a quarter of a sample on each side bridges the empty buckets
+            times[(before + 0.25) / total] = start
+            times[(count - 0.25) / total] = end
+        start, before = end, count
+    median = next(time for share, time in reversed(times.items()) if share < 0.5)
+    last, score = max(times), NormalDist().inv_cdf
+    beyond = (1 + last) / 2
+    times[beyond] = median * (times[last] / median) ** (score(beyond) / score(last))
+    return percentiles({100 * share: time for share, time in times.items()})
+
+
+def _sorted_pairs(name: str, given: Any, wanted: str) -> list[list[float]]:
+    try:
+        pairs = given.items() if isinstance(given, Mapping) else given
+        return sorted([float(key), float(value)] for key, value in pairs)
+    except (TypeError, ValueError, OverflowError):
+        raise ValueError(f"{name}={given!r}: must map {wanted}") from None
+
+
+#: The distributions that a function of this module makes.
+DELAY_KINDS = (
+    "exponential", "normal", "lognormal", "pareto", "hyperexponential", "empirical", "percentiles",
+    "histogram",
+)  # fmt: skip
+
+
+def plain(value: Any) -> Any:
+    """A setting as the engine's dictionaries, without what is None."""
+    if isinstance(value, (int, float, str)):
+        return value
+    if isinstance(value, Delay):
+        return dict(value.spec)
+    if dataclasses.is_dataclass(value) and not isinstance(value, type):
+        return {
+            f.name: plain(getattr(value, f.name))
+            for f in dataclasses.fields(value)
+            if getattr(value, f.name) is not None
+        }
+    if isinstance(value, Mapping):
+        return {key: plain(item) for key, item in value.items()}
+    if isinstance(value, (list, tuple)):
+        return [plain(item) for item in value]
+    return value
+
+
+# --- work ----------------------------------------------------------------------------------------
+
+
+@dataclasses.dataclass(frozen=True, kw_only=True)
+class Resource:
+    """Something that leaders write to, such as storage, a job queue or a log.
+
+    The resource is an extra actor, numbered last. Each new leader takes it over, works through the
+    jobs one at a time, and writes each result.
+
+    Attributes:
+        fencing: How the resource rejects stale leaders. With "none" it accepts everything. With
+            "token" it compares the leader's epoch with the highest epoch that it has seen. With
+            "takeover" it issues its own number at each takeover and compares that.
+        work_interval_ms: The time from a write to the next job. Must be above 0.
+        work_ms: The time from the start of a job to its write. Must be above 0.
+        jobs: The total number of jobs per member, or 0 for no limit. With a limit, a member asks to
+            take over only once. The checker needs a limit in order to finish.
+        keeps_working: Whether a member keeps working after it has lost the leadership, until the
+            resource refuses one of its writes.
+
+    Raises:
+        ValueError: A value is invalid; the message names it.
+    """
+
+    fencing: str = "token"
+    work_interval_ms: float = 20.0
+    work_ms: float = 5.0
+    jobs: int = 0
+    keeps_working: bool = False
+
+    def __post_init__(self) -> None:
+        for name, value in vars(self).items():
+            if value is None:
+                raise ValueError(f"{name}=None: must be given")
+        _core.check_resource(plain(self))
+
+
+# --- links and machines ---------------------------------------------------------------------------
+
+
+@dataclasses.dataclass(frozen=True, kw_only=True)
+class Link:
+    """Settings for one direction of a link. A field that is None keeps the network's setting.
+
+    Each delay is a constant, a (min, max) pair for a uniform range, or a `Delay`.
+
+    Attributes:
+        one_way_delay_ms: The time that a message takes to arrive.
+        loss_probability: The probability that a message is lost, from 0 to 1.
+        duplicate_probability: The probability that a message is duplicated. The copy gets its own
+            delay.
+        reorder_probability: The probability that a message gets an extra delay.
+        reorder_delay_ms: The length of that extra delay.
+        fifo: If true, a message never overtakes an earlier one in the same direction.
+        retransmission_timeout_ms: If above 0, the link loses packets as TCP does. It resends a lost
+            message after this time, doubles the time after each further loss, and holds back all
+            later messages meanwhile. Linux waits about 200 ms plus the round trip.
+
+    Raises:
+        ValueError: A value is out of range; the message names it.
+    """
+
+    one_way_delay_ms: DelayLike | None = None
+    loss_probability: float | None = None
+    duplicate_probability: float | None = None
+    reorder_probability: float | None = None
+    reorder_delay_ms: DelayLike | None = None
+    fifo: bool | None = None
+    retransmission_timeout_ms: float | None = None
+
+    def __post_init__(self) -> None:
+        _core.check_link(plain(self))
+
+
+#: Where exceptional links begin or end.
+LinkEnd = int | str | tuple[int | str, ...]
+
+
+@dataclasses.dataclass(frozen=True, kw_only=True)
+class Network(Link):
+    """The `Link` settings for a whole cluster, with optional overrides for individual links.
+
+    Attributes:
+        links: Overrides, as ``{(sender, receiver): Link(...)}``. Each end is a node, a service
+            name, or a tuple of these.
+
+    Raises:
+        ValueError: A value is out of range, or an override is malformed; the message names it.
+    """
+
+    one_way_delay_ms: DelayLike | None = (5.0, 10.0)
+    links: Mapping[tuple[LinkEnd, LinkEnd], Link] | None = None
+
+    def __post_init__(self) -> None:
+        config = self.to_config()
+        _core.check_link({name: value for name, value in config.items() if name != "links"})
+        for ends in self.links or {}:
+            for name, nodes in zip(("sender", "receiver"), ends, strict=True):
+                for node in nodes if isinstance(nodes, tuple) else [nodes]:
+                    if not isinstance(node, str):
+                        whole_number(name, node, 1, _core.max_nodes)
+            if ends[0] == ends[1]:
+                raise ValueError(f"links={{{ends!r}: ...}}: must be between two different nodes")
+
+    def to_config(self) -> dict[str, Any]:
+        """Returns the settings as a dictionary for the engine."""
+        config = dict(plain({f.name: getattr(self, f.name) for f in dataclasses.fields(Link)}))
+        config = {name: value for name, value in config.items() if value is not None}
+        config["links"] = []
+        if not isinstance(self.links, (Mapping, type(None))):
+            raise ValueError(f"links={self.links!r}: must be a dict {{(sender, receiver): Link}}")
+        for ends, link in (self.links or {}).items():
+            if not (isinstance(ends, tuple) and len(ends) == 2 and isinstance(link, Link)):
+                raise ValueError(
+                    f"links={{{ends!r}: {link!r}}}: must be {{(sender, receiver): Link}}"
+                )
+            config["links"].append(
+                {"from": plain(ends[0]), "to": plain(ends[1]), "link": plain(link)}
+            )
+        return config
+
+
+@dataclasses.dataclass(frozen=True, kw_only=True)
+class Machine:
+    """The machine that a node runs on. A field that is None keeps its default.
+
+    Attributes:
+        write_delay_ms: The duration of a durable write; 0 by default.
+        processing_ms: The time to handle a message; 0 by default.
+        timer_lateness_ms: How late an expired timer's handler runs; 0 by default.
+        start_ms: When the node is switched on; 0 by default.
+        clock_offset_ms: What its clocks show at time 0.
+        clock_drift_ppm: How much too fast its clocks run, in parts per million. Given a pair, one
+            value is drawn from that range per run.
+        monotonic_clock: True by default. If False, protocol rules that compare times read the wall
+            clock, which can jump. Go programs did this before version 1.9 (2017). Timers always use
+            the monotonic clock.
+        timeout_seed: Nodes with the same number, from 1 to 10^9, draw the same sequence of random
+            timeouts, like programs that forget to seed their generator. The sequence still depends
+            on the seed of the run. By default every node has its own.
+
+    Raises:
+        ValueError: A value is out of range; the message names it.
+    """
+
+    write_delay_ms: DelayLike | None = None
+    processing_ms: DelayLike | None = None
+    timer_lateness_ms: DelayLike | None = None
+    start_ms: DelayLike | None = None
+    clock_offset_ms: float | None = None
+    clock_drift_ppm: float | tuple[float, float] | None = None
+    monotonic_clock: bool | None = None
+    timeout_seed: int | None = None
+
+    def __post_init__(self) -> None:
+        _core.check_machine(plain(self))

@@ -1,0 +1,447 @@
+"""Protocols written in Python, which the engine runs like its built-in ones.
+
+An event takes about a hundred times as long as with a protocol of the engine. Stepping, faults,
+traces, pictures and measures are the same::
+
+    class Highest(el.UserProtocol):
+        messages = ("Claim",)
+        timers = ("announce",)
+
+        def memory(self, node):
+            return {"leader": node}
+
+        def on_start(self, ctx):
+            ctx.broadcast("Claim")
+
+        def on_message(self, ctx, sender, message):
+            ctx.memory["leader"] = max(ctx.memory["leader"], sender)
+
+        def view(self, ctx):
+            leads = ctx.memory["leader"] == ctx.node
+            return ("leader" if leads else "follower", ctx.memory["leader"], 0)
+"""
+
+from __future__ import annotations
+
+import copy
+import copyreg
+import dataclasses
+import inspect
+import math
+from collections.abc import Mapping
+from typing import Any
+
+from electionlab import _core
+from electionlab._util.validation import meant, milliseconds, no_such, whole_number
+
+_ROLES = {name: index for index, name in enumerate(_core.roles)}
+
+
+def plain(value: Any, name: str = "state") -> Any:
+    """A state as JSON-like data: dataclasses become dictionaries, sets become sorted lists."""
+    if value is None or isinstance(value, (bool, str)):
+        return value
+    if isinstance(value, int):
+        if not -(2**63) <= value < 2**63:
+            raise ValueError(f"{name}={value!r}: must fit in 64 bits")
+        return value
+    if isinstance(value, float):
+        if not math.isfinite(value):
+            raise ValueError(f"{name}={value!r}: must be finite; use None for an unknown value")
+        return value
+    if dataclasses.is_dataclass(value) and not isinstance(value, type):
+        value = {f.name: getattr(value, f.name) for f in dataclasses.fields(value)}
+    if isinstance(value, Mapping):
+        return _plain_fields(value, name)
+    if isinstance(value, (set, frozenset)):
+        try:
+            return [plain(item, name) for item in sorted(value)]
+        except TypeError:
+            raise ValueError(f"{name}={value!r}: must be a set whose items can be sorted") from None
+    if isinstance(value, (list, tuple)):
+        return [plain(item, name) for item in value]
+    raise ValueError(
+        f"{name}={value!r}: must be made of None, bool, int, float, str, list, tuple, set, dict "
+        "and dataclasses"
+    )
+
+
+def _plain_fields(fields: Mapping[Any, Any], name: str) -> dict[str, Any]:
+    return {str(key): plain(item, f"{name}.{key}") for key, item in fields.items()}
+
+
+def _sent(fields: dict[str, Any], kind: str) -> dict[str, Any]:
+    """A message's fields as they are now, every value of its own type.
+
+    Raises:
+        ValueError: A value is not allowed in a message; the error names it.
+    """
+    copy: dict[str, Any] | None = _core.copy_plain(fields)
+    if copy is None:
+        _plain_fields(fields, kind)
+        copy = copied(fields, kind)
+    return copy
+
+
+def by_field(state: Any) -> Any:
+    """A state in which fields are found by name; what is in them stays as it is."""
+    if dataclasses.is_dataclass(state) and not isinstance(state, type):
+        return {f.name: getattr(state, f.name) for f in dataclasses.fields(state)}
+    return state
+
+
+def is_record(kind: type) -> bool:
+    """Whether instances are dataclasses that consist of their ``__dict__``, also for ``copy``."""
+    special = ("__new__", "__reduce__", "__reduce_ex__", "__getstate__", "__setstate__",
+               "__deepcopy__", "__getnewargs__", "__getnewargs_ex__")  # fmt: skip
+    return (
+        dataclasses.is_dataclass(kind)
+        and all(getattr(kind, name, None) is getattr(object, name, None) for name in special)
+        and not any(base.__dict__.get("__slots__") for base in kind.__mro__)
+        and kind not in copyreg.dispatch_table
+    )
+
+
+def copied(value: Any, name: str) -> Any:
+    """A deep copy, for the engine, which makes those of plain data itself."""
+    try:
+        return copy.deepcopy(value)
+    except Exception as error:
+        raise ValueError(f"{name}={value!r}: cannot be copied ({error})") from error
+
+
+@dataclasses.dataclass(frozen=True, init=False)
+class Message:
+    """A message or command that is passed to a handler. Its fields are also attributes."""
+
+    kind: str
+    fields: Mapping[str, Any]
+
+    def __init__(self, kind: str, fields: Mapping[str, Any]) -> None:
+        self.__dict__.update(fields, kind=kind, fields=fields)
+
+    def __getattr__(self, name: str) -> Any:
+        if name.startswith("__"):
+            raise AttributeError(name)
+        raise AttributeError(
+            f"{self.kind} has no field {name!r}; it has {', '.join(self.fields) or 'none'}"
+        )
+
+
+class NodeContext:
+    """A handler's access to its node: the state, the clock, messages and timers.
+
+    Attributes:
+        node: This node's number, from 1 to ``members`` (or up to ``actors`` for a service).
+        members: How many nodes take part in the election.
+        actors: The number of members plus services.
+        initial_leader: The leader at a warm start, or 0 for a cold start.
+        clock_ms: The node's monotonic clock in milliseconds, including its offset and drift. Jumps
+            of the wall clock do not affect it.
+        about: In ``on_timer``, the peer that the expired timer belongs to. It is 0 for other timers
+            and in other handlers.
+        disk: State that survives a crash once you call ``persist``. Change it in place.
+        memory: State that is lost in a crash. Change it in place.
+    """
+
+    def __init__(
+        self,
+        protocol: UserProtocol,
+        node: int,
+        members: int,
+        actors: int,
+        initial_leader: int,
+        clock_ms: float,
+        disk: Any,
+        memory: Any,
+        about: int = 0,
+    ) -> None:
+        self._protocol = protocol
+        self.node = node
+        self.members = members
+        self.actors = actors
+        self.initial_leader = initial_leader
+        self.clock_ms = clock_ms
+        self.about = about
+        self.disk = disk
+        self.memory = memory
+        self._persist = False
+        self._sends: list[tuple[int, int, dict[str, Any]]] = []
+        self._timers: list[tuple[int, int, tuple[float, float] | None]] = []
+        self._notes: list[str] = []
+
+    @property
+    def peers(self) -> list[int]:
+        """The other members, in ascending order."""
+        return [n for n in range(1, self.members + 1) if n != self.node]
+
+    @property
+    def quorum(self) -> int:
+        """The size of the smallest majority of all members."""
+        return self.members // 2 + 1
+
+    def persist(self) -> None:
+        """Makes ``disk`` durable before any message from this handler is sent."""
+        self._persist = True
+
+    def send(self, to: int, kind: str, /, **fields: Any) -> None:
+        """Sends a message to one actor.
+
+        Args:
+            to: The receiver's number, from 1 to ``actors``. A node cannot send to itself.
+            kind: One of the protocol's ``messages``.
+            fields: The message's fields, which may have the same types as a state. They are copied
+                when you send them and keep their types.
+
+        Raises:
+            ValueError: The receiver or the kind is unknown, or a field has an unsupported type.
+        """
+        receiver = whole_number("to", to, 1, self.actors)
+        if receiver == self.node:
+            raise ValueError(f"to={to!r}: must be an actor other than the sender")
+        self._sends.append((receiver, self._protocol._kind(kind), _sent(fields, kind)))
+
+    def broadcast(self, kind: str, /, **fields: Any) -> None:
+        """Sends a message to every other member."""
+        self._sends.append((0, self._protocol._kind(kind), _sent(fields, kind)))
+
+    def set_timer(
+        self, name: str, min_ms: float, max_ms: float | None = None, *, about: int = 0
+    ) -> None:
+        """Sets or resets a timer to a duration drawn uniformly from ``min_ms`` to ``max_ms``.
+
+        Args:
+            name: One of the protocol's ``timers``.
+            min_ms: The shortest wait, on the node's own clock.
+            max_ms: The longest wait. By default the wait is exactly ``min_ms``.
+            about: The peer, if ``name`` is in ``peer_timers``. Each peer has its own timer.
+
+        Raises:
+            ValueError: The timer is unknown, a time is negative or not finite, or ``max_ms`` is
+                less than ``min_ms``.
+        """
+        low = milliseconds("min_ms", min_ms)
+        high = low if max_ms is None else milliseconds("max_ms", max_ms)
+        if high < low:
+            raise ValueError(f"max_ms={max_ms!r}: must be at least min_ms, {min_ms!r}")
+        self._timers.append((*self._timer(name, about), (low, high)))
+
+    def cancel_timer(self, name: str, *, about: int = 0) -> None:
+        """Cancels a timer. Does nothing if the timer is not running."""
+        self._timers.append((*self._timer(name, about), None))
+
+    def _timer(self, name: str, about: int) -> tuple[int, int]:
+        number = self._protocol._timer(name)
+        if name not in self._protocol.peer_timers:
+            if about != 0:
+                raise ValueError(f"about={about!r}: {name!r} is not in the class's peer_timers")
+            return number, 0
+        peer = whole_number("about", about, 1, self.actors)
+        if peer == self.node:
+            raise ValueError(f"about={about!r}: must be an actor other than this node")
+        return number, peer
+
+    def note(self, text: str) -> None:
+        """Records the reason for the node's decision in the trace."""
+        self._notes.append(str(text))
+
+
+class UserProtocol:
+    """Base class of protocols written in Python.
+
+    Override the handlers, ``view`` and the class attributes. Handlers and ``view`` must be
+    deterministic, so they may read only their arguments and the protocol's constant options. For
+    randomness, give a timer a range. Handlers get copies of the state, so that undo, fork and
+    replay work. If a handler draws its own random numbers, reads a real clock or keeps state in
+    ``self``, replays will differ and its traces will fail to load.
+
+    An exception in a handler propagates to the call that ran it. The cluster stays at the previous
+    event and can continue from there.
+
+    Attributes:
+        name: Shown in traces and pictures; the class name in lower case by default.
+        messages: The kinds of messages that are sent.
+        timers: The names of the timers that are set.
+        peer_timers: The timers that exist once per peer, as in a failure detector.
+        commands: What a client or user may ask of a node: ``cluster.command(2, "Write", value=7)``.
+        services: Extra actors and their counts, such as ``{"storage": 1}``. They are numbered after
+            the members, in this order. They run the same handlers, so use ``ctx.node`` to tell them
+            apart.
+        epochs: If true, the engine checks that epochs increase and have at most one leader each.
+        majority: Whether an election needs more than half of all members.
+    """
+
+    name: str = ""
+    title: str = ""
+    source: str = ""
+    messages: tuple[str, ...] = ()
+    timers: tuple[str, ...] = ()
+    peer_timers: tuple[str, ...] = ()
+    commands: tuple[str, ...] = ()
+    services: Mapping[str, int] = {}
+    epochs: bool = False
+    majority: bool = False
+
+    def __init__(self, nodes: int) -> None:
+        self.nodes = whole_number("nodes", nodes, 1, _core.max_nodes)
+        self.name = type(self).name or type(self).__name__.lower()
+        self.title = type(self).title or self.name
+        for attribute in ("name", "title", "source"):
+            text = getattr(self, attribute)
+            if not isinstance(text, str) or not text.isprintable():
+                raise ValueError(f"{attribute}={text!r}: must be text on one line")
+        for attribute in ("messages", "timers", "peer_timers", "commands"):
+            names = getattr(self, attribute)
+            if not isinstance(names, (tuple, list)) or not all(
+                isinstance(n, str) and n and n.isprintable() for n in names
+            ):
+                raise ValueError(f"{attribute}={names!r}: must be a tuple of names")
+            if len(names) > 100 or len(set(names)) != len(names):
+                raise ValueError(f"{attribute}={names!r}: must be at most 100 different names")
+        strange = [name for name in self.peer_timers if name not in self.timers]
+        if strange:
+            raise ValueError(f"peer_timers={self.peer_timers!r}: {strange[0]!r} is not in timers")
+        if not isinstance(self.services, Mapping):
+            raise ValueError(f"services={self.services!r}: must be a dict of kind to count")
+        left = _core.max_nodes - self.nodes
+        for kind, count in self.services.items():
+            if not isinstance(kind, str) or kind in ("", "member") or not kind.isprintable():
+                raise ValueError(
+                    f"services={self.services!r}: a kind must be a name other than 'member'"
+                )
+            left -= whole_number(f"services[{kind!r}]", count, 1, left)
+        self.services = dict(self.services)
+
+    # --- what a protocol overrides ---
+
+    def disk(self, node: int) -> Any:
+        """Returns the contents of a node's disk before its first start."""
+        return None
+
+    def empty_disk(self, node: int) -> Any:
+        """Returns a node's disk contents after it lost its disk. Calls ``disk`` by default."""
+        return self.disk(node)
+
+    def memory(self, node: int) -> Any:
+        """Returns a node's initial memory, at each start or restart."""
+        return None
+
+    def on_start(self, ctx: NodeContext) -> None:
+        """Called when a node starts for the first time."""
+
+    def on_restart(self, ctx: NodeContext) -> None:
+        """Called when a node restarts after a crash. Calls ``on_start`` by default."""
+        self.on_start(ctx)
+
+    def on_message(self, ctx: NodeContext, sender: int, message: Message) -> None:
+        """Called when a message arrives."""
+
+    def on_timer(self, ctx: NodeContext, timer: str) -> None:
+        """Called when a timer expires. For ``peer_timers``, ``ctx.about`` is the peer."""
+
+    def on_command(self, ctx: NodeContext, command: Message) -> None:
+        """Called when a client or user issues one of ``commands``."""
+
+    def view(self, ctx: NodeContext) -> tuple[str, int, int]:
+        """Returns the node's (role, leader, epoch).
+
+        The role is "follower", "candidate", "leader" or "service". The leader is 0 if the node
+        follows nobody. The epoch is 0 or greater, and always 0 in a protocol without epochs. The
+        engine calls this method after every input, and it must not change anything.
+        """
+        raise NotImplementedError
+
+    # --- what the engine calls ---
+
+    def _replaced(self, changes: Mapping[str, Any]) -> UserProtocol:
+        """Calls the constructor again with some arguments changed. Attributes supply the rest."""
+        known = inspect.signature(type(self)).parameters
+        for name in changes:
+            if name not in known:
+                raise ValueError(f"{name}: {meant(name, known, f'{type(self).__name__} takes')}")
+        kept = {name: getattr(self, name) for name in known if hasattr(self, name)}
+        return type(self)(**{**kept, **changes})
+
+    def _for_node(self, options: Mapping[str, Any]) -> UserProtocol:
+        """The object whose handlers run at a node that has these options of its own."""
+        own = self._replaced(options)
+        for name in ("nodes", "services", "messages", "timers", "peer_timers", "commands"):
+            if getattr(own, name) != getattr(self, name):
+                raise ValueError(f"options={options!r}: must not change the cluster's {name}")
+        return own
+
+    def _kind(self, name: str) -> int:
+        if name not in self.messages:
+            raise no_such(
+                "kind", name, self.messages or ["none: the class attribute messages is empty"]
+            )
+        return self.messages.index(name)
+
+    def _timer(self, name: str) -> int:
+        if name not in self.timers:
+            raise no_such(
+                "timer", name, self.timers or ["none: the class attribute timers is empty"]
+            )
+        return self.timers.index(name)
+
+    def _command(self, name: str) -> int:
+        return self.commands.index(name)
+
+    def _handle(
+        self,
+        kind: str,
+        node: int,
+        members: int,
+        actors: int,
+        initial_leader: int,
+        clock_ms: float,
+        disk: Any,
+        memory: Any,
+        sender: int,
+        index: int,
+        fields: Any,
+    ) -> tuple[Any, ...]:
+        ctx = NodeContext(
+            self,
+            node,
+            members,
+            actors,
+            initial_leader,
+            clock_ms,
+            disk,
+            memory,
+            sender if kind == "timer" else 0,
+        )
+        if kind == "message":
+            self.on_message(ctx, sender, Message(self.messages[index], fields))
+        elif kind == "timer":
+            self.on_timer(ctx, self.timers[index])
+        elif kind == "command":
+            self.on_command(ctx, Message(self.commands[index], fields))
+        elif kind == "start":
+            self.on_start(ctx)
+        else:
+            self.on_restart(ctx)
+        return ctx.disk, ctx.memory, ctx._persist, ctx._sends, ctx._timers, ctx._notes
+
+    def _view(
+        self, node: int, members: int, actors: int, disk: Any, memory: Any
+    ) -> tuple[int, int, int]:
+        seen: Any = self.view(NodeContext(self, node, members, actors, 0, 0.0, disk, memory))
+        if not isinstance(seen, (tuple, list)) or len(seen) != 3:
+            raise ValueError(f"view={seen!r}: must be (role, leader, epoch)")
+        role, leader, epoch = seen
+        if role not in ("follower", "candidate", "leader", "service"):
+            raise ValueError(
+                f"role={role!r}: view must return follower, candidate, leader or service"
+            )
+        if leader is None:
+            leader = 0
+        return (
+            _ROLES[role],
+            whole_number("view's leader", leader, 0, members),
+            whole_number("view's epoch", epoch, 0, 2**62),
+        )
+
+    def __repr__(self) -> str:
+        return f"{type(self).__name__}(nodes={self.nodes})"

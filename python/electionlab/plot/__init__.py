@@ -1,0 +1,30 @@
+"""Pictures of runs, clusters and distributions, drawn with Matplotlib.
+
+Each plotting function draws on the given axes, or on new ones, and returns them. It never shows the
+figure or changes Matplotlib's global settings. The title states the picture's message and is
+computed from the data. To replace it, call ``ax.set_title(text, loc="left")``.
+"""
+
+from electionlab._util.call_errors import explain_calls
+from electionlab.plot.animation import animation_svg
+from electionlab.plot.distributions import plot_ecdf
+from electionlab.plot.logs import plot_logs
+from electionlab.plot.notebook import cluster_html, trace_html
+from electionlab.plot.ring import plot_cluster
+from electionlab.plot.roles import plot_roles
+from electionlab.plot.space_time import plot_space_time
+from electionlab.plot.svg import svg
+
+__all__ = [
+    "animation_svg",
+    "cluster_html",
+    "plot_cluster",
+    "plot_ecdf",
+    "plot_logs",
+    "plot_roles",
+    "plot_space_time",
+    "svg",
+    "trace_html",
+]
+
+explain_calls(__name__, __all__)

@@ -1,0 +1,336 @@
+"""Replicated logs as rows of coloured cells, as in Figure 7 of the Raft paper.
+
+A cell's colour and number give the entry's term. The cell is solid if its node knows that the entry
+is committed. All lengths in this file are in points.
+"""
+
+from __future__ import annotations
+
+import itertools
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from typing import Any
+
+import numpy as np
+from matplotlib.axes import Axes
+from matplotlib.lines import Line2D
+from matplotlib.patches import FancyBboxPatch, Rectangle
+from matplotlib.transforms import Affine2D, ScaledTranslation, Transform
+
+from electionlab.cluster.cluster import Cluster
+from electionlab.cluster.outcomes import LogEntry, Node
+from electionlab.model.protocols import Protocol, epoch_word
+from electionlab.plot import sizes, style
+from electionlab.plot.lanes import Entry, Lanes, points_of
+from electionlab.plot.sizes import Size
+
+Log = Sequence[LogEntry]
+#: The left edge and the width of each column, by index. A gap that begins at index i has key -i.
+Columns = dict[int, tuple[float, float]]
+
+_LARGE, _MEDIUM, _SMALL = 31.0, 24.0, 11.0  # the heights of cells; small ones have no label
+_PANEL = 190.0  # the width of the logs beside a space-time diagram
+_MOST_EVENTS, _MOST_ENTRIES = 400, 200  # beyond these, a diagram shows only the final logs
+_OUTSIDE = "not a member"
+_SNAPSHOT, _WHITE, _NOTE = "#B8B8B8", "#FFFFFF", "#555555"
+
+
+@sizes.sized
+def plot_logs(
+    cluster: Cluster,
+    *,
+    ax: Axes | None = None,
+    title: str | None = None,
+    legend: bool = True,
+    size: Size | None = None,
+) -> Axes:
+    """Draws each member's log as a row of cells, with one colour per term.
+
+    A solid cell is an entry that its node knows to be committed, and a rounded cell is a
+    configuration. A grey band marks a snapshot. If the logs are too long, dots replace some
+    entries, starting with those that look like their neighbours.
+
+    Args:
+        cluster: The cluster to draw. Use ``trace.replay()`` or ``run.cluster()`` to get one.
+        ax: Axes to draw on, or None for a new figure.
+        title: The title. By default, a sentence that compares the logs.
+        legend: Whether to add a legend.
+        size: The format of a new figure: "screen" (the default), "paper" or "slide".
+
+    Returns:
+        The axes.
+
+    Raises:
+        ValueError: The protocol has no log.
+
+    Source: Ongaro and Ousterhout, In Search of an Understandable Consensus Algorithm, Figure 7.
+    """
+    name = cluster.protocol.name
+    nodes = [n for n in cluster.nodes if n.kind == "member" and n.log is not None]
+    if not nodes:
+        raise ValueError(f"cluster.protocol={name!r}: must have a log, as electionlab.RaftLog does")
+    logs, word, pitch = [n.log or [] for n in nodes], epoch_word(name), _LARGE + 8
+    height = pitch * len(nodes) + 14
+    needed = _width(_columns(logs, _LARGE, 560)) + 6
+    ax = style.axes_or_new(ax, max(needed, 340) / 72, height / 72 / sizes.current().height_share)
+    room = ax.bbox.width / ax.figure.dpi * 72
+    columns = _columns(logs, _LARGE, room - 5)
+    ax.set(xlim=(-3, room - 3), ylim=(pitch / 2 + 14 - height, pitch / 2 + 14))
+    ax.set_axis_off()
+    _write_indexes(ax, Affine2D().translate(0, pitch / 2) + ax.transData, columns)
+    notes = _memberships(nodes)
+    for row, (node, log, note) in enumerate(zip(nodes, logs, notes, strict=True)):
+        place = Affine2D().translate(0, -pitch * row) + ax.transData
+        _draw_row(ax, place, log, columns, _LARGE, f"log-{node.node}")
+        role = f"{node.role} in {word} {node.epoch}"
+        role = {"follower": "", "down": "down", "paused": "paused"}.get(node.role, role)
+        left: dict[str, Any] = {"transform": place, "ha": "right", "va": "center"}
+        style.write(
+            ax, -9, 5 if note else 0, f"node {node.node}" + (f", {role}" if role else ""),
+            fontsize=9, weight="bold" if node.role == "leader" else "normal",
+            color=style.VERMILLION if node.role == "down" else style.BLACK, **left,
+        )  # fmt: skip
+        style.write(ax, -9, -7, note, color=_NOTE, **left)
+    caption = f"{style.plain(name)}, seed {cluster.seed}, at {style.digits(cluster.now)} ms"
+    compared = [log for log, note in zip(logs, notes, strict=True) if log or note != _OUTSIDE]
+    style.write_title(ax, _message(compared) if title is None else title, caption)
+    if legend:
+        style.show_legend(ax, _legend(logs, word))
+    return ax
+
+
+def _disputes(logs: Sequence[Log]) -> Iterator[int]:
+    """The indexes at which two logs have different entries."""
+    for index, entries in enumerate(itertools.zip_longest(*logs), 1):
+        if len({(e.term, e.label) for e in entries if e and e.label}) > 1:
+            yield index
+
+
+def _message(logs: Sequence[Log]) -> str:
+    if not any(logs):
+        return "All logs are empty"
+    last = max((e.index for log in logs for e in log if e.committed), default=0)
+    committed = {0: "no entry is known to be", 1: "entry 1 is"}.get(last, f"{last:,} entries are")
+    if index := next(_disputes(logs), 0):
+        return f"The logs first differ at index {index:,}; {committed} committed"
+    lengths = [sum(bool(e.label) for e in log) for log in logs]
+    behind = sum(length < max(lengths) for length in lengths)
+    state = {0: "The logs are equal", 1: "One log is behind"}.get(behind)
+    return f"{state or f'{behind} logs are behind'}; {committed} committed"
+
+
+def _configuration(disk: Any) -> dict[str, list[int]] | None:
+    """The latest configuration on a disk. In a cluster with a resource, the disk is nested."""
+    if not isinstance(disk, Mapping):
+        return None
+    if disk.get("configurations"):
+        return dict(disk["configurations"][-1]["members"])
+    return next(filter(None, map(_configuration, disk.values())), None)
+
+
+def _memberships(nodes: Sequence[Node]) -> list[str]:
+    """Each node's own view of the membership, or nothing if all of them think that all vote."""
+    views = [_configuration(node.disk) for node in nodes]
+    if all(not v or (len(v["voters"]) == len(nodes) and not v["old_voters"]) for v in views):
+        return [""] * len(nodes)
+    notes = []
+    for node, view in zip(nodes, views, strict=True):
+        groups = [view[name] for name in ("old_voters", "voters") if view and view[name]]
+        if any(node.node in group for group in groups):
+            sets = ("{" + ",".join(map(str, group)) + "}" for group in groups)
+            notes.append(style.plain("voter in " + "&".join(sets), longest=40))
+        elif view and node.node in view["learners"]:
+            notes.append("learner")
+        else:
+            notes.append("" if node.role == "down" else _OUTSIDE)
+    return notes
+
+
+# --- cells ----------------------------------------------------------------------------------------
+
+
+def _is_configuration(entry: LogEntry) -> bool:
+    return entry.label.startswith("{")
+
+
+def _label(entry: LogEntry) -> str:
+    return style.plain(entry.label, longest=24 if _is_configuration(entry) else 8)
+
+
+def _width(columns: Columns) -> float:
+    return sum(width for _, width in columns.values())
+
+
+def _columns(logs: Sequence[Log], height: float, room: float) -> Columns:
+    """Chooses the indexes that fit: the last, the first dispute, then changes, then the newest."""
+    rows = list(itertools.zip_longest(*logs))
+    last = len(rows)
+
+    def width_of(entry: LogEntry) -> float:
+        if height == _SMALL:
+            return 6.0 + 5 * len(str(entry.term))
+        letters = max(len(_label(entry)), 1.6 * len(str(entry.term)), len(str(entry.index)))
+        return height * (0.145 * letters + (0.4 if _is_configuration(entry) else 0.3))
+
+    def lay_out(indexes: Iterable[int]) -> Columns:
+        columns: Columns = {}
+        for before, index in itertools.pairwise([0, *sorted(indexes)]):
+            if index > before + 1:
+                columns[-before - 1] = _width(columns), 6 + 0.4 * height
+            widths = (width_of(entry) for entry in rows[index - 1] if entry)
+            columns[index] = _width(columns), max(height, *widths)
+        return columns
+
+    looks = [
+        [e and (e.term, e.committed, e.snapshot, _is_configuration(e)) for e in r] for r in rows
+    ]
+    changes = (i + k for i in range(last - 1, 0, -1) if looks[i - 1] != looks[i] for k in (1, 0))
+    first = [] if height == _SMALL else [*itertools.islice(_disputes(logs), 1), *changes]
+    chosen = {last} - {0}
+    for index in itertools.chain(first, range(last, 0, -1)):
+        if _width(lay_out(chosen | {index})) > room:
+            break
+        chosen.add(index)
+    return lay_out(chosen)
+
+
+def _draw_row(
+    ax: Axes, place: Transform, log: Log, columns: Columns, height: float, gid: str
+) -> None:
+    """Draws a log to the right of the origin of `place`."""
+    common: dict[str, Any] = {"transform": place, "clip_on": False, "zorder": 3.5}
+    text: dict[str, Any] = {"ha": "center", "va": "center_baseline", "in_layout": False, **common}
+    small, gap = height == _SMALL, height / 20
+    shown = [(i, log[abs(i) - 1], *at) for i, at in columns.items() if abs(i) <= len(log)]
+    if not log:
+        style.write(ax, 2, 0, "empty", color=style.GREY, va="center", style="italic", **common)
+    if end := max((x + width for _, entry, x, width in shown if entry.snapshot), default=0):
+        corner = (-2, -height / 2 - 2.5)
+        band = Rectangle(corner, end + 2, height + 5, color=_SNAPSHOT, linewidth=0, **common)
+        ax.add_artist(band).set_gid(f"{gid}-snapshot")
+    for index, entry, x, width in shown:
+        middle = x + width / 2
+        if index < 0:
+            style.write(ax, middle, 1, "…", **text)
+        if index < 0 or not entry.label:  # a hole in Multi-Paxos stays blank
+            continue
+        colour = style.TERMS[entry.term % len(style.TERMS)]
+        face, ink = (colour, _WHITE) if entry.committed else (_WHITE, colour)
+        rounded = f"round,pad=0,rounding_size={0.42 * height}"
+        cell = FancyBboxPatch(
+            (x + gap, gap - height / 2), width - 2 * gap, height - 2 * gap,
+            boxstyle=rounded if _is_configuration(entry) else "square,pad=0", facecolor=face,
+            edgecolor=colour, linewidth=0.4 + height / 25, gid=f"{gid}-{index}", **common,
+        )  # fmt: skip
+        ax.add_artist(cell)
+        y, size = (0.0, 7.0) if small else (0.18 * height, 0.37 * height)
+        style.write(ax, middle, y, str(entry.term), color=ink, fontsize=size, weight="bold", **text)
+        if not small:
+            style.write(ax, middle, -y, _label(entry), color=ink, fontsize=height / 4, **text)
+
+
+def _write_indexes(ax: Axes, place: Transform, columns: Columns) -> None:
+    look: dict[str, Any] = {"transform": place, "color": _NOTE, "va": "bottom"}
+    for index, (x, width) in columns.items():
+        if index > 0:
+            style.write(ax, x + width / 2, 0, str(index), ha="center", gid="log-index", **look)
+    if not ax.axison:
+        style.write(ax, -9, 0, "log index", ha="right", **look)
+
+
+def _legend(logs: Iterable[Log], word: str) -> list[Entry]:
+    def sign(marker: str, face: str = _WHITE, edge: str = _NOTE, width: float = 1.2) -> Line2D:
+        return Line2D([], [], linestyle="", marker=marker, ms=8, mfc=face, mec=edge, mew=width)
+
+    entries = [entry for log in logs for entry in log]
+    labels = "".join(entry.label for entry in entries if _is_configuration(entry))
+    every = [
+        (entries, sign("$2$", style.TERMS[2], width=0), f"number, colour: entry's {word}"),
+        (any(e.committed for e in entries), sign("s", _NOTE), "committed"),
+        (not all(e.committed for e in entries), sign("s"), "not known to be committed"),
+        (any(e.snapshot for e in entries), sign("s", _NOTE, _SNAPSHOT, 3), "in a snapshot"),
+        (labels, sign("o"), "configuration: {voters}"),
+        ("+" in labels, sign(""), "{voters}+{learners}"),
+        ("&" in labels, sign(""), "joint: {old}&{new}"),
+    ]
+    return [(handle, text) for used, handle, text in every if used]
+
+
+# --- in a space-time diagram ----------------------------------------------------------------------
+
+
+def draw_logs(ax: Axes, lanes: Lanes) -> list[Entry]:
+    """Draws the final logs beside the lanes, and a small copy under a lane when its log changes.
+
+    Like a colour bar, the final logs take their room from the axes.
+    """
+    protocol, points = lanes.trace._about.get("object"), 72 / ax.figure.dpi
+    if not isinstance(protocol, Protocol) or ax.bbox.height * points < _MEDIUM * len(lanes.nodes):
+        return []
+    if Cluster(protocol, seed=0, record=False).node(1).log is None:
+        return []
+    members, changes = _replay(lanes)
+    logs = {node.node: node.log or [] for node in members if node.node in lanes}
+    every = [*logs.values(), *(log for _, _, log in changes)]
+    if not any(every):
+        return []
+    box = ax.get_position()
+    panel = min(_PANEL, 0.4 * ax.bbox.width * points)
+    ax.set_position((box.x0, box.y0, box.width * (1 - panel / points / ax.bbox.width), box.height))
+    ax.set_in_layout(True)
+    columns = _columns(list(logs.values()), _MEDIUM, panel - 12)
+    top = _anchor(ax, lanes.end_ms, 0, 12, _MEDIUM / 2 + 3)
+    _write_indexes(ax, top, columns)
+    style.write(ax, 0, 13, "final logs", transform=top, weight="bold")
+    margin = Rectangle((0, 0), max(_width(columns), 105), 1, transform=top, visible=False)
+    ax.add_artist(margin).set_gid(style.MARGIN)
+    for node, note in zip(members, _memberships(members), strict=True):
+        if node.node in lanes:
+            place = _anchor(ax, lanes.end_ms, lanes.y(node.node), 12, 0)
+            _draw_row(ax, place, logs[node.node], columns, _MEDIUM, f"log-{node.node}")
+            style.write(ax, 1, -_MEDIUM / 2 - 10, note, transform=place, color=_NOTE, fontsize=7)
+    _draw_changes(ax, lanes, changes)
+    return _legend(every, epoch_word(lanes.trace.protocol))
+
+
+def _anchor(ax: Axes, at_ms: float, lane: float, right: float, up: float) -> Transform:
+    """Coordinates in points, with their origin near a place in the diagram."""
+    points = Affine2D().translate(right, up).scale(1 / 72) + ax.figure.dpi_scale_trans
+    return points + ScaledTranslation(at_ms, lane, ax.transData)  # type: ignore[arg-type]
+
+
+def _replay(lanes: Lanes) -> tuple[list[Node], list[tuple[int, float, Log]]]:
+    """The members at the end of the diagram, and the node, time and result of each log change."""
+    cluster, c = lanes.trace.replay(), lanes.trace.columns
+    times = c["time_ns"] / 1e6
+    first, last = (
+        int(c["step"][times <= t].max(initial=0)) for t in (lanes.start_ms, lanes.end_ms)
+    )
+    cluster.seek(last)
+    members = cluster.nodes[: lanes.trace.nodes]
+    if last - first > _MOST_EVENTS or any(len(n.log or []) > _MOST_ENTRIES for n in members):
+        return members, []
+    known: dict[int, Log] = {n.node: [] for n in members if n.node in lanes}
+    moments = {(first, node): lanes.start_ms for node in known}
+    rows = (c["step"] > first) & (c["step"] <= last) & np.isin(c["node"], list(known))
+    moments |= {(int(c["step"][i]), int(c["node"][i])): times[i] for i in np.flatnonzero(rows)}
+    changes: list[tuple[int, float, Log]] = []
+    for (event, node), at_ms in moments.items():
+        cluster.seek(event)
+        state = cluster.node(node)
+        if state.role != "down" and state.log != known[node]:
+            known[node] = state.log or []
+            changes.append((node, at_ms, known[node]))
+    return members, changes
+
+
+def _draw_changes(ax: Axes, lanes: Lanes, changes: Sequence[tuple[int, float, Log]]) -> None:
+    """Each copy is shortened to fit before the next one, or left out if there is no room."""
+    free: dict[int, float] = {}
+    for node, at_ms, log in reversed(changes):
+        x, end = (points_of(ax, at) for at in (at_ms, lanes.end_ms))
+        room = free.get(node, end + 12) - x - 3
+        columns = _columns([log], _SMALL, min(room, 6 * _SMALL))
+        if (_width(columns) or 28) <= room:
+            free[node] = x
+            place = _anchor(ax, at_ms, lanes.y(node) + 0.16, 0, -_SMALL / 2 - 1)
+            _draw_row(ax, place, log, columns, _SMALL, f"change-{node}")

@@ -1,0 +1,62 @@
+"""Who had which role when: one bar per node."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from matplotlib.axes import Axes
+
+from electionlab.plot import lanes as parts
+from electionlab.plot import sizes, style
+from electionlab.plot.sizes import Size
+from electionlab.traces.trace import Trace
+
+_BAR = 0.56
+
+
+@sizes.sized
+def plot_roles(
+    trace: Trace,
+    *,
+    ax: Axes | None = None,
+    start_ms: float | None = None,
+    end_ms: float | None = None,
+    nodes: Iterable[int] | None = None,
+    title: str | None = None,
+    legend: bool = True,
+    size: Size | None = None,
+) -> Axes:
+    """Draws the role of every node over time as coloured and hatched bars.
+
+    A framed number marks a new epoch (term). Symbols mark crashes, restarts, pauses and violated
+    invariants. Periods with cut links are shaded, and a striped band shows when two nodes lead at
+    once.
+
+    Args:
+        trace: The run to draw.
+        ax: Axes to draw on, or None for a new figure.
+        size: The format of a new figure: "screen" (the default), "paper" or "slide".
+        start_ms: The first time to show. By default, the start of the run.
+        end_ms: The last time to show. By default, the end of the run.
+        nodes: The actors to draw, from top to bottom. By default, all of them.
+        title: The title. By default, a sentence that sums up the run.
+        legend: Whether to add a legend at the right.
+
+    Returns:
+        The axes, with time in ms on x and one lane per node.
+
+    Raises:
+        ValueError: A time or a node is out of range; the message names it.
+    """
+    lanes = parts.make_lanes(trace, start_ms, end_ms, nodes)
+    ax = parts.new_axes(ax, lanes, 0.5 if len(lanes.nodes) <= 12 else 0.3)
+    parts.draw_axes(ax, lanes)
+    entries = parts.draw_bars(ax, lanes, _BAR)
+    entries += parts.draw_marks(ax, lanes)
+    entries += parts.draw_epochs(ax, lanes, above=0.0)
+    entries += parts.draw_cuts(ax, lanes)
+    entries += parts.draw_split_brain(ax, lanes)
+    parts.write_headline(ax, lanes, title=title)
+    if legend:
+        style.show_legend(ax, entries)
+    return ax

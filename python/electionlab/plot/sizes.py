@@ -1,0 +1,85 @@
+"""Figure formats for screens, papers and slides. The font size is the same in all of them."""
+
+from __future__ import annotations
+
+import contextvars
+import dataclasses
+import functools
+from collections.abc import Callable
+from typing import Any, Literal, ParamSpec, TypeVar, cast
+
+from matplotlib.axes import Axes
+
+from electionlab._util.validation import no_such
+from electionlab.plot.layout import fit
+
+P = ParamSpec("P")
+R = TypeVar("R")
+
+Size = Literal["screen", "paper", "slide"]
+
+
+@dataclasses.dataclass(frozen=True)
+class Format:
+    """The measures of a figure.
+
+    Attributes:
+        width_in: Its whole width, inches; None: as its drawing needs.
+        height_share: What is left of the height that its drawing has on a screen.
+        dpi: Pixels per inch, when it is made of pixels.
+        columns: Columns of the legend, which then stands below; 0: it stands at the right.
+    """
+
+    width_in: float | None = None
+    height_share: float = 1.0
+    dpi: float | None = None
+    columns: int = 0
+
+
+#: Paper: as wide as the text of two columns, with letters of 8 points. Slide: half as wide as one
+#: of 13.33 inches, so that what fills a slide has letters of 16 points.
+FORMATS: dict[str, Format] = {
+    "screen": Format(),
+    "paper": Format(width_in=7.0, height_share=0.8, dpi=300.0, columns=4),
+    "slide": Format(width_in=6.67, height_share=0.62, dpi=192.0, columns=4),
+}
+
+#: The size of the picture that is being drawn; None: none is.
+_now: contextvars.ContextVar[str | None] = contextvars.ContextVar("size", default=None)
+
+
+def current() -> Format:
+    """The format of figures that are made now."""
+    return FORMATS[_now.get() or "screen"]
+
+
+def sized(draw: Callable[P, R]) -> Callable[P, R]:
+    """Implements the ``size`` argument of a plotting function.
+
+    If the function creates a figure, the figure is resized so that nothing is cut off.
+
+    Raises:
+        ValueError: The size is unknown, or both a size and axes are given.
+    """
+
+    @functools.wraps(draw)
+    def wrapped(*args: P.args, **kwargs: P.kwargs) -> R:
+        size: Any = kwargs.get("size")
+        if size is not None and (not isinstance(size, str) or size not in FORMATS):
+            raise no_such("size", size, FORMATS)
+        if kwargs.get("ax") is not None and size not in (None, "screen"):
+            raise ValueError(
+                f"size={size!r}: applies only to a new figure, so with ax it must be left out"
+            )
+        if kwargs.get("ax") is not None or _now.get() is not None:  # a part of a picture
+            return draw(*args, **kwargs)
+        token = _now.set(size or "screen")
+        try:
+            drawn: Any = draw(*args, **kwargs)
+            one = drawn if isinstance(drawn, Axes) else drawn[0]
+            fit(one.get_figure(root=True), current().width_in)
+            return cast("R", drawn)
+        finally:
+            _now.reset(token)
+
+    return wrapped

@@ -1,0 +1,124 @@
+"""Sums up a run in one sentence, which becomes the title of its picture."""
+
+from __future__ import annotations
+
+import dataclasses
+import itertools
+from collections.abc import Sequence
+
+from electionlab.plot import style
+from electionlab.traces import timeline as history
+from electionlab.traces.trace import Trace
+
+_VERBS = {"crash": "crashes", "pause": "is paused", "restart": "restarts", "resume": "resumes"}
+
+
+@dataclasses.dataclass
+class _Period:
+    """A period with the same leaders, and the time when all running members first followed one."""
+
+    leaders: list[int]
+    start_ms: float
+    end_ms: float
+    agreed_ms: float | None = None
+
+
+def who_leads(leaders: Sequence[int]) -> str:
+    """Returns a clause such as "node 3 leads" or "nodes 3 and 5 both lead"."""
+    if len(leaders) > 2:
+        return f"{len(leaders)} nodes lead at once"
+    if len(leaders) == 2:
+        return f"nodes {leaders[0]} and {leaders[1]} both lead"
+    return f"node {leaders[0]} leads" if leaders else "there is no leader"
+
+
+def headline(trace: Trace, start_ms: float, end_ms: float) -> str:
+    """Describes the main fault between two times, and what follows it.
+
+    Two simultaneous leaders matter most, then a violated invariant, then who leads in the end.
+    """
+    if not len(trace):
+        return "Nothing has happened yet"
+    end_ms = min(end_ms, trace.end_ms)
+    if start_ms > end_ms:
+        return f"The run ends at {_ms(end_ms)}"
+    periods = [period for period in _periods(trace, end_ms) if period.end_ms >= start_ms]
+    marks = [mark for mark in history.marks(trace) if start_ms <= mark.at_ms <= end_ms]
+    faults = sorted(
+        [(m.at_ms, f"node {m.node} {_VERBS[m.kind]}") for m in marks if m.kind in _VERBS]
+        + [
+            (cut.start_ms, _cut(cut, trace.nodes))
+            for cut in history.cut_spans(trace)
+            if start_ms <= cut.start_ms <= end_ms
+        ]
+    )
+    splits = [period for period in periods if len(period.leaders) > 1]
+    broken = [mark for mark in marks if mark.kind == "violation"]
+    elected = [p for p in periods if p.leaders and p.start_ms > start_ms]
+    if splits:
+        worst = max(splits, key=lambda period: period.end_ms - period.start_ms)
+        cause = [fault for fault in faults if fault[0] <= worst.start_ms][-1:]
+        until = "on" if worst is periods[-1] else f"to {_ms(worst.end_ms)}"
+        outcome = f"{who_leads(worst.leaders)} from {_ms(worst.start_ms)} {until}"
+    elif broken:
+        cause = [fault for fault in faults if fault[0] <= broken[0].at_ms][-1:]
+        outcome = f"an invariant is violated at {_ms(broken[0].at_ms)}"
+    elif len(elected) > 2:
+        cause = []
+        outcome = f"a leader takes over {len(elected)} times; in the end "
+        outcome += who_leads(periods[-1].leaders)
+    else:
+        losses = {period.end_ms for period in periods if period.leaders}
+        before = [fault for fault in faults if fault[0] <= periods[-1].start_ms]
+        cause = [fault for fault in faults if fault[0] in losses][-1:] or before[-1:] or faults[:1]
+        outcome = _ending(periods[-1], cause[0][0] if cause else None, start_ms)
+    return "; ".join([*(f"{what} at {_ms(at)}" for at, what in cause), outcome]).capitalize()
+
+
+def _ms(value: float) -> str:
+    return f"{style.digits(value)} ms"
+
+
+def _cut(cut: history.CutSpan, members: int) -> str:
+    if history.groups_of(cut.links, members):
+        return "the network splits"
+    return "a link is cut" if len(set(map(frozenset, cut.links))) == 1 else "links are cut"
+
+
+def _ending(last: _Period, fault_ms: float | None, start_ms: float) -> str:
+    if not last.leaders:
+        return f"there is no leader at {_ms(last.end_ms)}"
+    leader = f"node {last.leaders[0]}"
+    if last.start_ms <= (start_ms if fault_ms is None else fault_ms):
+        if last.start_ms == fault_ms:
+            return f"{leader} leads from then on"
+        return f"{leader} remains the leader"
+    if fault_ms is None:
+        agreed = "" if last.agreed_ms is None else f"; by {_ms(last.agreed_ms)} everyone follows it"
+        return f"{leader} becomes leader at {_ms(last.start_ms)}{agreed}"
+    if last.agreed_ms is None:
+        return f"{_ms(last.start_ms - fault_ms)} later {leader} becomes leader"
+    return f"{_ms(last.agreed_ms - fault_ms)} later everyone follows {leader}"
+
+
+def _periods(trace: Trace, end_ms: float) -> list[_Period]:
+    c, roles = trace.columns, trace.roles
+    rows = (c["kind"] == trace.row_kinds.index("view")) & (c["time_ns"] / 1e6 <= end_ms)
+    columns = (c[name][rows].tolist() for name in ("time_ns", "node", "role", "leader"))
+    periods = [_Period([], 0.0, end_ms)]
+    leaders: set[int] = set()
+    follows: dict[int, int] = {}
+    for at_ns, views in itertools.groupby(zip(*columns, strict=True), key=lambda view: view[0]):
+        for _, node, role, leader in views:
+            leaders.discard(node)
+            follows.pop(node, None)
+            if roles[role] == "leader":
+                leaders.add(node)
+            elif roles[role] in ("follower", "candidate"):
+                follows[node] = leader
+        if sorted(leaders) != periods[-1].leaders:
+            periods[-1].end_ms = at_ns / 1e6
+            periods.append(_Period(sorted(leaders), at_ns / 1e6, end_ms))
+        if periods[-1].agreed_ms is None and follows and leaders.issuperset(follows.values()):
+            periods[-1].agreed_ms = at_ns / 1e6
+    return periods

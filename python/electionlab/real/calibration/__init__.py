@@ -1,0 +1,1 @@
+"""Compares the failover times of real servers with their simulation."""

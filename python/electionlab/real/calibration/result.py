@@ -1,0 +1,242 @@
+"""The result of a calibration: real and modelled downtimes, and the distance between them."""
+
+from __future__ import annotations
+
+import dataclasses
+import os
+from typing import TYPE_CHECKING, Any
+
+import numpy as np
+import numpy.typing as npt
+
+from electionlab._util.untrusted import check_words, parse_json, read_text, shown
+
+if TYPE_CHECKING:
+    from matplotlib.axes import Axes
+
+Floats = npt.NDArray[np.float64]
+#: What is told of a distribution: the least, the median, 90 %, the most.
+QUANTILES = (0.0, 0.5, 0.9, 1.0)
+#: What was done to a leader, and how it is said.
+FAULTS = {"crash": "killed", "pause": "paused"}
+
+
+@dataclasses.dataclass(frozen=True)
+class Measured:
+    """Downtimes of a real system, before they are compared with anything.
+
+    Attributes:
+        name: What was measured: "etcd", "zookeeper", "etcd-lease" or "zk-session".
+        fault: What was done to leaders: "crash" or "pause".
+        system: Servers, versions and settings.
+        real_ms: The time from each fault to the next leader.
+        real_epochs: How much each election raised the epoch (etcd's term). Empty if not applicable.
+        since_renewal_ms: The time from the last renewal of the lease or session to the next leader.
+            Empty if not applicable.
+    """
+
+    name: str
+    fault: str
+    system: dict[str, Any]
+    real_ms: Floats
+    real_epochs: tuple[int, ...] = ()
+    since_renewal_ms: Floats = dataclasses.field(default_factory=lambda: np.array([]))
+
+    @staticmethod
+    def load(path: str | os.PathLike[str]) -> Measured:
+        """Reads what `electionlab calibrate --json` printed.
+
+        Raises:
+            ValueError: The file is not a calibration.
+            OSError: It cannot be read.
+        """
+        try:
+            found = parse_json(read_text(path))
+            check_words("a name", found)
+            name, fault, system = found["calibration"], found["fault"], dict(found["system"])
+            real, epochs = found["real_ms"], found["real_epochs"]
+            since = found["since_renewal_ms"]
+            arrays = [np.array(values, dtype=np.float64) for values in (real, epochs, since)]
+        except (KeyError, TypeError, ValueError, OverflowError) as error:
+            raise ValueError(f"{shown(path)}: not a calibration: {shown(repr(error))}") from None
+        if any(a.ndim != 1 or not np.isfinite(a).all() for a in arrays) or len(arrays[0]) < 2:
+            raise ValueError(f"{path}: not a calibration: downtimes must be two numbers or more")
+        return Measured(name, fault, system, arrays[0], tuple(map(int, arrays[1])), arrays[2])
+
+
+@dataclasses.dataclass(frozen=True)
+class Formula:
+    """A rule of thumb that predicts a uniformly distributed time since the last renewal.
+
+    Attributes:
+        text: The rule.
+        low_ms: The lower end.
+        high_ms: The upper end.
+    """
+
+    text: str
+    low_ms: float
+    high_ms: float
+
+    def distance(self, values_ms: Floats) -> float:
+        """The Kolmogorov-Smirnov distance of values from the rule."""
+        from scipy import stats
+
+        uniform = stats.uniform(self.low_ms, self.high_ms - self.low_ms)
+        return float(stats.ks_1samp(values_ms, uniform.cdf, method="asymp").statistic)
+
+
+@dataclasses.dataclass(frozen=True)
+class Calibration:
+    """Downtimes of a real system, of its simulation, and of the naive model.
+
+    Attributes:
+        measured: The measurements from the real system.
+        simulated_ms: The simulated times from the fault to the next leader.
+        naive_ms: The same times according to the naive model.
+        naive: A description of the naive model.
+        simulated_epochs: By how much each simulated election raised the epoch.
+        formula: The rule for the time since the last renewal, where there is one.
+    """
+
+    measured: Measured
+    simulated_ms: Floats
+    naive_ms: Floats
+    naive: str
+    simulated_epochs: tuple[int, ...] = ()
+    formula: Formula | None = None
+
+    @property
+    def name(self) -> str:
+        """What was calibrated: "etcd", "zookeeper", "etcd-lease" or "zk-session"."""
+        return self.measured.name
+
+    @property
+    def real_ms(self) -> Floats:
+        """The real times from the fault to the next leader."""
+        return self.measured.real_ms
+
+    @property
+    def limit(self) -> float:
+        """The distance that a correct model stays below in 95% of cases.
+
+        It is 1.36 / sqrt(n) for n real downtimes. This one-sample limit applies because there are
+        so many simulated runs that their distribution is effectively known.
+        """
+        return 1.36 / float(np.sqrt(len(self.real_ms)))
+
+    @property
+    def distance(self) -> float:
+        """The Kolmogorov-Smirnov distance between real and simulated downtimes."""
+        return _distance(self.real_ms, self.simulated_ms)
+
+    @property
+    def naive_distance(self) -> float:
+        """The Kolmogorov-Smirnov distance between the real downtimes and the naive model."""
+        return _distance(self.real_ms, self.naive_ms)
+
+    @property
+    def formula_distance(self) -> float:
+        """The distance between the times since the last renewal and their rule; NaN without one."""
+        if self.formula is None or not len(self.measured.since_renewal_ms):
+            return float("nan")
+        return self.formula.distance(self.measured.since_renewal_ms)
+
+    def interval(self, model_ms: Floats, *, seed: int = 1) -> tuple[float, float]:
+        """A 95% bootstrap interval for the distance between the real downtimes and a model's.
+
+        Resampling adds its own noise, so the interval lies above the measured distance if the two
+        distributions are close.
+        """
+        rng = np.random.default_rng(seed)
+        size = len(self.real_ms)
+        found = [_distance(rng.choice(self.real_ms, size), model_ms) for _ in range(500)]
+        low, high = np.quantile(found, [0.025, 0.975])
+        return float(low), float(high)
+
+    def summary(self) -> dict[str, Any]:
+        """Returns all results as a dictionary for JSON."""
+
+        def about(values: Floats) -> dict[str, float]:
+            names = ("least", "median", "p90", "most")
+            found = np.quantile(values, QUANTILES)
+            return {"runs": len(values), **dict(zip(names, map(float, found), strict=True))}
+
+        return {
+            "calibration": self.name,
+            "fault": self.measured.fault,
+            "system": self.measured.system,
+            "unit": "ms",
+            "real": about(self.real_ms),
+            "simulated": about(self.simulated_ms),
+            "naive": {"model": self.naive, **about(self.naive_ms)},
+            "ks_distance": self.distance,
+            "ks_interval": self.interval(self.simulated_ms),
+            "ks_distance_naive": self.naive_distance,
+            "ks_interval_naive": self.interval(self.naive_ms),
+            "ks_limit": self.limit,
+            "more_than_one_epoch": {
+                "real": share_above_one(self.measured.real_epochs),
+                "simulated": share_above_one(self.simulated_epochs),
+            },
+            "formula": None
+            if self.formula is None
+            else {**dataclasses.asdict(self.formula), "ks_distance": self.formula_distance},
+            "real_ms": np.round(self.real_ms, 3).tolist(),
+            "real_epochs": list(self.measured.real_epochs),
+            "since_renewal_ms": np.round(self.measured.since_renewal_ms, 3).tolist(),
+        }
+
+    def __str__(self) -> str:
+        about = self.measured
+        settings = ", ".join(f"{key} {value}" for key, value in about.system.items())
+        lines = [f"{self.name}: leader {FAULTS[about.fault]} {len(self.real_ms)} times", settings]
+        columns = f"{'least':>8}{'median':>8}{'90 %':>8}{'most':>8}"
+        lines.append(f"\n{'until the next leader [ms]':28}{columns}")
+        every = (("real", self.real_ms), ("simulated", self.simulated_ms), ("naive", self.naive_ms))
+        for name, values in every:
+            numbers = "".join(f"{x:8.0f}" for x in np.quantile(values, QUANTILES))
+            lines.append(f"{name:28}{numbers}")
+        lines.append("")
+        for name, values in every[1:]:
+            d = _distance(self.real_ms, values)
+            low, high = self.interval(values)
+            lines.append(f"KS distance of {name}: {d:.3f} [{low:.3f}, {high:.3f}], {self._says(d)}")
+        lines.append(f"naive: {self.naive}")
+        if about.real_epochs:
+            real, simulated = map(share_above_one, (about.real_epochs, self.simulated_epochs))
+            word = "term" if self.name == "etcd" else "epoch"
+            lines.append(f"needed more than one {word}: real {real:.1%}, simulated {simulated:.1%}")
+        if self.formula is not None and len(about.since_renewal_ms):
+            numbers = "".join(f"{x:8.0f}" for x in np.quantile(about.since_renewal_ms, QUANTILES))
+            rule = self.formula
+            uniform = [rule.low_ms + q * (rule.high_ms - rule.low_ms) for q in QUANTILES]
+            lines += [
+                f"\n{'since the last renewal [ms]':28}{columns}",
+                f"{'real':28}{numbers}",
+                f"{'formula':28}" + "".join(f"{x:8.0f}" for x in uniform),
+                f"formula: {rule.text}",
+                f"KS distance of formula: {self.formula_distance:.3f}, "
+                f"{self._says(self.formula_distance)}",
+            ]
+        return "\n".join(lines)
+
+    def _says(self, distance: float) -> str:
+        return f"{'within' if distance <= self.limit else 'beyond'} {self.limit:.3f}"
+
+    def plot(self, *, ax: Axes | None = None) -> Axes:
+        """Plots the three distributions; see `electionlab.real.calibration.plot`."""
+        from electionlab.real.calibration.plot import plot_calibration
+
+        return plot_calibration(self, ax=ax)
+
+
+def _distance(one: Floats, other: Floats) -> float:
+    from scipy import stats
+
+    return float(stats.ks_2samp(one, other, method="asymp").statistic)
+
+
+def share_above_one(epochs: tuple[int, ...]) -> float:
+    """Which share of the elections raised the epoch by more than one; NaN when there are none."""
+    return float(np.mean(np.array(epochs) > 1)) if epochs else float("nan")

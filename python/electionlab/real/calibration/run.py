@@ -1,0 +1,343 @@
+"""Real systems against their simulation: leaders are killed, and the downtimes compared.
+
+The simulation's parameters are derived from the servers' settings, without any fitting. Each
+comparison also includes a naive model, which is what you would expect from the timeout alone.
+"""
+
+from __future__ import annotations
+
+import os
+import random
+import time
+from collections.abc import Callable, Iterator
+from typing import Any
+
+import numpy as np
+
+from electionlab._util.progress import counted
+from electionlab._util.validation import no_such, whole_number
+from electionlab.model import protocols
+from electionlab.model.presets import etcd_options, presets
+from electionlab.real.calibration.result import Calibration, Formula, Measured
+from electionlab.real.cluster import RealCluster
+from electionlab.real.contest import Contest
+from electionlab.real.etcd import EtcdCluster
+from electionlab.real.zookeeper import ZooKeeperEnsemble
+from electionlab.sweeps.failover import simulate_failovers
+
+#: Simulated runs per calibration: enough that the real runs dominate the sampling error.
+TRIALS = 20_000
+#: How often etcd looks for leases that are over.
+LEASE_LOOK_MS = 500.0
+
+
+# --- real -----------------------------------------------------------------------------------------
+
+
+def _break_leaders(
+    cluster: RealCluster, kills: int, settle_ms: float, spread_ms: float, seed: int, fault: str
+) -> Iterator[tuple[float, int]]:
+    """Breaks the leader again and again: downtimes, and by how much epochs rose."""
+    moments = random.Random(seed)
+    for _ in range(kills):
+        before = cluster.wait_leader()
+        time.sleep((settle_ms + moments.uniform(0, spread_ms)) / 1e3)
+        before = cluster.wait_leader()
+        began = len(cluster.trace.downtimes_ms)
+        getattr(cluster, fault)(before.node)
+        after = cluster.wait_leader(120_000, after_epoch=before.epoch)
+        took = cluster.trace.downtimes_ms
+        if len(took) > began:
+            yield took[-1], after.epoch - before.epoch
+        (cluster.restart if fault == "crash" else cluster.resume)(before.node)
+        cluster.wait_ready([before.node])
+
+
+def _kill_contenders(
+    contest: Contest,
+    kills: int,
+    settle_ms: float,
+    spread_ms: float,
+    seed: int,
+    ended: Callable[[int], int | None],
+) -> Iterator[tuple[float, float]]:
+    """Kills the leading contender again and again, not before it has renewed some times.
+
+    Leases and sessions expire at the server's ticks. So a new leader starts at a tick, and its
+    first renewals are aligned with them. Random waits before kills and restarts remove that bias.
+
+    Yields:
+        The times from the kill to the next leader and from the last renewal to the expiry, in ms.
+        `ended` returns the first expiry after a given moment, on the monotonic clock. If it returns
+        None, the start of the next leader is used.
+    """
+    moments = random.Random(seed)
+    for _ in range(kills):
+        leader = contest.wait_leader()
+        contest.wait_waiting()
+        time.sleep((settle_ms + moments.uniform(0, spread_ms)) / 1e3)
+        leader = contest.wait_leader()  # on a busy machine it may be another by now
+        began = len(contest.crash_takeovers)
+        contest.crash(leader)
+        contest.wait_leader(120, other_than=leader)
+        found = contest.crash_takeovers
+        if len(found) > began:
+            last = found[-1]
+            end_ns = ended(last.crashed_ns) or last.led_ns
+            yield (last.led_ns - last.crashed_ns) / 1e6, (end_ns - last.renewed_ns) / 1e6
+        time.sleep(moments.uniform(0, spread_ms / 4) / 1e3)
+        contest.restart(leader)
+
+
+def _collect(found: Iterator[tuple[float, Any]], kills: int, progress: bool | None) -> list[Any]:
+    """What was measured, by columns; Ctrl-C ends it early with what there is."""
+    rows: list[tuple[float, Any]] = []
+    with counted(progress, "kill") as told:
+        try:
+            for row in found:
+                rows.append(row)
+                told(len(rows), kills)
+        except KeyboardInterrupt:
+            if len(rows) < 2:
+                raise
+    return [list(column) for column in zip(*rows, strict=True)]
+
+
+# --- etcd's own leader ----------------------------------------------------------------------------
+
+
+def measure_etcd(
+    *, nodes: int = 3, kills: int = 50, heartbeat_ms: int = 100, election_ms: int = 1000,
+    pre_vote: bool = True, seed: int = 1, progress: bool | None = None,
+) -> Measured:  # fmt: skip
+    """Kills the leader of a real etcd again and again.
+
+    Raises:
+        ValueError: An argument is out of range.
+        NotInstalledError: There is no etcd.
+    """
+    kills = whole_number("kills", kills, 2, 100_000)
+    cluster = EtcdCluster(
+        nodes, heartbeat_ms=heartbeat_ms, election_ms=election_ms, pre_vote=pre_vote,
+        partitions=False,
+    )  # fmt: skip
+    settle, spread = 3.0 * election_ms, 2.0 * heartbeat_ms
+    with cluster:
+        breaking = _break_leaders(cluster, kills, settle, spread, seed, "crash")
+        real, rises = _collect(breaking, kills, progress)
+    about = cluster.system | {"nodes": nodes}
+    return Measured("etcd", "crash", about, np.array(real), tuple(rises))
+
+
+def compare_etcd(measured: Measured, *, trials: int = TRIALS, seed: int = 1) -> Calibration:
+    """Simulates what was measured.
+
+    A follower's timeout is T to 2T - 1 ticks of the heartbeat interval, and votes are withheld by
+    ticks. The naive model draws the timeout uniformly from one to two election timeouts, and counts
+    no ticks.
+    """
+    about = measured.system
+    nodes, tick, election = about["nodes"], about["heartbeat_ms"], about["election_ms"]
+    options = etcd_options(election, tick, about["pre_vote"])
+    naive = options | {
+        "election_timeout_ms": (election, 2 * election), "timeout_policy": "redrawn",
+        "stickiness_by_ticks": False,
+    }  # fmt: skip
+    preset, moments = presets["etcd"], (3.0 * election, 2.0 * tick)
+    simulated, rises = simulate_failovers(preset.make(nodes, **options), *moments, seed, trials)
+    plain, _ = simulate_failovers(preset.make(nodes, **naive), *moments, seed, trials)
+    text = "timeouts uniform in [E, 2E), no ticks"
+    return Calibration(measured, simulated, plain, text, rises)
+
+
+# --- ZooKeeper's own leader -----------------------------------------------------------------------
+
+
+def measure_zookeeper(
+    *, nodes: int = 3, kills: int = 50, tick_ms: int = 200, sync_limit: int = 5,
+    fault: str = "crash", seed: int = 1, progress: bool | None = None,
+) -> Measured:  # fmt: skip
+    """Breaks the leader of a real ZooKeeper ensemble again and again.
+
+    A killed process closes its connections, so its peers notice immediately. A paused process goes
+    silent, like a machine that loses power.
+
+    Raises:
+        ValueError: An argument is out of range.
+        NotInstalledError: There is no ZooKeeper.
+    """
+    kills = whole_number("kills", kills, 2, 100_000)
+    if fault not in ("pause", "crash"):
+        raise ValueError(f"fault={fault!r}: must be 'pause' or 'crash'")
+    cluster = ZooKeeperEnsemble(nodes, tick_ms=tick_ms, sync_limit=sync_limit, partitions=False)
+    with cluster:
+        breaking = _break_leaders(cluster, kills, 10.0 * tick_ms, 2.0 * tick_ms, seed, fault)
+        real, rises = _collect(breaking, kills, progress)
+    about = cluster.system | {"nodes": nodes}
+    return Measured("zookeeper", fault, about, np.array(real), tuple(rises))
+
+
+def compare_zookeeper(measured: Measured, *, trials: int = TRIALS, seed: int = 1) -> Calibration:
+    """Simulates what was measured.
+
+    The naive model elects instantly after a crash, or after syncLimit ticks of silence.
+    """
+    about = measured.system
+    tick, limit, crash = about["tick_ms"], about["sync_limit"], measured.fault == "crash"
+    protocol = presets["zookeeper"].make(
+        about["nodes"], tick_time_ms=tick, sync_limit=limit, init_limit=about["init_limit"]
+    )
+    simulated, rises = simulate_failovers(
+        protocol, 10.0 * tick, 2.0 * tick, seed, trials, closes=crash
+    )  # fmt: skip
+    naive = np.full(trials, 0.0 if crash else float(limit * tick))
+    text = "" if crash else "syncLimit ticks, then "
+    return Calibration(measured, simulated, naive, text + "an instant election", rises)
+
+
+# --- contenders with etcd's leases ----------------------------------------------------------------
+
+
+def measure_etcd_lease(
+    *, contenders: int = 3, kills: int = 50, ttl_s: int = 2, election_ms: int = 1000, seed: int = 1,
+    progress: bool | None = None,
+) -> Measured:  # fmt: skip
+    """Kills the leader of a contest on a real etcd again and again.
+
+    Raises:
+        ValueError: An argument is out of range.
+        NotInstalledError: There is no etcd.
+    """
+    kills = whole_number("kills", kills, 2, 100_000)
+    ttl_s = whole_number("ttl_s", int(ttl_s) if ttl_s == int(ttl_s) else ttl_s, 1, 3600)
+    cluster = EtcdCluster(
+        1, heartbeat_ms=max(1, election_ms // 10), election_ms=election_ms, partitions=False
+    )
+    granted = max(ttl_s, cluster.least_ttl_s)
+    contest = Contest(cluster, contenders=contenders, ttl_s=ttl_s, work_ms=250)
+    with cluster, contest:
+        killing = _kill_contenders(contest, kills, 0.0, 1000.0 * granted, seed, lambda _: None)
+        real, since = _collect(killing, kills, progress)
+    about = cluster.system | {"contenders": contenders, "ttl_s": ttl_s, "granted_s": granted}
+    return Measured("etcd-lease", "crash", about, np.array(real), (), np.array(since))
+
+
+def compare_etcd_lease(measured: Measured, *, trials: int = TRIALS, seed: int = 1) -> Calibration:
+    """Simulates what was measured.
+
+    A lease expires one granted TTL after its last renewal, and etcd checks for expired leases every
+    half second. A renewal is sent a third of the TTL after the last reply. The naive model counts
+    the TTL from the kill.
+    """
+    granted = 1000.0 * measured.system["granted_s"]
+    make = getattr(protocols, "Etcd")  # noqa: B009  (made by name, for each protocol)
+    protocol = make(
+        nodes=measured.system["contenders"], session_ttl_ms=granted, keep_alive_poll_ms=1,
+        server_poll_ms=LEASE_LOOK_MS,
+    )  # fmt: skip
+    simulated, _ = simulate_failovers(
+        protocol, 2 * granted, granted, seed, trials, contenders=measured.system["contenders"]
+    )
+    rule = Formula("granted TTL + U(0, 500 ms)", granted, granted + LEASE_LOOK_MS)
+    naive = np.full(trials, granted)
+    return Calibration(measured, simulated, naive, "the granted TTL after the kill", (), rule)
+
+
+# --- contenders with ZooKeeper's sessions ---------------------------------------------------------
+
+
+def measure_zk_session(
+    *, contenders: int = 3, kills: int = 50, session_ms: int = 2000, tick_ms: int = 200,
+    seed: int = 1, progress: bool | None = None,
+) -> Measured:  # fmt: skip
+    """Kills the leader of a contest on a real ZooKeeper again and again.
+
+    Raises:
+        ValueError: An argument is out of range.
+        NotInstalledError: There is no ZooKeeper, or no kazoo.
+    """
+    kills = whole_number("kills", kills, 2, 100_000)
+    tick_ms = whole_number("tick_ms", tick_ms, 10, 60_000)
+    session_ms = whole_number("session_ms", session_ms, 2 * tick_ms, 20 * tick_ms)
+    cluster = ZooKeeperEnsemble(1, tick_ms=tick_ms, partitions=False)
+    contest = Contest(cluster, contenders=contenders, ttl_s=session_ms / 1e3, work_ms=250)
+    with cluster, contest:
+        killing = _kill_contenders(
+            contest, kills, 1.5 * session_ms, float(session_ms), seed, cluster.expired_ns
+        )
+        real, since = _collect(killing, kills, progress)
+    about = cluster.system | {"contenders": contenders, "session_ms": session_ms}
+    return Measured("zk-session", "crash", about, np.array(real), (), np.array(since))
+
+
+def compare_zk_session(measured: Measured, *, trials: int = TRIALS, seed: int = 1) -> Calibration:
+    """Simulates what was measured.
+
+    A session expires at the first server tick after one timeout of silence. kazoo draws a jitter of
+    10 to 400 ms, and pings after a third of the timeout minus the jitter, or after the jitter if
+    that is longer. The naive model counts the timeout from the kill.
+    """
+    session, tick = float(measured.system["session_ms"]), float(measured.system["tick_ms"])
+    pings = [max(session / 3 - 10.0 * j, 10.0 * j) for j in range(1, 41)]
+    make = getattr(protocols, "ZkRecipe")  # noqa: B009
+    protocol = make(
+        nodes=measured.system["contenders"], session_timeout_ms=session, tick_ms=tick,
+        look_interval_ms=0, connect_timeout_ms=(session / 3, session / 3 + 1000),
+        ping_interval_ms=(min(pings), max(pings)),
+    )  # fmt: skip
+    simulated, _ = simulate_failovers(
+        protocol, 2 * session, session, seed, trials, contenders=measured.system["contenders"]
+    )
+    rule = Formula("session timeout + U(0, tickTime)", session, session + tick)
+    naive = np.full(trials, session)
+    text = "the session timeout after the kill"
+    return Calibration(measured, simulated, naive, text, (), rule)
+
+
+#: By name: how downtimes are measured, and how they are compared.
+MEASURE: dict[str, Callable[..., Measured]] = {
+    "etcd": measure_etcd,
+    "zookeeper": measure_zookeeper,
+    "etcd-lease": measure_etcd_lease,
+    "zk-session": measure_zk_session,
+}
+COMPARE: dict[str, Callable[..., Calibration]] = {
+    "etcd": compare_etcd,
+    "zookeeper": compare_zookeeper,
+    "etcd-lease": compare_etcd_lease,
+    "zk-session": compare_zk_session,
+}
+
+
+def calibrate(
+    system: str | Measured | os.PathLike[str], *, trials: int = TRIALS, seed: int = 1,
+    **settings: Any,
+) -> Calibration:  # fmt: skip
+    """Measures repeated failovers of a real system and compares them with a simulation.
+
+    Args:
+        system: "etcd", "zookeeper", "etcd-lease" or "zk-session". To work without servers, pass an
+            earlier `Measured` or the path of its JSON file.
+        trials: How many runs are simulated.
+        seed: The random seed for the simulation and for the timing of the real faults.
+        settings: As for `measure_etcd` and the others: ``kills``, ``nodes`` and so on.
+
+    Raises:
+        ValueError: An argument is out of range.
+        NotInstalledError: The server is not installed.
+    """
+    trials = whole_number("trials", trials, 1, 100_000_000)
+    if isinstance(system, str):
+        if system not in MEASURE:
+            raise no_such("system", system, MEASURE)
+        measured = MEASURE[system](seed=seed, **settings)
+    else:
+        measured = system if isinstance(system, Measured) else Measured.load(system)
+        if settings:
+            raise ValueError(f"{next(iter(settings))}: cannot be changed after measuring")
+    if measured.name not in COMPARE:
+        raise ValueError(f"system={measured.name!r}: must be one of {', '.join(COMPARE)}")
+    try:
+        return COMPARE[measured.name](measured, trials=trials, seed=seed)
+    except KeyError as error:
+        raise ValueError(f"system: the measurement has no entry {error}") from None

@@ -1,0 +1,1 @@
+"""Finds, starts and stops server processes, and injects network and disk faults."""

@@ -1,0 +1,1 @@
+"""Leader election recipes for real etcd and ZooKeeper servers."""

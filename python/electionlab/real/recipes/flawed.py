@@ -1,0 +1,137 @@
+"""Flawed election snippets, as published. Each can elect several leaders, or none at all.
+
+The mistakes are deliberate. You can use these snippets in a `Contest` in place of the correct
+recipes.
+
+- `UnconditionalPut`: puts its name under one key, reads it back, and leads if the name is its own.
+- `UnreadRenewal`: wins properly, then renews its lease and never reads what the renewal answers.
+- `IgnoredVanishing`: ZooKeeper's recipe, but when the predecessor is gone already, it waits for an
+  event that has already happened.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import threading
+import time
+from collections.abc import Sequence
+from typing import Any
+
+from electionlab.real.harness.etcd_client import (
+    Gateway,
+    GatewayError,
+    from_json,
+    prefix_end,
+    to_json,
+)
+
+
+class _OneKey:
+    """What the snippets for etcd share: one key, and a lease whose renewal is never looked at."""
+
+    def __init__(self, gateway: Gateway, prefix: str, name: str, ttl_s: int) -> None:
+        self.gateway, self.prefix, self.name, self.ttl_s = gateway, prefix, name, ttl_s
+        self.key = to_json(prefix + "leader")
+        self.token = 0
+        self.leads = False
+
+    def _renewed_lease(self) -> str:
+        lease = str(self.gateway.call("lease/grant", {"TTL": str(self.ttl_s)})["ID"])
+        threading.Thread(target=self._renew, args=(lease,), daemon=True).start()
+        return lease
+
+    def _renew(self, lease: str) -> None:
+        while True:
+            time.sleep(self.ttl_s / 3)
+            with contextlib.suppress(GatewayError):
+                self.gateway.call("lease/keepalive", {"ID": lease})
+
+    def abandon(self) -> None:
+        """Does nothing."""
+
+    def close(self) -> None:
+        """Does nothing."""
+
+
+class UnconditionalPut(_OneKey):
+    """Puts its name under a key, overwriting any other, and leads if it reads that name back.
+
+    Two contenders whose put and get interleave as put, get, put, get both lead, and neither ever
+    looks again.
+    """
+
+    def campaign(self) -> int:
+        """Puts the key, reads it back, and trusts the result."""
+        key, lease = self.key, self._renewed_lease()
+        body = {"key": key, "value": to_json(self.name), "lease": lease}
+        self.gateway.call("kv/put", body)
+        while True:
+            kvs = self.gateway.call("kv/range", {"key": key}).get("kvs", [])
+            if kvs and from_json(kvs[0]["value"]) == self.name:
+                self.token = int(kvs[0]["create_revision"])
+                self.leads = True
+                return self.token
+            time.sleep(0.1)
+
+    def resign(self) -> None:
+        """Stops acting as leader. The key stays, because its lease is still being renewed."""
+        self.leads = False
+
+
+class UnreadRenewal(_OneKey):
+    """Wins with a correct transaction, but then ignores the replies to its renewals.
+
+    etcd also answers a keep-alive for an expired lease with status 200. Only the TTL is missing.
+    """
+
+    def campaign(self) -> int:
+        """Tries to create the key, again and again."""
+        key, lease = self.key, self._renewed_lease()
+        absent = {"key": key, "target": "CREATE", "result": "EQUAL", "create_revision": "0"}
+        put = {"request_put": {"key": key, "value": to_json(self.name), "lease": lease}}
+        while True:
+            answer = self.gateway.call("kv/txn", {"compare": [absent], "success": [put]})
+            if answer.get("succeeded"):
+                self.token = int(answer["header"]["revision"])
+                self.leads = True
+                return self.token
+            time.sleep(0.1)
+
+    def resign(self) -> None:
+        """Stops acting and deletes the key."""
+        self.leads = False
+        self.gateway.call("kv/deleterange", {"key": self.key})
+
+
+def ignored_vanishing(endpoints: Sequence[str], path: str, name: str, session_s: float) -> Any:
+    """ZooKeeper's recipe, except that it ignores what `exists` returns.
+
+    If the predecessor disappears between the listing and `exists`, the watch never fires and this
+    contender waits forever. Once all earlier contenders are gone, there is no leader.
+    """
+    from electionlab.real.recipes.zookeeper import ZooKeeperElection, _number
+
+    class IgnoredVanishing(ZooKeeperElection):
+        def campaign(self) -> int:
+            self.client.start(timeout=30)
+            self.client.ensure_path(self.path)
+            self._create()
+            while True:
+                names = sorted(self.client.get_children(self.path), key=_number)
+                place = names.index(self._own)
+                if place == 0:
+                    self.token = self.client.exists(f"{self.path}/{self._own}").czxid
+                    self._wins = True
+                    return self.token
+                self._changed.clear()
+                time.sleep(0.5)  # anything that takes time: a log line, a busy machine
+                self.client.exists(f"{self.path}/{names[place - 1]}", watch=self._on_event)
+                self._changed.wait()
+
+    return IgnoredVanishing(endpoints, path, name, session_s)
+
+
+def keys_left(gateway: Gateway, prefix: str) -> list[str]:
+    """The keys under a prefix."""
+    body = {"key": to_json(prefix), "range_end": to_json(prefix_end(prefix)), "keys_only": True}
+    return [from_json(kv["key"]) for kv in gateway.call("kv/range", body).get("kvs", [])]

@@ -1,0 +1,1 @@
+"""Compares protocols under the same faults."""

@@ -1,0 +1,204 @@
+"""The faults under which protocols are compared. Each run draws them from its seed."""
+
+from __future__ import annotations
+
+import dataclasses
+import random
+from collections.abc import Callable
+from typing import Any
+
+from electionlab.model import actions, network
+from electionlab.model.actions import Action
+from electionlab.model.network import Machine
+from electionlab.studies.comparison.settings import DELAY_MS
+
+
+@dataclasses.dataclass(frozen=True)
+class FaultContext:
+    """The settings of the run for which faults are drawn.
+
+    Attributes:
+        timeout_ms: The time scale: the timeout or, if the protocol elects only once, the length of
+            an election.
+        end_ms: When the faults end.
+        members: The number of nodes that take part in the election.
+        actors: The number of members and services, not counting a resource.
+        seed: The seed of the run.
+    """
+
+    timeout_ms: float
+    end_ms: float
+    members: int
+    actors: int
+    seed: int
+
+    def stream(self, name: str) -> random.Random:
+        """Random numbers of this run; each name has its own."""
+        return random.Random(f"{name} {self.seed}")
+
+
+@dataclasses.dataclass(frozen=True)
+class FaultClass:
+    """A kind of fault under which a protocol is tested.
+
+    Attributes:
+        name: "crash", "late", "partition", "pause", "drift".
+        text: What happens, in words.
+        during: Arguments for `Cluster` that make it happen, again and again until the end.
+        once_text: What happens to a protocol that elects once, in words.
+        once: Arguments that make it happen within one election.
+    """
+
+    name: str
+    text: str
+    during: Callable[[FaultContext], dict[str, Any]]
+    once_text: str
+    once: Callable[[FaultContext], dict[str, Any]]
+
+
+def sides(draw: random.Random, actors: int) -> tuple[list[int], list[int]]:
+    """Two sides, of which each actor is on one: services, too; neither side is empty."""
+    while True:
+        left = [actor for actor in range(1, actors + 1) if draw.random() < 0.5]
+        if 0 < len(left) < actors:
+            return left, [actor for actor in range(1, actors + 1) if actor not in left]
+
+
+def cuts(given: FaultContext, every: float = 8, lasts: float = 4) -> list[Action]:
+    """Partitions at random times, one after the other, each drawn anew and mended.
+
+    Args:
+        given: For whom.
+        every: Mean time from the begin of one to the begin of the next, in timeouts.
+        lasts: How long one lasts on average, in timeouts; half a timeout at least.
+    """
+    draw, t, now = given.stream("cuts"), given.timeout_ms, 0.0
+    found: list[Action] = []
+    while given.actors > 1:
+        now += draw.expovariate(1 / ((every - lasts) * t))
+        if now >= given.end_ms:
+            break
+        found.append(actions.at(now, actions.partition(*sides(draw, given.actors))))
+        now += t / 2 + draw.expovariate(1 / ((lasts - 0.5) * t))
+        found.append(actions.at(min(now, given.end_ms), actions.heal()))
+    return found
+
+
+def again(action: Action, given: FaultContext, *, every: float, lasts: float) -> Action:
+    """An action at random times, in timeouts; three members are always up."""
+    t = given.timeout_ms
+    return actions.at_random(
+        action,
+        every_ms=every * t,
+        repair_after_ms=network.exponential((lasts - 0.5) * t, min_ms=t / 2),
+        until_ms=given.end_ms,
+        keep_up=3,
+    )
+
+
+def _leader_crashes(given: FaultContext) -> Action:
+    return again(actions.crash("leader"), given, every=8, lasts=2)
+
+
+def _late_links(given: FaultContext) -> list[Action]:
+    tail = network.hyperexponential(3, 2 * given.timeout_ms, 0.03, min_ms=DELAY_MS[0])
+    return [
+        actions.at(0, actions.set_link(network.Link(one_way_delay_ms=tail))),
+        actions.at(given.end_ms, actions.set_link(network.Link(one_way_delay_ms=DELAY_MS))),
+    ]
+
+
+_DRIFTING = Machine(clock_drift_ppm=(-200_000, 200_000))
+
+
+def _late(given: FaultContext) -> dict[str, Any]:
+    return {"actions": [*_late_links(given), *cuts(given), _leader_crashes(given)]}
+
+
+def _drift(given: FaultContext) -> dict[str, Any]:
+    return {"machine": _DRIFTING, "actions": [*cuts(given), _leader_crashes(given)]}
+
+
+def _within(given: FaultContext, name: str) -> tuple[random.Random, float, int]:
+    """A moment within the election, and a member."""
+    draw = given.stream(name)
+    return draw, draw.uniform(0, given.timeout_ms), draw.randint(1, given.members)
+
+
+def _crash_once(given: FaultContext) -> dict[str, Any]:
+    _, at_ms, node = _within(given, "crash")
+    return {"actions": [actions.at(at_ms, actions.crash(node, restart_after_ms=given.timeout_ms))]}
+
+
+def _pause_once(given: FaultContext) -> dict[str, Any]:
+    _, at_ms, node = _within(given, "pause")
+    return {
+        "actions": [actions.at(at_ms, actions.pause(node, resume_after_ms=2 * given.timeout_ms))]
+    }
+
+
+def _cut_once(given: FaultContext) -> dict[str, Any]:
+    draw, at_ms, _ = _within(given, "cut")
+    if given.actors == 1:
+        return {}
+    split = actions.partition(*sides(draw, given.actors))
+    mended = actions.at(at_ms + 2 * given.timeout_ms, actions.heal())
+    return {"actions": [actions.at(at_ms, split), mended]}
+
+
+#: The faults of the table, in its order.
+FAULTS: dict[str, FaultClass] = {
+    fault.name: fault
+    for fault in (
+        FaultClass(
+            "crash",
+            "a random node crashes about every 4 timeouts and is down for about 2",
+            lambda given: {"actions": [again(actions.crash("random"), given, every=4, lasts=2)]},
+            "a random node crashes during the election and is down for the length of one election",
+            _crash_once,
+        ),
+        FaultClass(
+            "late",
+            "3 % of the messages take about two timeouts, longer than some protocols assume; "
+            "the leader crashes about every 8 timeouts, and the network splits as in partition",
+            _late,
+            "3 % of the messages take about as long as two elections",
+            lambda given: {"actions": _late_links(given)},
+        ),
+        FaultClass(
+            "partition",
+            "about every 8 timeouts, for about 4, the network splits: every member and every "
+            "service is on a random side",
+            lambda given: {"actions": cuts(given)},
+            "during the election the network splits at random, for the length of two elections",
+            _cut_once,
+        ),
+        FaultClass(
+            "pause",
+            "the leader pauses about every 8 timeouts, for about 3",
+            lambda given: {"actions": [again(actions.pause("leader"), given, every=8, lasts=3)]},
+            "a random node pauses during the election, for the length of two elections",
+            _pause_once,
+        ),
+        FaultClass(
+            "drift",
+            "every clock runs up to 20 % fast or slow; the leader crashes about every 8 "
+            "timeouts, and the network splits as in partition",
+            _drift,
+            "every clock runs up to 20 % fast or slow",
+            lambda given: {"machine": _DRIFTING},
+        ),
+    )
+}
+
+
+def hour(given: FaultContext) -> dict[str, Any]:
+    """Everything at once, rarely."""
+    return {
+        "actions": [
+            again(actions.crash("random"), given, every=100, lasts=10),
+            again(actions.pause("random"), given, every=150, lasts=4),
+            *cuts(given, every=150, lasts=10),
+        ],
+        "network": network.Network(one_way_delay_ms=DELAY_MS, loss_probability=0.001),
+    }

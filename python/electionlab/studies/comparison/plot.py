@@ -1,0 +1,189 @@
+"""Three pictures that compare protocols: split brain, downtime and messages."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Sequence
+from typing import TYPE_CHECKING
+
+import matplotlib.pyplot as plt
+import numpy as np
+from matplotlib.axes import Axes
+
+from electionlab.plot import sizes, style
+from electionlab.plot.layout import Picture
+from electionlab.plot.sizes import Size
+from electionlab.studies.comparison.faults import FAULTS
+
+if TYPE_CHECKING:
+    from electionlab.studies.comparison.run import Comparison
+
+_WIDTH_IN, _ROW_IN = 6.4, 0.26
+_DARK, _PALE = "#0072B2", "#8CCBF0"
+
+
+@sizes.sized
+def plot_comparison(
+    result: Comparison, *, ax: Sequence[Axes] | None = None, size: Size | None = None
+) -> tuple[Axes, Axes, Axes]:
+    """Draws `plot_guarantees`, `plot_downtimes` and `plot_costs` one below the other.
+
+    Args:
+        result: The result of `electionlab.compare`.
+        ax: Three axes to draw on, or None for a new figure.
+        size: The format of a new figure: "screen" (the default), "paper" or "slide".
+
+    Returns:
+        The three axes.
+
+    Raises:
+        ValueError: `ax` is not three axes.
+    """
+    if ax is None:
+        form = sizes.current()
+        inches = form.width_in or 9.0, 4 * _ROW_IN * (len(result.protocols) + 1)
+        figure, panels = plt.subplots(3, 1, figsize=inches, dpi=form.dpi, FigureClass=Picture)
+        figure.subplots_adjust(left=0.2)
+    else:
+        panels = np.ravel(np.asarray(ax, dtype=object))
+        if len(panels) != 3 or not all(isinstance(panel, Axes) for panel in panels):
+            raise ValueError(f"ax={ax!r}: must be three axes, or None")
+    return (
+        plot_guarantees(result, ax=panels[0]),
+        plot_downtimes(result, ax=panels[1]),
+        plot_costs(result, ax=panels[2]),
+    )
+
+
+def _rows(ax: Axes | None, names: Sequence[str]) -> Axes:
+    """Returns axes with one row per protocol."""
+    ax = style.axes_or_new(ax, _WIDTH_IN, _ROW_IN * (len(names) + 1))
+    ax.set_yticks(range(len(names)), names, parse_math=False)
+    ax.set_ylim(max(len(names), 1) - 0.5, -0.5)
+    ax.tick_params(labelsize=style.FONT_SIZE + 1, length=0)
+    ax.spines[:].set_visible(False)
+    if not names:
+        ax.set_axis_off()
+        style.write_title(ax, "None of these protocols replaced a leader")
+    return ax
+
+
+@sizes.sized
+def plot_guarantees(
+    result: Comparison, *, ax: Axes | None = None, size: Size | None = None
+) -> Axes:
+    """Draws the share of the time with two leaders, by protocol and fault. Darker red is worse.
+
+    Protocols that elect only once are left out. A dash means that the leader never changed, so
+    the fault tested nothing.
+    """
+
+    def share(name: str, fault: str) -> float:
+        if result.measurement(name, "leader_changes_per_h", fault).value == 0:
+            return math.nan
+        return result.measurement(name, "time_with_two_leaders", fault).value
+
+    names = [name for name in result.protocols if result.fails_over(name)]
+    names.sort(key=lambda name: np.nan_to_num(share(name, "partition")))
+    ax = _rows(ax, names)
+    if not names:
+        return ax
+    for row, name in enumerate(names):
+        for column, fault in enumerate(FAULTS):
+            value = share(name, fault)
+            ever = result.measurement(name, "runs_with_two_leaders_at_once", fault).value > 0
+            epoch = result.measurement(name, "runs_with_two_leaders_in_one_epoch", fault).value
+            shade = 0.05 + 0.9 * math.sqrt(value) if value > 0 else 0.03
+            colour = plt.colormaps["Reds"](shade) if ever else "white"
+            ax.barh(row, 0.97, 0.9, column - 0.485, color=colour)
+            style.write(
+                ax, column, row, _percent(value, ever), ha="center", va="center",
+                color="white" if shade > 0.6 else "black" if ever else style.GREY,
+                weight="bold" if ever and epoch != 0 else "normal",
+            )  # fmt: skip
+    ax.set_xticks(range(len(FAULTS)), list(FAULTS))
+    ax.set_xlim(-0.5, len(FAULTS) - 0.5)
+    ax.set_xlabel("share of the time with two leaders, by fault", fontsize=style.FONT_SIZE + 1)
+    split = sum(share(name, "partition") > 0 for name in names)
+    style.write_title(
+        ax,
+        f"Partitions cause two leaders at once in {split} of {len(names)} protocols",
+        f"{result.nodes} nodes, {result.runs} runs per cell from seed {result.seed}; "
+        "bold: no epoch tells the two leaders apart",
+    )
+    return ax
+
+
+def _percent(share: float, ever: bool) -> str:
+    if math.isnan(share):
+        return "–"
+    if share == 0:
+        return "an instant" if ever else "0"
+    return f"{share:.1%}" if share >= 0.001 else "<0.1%"
+
+
+@sizes.sized
+def plot_downtimes(result: Comparison, *, ax: Axes | None = None, size: Size | None = None) -> Axes:
+    """Draws the time from a leader's crash until all nodes agree, fastest protocol first."""
+    found = {
+        name: [result.measurement(name, f"downtime_ms_{q}").value for q in ("p50", "p05", "p95")]
+        for name in result.protocols
+    }
+    names = sorted((n for n in found if not math.isnan(found[n][0])), key=found.__getitem__)
+    ax = _rows(ax, names)
+    if not names:
+        return ax
+    median, low, high = np.array([found[name] for name in names]).T
+    ax.hlines(range(len(names)), low, high, color=_PALE, linewidth=7)
+    ax.plot(median, range(len(names)), "o", color=_DARK)
+    ax.axvline(result.timeout_ms, color=style.BLACK, linestyle=":", linewidth=1.2)
+    ax.set_xlim(left=0)
+    ax.set_xlabel("time from the crash until all nodes agree (ms)", fontsize=style.FONT_SIZE + 1)
+    ax.grid(axis="y", color=style.LIGHT, linewidth=0.5)
+    ax.set_axisbelow(True)
+    ratios = dict.fromkeys(f"{median[k] / result.timeout_ms:.2g}" for k in (0, -1))
+    style.write_title(
+        ax,
+        f"A typical failover takes {' to '.join(ratios)} times the timeout (dotted line)",
+        f"{result.nodes} nodes, {result.trials} crashes from seed {result.seed}; "
+        "dot: median, bar: 5th to 95th percentile",
+    )
+    return ax
+
+
+@sizes.sized
+def plot_costs(result: Comparison, *, ax: Axes | None = None, size: Size | None = None) -> Axes:
+    """Draws the messages per election, at the largest size measured for all protocols.
+
+    The election is a failover, or the cold start if the protocol elects only once.
+    """
+    costs: dict[str, dict[int, float]] = {}
+    for one in result.measurements:
+        measure = "failover_messages" if result.fails_over(one.protocol) else "first_messages"
+        if one.measure == measure and not math.isnan(one.value):
+            costs.setdefault(one.protocol, {})[one.nodes] = max(one.value, 0.0)
+    nodes = min((max(by_size) for by_size in costs.values()), default=0)
+    names = sorted((n for n in costs if nodes in costs[n]), key=lambda name: costs[name][nodes])
+    ax = _rows(ax, names)
+    if not names:
+        return ax
+    values = [costs[name][nodes] for name in names]
+    colours = [_DARK if result.fails_over(name) else _PALE for name in names]
+    labels = [f"{costs[name][nodes]:,.0f}{_growth(result.orders[name].name)}" for name in names]
+    bars = ax.barh(range(len(names)), values, 0.7, color=colours)
+    ax.bar_label(bars, labels, padding=4, fontsize=style.FONT_SIZE)
+    ax.set_xlim(0, 1.35 * max(values[-1], 1))
+    ax.set_xticks([])
+    ends = dict.fromkeys(f"{values[k]:,.0f} ({names[k]})" for k in (0, -1))
+    style.write_title(
+        ax,
+        f"With {nodes} nodes, an election costs {' to '.join(ends)} messages",
+        "mean messages on top of routine traffic, and how they grow with n nodes"
+        + ("; pale: elects only once" if _PALE in colours else ""),
+    )
+    return ax
+
+
+def _growth(order: str) -> str:
+    order = order.replace("^2", "²").replace("^3", "³").replace("..", "to").replace("1", "constant")
+    return "" if order == "unknown" else f"   ({order})"

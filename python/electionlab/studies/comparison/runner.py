@@ -1,0 +1,210 @@
+"""How every figure of a comparison is measured: one protocol after the other."""
+
+from __future__ import annotations
+
+import dataclasses
+import math
+from collections.abc import Callable, Mapping
+from typing import Any
+
+import numpy as np
+
+from electionlab.cluster.cluster import Cluster
+from electionlab.model.network import Resource
+from electionlab.model.protocols import AT_WORK
+from electionlab.model.user_protocol import UserProtocol
+from electionlab.studies.comparison.costs import (
+    Growth,
+    first_messages,
+    fitted_order,
+    measure_election,
+    orders_to_try,
+)  # fmt: skip
+from electionlab.studies.comparison.faults import FAULTS, FaultContext, hour
+from electionlab.studies.comparison.measurement import Figure, Measurement, mean, quantile
+from electionlab.studies.comparison.selection import ending, ending_figures, figures_of, trial
+from electionlab.studies.comparison.settings import Subject, actors_of
+from electionlab.sweeps.chunks import Columns
+from electionlab.sweeps.run import for_each_seed
+
+#: Cluster sizes over which the cost is followed.
+SIZES = (3, 4, 5, 6, 7, 9, 11, 13, 16, 20, 25)
+#: Larger ones, for rings.
+LARGE_SIZES = (50, 100)
+#: Steps of the progress bar for a protocol.
+STEPS = 2 + len(FAULTS)
+#: Faults under which stale writes are counted.
+PAUSES = ("pause", "partition")
+
+_HOUR_MS = 3_600_000.0
+
+
+@dataclasses.dataclass(frozen=True)
+class Plan:
+    """What `compare` was asked for, and what hears when another figure is there."""
+
+    nodes: int
+    timeout_ms: float
+    runs: int
+    trials: int
+    hours: int
+    seed: int
+    threads: int
+    step: Callable[[], object]
+
+    @property
+    def patience_ms(self) -> float:
+        """How long a cluster has to agree."""
+        return 200 * self.timeout_ms
+
+
+class Bench:
+    """One protocol, measured.
+
+    Attributes:
+        subject: What was measured.
+        found: All measurements.
+        growth: The order that its messages grow with.
+        other_growth: The same of a second cost; None: it has none.
+    """
+
+    def __init__(self, subject: Subject, plan: Plan) -> None:
+        self.subject, self._plan = subject, plan
+        self.found: list[Measurement] = []
+        fails_over = subject.about["fails_over"]
+        self._elections()
+        self.growth = self._growth("failover_messages" if fails_over else "first_messages")
+        self.other_growth = self._second_cost()
+        if fails_over:
+            for fault in FAULTS:
+                self._trouble(fault, FAULTS[fault].during, 60 * plan.timeout_ms, plan.runs)
+            if subject.name in AT_WORK and not isinstance(subject.given, UserProtocol):
+                self._fencing()
+            self._trouble("hour", hour, _HOUR_MS, plan.hours)
+        else:
+            self._endings()
+
+    def _each(self, play: Callable[[int], Mapping[str, Any]], runs: int) -> Columns:
+        return for_each_seed(play, runs, seed=self._plan.seed, threads=self._plan.threads)
+
+    def _note(self, figures: Mapping[tuple[str, str], Figure], fault: str = "", n: int = 0) -> None:
+        nodes, seed = n or self._plan.nodes, self._plan.seed
+        self.found += [
+            Measurement(self.subject.label, about, measure, fault, nodes, *figure, seed)
+            for (about, measure), figure in figures.items()
+        ]
+
+    def _growth(self, measure: str) -> Growth:
+        points = [(one.nodes, one.value) for one in self.found if one.measure == measure]
+        return fitted_order([n for n, _ in points], [cost for _, cost in points])
+
+    def _sizes(self) -> list[int]:
+        if self.subject.given is not None:
+            return [self._plan.nodes]
+        large = LARGE_SIZES if "initiators" in self.subject.option_names else ()
+        return sorted({*SIZES, *large, self._plan.nodes})
+
+    def _elections(self) -> None:
+        """Cost and speed of elections without other trouble, over the sizes."""
+        patience_ms, trials = self._plan.patience_ms, self._plan.trials
+        for n in self._sizes():
+            if n != self._plan.nodes:
+                trials = max(self._plan.trials // (20 if n in LARGE_SIZES else 5), 5)
+            found = self._each(
+                lambda seed, n=n: vars(measure_election(self.subject, n, patience_ms, seed)),  # type: ignore[misc]
+                self._plan.trials if n == self._plan.nodes else trials,
+            )
+            figures = {
+                ("cost", "first_messages"): mean(found["first_messages"], 0),
+                ("cost", "failover_messages"): mean(found["messages"]),
+                ("cost", "leader_share"): mean(found["leader_share"], 0, 1),
+                ("cost", "quiet_messages_per_s"): mean(found["quiet_per_s"], 0),
+            }
+            for level, label in ((0.05, "p05"), (0.5, "p50"), (0.95, "p95")):
+                for key in ("first_ms", "detection_ms", "election_ms", "downtime_ms"):
+                    figures["speed", f"{key}_{label}"] = quantile(found[key], level)
+            self._note(figures, n=n)
+        self._plan.step()
+
+    def _second_cost(self) -> Growth | None:
+        """A ring's cost in the worst order that is tried, and that of Paxos with one proposer."""
+        shuffled, patience_ms = "shuffle" in self.subject.option_names, self._plan.patience_ms
+        if not shuffled and self.subject.label != "paxos":
+            return None
+        measure = "worst_order_messages" if shuffled else "one_proposer_messages"
+        for n in self._sizes():
+            tries = (
+                [{"order": order} for order in orders_to_try(n)]
+                if shuffled
+                else [{"proposers": [1]}]
+            )
+            costs = [
+                self._each(
+                    lambda seed, n=n, o=options: first_messages(  # type: ignore[misc]
+                        self.subject, n, patience_ms, o, seed
+                    ), 5,
+                )["sent"]
+                for options in tries
+            ]  # fmt: skip
+            worst = max(costs, key=lambda sent: np.nan_to_num(sent.sum(), nan=-math.inf))
+            self._note({("cost", measure): mean(worst, 0)}, n=n)
+        return self._growth(measure)
+
+    def _context(self, end_ms: float) -> Callable[[int], FaultContext]:
+        """What a fault is drawn for in the run with a seed."""
+        plan = self._plan
+        actors = actors_of(self.subject.make(plan.nodes, plan.seed))
+        return lambda seed: FaultContext(plan.timeout_ms, end_ms, plan.nodes, actors, seed)
+
+    def _trouble(
+        self, name: str, during: Callable[[FaultContext], dict[str, Any]], end_ms: float, runs: int
+    ) -> None:
+        """The requirements under one kind of trouble."""
+        plan, subject, context = self._plan, self.subject, self._context(end_ms)
+        found = self._each(
+            lambda seed: trial(
+                subject.make(plan.nodes, seed), during(context(seed)), subject.network, end_ms,
+                plan.patience_ms, seed,
+            ), runs,
+        )  # fmt: skip
+        self._note(figures_of(found, end_ms / _HOUR_MS, epochs=subject.about["epochs"]), name)
+        plan.step()
+
+    def _endings(self) -> None:
+        """How elections end that happen once, under each of the faults."""
+        plan, subject = self._plan, self.subject
+        asked = ("first_ms_p50", plan.nodes)
+        (usual,) = (one.value for one in self.found if (one.measure, one.nodes) == asked)
+        for fault in FAULTS:
+            found = self._each(
+                lambda seed, f=fault: ending(  # type: ignore[misc]
+                    subject, f, plan.nodes, usual, plan.patience_ms, seed
+                ), plan.runs,
+            )  # fmt: skip
+            self._note(ending_figures(found), fault)
+            plan.step()
+        plan.step()
+
+    def _fencing(self) -> None:
+        """Stale writes that a resource accepts, of 1000, while leaders pause or are cut off."""
+        plan, subject, end_ms = self._plan, self.subject, 60 * self._plan.timeout_ms
+        context = self._context(end_ms)
+
+        def stale(resource: Resource, fault: str, seed: int) -> dict[str, float]:
+            cluster = Cluster(
+                subject.make(plan.nodes, seed), network=subject.network, resource=resource,
+                seed=seed, record=False, **FAULTS[fault].during(context(seed)),
+            )  # fmt: skip
+            cluster.run(until=end_ms)
+            state: dict[str, Any] = cluster.resource or {}
+            accepted = state["accepted"]
+            return {"stale": 1000 * state["stale"] / accepted if accepted else math.nan}
+
+        for fencing in ("none", "token"):
+            resource = Resource(
+                fencing=fencing, work_interval_ms=plan.timeout_ms / 15, work_ms=plan.timeout_ms / 60
+            )
+            for fault in PAUSES:
+                found = self._each(lambda seed, r=resource, f=fault: stale(r, f, seed), plan.runs)  # type: ignore[misc]
+                measure = f"stale_writes_per_1000_fencing_{fencing}"
+                self._note({("fencing", measure): mean(found["stale"], 0, 1000)}, fault)

@@ -1,0 +1,348 @@
+"""Measures how well a protocol meets the requirements of an election under faults."""
+
+from __future__ import annotations
+
+import dataclasses
+import math
+import re
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from typing import TYPE_CHECKING, Any
+
+import numpy as np
+
+from electionlab._util.progress import counted
+from electionlab._util.validation import MOST_MS, above_zero, no_such, whole_number
+from electionlab.cluster.cluster import Cluster
+from electionlab.model.network import Machine, Network
+from electionlab.model.protocols import Protocol
+from electionlab.model.user_protocol import UserProtocol
+from electionlab.studies.comparison.faults import FAULTS, FaultContext
+from electionlab.studies.comparison.measurement import (
+    Figure,
+    Measurement,
+    frame_of,
+    mean,
+    per_hour,
+    quantile,
+    share,
+)
+from electionlab.studies.comparison.settings import DELAY_MS, TIMEOUT_MS, Subject, actors_of
+from electionlab.sweeps.chunks import Columns
+from electionlab.sweeps.run import for_each_seed
+
+if TYPE_CHECKING:
+    import pandas as pd
+
+#: Arguments of `Cluster` that make the trouble of the run with a seed.
+Trouble = Callable[[int], Mapping[str, Any]]
+
+
+def begin(
+    protocol: Protocol | UserProtocol, trouble: Mapping[str, Any], network: Network, seed: int
+) -> Cluster:
+    """A cluster with trouble ahead; the network is what the trouble does not say otherwise."""
+    arguments = {"network": network, "one_leader_at_a_time": True, **trouble}
+    return Cluster(protocol, seed=seed, record=False, **arguments)
+
+
+def end_faults(cluster: Cluster) -> None:
+    """Mends every link; every member that is down or paused comes back."""
+    cluster.heal()
+    for node in cluster.nodes[: cluster.members]:
+        if node.role == "down":
+            cluster.restart(node.node)
+        elif node.role == "paused":
+            cluster.resume(node.node)
+
+
+def trial(
+    protocol: Protocol | UserProtocol,
+    trouble: Mapping[str, Any],
+    network: Network,
+    end_ms: float,
+    patience_ms: float,
+    seed: int,
+) -> dict[str, float]:
+    """One run: `end_ms` under trouble, then an end of it, and `patience_ms` to agree.
+
+    Returns:
+        ``two_share``, ``agreed_share`` and ``led_share``: of the time under trouble, with two
+        leaders at once, with agreement, with a leader. ``splits``: how often two nodes began to act
+        as leader at once, be it for an instant; ``one_epoch``: whether in one epoch.
+        ``recovered_ms``: from the end of the trouble until all agreed; NaN: not in time.
+        ``changes`` of the leader, and those that no fault explains, ``unexplained``; ``survived``:
+        failures of a leader after which there was another; ``led_1``, ...: each node's leaderships
+        that were lost. ``sent_per_s``: messages. ``effects``: actions that took effect.
+    """
+    cluster = begin(protocol, trouble, network, seed)
+    cluster.run(until=end_ms)
+    metrics = cluster.metrics
+    effects = sum(entry["effective"] for entry in cluster.fault_report["actions"].values())
+    splits = _broken(cluster, "one_leader_at_a_time")
+    end_faults(cluster)
+    found = bool(cluster.run_until_leader(patience_ms, agreed=True))
+    recovered = cluster.now - end_ms if found else math.nan
+    led = [0] * protocol.nodes
+    for failover in metrics["failovers"]:
+        led[failover["leader"] - 1] += 1
+    elapsed_ms = metrics["elapsed_ms"]
+    return {
+        "two_share": metrics["split_brain_ms"] / elapsed_ms,
+        "splits": splits,
+        "one_epoch": _broken(cluster, "one_leader_per_epoch") > 0,
+        "recovered_ms": recovered,
+        "agreed_share": 1 - metrics["no_agreed_leader_ms"] / elapsed_ms,
+        "led_share": 1 - metrics["no_leader_ms"] / elapsed_ms,
+        "connected_share": 1 - metrics["no_connected_leader_ms"] / elapsed_ms,
+        "changes": metrics["leader_changes"],
+        "unexplained": metrics["unexplained_changes"],
+        "false_elections": metrics["false_elections"],
+        "survived": metrics["failures_survived"],
+        "sent_per_s": metrics["messages"]["sent"] / (elapsed_ms / 1000),
+        "effects": effects,
+        **{f"led_{node}": count for node, count in enumerate(led, 1)},
+    }
+
+
+def _broken(cluster: Cluster, invariant: str) -> int:
+    return sum(violation["invariant"] == invariant for violation in cluster.violations)
+
+
+def _jain(counts: Sequence[float]) -> float:
+    """Jain's index: 1 when all nodes led equally often, 1/n when one node always did."""
+    total = sum(counts)
+    return total**2 / (len(counts) * sum(c * c for c in counts)) if total else math.nan
+
+
+def figures_of(found: Columns, hours: float, *, epochs: bool) -> dict[tuple[str, str], Figure]:
+    """What runs of so many hours say, by requirement and measure."""
+    runs, both = len(found["splits"]), (found["splits"] > 0) | (found["two_share"] > 0)
+    led = [float(counts.sum()) for name, counts in found.items() if re.match(r"led_\d", name)]
+    none = (math.nan, math.nan, math.nan, 0, 0)
+    in_one_epoch = share(found["one_epoch"] > 0) if epochs else none
+    return {
+        ("uniqueness", "runs_with_two_leaders_at_once"): share(both),
+        ("uniqueness", "two_leaders_at_once_per_h"): per_hour(found["splits"], hours),
+        ("uniqueness", "time_with_two_leaders"): mean(found["two_share"], 0, 1),
+        ("uniqueness", "runs_with_two_leaders_in_one_epoch"): in_one_epoch,
+        ("liveness", "runs_that_agree_again"): share(~np.isnan(found["recovered_ms"])),
+        ("liveness", "recovery_ms"): quantile(found["recovered_ms"], 0.5),
+        ("fault tolerance", "failures_survived_per_h"): per_hour(found["survived"], hours),
+        ("fault tolerance", "time_led"): mean(found["led_share"], 0, 1),
+        ("fault tolerance", "time_led_with_a_majority"): mean(found["connected_share"], 0, 1),
+        ("agreement", "time_in_agreement"): mean(found["agreed_share"], 0, 1),
+        ("stability", "unexplained_changes_per_h"): per_hour(found["unexplained"], hours),
+        ("stability", "leader_changes_per_h"): per_hour(found["changes"], hours),
+        ("stability", "false_elections_per_h"): per_hour(found["false_elections"], hours),
+        ("fairness", "jain_index"): (_jain(led), math.nan, math.nan, runs, 0),
+        ("performance", "messages_per_s"): mean(found["sent_per_s"], 0),
+    }
+
+
+def ending(
+    subject: Subject, fault: str, nodes: int, election_ms: float, patience_ms: float, seed: int
+) -> dict[str, float]:
+    """One run of a protocol that elects once: trouble, an end of it, and time to finish.
+
+    Args:
+        subject: What elects.
+        fault: A name of `FAULTS`.
+        nodes: The cluster size.
+        election_ms: What an election takes without trouble.
+        patience_ms: Time to finish.
+        seed: The seed of the run.
+
+    Returns:
+        ``leaders``: how many nodes act as leader; ``agreed``: whether all name the one that does.
+    """
+    protocol = subject.make(nodes, seed)
+    end_ms = 4 * election_ms
+    given = FaultContext(election_ms, end_ms, nodes, actors_of(protocol), seed)
+    cluster = begin(protocol, FAULTS[fault].once(given), subject.network, seed)
+    cluster.run(until=end_ms)
+    end_faults(cluster)
+    cluster.run_for(patience_ms)
+    leaders = sum(node.role == "leader" for node in cluster.nodes[:nodes])
+    return {"leaders": leaders, "agreed": bool(cluster.run_until_leader(0, agreed=True))}
+
+
+def ending_figures(found: Columns) -> dict[tuple[str, str], Figure]:
+    """Shares of the runs that end with so many leaders, and in agreement."""
+    leaders = found["leaders"]
+    return {
+        ("uniqueness", "runs_that_end_with_one_leader"): share(leaders == 1),
+        ("liveness", "runs_that_end_with_no_leader"): share(leaders == 0),
+        ("uniqueness", "runs_that_end_with_two_leaders"): share(leaders > 1),
+        ("liveness", "runs_that_end_with_agreement"): share(found["agreed"] > 0),
+    }
+
+
+class Requirements:
+    """The requirements of an election as measured; see `requirements`.
+
+    Attributes:
+        protocol: What was tried.
+        measurements: All measurements.
+        effects: By fault: how many actions took effect in all runs together.
+    """
+
+    def __init__(
+        self,
+        protocol: Protocol | UserProtocol,
+        measurements: list[Measurement],
+        effects: dict[str, int],
+    ) -> None:
+        self.protocol = protocol
+        self.measurements = measurements
+        self.effects = effects
+
+    def to_frame(self) -> pd.DataFrame:
+        """Returns one row per measurement, with the columns of `Measurement`."""
+        return frame_of(self.measurements)
+
+    def __str__(self) -> str:
+        first = self.measurements[0]
+        lines = [f"{self.protocol!r}, {first.runs} runs each, from seed {first.seed}"]
+        for fault, effects in self.effects.items():
+            lines.append(f"{fault or 'no faults'} ({effects} actions took effect)")
+            for found in self.measurements:
+                if found.fault == fault:
+                    lines.append(f"  {found.requirement:<16}{found.measure:<36}{found}")
+        return "\n".join(lines)
+
+    def _repr_html_(self) -> str:
+        return str(self.to_frame().drop(columns=["protocol"]).to_html(index=False))
+
+
+def requirements(
+    protocol: Protocol | UserProtocol,
+    faults: str | Sequence[str] | Mapping[str, Mapping[str, Any] | Trouble] = tuple(FAULTS),
+    *,
+    plan: Mapping[str, Any] | None = None,
+    network: Network | None = None,
+    machine: Machine | None = None,
+    runs: int = 100,
+    seconds: float = 100.0,
+    patience_s: float = 100.0,
+    timeout_ms: float = TIMEOUT_MS,
+    seed: int = 1,
+    threads: int = 0,
+    progress: bool | None = None,
+) -> Requirements:
+    """Measures how well a protocol meets the requirements of an election under faults.
+
+    Each run has ``seconds`` of faults. Then all faults end, and the cluster has ``patience_s`` to
+    agree. The report covers uniqueness, liveness, fault tolerance, performance, stability,
+    agreement and fairness. docs/compare.md defines each measure.
+
+    Args:
+        protocol: A built-in protocol or a `UserProtocol`.
+        faults: Names of `FAULTS`; or a dictionary from a name of yours to arguments of `Cluster`
+            (``{"lossy": {"network": el.Network(loss_probability=0.2)}}``), or to a function that
+            gives them for a seed.
+        plan: An additional fault plan, as arguments of `Cluster`.
+        network: The network, unless a fault overrides it. By default, delays are 5 to 10 ms.
+        machine: The machine of every node, unless a fault overrides it.
+        runs: The number of runs per fault, at least 1.
+        seconds: The simulated time with faults. Must be positive.
+        patience_s: Simulated time to agree afterwards, above 0.
+        timeout_ms: The time scale of the faults in `FAULTS`.
+        seed: Seed of the first run; run i has seed + i.
+        threads: The number of threads, or 0 for one per core.
+        progress: Whether to show a progress bar. By default, one appears after 2 s.
+
+    Returns:
+        The measurements, each with its 95 % confidence interval.
+
+    Raises:
+        ValueError: An argument is out of range, or a fault is unknown.
+    """
+    if not isinstance(protocol, (Protocol, UserProtocol)):
+        raise ValueError(
+            f"protocol={protocol!r}: must be a protocol such as electionlab.Raft(nodes=5)"
+        )
+    runs = whole_number("runs", runs, 1, 10**7)
+    seed = whole_number("seed", seed, 0, 2**62)
+    threads = whole_number("threads", threads, 0, 1024)
+    timeout_ms = above_zero("timeout_ms", timeout_ms)
+    end_ms = 1000 * above_zero("seconds", seconds)
+    patience_ms = 1000 * above_zero("patience_s", patience_s)
+    spans = {"timeout_ms": timeout_ms, "seconds": end_ms, "patience_s": patience_ms}
+    for name, span_ms in spans.items():
+        if span_ms > MOST_MS / 3:
+            raise ValueError(f"{name}: {span_ms:g} ms; must be at most {MOST_MS / 3:.0f} ms")
+    epochs = protocol.epochs if isinstance(protocol, UserProtocol) else protocol.about["epochs"]
+    links = network or Network(one_way_delay_ms=DELAY_MS)
+    own = {} if machine is None else {"machine": machine}
+    figures: list[Measurement] = []
+    effects: dict[str, int] = {}
+    troubles = _troubles(faults, protocol, timeout_ms, end_ms)
+    if plan is not None:
+        troubles["plan"] = _own_trouble("plan", plan)
+    if not troubles:
+        raise ValueError(f"faults={faults!r}: must be one or more, or give a plan")
+    columns: dict[str, Columns] = {}
+    with counted(progress, "run") as told:
+        for number, (name, trouble) in enumerate(troubles.items()):
+            columns[name] = for_each_seed(
+                lambda run, t=trouble: trial(  # type: ignore[misc]
+                    protocol, _with(own, t(run)), links, end_ms, patience_ms, run
+                ),
+                runs, seed=seed, threads=threads,
+                progress=lambda done, _, before=number * runs: told(  # type: ignore[misc]
+                    before + done, runs * len(troubles)
+                ),
+            )  # fmt: skip
+    for name, found in columns.items():
+        effects[name] = int(found["effects"].sum())
+        figures += [
+            Measurement(protocol.name, about, measure, name, protocol.nodes, *figure, seed)
+            for (about, measure), figure in
+            figures_of(found, end_ms / 3_600_000, epochs=epochs).items()
+        ]  # fmt: skip
+    return Requirements(protocol, figures, effects)
+
+
+def _with(own: Mapping[str, Any], trouble: Mapping[str, Any]) -> Mapping[str, Any]:
+    """The arguments of a run; of a machine those settings that the trouble leaves open."""
+    arguments = dict(trouble)
+    if "machine" in own and "machine" in arguments:
+        said = {
+            f.name: value
+            for f in dataclasses.fields(Machine)
+            if (value := getattr(arguments["machine"], f.name)) is not None
+        }
+        arguments["machine"] = dataclasses.replace(own["machine"], **said)
+    return {**own, **arguments}
+
+
+def _troubles(
+    faults: Any, protocol: Protocol | UserProtocol, timeout_ms: float, end_ms: float
+) -> dict[str, Trouble]:
+    if isinstance(faults, Mapping):
+        return {name: _own_trouble(name, arguments) for name, arguments in faults.items()}
+    if isinstance(faults, str):
+        faults = [faults]
+    if not isinstance(faults, Iterable):
+        raise ValueError(f"faults={faults!r}: must be names of electionlab.FAULTS, or a dict")
+    actors = actors_of(protocol)
+    chosen: dict[str, Trouble] = {}
+    for name in faults:
+        if name not in FAULTS:
+            raise no_such("faults", name, FAULTS)
+        chosen[name] = lambda seed, during=FAULTS[name].during: during(  # type: ignore[misc]
+            FaultContext(timeout_ms, end_ms, protocol.nodes, actors, seed)
+        )
+    return chosen
+
+
+def _own_trouble(name: str, arguments: Any) -> Trouble:
+    if isinstance(arguments, Mapping):
+        return lambda _: arguments
+    if not callable(arguments):
+        raise ValueError(
+            f"faults[{name!r}]={arguments!r}: must be a dict of Cluster arguments, or a function "
+            "of a seed that gives one"
+        )
+    checked: Trouble = arguments
+    return checked

@@ -1,0 +1,1 @@
+"""Measures how fast and how accurate failure detectors are."""

@@ -1,0 +1,293 @@
+"""Measures the trade-off between fast failure detection and false alarms.
+
+    >>> import electionlab as el
+    >>> quality = el.nfd_s_quality(
+    ...     heartbeat_interval_ms=100, freshness_shift_ms=150, one_way_delay_ms=el.exponential(20),
+    ...     loss_probability=0.01)
+    >>> round(quality.mistake_recurrence_ms), round(quality.mistake_duration_ms, 2)
+    (104934, 24.14)
+
+docs/detectors.md defines the measures and shows the curve.
+"""
+
+from __future__ import annotations
+
+import dataclasses
+import math
+from collections.abc import Iterable, Mapping, Sequence
+from typing import TYPE_CHECKING, Any
+
+import numpy as np
+import numpy.typing as npt
+
+from electionlab._util.validation import milliseconds
+from electionlab.model.network import Machine, Network, lognormal
+from electionlab.model.protocols import make_protocol
+from electionlab.sweeps import intervals as _intervals
+from electionlab.sweeps.experiments import watch
+from electionlab.sweeps.formulas import NfdQuality, nfd_s_quality
+from electionlab.sweeps.run import complete, sweep
+
+if TYPE_CHECKING:
+    import pandas as pd
+    from matplotlib.axes import Axes
+
+    from electionlab.plot.sizes import Size
+
+Array = npt.NDArray[np.float64]
+
+#: The option of ``Heartbeat`` that each detector is tuned with.
+PARAMETERS: dict[str, str] = {
+    "fixed": "timeout_ms",
+    "nfd_s": "freshness_shift_ms",
+    "nfd_e": "freshness_margin_ms",
+    "phi": "phi_threshold",
+}
+#: What `detector_curve` tries by default, tight to generous.
+DEFAULT_VALUES: dict[str, tuple[float, ...]] = {
+    "fixed": (55, 60, 75, 90, 110, 130, 150, 175, 200, 225, 250),
+    "nfd_s": (20, 40, 60, 80, 100, 125, 150, 175, 200, 225),
+    "nfd_e": (0, 15, 30, 50, 75, 100, 125, 150, 175, 200),
+    "phi": (0.4, 0.6, 0.8, 1, 1.5, 2, 2.5, 3, 4, 5, 6.5, 8),
+}
+#: The link of `detector_curve`: half of all messages take more than 20 ms, one in a hundred more
+#: than 205 ms, and one in fifty is lost.
+JITTERY = Network(one_way_delay_ms=lognormal(20.0, 1.0), loss_probability=0.02)
+
+
+def _line(
+    detector: str, value: float, table: Mapping[str, Any], observe_ms: float
+) -> dict[str, Any]:
+    mistakes = np.asarray(table["mistakes"])
+    suspected = np.asarray(table["suspected_ms"])
+    found = np.asarray(table["detection_ms"])
+    known = found[~np.isnan(found)]
+    seconds = observe_ms / 1e3
+    total = int(mistakes.sum())
+    rate = _intervals.of_rate(mistakes, seconds)
+    nothing = math.nan, math.nan  # too few mistakes to say how they spread
+    few = total < 5
+    lasting = nothing if few else _intervals.of_ratio(suspected, mistakes)
+    right = 1 - suspected / observe_ms
+    accuracy = nothing if few else _intervals.of_mean(right)
+    line: dict[str, Any] = {
+        "detector": detector,
+        "parameter": PARAMETERS[detector],
+        "value": value,
+        "trials": int(mistakes.size),
+        "detection_ms": float(known.mean()) if known.size else math.nan,
+    }
+    line["detection_low_ms"], line["detection_high_ms"] = _intervals.of_mean(known)
+    for percent in (50, 95, 99):
+        line[f"detection_p{percent}_ms"] = (
+            float(np.percentile(known, percent)) if known.size else math.nan
+        )
+    line["detection_max_ms"] = float(known.max()) if known.size else math.nan
+    line["undetected"] = int(np.count_nonzero(np.isnan(found)))
+    line["observed_s"] = seconds * mistakes.size
+    line["mistakes"] = total
+    line["mistakes_per_s"] = total / (seconds * mistakes.size)
+    line["mistakes_low_per_s"], line["mistakes_high_per_s"] = rate
+    line["recurrence_ms"] = seconds * 1e3 * mistakes.size / total if total else math.inf
+    line["duration_ms"] = float(suspected.sum()) / total if total else math.nan
+    line["duration_low_ms"], line["duration_high_ms"] = lasting
+    line["accuracy"] = float(right.mean())
+    line["accuracy_low"], line["accuracy_high"] = accuracy
+    return line
+
+
+@dataclasses.dataclass(frozen=True, eq=False, repr=False)
+class DetectorCurve:
+    """What `detector_curve` measured.
+
+    Attributes:
+        figures: One row per detector and parameter value. The columns detector, parameter, value,
+            trials, observed_s and seed describe the experiment. detection_ms is the mean detection
+            time (see also _p50, _p95, _p99 and _max). undetected counts the trials in which the
+            crashed node was still trusted at the horizon. mistakes counts false alarms, and
+            mistakes_per_s is their rate (1 / T_MR). recurrence_ms is the mean T_MR and duration_ms
+            the mean T_M; without mistakes they are inf and NaN. accuracy (P_A) is the fraction of
+            time during which the detector was right. Columns with _low and _high hold 95%
+            confidence limits. For duration and accuracy, these are NaN if there were fewer than
+            five mistakes.
+        network: The link's settings.
+        machine: The nodes' settings.
+        heartbeat_interval_ms: The time between heartbeats (eta).
+        seed: The random seed of the trials.
+    """
+
+    figures: pd.DataFrame
+    network: Network
+    machine: Machine
+    heartbeat_interval_ms: float
+    seed: int
+
+    def __repr__(self) -> str:
+        names = ", ".join(dict.fromkeys(self.figures["detector"]))
+        return f"DetectorCurve({names}; {len(self.figures)} points; seed={self.seed})"
+
+    @property
+    def detectors(self) -> tuple[str, ...]:
+        """The names of the detectors that were measured."""
+        return tuple(dict.fromkeys(self.figures["detector"]))
+
+    def plot(self, *, ax: Axes | None = None, size: Size | None = None) -> Axes:
+        """Draws the curves; see `electionlab.plot_detector_curve`."""
+        from electionlab.studies.detectors.plot import draw_detector_curve
+
+        return draw_detector_curve(self, ax=ax, size=size)
+
+    def to_frame(self) -> pd.DataFrame:
+        """Returns `figures`, a DataFrame."""
+        return self.figures
+
+    def __str__(self) -> str:
+        lines = [
+            f"{'detector':<9} {'parameter':>24} {'detection':>9} {'95 %':>7} {'mistakes/s':>22} "
+            f"{'lasting':>8} {'accuracy':>10}",
+            f"{'':<9} {'':>24} {'mean ms':>9} {'ms':>7} {'(95 % confidence)':>22} {'mean ms':>8}",
+        ]
+        for row in self.figures.to_dict("records"):
+            rate = (
+                f"{row['mistakes_per_s']:.2g} ({row['mistakes_low_per_s']:.2g}, "
+                f"{row['mistakes_high_per_s']:.2g})"
+            )
+            lasting = "-" if math.isnan(row["duration_ms"]) else f"{row['duration_ms']:.1f}"
+            lines.append(
+                f"{row['detector']:<9} {row['parameter'] + ' ' + format(row['value'], 'g'):>24} "
+                f"{row['detection_ms']:>9.1f} {row['detection_p95_ms']:>7.1f} {rate:>22} "
+                f"{lasting:>8} {row['accuracy']:>10.6f}"
+            )
+        return "\n".join(lines)
+
+    def nfd_s(self, value: float) -> NfdQuality | None:
+        """The exact quality of NFD-S with freshness shift ``value`` (ms) on this link.
+
+        Returns None unless every heartbeat has independent, identically distributed delay and loss.
+        That rules out duplicates, reordering, FIFO links, link overrides and non-default machines.
+        """
+        n = self.network
+        plain_link = not (n.duplicate_probability or n.reorder_probability or n.fifo or n.links)
+        plain_link = plain_link and not n.retransmission_timeout_ms
+        if not plain_link or n.one_way_delay_ms is None or self.machine != Machine():
+            return None
+        return nfd_s_quality(
+            heartbeat_interval_ms=self.heartbeat_interval_ms,
+            freshness_shift_ms=value,
+            one_way_delay_ms=n.one_way_delay_ms,
+            loss_probability=n.loss_probability or 0.0,
+        )
+
+
+def _read_detectors(
+    detectors: Mapping[str, Sequence[float] | None] | Iterable[str] | str | None,
+) -> dict[str, tuple[float, ...]]:
+    if detectors is None:
+        return dict(DEFAULT_VALUES)
+    if isinstance(detectors, str):
+        detectors = [detectors]
+    chosen = detectors if isinstance(detectors, Mapping) else dict.fromkeys(detectors)
+    values: dict[str, tuple[float, ...]] = {}
+    for name, given in chosen.items():
+        if name not in PARAMETERS:
+            raise ValueError(f"detectors={name!r}: must be some of {', '.join(PARAMETERS)}")
+        points = DEFAULT_VALUES[name] if given is None else tuple(given)
+        for value in points:
+            if isinstance(value, (bool, str)) or not math.isfinite(value):
+                raise ValueError(f"detectors[{name!r}]={value!r}: must be a finite number")
+        values[name] = tuple(float(value) for value in points)
+    if not any(values.values()):
+        raise ValueError("detectors={}: must name at least one, with a value")
+    return values
+
+
+def detector_curve(
+    detectors: Mapping[str, Sequence[float] | None] | Iterable[str] | str | None = None,
+    *,
+    network: Network | None = None,
+    machine: Machine | None = None,
+    heartbeat_interval_ms: float = 50.0,
+    options: Mapping[str, Any] | None = None,
+    trials: int = 200,
+    observe_ms: float = 30_000.0,
+    warm_up_ms: float = 5_000.0,
+    horizon_ms: float = 10_000.0,
+    seed: int = 1,
+    threads: int = 0,
+    progress: bool | None = None,
+) -> DetectorCurve:
+    """Measures detection time and false alarms for several failure detectors.
+
+    In each trial, node 2 monitors node 1 with the ``Heartbeat`` protocol. It suspects node 1
+    whenever it does not follow it. After a warm-up, node 1 stays up for an observation period, so
+    every suspicion is a mistake. Then node 1 crashes at a uniformly random moment in a heartbeat
+    interval. The detection time runs from the crash until node 2 suspects it permanently.
+
+    Args:
+        detectors: Detector names, or a dict that also gives the values to try for each one's
+            parameter (see `PARAMETERS`), such as ``{"fixed": [100, 200], "phi": [1, 8]}``. The
+            default is all four detectors.
+        network: The link's settings, `JITTERY` by default.
+        machine: What the nodes run on.
+        heartbeat_interval_ms: Time between heartbeats (eta).
+        options: More options of ``Heartbeat``, such as ``{"phi_window": 1000}``.
+        trials: Number of trials per detector and parameter value.
+        observe_ms: How long mistakes are counted in each trial.
+        warm_up_ms: The time before counting begins.
+        horizon_ms: How long a trial continues after the crash.
+        seed: The random seed. The result does not depend on the number of threads.
+        threads: The number of threads; 0 uses all cores.
+        progress: Whether to show a progress bar. By default it appears after 2 s.
+
+    Returns:
+        The measurements, which you can print, plot or convert to a DataFrame.
+
+    Raises:
+        ValueError: An argument is out of range; the message names it.
+    """
+    import pandas as pd
+
+    values = _read_detectors(detectors)
+    interval = milliseconds("heartbeat_interval_ms", heartbeat_interval_ms)
+    experiment = watch(warm_up_ms=warm_up_ms, observe_ms=observe_ms, horizon_ms=horizon_ms)
+    link, nodes = network or JITTERY, machine or Machine()
+    lines = []
+    for name, chosen in values.items():
+        if not chosen:
+            continue
+        parameter, tried = PARAMETERS[name], list(dict.fromkeys(chosen))
+        given = {**(options or {}), "detector": name, parameter: tried[0]}
+        heartbeat = make_protocol("heartbeat", 2, {**given, "heartbeat_interval_ms": interval})
+        found = sweep(
+            heartbeat, {parameter: tried}, experiment=experiment, network=link, machine=nodes,
+            trials=trials, seed=seed, threads=threads, progress=progress,
+        )  # fmt: skip
+        lines += [
+            {**_line(name, value, complete(point), experiment.observe_ms), "seed": seed}
+            for value, point in zip(tried, found, strict=True)
+        ]
+    return DetectorCurve(
+        figures=pd.DataFrame(lines),
+        network=link,
+        machine=nodes,
+        heartbeat_interval_ms=interval,
+        seed=seed,
+    )
+
+
+def plot_detector_curve(
+    curve: DetectorCurve | None = None, *, ax: Axes | None = None, size: Size | None = None
+) -> Axes:
+    """Plots mistakes against detection time on logarithmic axes. The lower left is best.
+
+    Args:
+        curve: The result of `detector_curve`. If omitted, it is measured with default settings.
+        ax: The axes to draw on. By default a new figure is created.
+        size: The size of a new figure: "screen" (the default), "paper" (7 inches) or "slide".
+
+    Returns:
+        The axes, with the mean detection time in ms on x, mistakes per second on y, and 95%
+        confidence intervals. Where no mistake occurred, a downward triangle marks the upper
+        confidence limit. The dashed line is the formula for NFD-S, where it applies.
+    """
+    return (detector_curve() if curve is None else curve).plot(ax=ax, size=size)

@@ -1,0 +1,410 @@
+"""The experiment behind Figure 16 of the Raft paper: how long a cluster is without a leader.
+
+    >>> from electionlab.studies import fig16
+    >>> result = fig16.run(trials=200, seed=16, curves=["150-300", "12-24"])
+    >>> result
+    Fig16(curves=150-300, 12-24; trials=200; model=fitted; seed=16)
+    >>> bool(result.summary()["mean_ms"].between(20, 250).all())
+    True
+
+docs/fig16.md tells each modelling choice, and how far the curves are from the published ones.
+"""
+
+from __future__ import annotations
+
+import csv
+import dataclasses
+import importlib.resources
+import math
+from collections.abc import Iterable, Mapping
+from typing import TYPE_CHECKING, Any
+
+import numpy as np
+import numpy.typing as npt
+
+from electionlab._util.call_errors import explain_calls
+from electionlab.model.network import DelayLike, Machine, Network, exponential, hyperexponential
+from electionlab.model.protocols import make_protocol
+from electionlab.sweeps.experiments import leader_crash
+from electionlab.sweeps.result import Sweep
+from electionlab.sweeps.run import sweep
+
+if TYPE_CHECKING:
+    import pandas as pd
+    from matplotlib.axes import Axes
+
+    from electionlab.plot.sizes import Size
+
+#: Curves of the top panel: the range of the election timeout in ms, wider and wider.
+TOP: tuple[str, ...] = ("150-150", "150-151", "150-155", "150-175", "150-200", "150-300")
+#: Curves of the bottom panel: the minimum, and with it the maximum and the heartbeat, scaled.
+BOTTOM: tuple[str, ...] = ("12-24", "25-50", "50-100", "100-200", "150-300")
+#: All ten; 150-300 stands in both panels and is run once.
+CURVES: tuple[str, ...] = (*TOP, *(curve for curve in BOTTOM if curve not in TOP))
+
+#: A trial without a leader after so long is given up; 150-150 has needed 528 s in the paper.
+HORIZON_MS = 700_000.0
+#: Ends of the five logs as (last term, last index): the leader and two survivors with all entries,
+#: and two survivors that lack one, so that the others refuse them their votes.
+LOGS: tuple[tuple[int, int], ...] = ((1, 2), (1, 2), (1, 2), (1, 1), (1, 1))
+
+
+@dataclasses.dataclass(frozen=True, kw_only=True)
+class Model:
+    """The timing of servers and links. The rest of the experiment is fixed.
+
+    Attributes:
+        name: For titles and tables.
+        one_way_delay_ms: The delay, drawn for each message.
+        write_delay_ms: The time to write a term or a vote to disk, drawn for each write.
+        processing_ms: Time to handle a message; a server handles one after the other.
+        timer_lateness_ms: How late an expired timer is handled.
+        clock_drift_ppm: The range of clock drift, drawn for each server in each trial.
+        timeout_policy: How a timeout is drawn; see ``Raft``.
+    """
+
+    name: str
+    one_way_delay_ms: DelayLike
+    write_delay_ms: DelayLike
+    processing_ms: DelayLike
+    timer_lateness_ms: DelayLike = 0.0
+    clock_drift_ppm: float | tuple[float, float] = 0.0
+    timeout_policy: str = "redrawn"
+
+
+#: The preset, fitted to the published curves.
+FITTED = Model(
+    name="fitted",
+    one_way_delay_ms=exponential(0.04, min_ms=0.83),
+    write_delay_ms=hyperexponential(0.15, 3.2, 0.4, min_ms=1.15),
+    processing_ms=1.15,
+    timer_lateness_ms=exponential(0.02),
+    clock_drift_ppm=(-55.0, 55.0),
+    timeout_policy="rounded",
+)
+#: The best constant latencies (docs/fig16_scan.py); timeouts are real numbers, as in the paper.
+CONSTANT = Model(name="constant", one_way_delay_ms=1.0, write_delay_ms=0.75, processing_ms=2.0)
+#: The same with timeouts in whole milliseconds.
+CONSTANT_WHOLE_MS = Model(
+    name="constant_whole_ms",
+    one_way_delay_ms=1.0,
+    write_delay_ms=1.0,
+    processing_ms=1.5,
+    timeout_policy="rounded",
+)
+#: By name, for the command line.
+MODELS: dict[str, Model] = {m.name: m for m in (FITTED, CONSTANT, CONSTANT_WHOLE_MS)}
+
+
+# --- what was published ---------------------------------------------------------------------------
+
+
+@dataclasses.dataclass(frozen=True)
+class Published:
+    """One curve of the published figure, as read off it.
+
+    Attributes:
+        curve: Range of the election timeout: "150-300".
+        trials: How many the authors ran.
+        mean_ms: Mean time without a leader.
+        min_ms: Smallest.
+        max_ms: Largest that is drawn.
+        quantiles_ms: Quantile by probability, as far as the curve is drawn.
+    """
+
+    curve: str
+    trials: int
+    mean_ms: float
+    min_ms: float
+    max_ms: float
+    quantiles_ms: Mapping[float, float]
+
+    @property
+    def ks_limit(self) -> float:
+        """The distance that a sample of this size exceeds by chance at most 5 % of the time."""
+        return 1.36 / math.sqrt(self.trials)
+
+
+_PERCENT = {
+    "p1": 0.01, "p5": 0.05, "p10": 0.1, "p25": 0.25, "p50": 0.5, "p75": 0.75, "p90": 0.9,
+    "p95": 0.95, "p99": 0.99, "p999": 0.999,
+}  # fmt: skip
+
+
+def published() -> dict[str, Published]:
+    """The published curves by name.
+
+    Source: D. Ongaro, Consensus: Bridging Theory and Practice, 2014, chapter 9 (CC BY 4.0), read
+    off the vector graphics; data/README.md of the package tells how.
+    """
+    file = importlib.resources.files(__package__).joinpath("data", "fig16_digitized.csv")
+    curves: dict[str, Published] = {}
+    for row in csv.DictReader(file.read_text(encoding="utf-8").splitlines()):
+        curve, mass = row["range_ms"], float(row["mass"])
+        if curve in curves:  # 150-300 stands in both panels, with the same quantiles
+            continue
+        curves[curve] = Published(
+            curve=curve,
+            trials=100 if curve == "150-150" else 1000,
+            mean_ms=float(row["mean"]),
+            min_ms=float(row["min"]),
+            max_ms=float(row["max"]),
+            quantiles_ms={p: float(row[c]) for c, p in _PERCENT.items() if p <= mass},
+        )
+    return curves
+
+
+def ks_distance(values: Any, quantiles: Mapping[float, float]) -> float:
+    """Kolmogorov-Smirnov distance of a sample to a distribution of which quantiles are known.
+
+    Args:
+        values: One-dimensional; NaN stands for a value larger than all others.
+        quantiles: Quantile by probability.
+
+    Returns:
+        The largest |F(q) - p| over the known quantiles q of p, F being the share of the sample that
+        is at most q. The true distance to the whole distribution is at least this.
+
+    Raises:
+        ValueError: The sample or the quantiles are empty.
+    """
+    sample = np.sort(np.asarray(values, dtype=np.float64))  # NaN last
+    if sample.ndim != 1 or sample.size == 0:
+        raise ValueError(f"values={values!r}: must be one-dimensional and not empty")
+    if not quantiles:
+        raise ValueError("quantiles={}: must not be empty")
+    if not all(math.isfinite(value) for item in quantiles.items() for value in item):
+        raise ValueError(f"quantiles={quantiles!r}: must be finite numbers")
+    known = int(np.count_nonzero(~np.isnan(sample)))
+    at = np.searchsorted(sample[:known], list(quantiles.values()), side="right") / sample.size
+    return float(np.max(np.abs(at - np.array(list(quantiles)))))
+
+
+# --- the experiment -------------------------------------------------------------------------------
+
+
+def _read_curve(curve: Any) -> tuple[float, float]:
+    low, dash, high = str(curve).partition("-")
+    try:
+        bounds = float(low), float(high)
+    except ValueError:
+        bounds = math.nan, math.nan
+    if not dash or not 2.0 <= bounds[0] <= bounds[1] < math.inf:
+        raise ValueError(
+            f"curves={curve!r}: must be ranges of the election timeout in ms, at least 2, such as "
+            "150-300"
+        )
+    return bounds
+
+
+def run(
+    trials: int = 1000,
+    seed: int = 16,
+    curves: Iterable[str] | None = None,
+    threads: int = 0,
+    progress: bool | None = None,
+    *,
+    model: Model = FITTED,
+    horizon_ms: float = HORIZON_MS,
+) -> Fig16:
+    """Crashes the leader in many trials, and measures how long it takes to replace it.
+
+    There are five servers, and at time 0 all have just handled a heartbeat. The leader crashes at a
+    uniformly random moment in its heartbeat interval, which is half the minimum timeout. Two of the
+    four survivors have logs that are too short to win. A trial ends when all four follow the new
+    leader.
+
+    Args:
+        trials: The number of trials per curve, at least 1.
+        seed: Determines every trial, regardless of the number of threads. At least 0.
+        curves: Election timeout ranges such as "150-300". By default, the ten in the paper. Other
+            ranges work too, but have no published curve.
+        threads: The number of threads, or 0 for one per core.
+        progress: Whether to show a progress bar. By default, one appears after 2 s.
+        model: What servers and links are like.
+        horizon_ms: A trial is abandoned if it has no leader this long after the crash.
+
+    Returns:
+        The downtime of every trial. After Ctrl-C, only finished trials are included.
+
+    Raises:
+        ValueError: An argument is out of range; the message names it.
+
+    Source: Ongaro and Ousterhout, USENIX ATC 2014, section 9.3 and Figure 16.
+    """
+    if not isinstance(model, Model):
+        raise ValueError(f"model={model!r}: must be an electionlab.studies.fig16.Model")
+    if isinstance(curves, str):
+        curves = [curves]
+    ranges = {str(curve): _read_curve(curve) for curve in (CURVES if curves is None else curves)}
+    if not ranges:
+        raise ValueError("curves=[]: must name at least one, such as 150-300")
+    found = sweep(
+        make_protocol("raft", 5, {
+            "timeout_policy": model.timeout_policy, "tick_ms": 1.0, "logs": [*map(list, LOGS)],
+        }),
+        [{"election_timeout_ms": (low, high), "heartbeat_interval_ms": low / 2}
+         for low, high in ranges.values()],
+        # The authors' script has all servers hear a heartbeat at one instant before the crash.
+        experiment=leader_crash(after_heartbeats=0, horizon_ms=horizon_ms),
+        network=Network(one_way_delay_ms=model.one_way_delay_ms),
+        machine=Machine(
+            write_delay_ms=model.write_delay_ms, processing_ms=model.processing_ms,
+            timer_lateness_ms=model.timer_lateness_ms, clock_drift_ppm=model.clock_drift_ppm,
+        ),
+        measures=["agreed_ms"], trials=trials, seed=seed, threads=threads, progress=progress,
+    )  # fmt: skip
+    times = {curve: point.column("agreed_ms") for curve, point in zip(ranges, found, strict=True)
+             if len(point)}  # fmt: skip
+    return Fig16(seed, model, times, found)
+
+
+@dataclasses.dataclass(frozen=True, eq=False, repr=False)
+class Fig16:
+    """The trials of the experiment.
+
+    Attributes:
+        seed: The seed they came from.
+        model: What servers and links were like.
+        downtime_ms: For each curve, a float64 array with the time from the crash until all
+            survivors follow the new leader. Abandoned trials are NaN.
+        sweep: The sweep that ran them.
+    """
+
+    seed: int
+    model: Model
+    downtime_ms: dict[str, npt.NDArray[np.float64]]
+    sweep: Sweep
+
+    @property
+    def curves(self) -> tuple[str, ...]:
+        """Names of the curves that were run."""
+        return tuple(self.downtime_ms)
+
+    @property
+    def interrupted(self) -> bool:
+        """Whether Ctrl-C stopped the experiment early. Finished trials are kept."""
+        return self.sweep.interrupted
+
+    @property
+    def censored(self) -> dict[str, int]:
+        """The number of abandoned trials in each curve."""
+        return {c: int(np.count_nonzero(np.isnan(t))) for c, t in self.downtime_ms.items()}
+
+    def __repr__(self) -> str:
+        counts = sorted({len(times) for times in self.downtime_ms.values()})
+        return (
+            f"Fig16(curves={', '.join(self.curves)}; trials={', '.join(map(str, counts))}; "
+            f"model={self.model.name}; seed={self.seed})"
+        )
+
+    def to_frame(self) -> pd.DataFrame:
+        """Every trial.
+
+        Returns:
+            Columns curve (category), trial (0 and up, within its curve), downtime_ms (NaN: given
+            up) and censored.
+        """
+        import pandas as pd
+
+        sizes = [len(times) for times in self.downtime_ms.values()]
+        times = np.concatenate([*self.downtime_ms.values(), np.empty(0)])
+        codes = np.repeat(np.arange(len(sizes)), sizes)
+        names = pd.Index(self.curves, dtype="str")
+        return pd.DataFrame(
+            {
+                "curve": pd.Categorical.from_codes(codes.tolist(), categories=names),
+                "trial": np.concatenate([*map(np.arange, sizes), np.empty(0, dtype=np.int64)]),
+                "downtime_ms": times,
+                "censored": np.isnan(times),
+            }
+        )
+
+    def summary(self) -> pd.DataFrame:
+        """Compares the simulated curves with the published ones.
+
+        Returns:
+            One row per curve, with trials, mean_ms, min_ms, p50_ms, p99_ms, max_ms, censored (the
+            share of abandoned trials), the matching published_... columns, ks (see `ks_distance`)
+            and ks_limit (see `Published.ks_limit`). Quantiles cover all trials, and are NaN if they
+            fall on an abandoned one. The mean and maximum cover only finished trials. Published
+            columns are NaN for curves that are not in the paper.
+        """
+        import pandas as pd
+
+        known = published()
+        lines = []
+        for curve, times in self.downtime_ms.items():
+            ended = times[~np.isnan(times)]
+            beside = known.get(curve)
+            lines.append(
+                {
+                    "curve": curve,
+                    "trials": len(times),
+                    "mean_ms": float(np.mean(ended)) if ended.size else math.nan,
+                    "min_ms": float(np.min(ended)) if ended.size else math.nan,
+                    "p50_ms": _quantile(times, 0.5),
+                    "p99_ms": _quantile(times, 0.99),
+                    "max_ms": float(np.max(ended)) if ended.size else math.nan,
+                    "censored": 1.0 - ended.size / len(times),
+                    "published_trials": beside.trials if beside else 0,
+                    "published_mean_ms": beside.mean_ms if beside else math.nan,
+                    "published_min_ms": beside.min_ms if beside else math.nan,
+                    "published_p50_ms": beside.quantiles_ms[0.5] if beside else math.nan,
+                    "published_p99_ms": beside.quantiles_ms[0.99] if beside else math.nan,
+                    "published_max_ms": beside.max_ms if beside else math.nan,
+                    "ks": ks_distance(times, beside.quantiles_ms) if beside else math.nan,
+                    "ks_limit": beside.ks_limit if beside else math.nan,
+                }
+            )
+        return pd.DataFrame(lines)
+
+    def __str__(self) -> str:
+        times = ("mean ms", "median ms", "99 % ms", "max ms")
+        head = ("range ms", "trials", *times, "none", "KS", "limit")
+        cells = [head, ("", "", *["sim | paper"] * 4, "found", "", "5 %")]
+        for line in self.summary().to_dict("records"):
+            pairs = [
+                f"{_number(line[f'{m}_ms'])} | {_number(line[f'published_{m}_ms'])}"
+                for m in ("mean", "p50", "p99", "max")
+            ]
+            share = f"{100 * line['censored']:.1f} %" if line["censored"] else "0"
+            beside = line["published_trials"] > 0
+            distance = f"{line['ks']:.3f}" if beside else "-"
+            limit = f"{line['ks_limit']:.3f}" if beside else "-"
+            cells.append((line["curve"], f"{line['trials']:,}", *pairs, share, distance, limit))
+        widths = [max(len(row[i]) for row in cells) for i in range(len(head))]
+        shown = [
+            "  ".join([row[0].ljust(widths[0]), *map(str.rjust, row[1:], widths[1:])]).rstrip()
+            for row in cells
+        ]
+        return "\n".join([*shown[:2], "-" * max(map(len, shown)), *shown[2:]])
+
+    def _repr_html_(self) -> str:
+        return str(self.summary().to_html(index=False, float_format=lambda v: f"{v:,.3f}"))
+
+    def plot(
+        self, ax: tuple[Axes, Axes] | None = None, *, size: Size | None = None
+    ) -> tuple[Axes, Axes]:
+        """Both panels, simulated as lines, published as marks.
+
+        Args:
+            ax: Two axes, for the top and the bottom panel, or None for a new figure.
+            size: The format of a new figure: "screen" (the default), "paper" or "slide".
+        """
+        from electionlab.studies.fig16.plot import plot_fig16
+
+        return plot_fig16(self, (TOP, BOTTOM), published(), ax=ax, size=size)
+
+
+def _quantile(times: npt.NDArray[np.float64], p: float) -> float:
+    """The smallest value that at least a share p of the trials does not pass."""
+    ordered = np.sort(times)
+    return float(ordered[max(0, math.ceil(p * ordered.size) - 1)])
+
+
+def _number(value: float) -> str:
+    return "-" if math.isnan(value) else f"{value:,.1f}"
+
+
+explain_calls(__name__, ["Model", "run"])

@@ -1,0 +1,1 @@
+"""Long runs with random faults, in which every invariant is checked."""

@@ -1,0 +1,98 @@
+"""The configurations that `electionlab soak` tests: the rows of the table in docs/soak.md."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from typing import Any, NamedTuple
+
+from electionlab.model import protocols as el
+from electionlab.model.protocols import Protocol
+from electionlab.studies.soak_testing.nemesis import KINDS
+from electionlab.studies.soak_testing.recovery_bounds import DISK
+from electionlab.studies.soak_testing.run import Soak, soak
+
+
+class Subject(NamedTuple):
+    """A row of the table.
+
+    Attributes:
+        make: Makes the protocol from a number of nodes.
+        spared: The kinds of faults to leave out, or None for the protocol's default.
+        one_leader_at_a_time: Whether two leaders at the same instant are a failure.
+    """
+
+    make: Callable[[int], Protocol]
+    spared: tuple[str, ...] | None = None
+    one_leader_at_a_time: bool = False
+
+
+def _with(cls: Callable[..., Any], **options: Any) -> Callable[[int], Protocol]:
+    return lambda nodes: cls(nodes, **options)
+
+
+#: The defaults of Kubernetes, divided by five.
+_SHORT = {
+    "lease_duration_ms": 3000, "renew_deadline_ms": 2000, "retry_period_ms": 400,
+    "request_timeout_ms": 1000,
+}  # fmt: skip
+_NO_WAIT = (*DISK, "pause", "slow node", "slow disk", "clock drift", "early timer")
+
+SUBJECTS: dict[str, Subject] = {
+    "raft, as in the paper": Subject(el.Raft),
+    "raft, PreVote and CheckQuorum": Subject(_with(el.Raft, pre_vote=True, check_quorum=True)),
+    "raft, leases": Subject(_with(el.Raft, reads="lease", leader_stickiness=True)),
+    "raft_log, PreVote and CheckQuorum": Subject(
+        _with(el.RaftLog, pre_vote=True, check_quorum=True)
+    ),
+    "raft_log, leases and snapshots": Subject(
+        _with(el.RaftLog, pre_vote=True, reads="lease", snapshot_threshold=5, max_entries=2)
+    ),
+    "multi_paxos": Subject(el.MultiPaxos),
+    "viewstamped": Subject(el.Viewstamped),
+    "zab": Subject(el.Zab),
+    "paxos": Subject(el.Paxos),
+    "lease, every fault": Subject(el.Lease),
+    "lease, one at a time": Subject(el.Lease, _NO_WAIT, one_leader_at_a_time=True),
+    "etcd": Subject(_with(el.Etcd, session_ttl_ms=2000)),
+    "kubernetes, as by default": Subject(_with(el.Kubernetes, **_SHORT)),
+    "kubernetes, ReleaseOnCancel": Subject(_with(el.Kubernetes, release_on_cancel=True, **_SHORT)),
+    "zk_recipe": Subject(el.ZkRecipe),
+    "zk_lock, Kafka": Subject(el.ZkLock),
+    "zk_lock, YARN": Subject(_with(el.ZkLock, flavour="yarn")),
+    "zk_lock, YARN that gives up": Subject(
+        _with(el.ZkLock, flavour="yarn", unfenced="gives_up"), one_leader_at_a_time=True
+    ),
+    "invitation": Subject(el.Invitation),
+    "garcia_molina": Subject(el.GarciaMolina),
+    "bully": Subject(el.Bully),
+    "ring": Subject(el.Ring),
+    "heartbeat": Subject(el.Heartbeat),
+    "swim": Subject(el.Swim),
+    "omega": Subject(el.Omega),
+}
+
+
+def soaked(
+    names: Sequence[str] = (), *, each: Callable[[str, Soak], object], **options: Any
+) -> None:
+    """Soaks one protocol after the other.
+
+    Args:
+        names: Keys of `SUBJECTS`, or a protocol's name for all its rows. By default, all rows.
+        each: Called with the name and the result of each finished row.
+        options: As for `electionlab.soak`.
+
+    Raises:
+        ValueError: There is no such row, or `electionlab.soak` rejects an option.
+    """
+    chosen = [line for line in SUBJECTS if not names or {line, line.split(",")[0]} & set(names)]
+    for name in names:
+        if not any(name in (line, line.split(",")[0]) for line in SUBJECTS):
+            raise ValueError(f"protocol={name!r}: must be one of {'; '.join(SUBJECTS)}")
+    for line in chosen:
+        make, spared, one_leader = SUBJECTS[line]
+        kinds = None if spared is None else [kind for kind in KINDS if kind not in spared]
+        each(line, soak(make, kinds=kinds, one_leader_at_a_time=one_leader, **options))
+
+
+__all__: Sequence[str] = ["SUBJECTS", "Subject", "soaked"]

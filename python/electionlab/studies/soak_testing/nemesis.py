@@ -1,0 +1,277 @@
+"""Random plans of faults, which a soak injects into a cluster."""
+
+from __future__ import annotations
+
+import random
+from collections.abc import Callable, Iterator, Sequence
+from typing import Any
+
+from electionlab.model import actions
+from electionlab.model.actions import Action
+from electionlab.model.network import Link
+from electionlab.model.protocols import Protocol
+from electionlab.model.user_protocol import UserProtocol
+from electionlab.studies.comparison.faults import sides
+
+_USUAL_MS = (5.0, 10.0)
+#: The links that a storm starts from and ends with.
+CALM = Link(
+    one_way_delay_ms=_USUAL_MS, loss_probability=0.0, duplicate_probability=0.0,
+    reorder_probability=0.0,
+)  # fmt: skip
+_CALM_LINK = actions.set_link(CALM)["link"]
+#: Every delayed message arrives within this time after a storm [ms].
+LATE_MS = 1000.0
+
+
+class _Draw:
+    """Draws the random times and nodes of one storm."""
+
+    def __init__(self, protocol: Protocol | UserProtocol, actors: int, seed: int) -> None:
+        self.random = random.Random(f"storm {seed}")
+        self.actors = list(range(1, actors + 1))
+        about = protocol.about if isinstance(protocol, Protocol) else {}
+        # Deleting the lease resets its count of transitions; see docs/protocols/kubernetes.md.
+        self.commands = [c for c in about.get("commands", ()) if c["name"] != "DeleteLease"]
+        timers = about.get("timers", getattr(protocol, "timers", ()))
+        # If Raft's timer "written" fired early, the disk would be lying about a write.
+        exempt = {"written", *about.get("peer_timers", ())}
+        self.timers = [name for name in timers if name not in exempt]
+        #: The longest gap between two faults of this storm [ms].
+        self.pace_ms = self.random.choice((60, 200, 600, 2000))
+
+    def span(self, least_ms: float, most_ms: float) -> float:
+        """Draws a duration from a log-uniform distribution."""
+        return float(round(least_ms * (most_ms / least_ms) ** self.random.random(), 3))
+
+    def lasting(self) -> float:
+        """Draws the duration of a fault. Most are short, so that few overlap."""
+        return self.span(0.1, 3000 if self.random.random() < 0.1 else 2 * self.pace_ms)
+
+    def node(self) -> int:
+        return self.random.choice(self.actors)
+
+    def someone(self) -> int | str:
+        """Draws a node's number or "leader"."""
+        return "leader" if self.random.random() < 0.3 else self.node()
+
+    def some(self) -> list[int]:
+        return self.random.sample(self.actors, self.random.randint(1, len(self.actors)))
+
+    def two(self) -> tuple[int, int]:
+        one, other = self.random.sample(self.actors, 2)
+        return one, other
+
+
+#: A fault and its repair. The repair is None if the fault needs none.
+Made = tuple[Action, Action | None]
+
+
+def _crash(draw: _Draw, **options: Any) -> Made:
+    return actions.crash(draw.someone(), restart_after_ms=draw.lasting(), **options), None
+
+
+def _pause(draw: _Draw) -> Made:
+    return actions.pause(draw.someone(), resume_after_ms=draw.lasting()), None
+
+
+def _partition(draw: _Draw) -> Made:
+    left, right = sides(draw.random, len(draw.actors))
+    return actions.partition(left, right), actions.mend(left, right, both_ways=True)
+
+
+def _cut(draw: _Draw) -> Made:
+    one, other = draw.two()
+    both = draw.random.random() < 0.3
+    return actions.cut(one, other, both_ways=both), actions.mend(one, other, both_ways=both)
+
+
+def _isolate(draw: _Draw) -> Made:
+    alone = draw.node()
+    ends = [[alone], [node for node in draw.actors if node != alone]]
+    draw.random.shuffle(ends)  # cut either its outgoing or its incoming links
+    both = draw.random.random() < 0.5
+    return actions.cut(*ends, both_ways=both), actions.mend(*ends, both_ways=both)
+
+
+def _link(draw: _Draw, **settings: Any) -> Made:
+    ends: tuple[Any, ...] = () if draw.random.random() < 0.3 else draw.two()
+    both = draw.random.random() < 0.5
+    made = [actions.set_link(link, *ends, both_ways=both) for link in (Link(**settings), CALM)]
+    return made[0], made[1]
+
+
+def _loss(draw: _Draw) -> Made:
+    return _link(draw, loss_probability=draw.random.choice([0.05, 0.3, 0.7]))
+
+
+def _late(draw: _Draw) -> Made:
+    return _link(draw, one_way_delay_ms=(5.0, draw.span(20, 0.6 * LATE_MS)))
+
+
+def _copies(draw: _Draw) -> Made:
+    late = (0.0, draw.span(20, 0.4 * LATE_MS))
+    return _link(draw, duplicate_probability=0.5, reorder_probability=0.3, reorder_delay_ms=late)
+
+
+def _slow(draw: _Draw) -> Made:
+    node = draw.node()
+    return actions.slow(node, draw.span(0.1, 100)), actions.slow(node, 0)
+
+
+def _disk(draw: _Draw) -> Made:
+    node = draw.node()
+    return actions.set_disk(node, draw.span(0.1, 100)), actions.set_disk(node, 0)
+
+
+def _step_clock(draw: _Draw) -> Made:
+    step = draw.random.choice([-1, 1]) * draw.span(10, 100_000)
+    return actions.set_clock(draw.node(), offset_ms=step), None
+
+
+def _drift(draw: _Draw) -> Made:
+    node, rate = draw.node(), draw.random.choice([-1, 1]) * draw.span(100, 300_000)
+    return actions.set_clock(node, drift_ppm=rate), actions.set_clock(node, drift_ppm=0)
+
+
+def _early_timer(draw: _Draw) -> Made:
+    return actions.fire(draw.node(), draw.random.choice(draw.timers)), None
+
+
+def _command(draw: _Draw, node: str | None = None) -> Made:
+    command = draw.random.choice(draw.commands)
+    fields = {
+        field["name"]: draw.some() if field["type"] == "nodes" else draw.node()
+        for field in command["fields"]
+    }
+    return actions.command(node or draw.someone(), command["name"], **fields), None
+
+
+def _clients(draw: _Draw, end_ms: float) -> Iterator[tuple[float, Action]]:
+    """Keeps the leader busy, so that faults hit a log that is changing."""
+    now = 0.0
+    while (now := now + draw.span(1, 400)) < end_ms:
+        proposal = actions.command("leader", "Propose", value=round(now))
+        yield now, proposal if draw.random.random() < 0.5 else _command(draw, "leader")[0]
+
+
+#: Every kind of fault, by name.
+KINDS: dict[str, Callable[[_Draw], Made]] = {
+    "crash": _crash,
+    "lost disk": lambda draw: _crash(draw, lose_disk=True),
+    "pause": _pause,
+    "partition": _partition,
+    "one-way cut": _cut,
+    "isolation": _isolate,
+    "loss": _loss,
+    "late messages": _late,
+    "copies": _copies,
+    "slow node": _slow,
+    "slow disk": _disk,
+    "clock step": _step_clock,
+    "clock drift": _drift,
+    "early timer": _early_timer,
+    "command": _command,
+}
+
+
+#: Protocols whose nodes lose all state in a crash and recover it from a majority. Their storms
+#: crash one node at a time and leave out faults that could prevent its recovery.
+FORGETFUL = ("viewstamped",)
+_HARMLESS = ("clock step", "command", "early timer")
+_RECOVERY_MS = 500.0
+#: Faults that need at least two nodes.
+_BETWEEN = ("partition", "one-way cut", "isolation", "loss", "late messages", "copies")
+
+
+def storm(
+    protocol: Protocol | UserProtocol,
+    actors: int,
+    kinds: Sequence[str],
+    end_ms: float,
+    seed: int,
+) -> list[Action]:
+    """Returns randomly scheduled faults and their repairs, latest first.
+
+    Each storm uses a random subset of the kinds, because one kind can hide the effect of another.
+    The faults are a few milliseconds apart in some storms and up to two seconds apart in others.
+
+    Args:
+        protocol: The protocol under test.
+        actors: The number of members and services.
+        kinds: Names from `KINDS`.
+        end_ms: All faults happen before this time.
+        seed: The seed of the storm.
+    """
+    draw = _Draw(protocol, actors, seed)
+    absent = {*(_BETWEEN if actors == 1 else ())}
+    absent |= {"early timer"} if not draw.timers else set()
+    absent |= {"command"} if not draw.commands else set()
+    possible = [kind for kind in kinds if kind not in absent]
+    if not possible:
+        return []
+    chosen = draw.random.sample(possible, draw.random.randint(1, len(possible)))
+    forgets = protocol.name in FORGETFUL and "crash" in chosen
+    if forgets:
+        harmless = {*_HARMLESS, *(("crash",) if actors > 2 else ())}
+        chosen = [kind for kind in chosen if kind in harmless]
+    found: list[tuple[float, Action]] = []
+    now = 0.0
+    while chosen and (now := now + draw.span(1, draw.pace_ms)) < end_ms:
+        fault, undo = KINDS[draw.random.choice(chosen)](draw)
+        found.append((now, fault))
+        if undo is not None:
+            found.append((now + draw.lasting(), undo))
+        if forgets and fault["action"] == "crash":
+            now += fault["restart_after_ms"] + _RECOVERY_MS
+    if chosen and not forgets:  # one fault lasts until the end, so that there is something to heal
+        last, _ = KINDS[draw.random.choice(chosen)](draw)
+        lasting = {name: last[name] for name in last if not name.endswith("_after_ms")}
+        found.append((end_ms - draw.span(1, 3000), Action(lasting)))
+    if protocol.name == "raft_log" and "command" in kinds:
+        found += _clients(draw, end_ms)
+    found.sort(key=lambda entry: entry[0], reverse=True)
+    return [actions.at(round(at, 3), action) for at, action in found if at < end_ms]
+
+
+def restores(action: Action) -> bool:
+    """Whether an action sets a link, a node, a disk or a clock back to normal."""
+    speeds = (action.get(name) for name in ("processing_ms", "write_delay_ms", "drift_ppm"))
+    return 0 in speeds or action.get("link") == _CALM_LINK
+
+
+def lingers(fault: Action) -> bool:
+    """Whether messages can still be late after this fault has been repaired."""
+    link = fault.get("link", {})
+    slow = link.get("one_way_delay_ms", [*_USUAL_MS]) != [*_USUAL_MS]
+    return fault["action"] in ("set_disk", "slow") or slow or link.get("reorder_probability", 0) > 0
+
+
+def calm(
+    protocol: Protocol | UserProtocol, actors: int, faults: Sequence[Action], end_ms: float
+) -> list[Action]:
+    """Returns the actions that repair everything at the end of a storm."""
+    done = {fault["do"]["action"] for fault in faults}
+    found = [actions.heal()] if done & {"partition", "cut"} else []
+    if "set_link" in done:
+        found.append(actions.set_link(CALM))
+    about: Any = protocol.about if isinstance(protocol, Protocol) else {"commands": ()}
+    # These commands restart electors that were told to stop.
+    again = [c["name"] for c in about["commands"] if c["name"] in ("Run", "Campaign")]
+    for node in range(1, actors + 1):
+        if "set_clock" in done:
+            found.append(actions.set_clock(node, drift_ppm=0))
+        if "slow" in done:
+            found.append(actions.slow(node, 0))
+        if "set_disk" in done:
+            found.append(actions.set_disk(node, 0))
+        if "pause" in done:
+            found.append(actions.resume(node))
+        if "crash" in done:
+            found.append(actions.restart(node))
+        if "command" in done:
+            found += [actions.command(node, name) for name in again]
+    return [actions.at(end_ms, action) for action in found]
+
+
+__all__: Sequence[str] = ["CALM", "KINDS", "LATE_MS", "calm", "lingers", "restores", "storm"]

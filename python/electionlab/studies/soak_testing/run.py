@@ -1,0 +1,406 @@
+"""Soak tests: inject storms of random faults, repair everything, and require agreement in time.
+
+>>> import electionlab as el
+>>> found = el.soak(el.Raft(nodes=3), faults=1000)
+>>> found.failures
+()
+
+docs/soak.md has the results for all protocols and the time within which each must agree.
+"""
+
+from __future__ import annotations
+
+import dataclasses
+import itertools
+import json
+import os
+import random
+from collections import Counter
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from functools import cached_property
+from pathlib import Path
+from typing import Any, NamedTuple
+
+from electionlab._core import run_scenario
+from electionlab._util.progress import Counted, counted
+from electionlab._util.validation import above_zero, path_of, truth, whole_number
+from electionlab.checker.shrinking import smallest
+from electionlab.cluster.cluster import Cluster, make_config
+from electionlab.model.actions import Action
+from electionlab.model.network import Network
+from electionlab.model.protocols import Protocol
+from electionlab.model.user_protocol import UserProtocol
+from electionlab.studies.soak_testing.nemesis import (
+    CALM,
+    KINDS,
+    LATE_MS,
+    calm,
+    lingers,
+    restores,
+    storm,
+)
+from electionlab.studies.soak_testing.recovery_bounds import PROMISED, agreement_ms
+
+#: A storm lasts this long, or 1.5 times the protocol's bound if that is longer [ms].
+STORM_MS = 10_000.0
+#: An agreement counts only if it lasts this long without a break [ms].
+STAYS_MS = 1000.0
+#: The cluster sizes to try when the protocol is given as a function.
+SIZES = (2, 3, 4, 5, 6, 7)
+#: The most runs of one storm. They share its faults, but have different timeouts and delays.
+RUNS = 40
+#: The most storms in one batch.
+STORMS = 20
+#: Each storm gets one run per this many requested faults, so a short soak also has many storms.
+_FAULTS_PER_RUN = 5000
+
+#: The actions that are faults, and their names in the report.
+_INJECTED = {
+    "crash": "crashes", "pause": "pauses", "partition": "partitions", "cut": "cuts",
+    "set_link": "bad links", "slow": "slow nodes", "set_disk": "slow disks",
+    "set_clock": "clocks set", "fire": "early timers", "command": "commands",
+}  # fmt: skip
+#: These always apply. They are counted in the plan, because the engine also counts their repairs.
+_SETTINGS = ("set_link", "slow", "set_disk", "set_clock")
+_NETWORK = Network(one_way_delay_ms=CALM.one_way_delay_ms)
+
+AnyProtocol = Protocol | UserProtocol
+
+
+class _Outcome(NamedTuple):
+    """The result of one run. ``broken`` is empty if the run kept every promise."""
+
+    broken: str
+    faults: Counter[str]
+    agreed_ms: float
+    end_ms: float
+    limited: bool
+
+
+@dataclasses.dataclass(frozen=True)
+class _Storm:
+    """A cluster and the faults to inject into it."""
+
+    protocol: AnyProtocol
+    actors: int
+    faults: tuple[Action, ...]
+    initial_leader: int | None
+    write_mode: str
+    one_leader_at_a_time: bool
+    bound_ms: float
+    storm_ms: float
+    seed: int
+
+    @property
+    def actions(self) -> list[Action]:
+        """The faults and repairs, latest first, which is the order that the engine keeps."""
+        return [*calm(self.protocol, self.actors, self.faults, self.storm_ms), *self.faults]
+
+    @cached_property
+    def calm_ms(self) -> float:
+        """The time by which every message that the storm delayed has arrived."""
+        late = any(lingers(fault["do"]) for fault in self.faults)
+        return self.storm_ms + (LATE_MS if late else 0)
+
+    @cached_property
+    def _settings(self) -> Counter[str]:
+        kinds = (fault["do"]["action"] for fault in self.faults if not restores(fault["do"]))
+        return Counter(_INJECTED[kind] for kind in kinds if kind in _SETTINGS)
+
+    def cluster(self, trial: int, *, record: bool = False) -> Cluster:
+        """Returns the cluster at the start of one run."""
+        config = make_config(
+            network=_NETWORK,
+            write_mode=self.write_mode,
+            initial_leader=self.initial_leader,
+            actions=self.actions,
+            one_leader_at_a_time=self.one_leader_at_a_time,
+            seed=self.seed,
+        )
+        cluster = Cluster.__new__(Cluster)
+        cluster._start(self.protocol, config | {"trial": trial}, record)
+        return cluster
+
+    def play(self, cluster: Cluster) -> _Outcome:
+        """Runs a fresh cluster through the storm and the recovery."""
+        cluster.run(until=self.storm_ms - 1e-6)  # the final repairs must not count as faults
+        report, faults = cluster.fault_report, self._settings.copy()
+        for kind, counts in report["actions"].items():
+            if kind in _INJECTED and kind not in _SETTINGS:
+                faults[_INJECTED[kind]] = counts["effective"]
+        faults["lost disks"] = report["disks_lost"]
+        cluster.run(until=self.calm_ms)
+        broken, agreed_ms = "agreement", 0.0
+        # The first agreement may not last, for example if a lease nearly expired in the storm.
+        while broken and (left_ms := self.calm_ms + self.bound_ms - cluster.now) >= 0:
+            if not cluster.run_until_leader(left_ms, agreed=True):
+                break
+            agreed_ms = cluster.now - self.calm_ms
+            if not cluster.run(lambda c: not c.agreed, within_ms=STAYS_MS):
+                broken = ""
+        if violations := cluster.violations:
+            broken = violations[0]["invariant"]
+        limited = broken == "agreement" and self._at_known_limit(cluster)
+        return _Outcome("" if limited else broken, faults, agreed_ms, cluster.now, limited)
+
+    def _at_known_limit(self, cluster: Cluster) -> bool:
+        promised = isinstance(self.protocol, Protocol) and PROMISED.get(self.protocol.name)
+        return bool(promised and promised.known_limit and promised.known_limit(cluster))
+
+    def outcomes(self, runs: int) -> list[_Outcome]:
+        """Plays the storm several times. Reusing the cluster saves parsing the faults again."""
+        cluster, found = self.cluster(0), []
+        for trial in range(runs):
+            cluster.start_trial(trial)
+            found.append(self.play(cluster))
+        return found
+
+    def shrunk(self, trial: int, broken: str) -> Failure:
+        """Removes every fault that a failed run does not need in order to fail."""
+
+        def fails(faults: Sequence[Action]) -> bool:
+            some = dataclasses.replace(self, faults=tuple(faults))
+            return some.play(some.cluster(trial)).broken == broken
+
+        if not fails(self.faults):
+            raise RuntimeError(f"trial {trial} of seed {self.seed} could not be reproduced")
+        fewest = tuple(smallest(self.faults, fails))
+        return Failure(broken, fewest, dataclasses.replace(self, faults=fewest), trial)
+
+
+@dataclasses.dataclass(frozen=True)
+class Failure:
+    """A run that broke a promise, reduced to the faults that it needs.
+
+    Attributes:
+        broken: The name of the invariant, or "agreement" if the nodes did not agree in time or
+            did not keep agreeing.
+        faults: The remaining faults. Removing any one of them makes the failure disappear.
+    """
+
+    broken: str
+    faults: tuple[Action, ...]
+    _storm: _Storm
+    _trial: int
+
+    @property
+    def cluster(self) -> Cluster:
+        """The recorded run, which you can inspect, plot and rewind."""
+        cluster = self._storm.cluster(self._trial, record=True)
+        self._storm.play(cluster)
+        return cluster
+
+    @property
+    def scenario(self) -> str:
+        """The run as a text that `electionlab scenario` can play."""
+        storm, protocol = self._storm, self._storm.protocol
+        config = {"trial": self._trial, "one_leader_at_a_time": storm.one_leader_at_a_time}
+        given: dict[str, Any] = {
+            "nodes": protocol.nodes, "seed": storm.seed, "write_mode": storm.write_mode,
+            "initial_leader": storm.initial_leader, "config": config,
+        }  # fmt: skip
+        if isinstance(protocol, Protocol):
+            defaults = {option["name"]: option["default"] for option in protocol.about["options"]}
+            given |= {k: v for k, v in protocol.options.items() if v != defaults[k]}
+        lines = [
+            f"# A soak found that this breaks {self.broken}.",
+            f"cluster {protocol.name} {_entries(given)}",
+            *(f"at {_entries(action)}" for action in storm.actions),
+            f"run until_ms={storm.calm_ms}",
+            f"run agreement within_ms={storm.bound_ms}",
+            f"run until_ms={self.cluster.now}",
+            "violations",
+            "leaders",
+        ]
+        return run_scenario("\n".join([*lines, "----", ""]))
+
+
+def _entries(given: Mapping[str, Any]) -> str:
+    return " ".join(
+        f"{name}={json.dumps(value)}"
+        for name, value in given.items()
+        if name != "action" and value is not None
+    )
+
+
+@dataclasses.dataclass(frozen=True)
+class Soak:
+    """The result of a soak.
+
+    Attributes:
+        runs: The number of runs.
+        hours: The total simulated time.
+        faults: The number of injected faults, by kind. Repairs do not count, and neither does a
+            fault without a target, such as crashing a node that is already down.
+        broken: The number of runs that broke a promise.
+        agreed_ms: The longest time from the end of a storm until all nodes agreed.
+        bound_ms: The time that was allowed for this in the largest cluster.
+        failures: The first few failed runs, shrunk.
+        limited: The number of runs that ended without agreement because of a known limit of the
+            real system. Only Zab has one; see docs/soak.md.
+    """
+
+    runs: int
+    hours: float
+    faults: dict[str, int]
+    broken: int
+    agreed_ms: float
+    bound_ms: float
+    failures: tuple[Failure, ...]
+    limited: int = 0
+
+    @property
+    def figures(self) -> dict[str, Any]:
+        """The result as plain data, with each failure as a scenario."""
+        told = {f.name: getattr(self, f.name) for f in dataclasses.fields(self)}
+        return told | {"failures": [failure.scenario for failure in self.failures]}
+
+    def __str__(self) -> str:
+        kinds = ", ".join(f"{count:,} {name}" for name, count in self.faults.items() if count)
+        return (
+            f"{_total(self.faults):,} faults in {self.hours:,.1f} simulated hours ({kinds}); "
+            f"{self.broken:,} of {self.runs:,} runs broke a promise; agreement took at most "
+            f"{self.agreed_ms:,.0f} ms ({self.bound_ms:,.0f} allowed)"
+        ) + (f"; {self.limited:,} did not agree because of a known limit" if self.limited else "")
+
+
+def _leader_of(protocol: AnyProtocol, node: int) -> int | None:
+    """Returns the node if it may be the initial leader, and otherwise None for a cold start."""
+    try:
+        Cluster(protocol, initial_leader=node or None, seed=0, record=False)
+    except ValueError:
+        return None
+    return node or None
+
+
+def _total(faults: Mapping[str, int]) -> int:
+    return sum(count for name, count in faults.items() if name != "lost disks")
+
+
+def _storms(
+    protocols: Sequence[AnyProtocol],
+    kinds: Sequence[str] | None,
+    within_ms: float | None,
+    seed: int,
+    one_leader_at_a_time: bool,
+) -> Iterator[_Storm]:
+    """Yields storms forever, for each of the protocols in turn."""
+    for number, protocol in enumerate(itertools.cycle(protocols)):
+        draw = random.Random(f"soak {seed} {number}")
+        actors = Cluster(protocol, seed=0, record=False).actors
+        bound_ms = within_ms or agreement_ms(protocol, STORM_MS)
+        storm_ms = max(STORM_MS, 1.5 * bound_ms)
+        spared = PROMISED[protocol.name].spared if protocol.name in PROMISED else ()
+        chosen = kinds or [kind for kind in KINDS if kind not in spared]
+        yield _Storm(
+            protocol,
+            actors,
+            tuple(storm(protocol, actors, chosen, storm_ms, draw.randrange(2**62))),
+            _leader_of(protocol, draw.randint(0, protocol.nodes)),
+            draw.choice(("blocking", "pipelined")),
+            one_leader_at_a_time,
+            bound_ms,
+            storm_ms,
+            draw.randrange(2**31),
+        )
+
+
+def _play(
+    storms: Iterator[_Storm], wanted: int, most_failures: int, threads: int, tell: Counted
+) -> Soak:
+    """Plays storms until the wanted number of faults has been injected."""
+    each = max(1, min(RUNS, wanted // _FAULTS_PER_RUN))
+    faults = Counter(dict.fromkeys((*_INJECTED.values(), "lost disks"), 0))
+    failures: list[Failure] = []
+    runs = broken = limited = 0
+    hours = agreed_ms = bound_ms = 0.0
+    with ThreadPoolExecutor(threads) as pool:
+        apply: Any = pool.map if threads > 1 else map
+        while (injected := _total(faults)) < wanted:
+            if not injected and runs >= STORMS * each:
+                raise ValueError("kinds: none of these faults has any effect on this cluster")
+            tell(injected, wanted)
+            size = min(STORMS, 1 + (wanted - injected) // (200 * each))
+            batch = list(itertools.islice(storms, size))
+            for played, outcomes in apply(lambda one: (one, one.outcomes(each)), batch):
+                runs += each
+                bound_ms = max(bound_ms, played.bound_ms)
+                for trial, outcome in enumerate(outcomes):
+                    faults.update(outcome.faults)
+                    hours += outcome.end_ms / 3.6e6
+                    broken += bool(outcome.broken)
+                    limited += outcome.limited
+                    if not outcome.broken:
+                        agreed_ms = max(agreed_ms, outcome.agreed_ms)
+                    elif len(failures) < most_failures:
+                        failures.append(played.shrunk(trial, outcome.broken))
+    return Soak(runs, hours, dict(faults), broken, agreed_ms, bound_ms, tuple(failures), limited)
+
+
+def soak(
+    protocol: AnyProtocol | Callable[[int], AnyProtocol],
+    *,
+    faults: int = 10_000,
+    kinds: Sequence[str] | None = None,
+    one_leader_at_a_time: bool = False,
+    within_ms: float | None = None,
+    seed: int = 0,
+    threads: int = 0,
+    save: str | os.PathLike[str] | None = None,
+    most_failures: int = 3,
+    progress: bool | Counted | None = None,
+) -> Soak:
+    """Runs storms of random faults and checks that all nodes agree on a leader after each one.
+
+    Every invariant of the protocol is checked throughout. The same seed gives the same result.
+
+    Args:
+        protocol: The protocol, or a function that makes it from a number of nodes. A function is
+            tried with 2 to 7 nodes.
+        faults: Keep going until this many faults have been injected.
+        kinds: Names from `electionlab.studies.soak_testing.nemesis.KINDS`. By default, all kinds that the
+            protocol claims to tolerate.
+        one_leader_at_a_time: Also fail if two nodes act as leader at the same instant.
+        within_ms: How soon after a storm the nodes must agree. By default, the bound in
+            docs/soak.md, which depends on the protocol's options.
+        seed: The seed of all storms, 0 or more.
+        threads: The number of threads, or 0 for one per core.
+        save: A folder in which to save each failure as a file for `electionlab scenario`.
+        most_failures: How many failures to shrink. The others are only counted.
+        progress: Whether to show a progress bar, or a function to call with the injected and the
+            requested number of faults. By default, a bar appears after a few seconds.
+
+    Raises:
+        ValueError: An argument is out of range; the message names it.
+        KeyboardInterrupt: Ctrl-C was pressed.
+    """
+    protocols = [protocol(nodes) for nodes in SIZES] if callable(protocol) else [protocol]
+    if not all(isinstance(one, (Protocol, UserProtocol)) for one in protocols):
+        raise ValueError(f"protocol={protocol!r}: must be a protocol, or a function that makes one")
+    if kinds is not None and (not kinds or not set(kinds) <= set(KINDS)):
+        raise ValueError(f"kinds={kinds!r}: must be some of {', '.join(KINDS)}")
+    wanted = whole_number("faults", faults, 1)
+    most_failures = whole_number("most_failures", most_failures, 0)
+    threads = whole_number("threads", threads, 0, 1024) or os.cpu_count() or 1
+    if isinstance(protocols[0], UserProtocol):
+        threads = 1
+    folder = None if save is None else Path(path_of("save", save))
+    storms = _storms(
+        protocols,
+        kinds,
+        None if within_ms is None else above_zero("within_ms", within_ms),
+        whole_number("seed", seed, 0, 2**62),
+        truth("one_leader_at_a_time", one_leader_at_a_time),
+    )
+    with counted(progress, "fault") as tell:
+        found = _play(storms, wanted, most_failures, threads, tell)
+    if folder is not None:
+        for failure in found.failures:
+            folder.mkdir(parents=True, exist_ok=True)
+            name = f"{protocols[0].name}_{failure.broken}_{failure._storm.seed}_{failure._trial}"
+            (folder / f"{name}.scenario").write_text(failure.scenario, encoding="utf-8")
+    return found
+
+
+__all__: Sequence[str] = ["Failure", "Soak", "soak"]

@@ -1,0 +1,55 @@
+"""Simulates the failover after a crash of the leader, as on one machine."""
+
+from __future__ import annotations
+
+import math
+import random
+from typing import Any
+
+import numpy as np
+from numpy.typing import NDArray
+
+from electionlab.cluster.cluster import Cluster
+from electionlab.model.network import Network
+from electionlab.sweeps.run import for_each_seed
+
+#: Loopback, between processes that have to be woken: assumed, not fitted.
+LOOPBACK = Network(one_way_delay_ms=(0.05, 0.3))
+
+
+def simulate_failovers(
+    protocol: Any,
+    settle_ms: float,
+    spread_ms: float,
+    seed: int,
+    trials: int,
+    *,
+    closes: bool = False,
+    contenders: int = 0,
+) -> tuple[NDArray[np.float64], tuple[int, ...]]:
+    """Downtimes after a crash of the leader at a moment drawn from a span, and epochs' rises."""
+
+    def play(run: int) -> dict[str, float]:
+        moments = random.Random(run)
+        cluster = Cluster(protocol, network=LOOPBACK, seed=run, record=False)
+        for node in range(1, contenders + 1):  # they do not begin with the service's clock
+            cluster.crash(node)
+        for node in range(1, contenders + 1):
+            cluster.run_for(moments.uniform(0, spread_ms))
+            cluster.restart(node)
+        before = cluster.run_until_leader(600_000, agreed=True)
+        cluster.run_for(settle_ms + moments.uniform(0, spread_ms))
+        if not before or cluster.leader is None:
+            return {"took_ms": math.nan, "rise": math.nan}
+        epoch, crashed_ms = cluster.view(cluster.leader)[2], cluster.now
+        if closes:
+            cluster.command("leader", "CloseConnections")
+        cluster.crash("leader")
+        leader = cluster.run_until_leader(600_000)
+        if not leader:
+            return {"took_ms": math.nan, "rise": math.nan}
+        return {"took_ms": leader.at_ms - crashed_ms, "rise": getattr(leader, "epoch", 0) - epoch}
+
+    found = for_each_seed(play, trials, seed=seed)
+    known = ~np.isnan(found["took_ms"])
+    return found["took_ms"][known], tuple(found["rise"][known].astype(int).tolist())

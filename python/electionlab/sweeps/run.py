@@ -1,0 +1,394 @@
+"""Runs many trials of an experiment for many parameter values, on all cores.
+
+>>> import electionlab as el
+>>> result = el.sweep(
+...     el.Raft(nodes=5), over={"election_timeout_ms": [(150, 155), (150, 300)]},
+...     experiment=el.experiments.leader_crash(), trials=200, seed=1)
+>>> result
+Sweep(2 points over election_timeout_ms; 400 trials; seed=1)
+
+docs/sweeps.md explains what can be swept, what is measured, and where it runs.
+"""
+
+from __future__ import annotations
+
+import dataclasses
+import time
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from typing import TYPE_CHECKING, Any
+
+from electionlab._core import __version__
+from electionlab._util.progress import Counted, counted, ctrl_c
+from electionlab._util.validation import above_zero, no_such, path_of, truth, whole_number
+from electionlab.model.network import Machine, Network
+from electionlab.model.protocols import OptionsByNode, Protocol
+from electionlab.model.user_protocol import UserProtocol
+from electionlab.sweeps import experiments
+from electionlab.sweeps.chunks import FLAGS, LAST_S, POLL_S, Columns, Progress, Runner, size_of
+from electionlab.sweeps.estimates import Statistic, check_statistic, estimate
+from electionlab.sweeps.experiments import Experiment
+from electionlab.sweeps.journal import Journal
+from electionlab.sweeps.points import Base, Point, Work, make_points
+from electionlab.sweeps.result import Sweep
+
+if TYPE_CHECKING:
+    import os
+
+#: By default, `Precision` doubles ``trials`` at most this many times.
+MOST_DOUBLINGS = 10
+
+
+@dataclasses.dataclass(frozen=True)
+class Precision:
+    """A stopping rule that adds trials to a point until an estimate is precise enough.
+
+    The rule is checked after ``trials`` trials, and again each time that number has doubled, up to
+    the limit. So the number of trials depends only on their outcomes, never on speed or order.
+    Because the interval is checked repeatedly, its true coverage is slightly below 95%.
+
+    Attributes:
+        measure: The measure to estimate, such as "agreed_ms".
+        statistic: Its statistic, such as "median", "mean", "p99", 0.9 or "share".
+        relative_half_width: Stop when half the interval is at most this fraction of the estimate.
+        max_trials: The limit per point, by default 1024 times ``trials``.
+
+    Raises:
+        ValueError: A value is out of range; the message names it.
+    """
+
+    measure: str
+    statistic: Statistic = "median"
+    relative_half_width: float = 0.01
+    max_trials: int | None = None
+
+    def __post_init__(self) -> None:
+        if not isinstance(self.measure, str):
+            raise ValueError(f"measure={self.measure!r}: must be the name of a column")
+        check_statistic(self.statistic)
+        above_zero("relative_half_width", self.relative_half_width)
+        if self.max_trials is not None:
+            whole_number("max_trials", self.max_trials, 1, 10**9)
+
+
+def sweep(
+    protocol: Protocol | UserProtocol,
+    over: Mapping[str, Any] | Sequence[Mapping[str, Any]] = (),
+    *,
+    experiment: Experiment | None = None,
+    network: Network | None = None,
+    machine: Machine | None = None,
+    options: OptionsByNode | None = None,
+    faults: Any = (),
+    trials: int = 1000,
+    first_trial: int = 0,
+    seed: int = 0,
+    measures: Sequence[str] | None = None,
+    common_random_numbers: bool = False,
+    until: Precision | None = None,
+    threads: int = 0,
+    executor: Any = None,
+    save: str | os.PathLike[str] | None = None,
+    resume: bool = False,
+    progress: bool | Counted | None = None,
+) -> Sweep:
+    """Runs many trials of an experiment for each combination of parameter values (a point).
+
+    A trial's result does not depend on the number of threads, chunks, processes or machines, or on
+    which other points the sweep has.
+
+    Args:
+        protocol: The protocol to run, such as ``el.Raft(nodes=5)`` or a `UserProtocol`. Sweeping
+            "protocol" overrides it.
+        over: The parameters to vary. A dict of lists means every combination. A list of dicts gives
+            the points directly; see `grid`, `zipped` and `latin_hypercube`. A name can be a
+            protocol option, "nodes", "protocol", "network.NAME", "machine.NAME", "experiment.NAME",
+            "options.NODE.NAME", "faults.NAME" or "config.NAME". By default there is one point.
+        experiment: What happens in a trial; see `electionlab.experiments`. The default is a leader
+            crash if the protocol has a heartbeat interval and replaces crashed leaders, and a cold
+            start otherwise.
+        network: The links. By default they have one-way delays of 5 to 10 ms and no faults.
+        machine: The disk, clock and processing settings of every node.
+        options: Overrides the protocol's options for some nodes, as for `Cluster`.
+        faults: Actions to apply at the start of each trial, such as ``el.at_random``. You can also
+            pass a function that returns them, and sweep its parameters as "faults.NAME".
+        trials: The number of trials per point, at least 1. With ``until``, it is the minimum.
+        first_trial: The number of the first trial. Use it to add trials to an earlier result.
+        seed: The random seed, 0 or greater. It determines every trial.
+        measures: The measures to keep, by default all. Keeping fewer saves memory. The flags
+            measured, censored and violated are always kept.
+        common_random_numbers: Use the same seed at all points, so that they can be compared trial
+            by trial. Their estimates are then not independent.
+        until: A `Precision` rule that adds trials until an estimate is precise enough.
+        threads: The number of local threads; 0 uses all cores.
+        executor: Run the trials on a ``concurrent.futures.Executor`` or a Dask
+            ``distributed.Client`` instead. Its workers need this package.
+        save: The path of a journal, to which each chunk of trials is written when it finishes.
+        resume: Continue from the journal if it exists.
+        progress: Whether to show a progress bar. By default it appears after 2 s. You can also pass
+            a function, which gets the numbers of finished and planned trials.
+
+    Returns:
+        The result. After Ctrl-C it holds the finished trials, and ``interrupted`` is True.
+
+    Raises:
+        ValueError: A name or value is invalid. This is reported before any trial runs.
+        Exception: Any exception that a worker raised.
+    """
+    if not isinstance(protocol, (Protocol, UserProtocol)):
+        raise ValueError(
+            f"protocol={protocol!r}: must be a protocol such as electionlab.Raft(nodes=5), or an "
+            "object of a class derived from electionlab.UserProtocol"
+        )
+    trials = whole_number("trials", trials, 1, 10**9)
+    first_trial = whole_number("first_trial", first_trial, 0, 2**62)
+    seed = whole_number("seed", seed, 0, 2**63 - 1)
+    threads = whole_number("threads", threads, 0, 1024)
+    common = truth("common_random_numbers", common_random_numbers)
+    resume = truth("resume", resume)
+    if resume and save is None:
+        raise ValueError("resume=True: needs save=, the journal to continue from")
+    if until is not None and not isinstance(until, Precision):
+        raise ValueError(f"until={until!r}: must be an electionlab.Precision")
+    base = Base(
+        protocol,
+        _default_experiment(protocol) if experiment is None else experiment,
+        Network() if network is None else network,
+        Machine() if machine is None else machine,
+        faults,
+        options,
+    )
+    kept = _measures(base, measures, until)
+    points = make_points(base, over or [{}], seed, common_random_numbers=common)
+    runner = Runner(executor, threads, kept, saving=save is not None)
+    journal = None
+    if save is not None:
+        identity = {
+            "version": __version__,
+            "seed": seed,
+            "common_random_numbers": common,
+            "measures": None if kept is None else sorted(kept),
+        }
+        journal = Journal(path_of("save", save), identity, resume=resume)
+    return _run_points(
+        points, runner, trials, progress, seed=seed, first=first_trial, common=common, until=until,
+        journal=journal,
+    )  # fmt: skip
+
+
+def _default_experiment(protocol: Protocol | UserProtocol) -> Experiment:
+    replaces = isinstance(protocol, Protocol) and protocol.about["fails_over"]
+    if replaces and "heartbeat_interval_ms" in getattr(protocol, "options", {}):
+        return experiments.leader_crash()
+    return experiments.cold_start()
+
+
+def _measures(
+    base: Base, measures: Sequence[str] | None, until: Precision | None
+) -> tuple[str, ...] | None:
+    """The columns to keep, checked as far as they are known before anything runs."""
+    known = base.experiment.measures
+    wanted = [] if until is None else [until.measure]
+    if measures is not None:
+        named = isinstance(measures, Iterable) and not isinstance(measures, str)
+        if not named or not all(isinstance(name, str) for name in measures):
+            raise ValueError(f"measures={measures!r}: must be a list of names of columns")
+        wanted += measures
+    for name in wanted:
+        if known is not None and name not in known:
+            raise no_such("measures", name, known)
+    return None if measures is None else tuple(dict.fromkeys(wanted))
+
+
+def for_each_seed(
+    play: Callable[[int], Mapping[str, Any]],
+    runs: int,
+    *,
+    seed: int,
+    threads: int = 0,
+    progress: bool | Counted | None = None,
+) -> Columns:
+    """Calls a function for each of a range of seeds, in parallel.
+
+    Args:
+        play: Takes a seed and returns a dict of numbers, with the same keys every time. None or NaN
+            means that something did not happen.
+        runs: The number of runs.
+        seed: The first seed. Run i gets ``seed + i``.
+        threads: The number of threads; 0 uses all cores.
+        progress: As for `sweep`.
+
+    Returns:
+        An array for each measure, in the order of the seeds.
+
+    Raises:
+        KeyboardInterrupt: Ctrl-C was pressed.
+        Exception: What the function raised.
+    """
+    point = Point({}, "", seed, {}, Work("", 0, {}, {}, {}, function=play))
+    found = _run_points(
+        [point], Runner(None, threads, None, saving=False), runs, progress, seed=seed
+    )
+    return {name: column for name, column in complete(found).items() if name not in FLAGS}
+
+
+def complete(found: Sweep) -> Columns:
+    """The columns of a sweep that a study needs whole.
+
+    Raises:
+        KeyboardInterrupt: Ctrl-C ended it early.
+    """
+    if found.interrupted:
+        raise KeyboardInterrupt
+    return {name: found.column(name) for name in found.measures}
+
+
+def _run_points(
+    points: Sequence[Point],
+    runner: Runner,
+    trials: int,
+    progress: bool | Counted | None,
+    *,
+    seed: int,
+    first: int = 0,
+    common: bool = False,
+    until: Precision | None = None,
+    journal: Journal | None = None,
+) -> Sweep:
+    """Runs the trials of all points. Every batch of trials in the package goes through here."""
+    states = [Progress(point, first, first + trials) for point in points]
+    try:
+        run = _Run(runner, journal, states, until, trials)
+        with ctrl_c() as pressed, counted(progress, "trial") as told:
+            interrupted = run.run(pressed.is_set, told)
+    finally:
+        runner.close()
+        if journal is not None:
+            journal.close()
+    return Sweep.of_chunks(
+        points,
+        [run.kept(state) for state in states],
+        seed=seed,
+        common_random_numbers=common,
+        interrupted=interrupted,
+    )
+
+
+class _Run:
+    """The loop that keeps a runner busy until every point has had enough."""
+
+    def __init__(
+        self,
+        runner: Runner,
+        journal: Journal | None,
+        states: list[Progress],
+        until: Precision | None,
+        trials: int,
+    ) -> None:
+        self._runner, self._journal, self._states = runner, journal, states
+        self._until = until
+        self._cap = trials
+        if until is not None:
+            self._cap = until.max_trials or trials * 2**MOST_DOUBLINGS
+            if self._cap < trials:
+                raise ValueError(f"max_trials={self._cap}: must be at least trials={trials}")
+        self._finished = 0
+        self._planned = 0
+        if journal is not None:
+            self._take_over(journal)
+
+    def _take_over(self, journal: Journal) -> None:
+        """What is in the journal needs no second run."""
+        known = {state.point.id: state for state in self._states}
+        for point, first, _, columns in journal.chunks():
+            if point in known:
+                known[point].chunks[first] = columns
+
+    def kept(self, state: Progress) -> list[tuple[int, Columns]]:
+        """A point's finished trials, in order, of those that it was to have."""
+        found = []
+        at = state.first
+        for first, columns in sorted(state.chunks.items(), key=lambda item: item[0]):
+            start, end = max(first, at), min(first + size_of(columns), state.target)
+            if start >= end:
+                continue
+            if (start, end) != (first, first + size_of(columns)):
+                columns = {n: c[start - first : end - first] for n, c in columns.items()}
+            found.append((start, columns))
+            at = end
+        return found
+
+    def _done(self, state: Progress) -> int:
+        return sum(size_of(columns) for _, columns in self.kept(state))
+
+    def _enough(self, state: Progress) -> bool:
+        """Whether a point with all its trials so far needs no more; else its target grows."""
+        while self._until is not None:
+            count = state.target - state.first
+            if count >= self._cap or self._precise(state):
+                return True
+            state.target = state.first + min(2 * count, self._cap)
+            self._planned += state.target - state.first - count
+            state.plan()
+            if state.open_ranges:
+                return False
+        return True
+
+    def _precise(self, state: Progress) -> bool:
+        assert self._until is not None
+        one = Sweep.of_chunks((state.point,), [self.kept(state)], seed=0)
+        figure = estimate(one.column(self._until.measure, measured=True), self._until.statistic)
+        return figure.relative_half_width <= self._until.relative_half_width
+
+    def run(self, pressed: Callable[[], bool], told: Counted) -> bool:
+        """Runs it all; whether it was interrupted."""
+        waiting: list[Progress] = []
+        self._planned = sum(state.target - state.first for state in self._states)
+        for state in self._states:
+            state.plan()
+            if state.open_ranges or not self._enough(state):
+                waiting.append(state)
+        self._finished = sum(self._done(state) for state in self._states)
+        waiting.reverse()  # the next point is the last
+        while waiting or self._runner.busy:
+            while waiting and self._runner.busy < self._runner.slots:
+                state = waiting[-1]
+                self._runner.submit(state, *state.take(self._runner.wanted_s))
+                if not state.open_ranges:
+                    waiting.pop()
+            self._hear(POLL_S, waiting)
+            told(self._finished, self._planned)
+            if pressed():
+                self._last_moment()
+                return True
+        return False
+
+    def _hear(self, timeout_s: float, waiting: list[Progress] | None) -> None:
+        """Takes in a chunk that has ended, if there is one."""
+        ended = self._runner.next(timeout_s)
+        if ended is None:
+            return
+        state, first, asked, columns, _ = ended
+        done = size_of(columns)
+        if done:
+            if self._journal is not None:
+                self._journal.append(state.point.id, first, done, columns)
+            state.chunks[first] = columns
+            self._finished += done
+        if waiting is None:
+            return
+        if done < asked:
+            state.open_ranges.append((first + done, asked - done))
+            if state not in waiting:
+                waiting.append(state)
+        elif not state.open_ranges and not state.under_way and not self._enough(state):
+            waiting.append(state)
+
+    def _last_moment(self) -> None:
+        """After Ctrl-C: what ends at once is taken in, the rest is left alone."""
+        self._runner.stop()
+        end = time.monotonic() + LAST_S
+        while self._runner.busy and time.monotonic() < end:
+            self._hear(POLL_S, None)
+
+
+__all__: Sequence[str] = ["Precision", "Sweep", "complete", "for_each_seed", "sweep"]

@@ -1,0 +1,1 @@
+"""Traces of runs, their file format, and what is computed from them."""

@@ -1,0 +1,98 @@
+"""Collects the answers that clients got in a run of Raft with its log.
+
+Nodes give their answers as notes in the trace. If they kept them in their state, the checker would
+have to tell apart runs that differ only in their history.
+"""
+
+from __future__ import annotations
+
+import re
+from collections import defaultdict, deque
+from typing import TYPE_CHECKING, Any
+
+import numpy as np
+
+from electionlab.traces.trace import Trace
+
+if TYPE_CHECKING:
+    import pandas as pd
+
+_COLUMNS = {
+    "asked_ms": "float64", "answered_ms": "float64", "node": "int64", "request": "str",
+    "value": "Int64", "outcome": "str", "entry": "Int64",
+}  # fmt: skip
+_ASKED = re.compile(
+    r"(?:appends|accepts|delays|answers|refuses) the (?P<request>value|change|read)\b"
+    r"(?: (?P<value>-?\d+))?(?: as entry (?P<entry>\d+))?"
+)
+#: The notes that answer a node's oldest open requests of one kind, and the outcome.
+_ANSWERED = {
+    r"answers that the (?P<request>\w+) .*applied as entry (?P<entry>\d+)": "applied",
+    r"answers that the (?P<request>\w+) .*may or may not commit": "unknown",
+    r"answers that the (?P<request>change) is replaced": "refused",
+    r"returns the state at entry (?P<entry>\d+) to the readers \((?P<count>\d+)": "applied",
+    r"leaves (?P<count>\d+) reads unanswered": "not leader",
+}
+
+
+def answers(trace: Trace) -> pd.DataFrame:
+    """The proposals, reads and membership changes of a run of `RaftLog`, with their outcomes.
+
+    A command that a node misses because it is down or paused does not appear.
+
+    Args:
+        trace: A run of `RaftLog`, with or without a resource.
+
+    Returns:
+        One row per request, in order. ``asked_ms`` is when the ``node`` handled it, and
+        ``answered_ms`` is NaN if the node never answered. ``request`` is "value", "change" or
+        "read". ``entry`` is the index of the request's entry, or of the last entry that a read saw.
+        ``outcome`` is "applied", "not leader", "refused" (the trace says why), "pending", or
+        "unknown" if the leader stepped down or crashed, so that the entry may or may not commit.
+
+    Raises:
+        ValueError: The trace is from another protocol.
+
+    Example:
+        >>> import electionlab as el
+        >>> cluster = el.Cluster(el.RaftLog(nodes=3), seed=1, initial_leader=1)
+        >>> _ = cluster.run(until=10), cluster.command(1, "Propose", value=7)
+        >>> _ = cluster.command(2, "Propose", value=8), cluster.run(until=100)
+        >>> el.answers(cluster.trace)[["value", "outcome"]].values.tolist()
+        [[7, 'applied'], [8, 'not leader']]
+    """
+    import pandas as pd
+
+    if trace.protocol.removesuffix("_at_work") != "raft_log":
+        raise ValueError(f"trace.protocol={trace.protocol!r}: must be 'raft_log'")
+    columns, kinds = trace.columns, trace.row_kinds
+    crash = (columns["kind"] == kinds.index("view")) & (
+        columns["role"] == trace.roles.index("down")
+    )
+    rows: list[dict[str, Any]] = []
+    waiting: dict[int, dict[str, deque[dict[str, Any]]]] = defaultdict(lambda: defaultdict(deque))
+    for i in np.flatnonzero(crash | (columns["kind"] == kinds.index("note"))):
+        node, now, text = int(columns["node"][i]), columns["time_ns"][i] / 1e6, trace.text(int(i))
+        if crash[i]:
+            for queue in waiting.pop(node, {}).values():
+                for row in queue:
+                    row["outcome"] = "unknown"
+        elif asked := _ASKED.match(text):
+            rows.append({"asked_ms": now, "node": node, "outcome": "pending", **_fields(asked)})
+            if text.startswith("refuses"):
+                outcome = "not leader" if text.endswith("not the leader") else "refused"
+                rows[-1].update(answered_ms=now, outcome=outcome)
+            else:
+                waiting[node][asked["request"]].append(rows[-1])
+        for pattern, outcome in _ANSWERED.items():
+            if answered := re.match(pattern, text):
+                fields = _fields(answered)
+                queue = waiting[node][fields.get("request", "read")]
+                for _ in range(min(fields.get("count", 1), len(queue))):
+                    queue.popleft().update(fields, answered_ms=now, outcome=outcome)
+    return pd.DataFrame(rows, columns=list(_COLUMNS), dtype=object).astype(_COLUMNS)
+
+
+def _fields(match: re.Match[str]) -> dict[str, Any]:
+    found = match.groupdict().items()
+    return {name: text if name == "request" else int(text) for name, text in found if text}

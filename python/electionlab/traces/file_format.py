@@ -1,0 +1,66 @@
+"""Trace files before anything is replayed: a header, rows, and a checksum over both."""
+
+from __future__ import annotations
+
+import hashlib
+import os
+from typing import Any, NamedTuple
+
+from electionlab._util import untrusted as outside
+from electionlab.traces.trace import FORMAT, VERSION, TraceError
+
+
+class Sealed(NamedTuple):
+    """A trace file whose checksum is right; whoever wrote it may have made the checksum too.
+
+    Attributes:
+        name: Its path, as it is shown to people.
+        header: Its first line.
+        rows: All other lines but the checksum, each with its end.
+    """
+
+    name: str
+    header: dict[str, Any]
+    rows: bytes
+
+
+def read_sealed(path: str | os.PathLike[str]) -> Sealed:
+    """Reads a trace file.
+
+    Raises:
+        TraceError: The file is truncated, altered, foreign or of another version.
+        OSError: It cannot be read.
+    """
+    name = outside.shown(path)
+    try:
+        data = outside.read_text(path, outside.MOST_BYTES)
+    except outside.OutsideError as error:
+        raise TraceError(f"{name}: not a trace: {error}") from None
+    # Editors add a last line end, or take it away.
+    data = data.strip() + b"\n"
+    if data == b"\n":
+        raise TraceError(f"{name}: not a trace: the file is empty")
+    rows = data.find(b"\n") + 1
+    try:
+        header = outside.parse_json(data[:rows])
+    except ValueError as error:
+        raise TraceError(f"{name}: not a trace: the first line is not JSON ({error})") from None
+    if not isinstance(header, dict):
+        raise TraceError(f"{name}: not a trace: the first line is not a JSON object")
+    if header.get("format") != FORMAT:
+        raise TraceError(f"{name}: not a trace: the first line does not say {FORMAT!r}")
+    if header.get("version") != VERSION:
+        version = outside.shown(repr(header.get("version")), 40)
+        raise TraceError(
+            f"{name}: the file has format version {version}; electionlab reads version {VERSION}"
+        )
+    end = data.rfind(b"\n", 0, -1) + 1
+    try:
+        last = outside.parse_json(data[end:]) if end >= rows else None
+    except ValueError:
+        raise TraceError(f"{name}: truncated: the last line is incomplete") from None
+    if not isinstance(last, dict) or "checksum" not in last:
+        raise TraceError(f"{name}: truncated: the checksum at the end is missing")
+    if last["checksum"] != "sha256:" + hashlib.sha256(memoryview(data)[:end]).hexdigest():
+        raise TraceError(f"{name}: altered: the checksum does not match")
+    return Sealed(name, header, data[rows:end])

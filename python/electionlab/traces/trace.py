@@ -1,0 +1,380 @@
+"""Traces: what happened in a run, as columns, as a table, as text, and as a file.
+
+The file is JSON lines: a header with all that a replay needs, one line for each row, and a last
+line with a checksum. Loading replays the run and compares every row, so a loaded trace is exact.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import html
+import json
+import os
+import tempfile
+from collections.abc import Iterator, Mapping
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, Literal
+
+import numpy.typing as npt
+
+from electionlab import _core
+from electionlab._util.validation import path_of
+from electionlab.model.actions import Action
+
+if TYPE_CHECKING:
+    import pandas as pd
+    from matplotlib.axes import Axes
+
+    from electionlab.cluster.cluster import Cluster
+
+FORMAT = "electionlab-trace"
+VERSION = 1
+_ROW_KINDS = _core.row_kinds
+_ROLES = _core.roles
+_DROPS = _core.drop_reasons
+_ACTIONS = _core.action_kinds
+
+
+class TraceError(ValueError):
+    """A file is truncated, altered, not a trace, or in an unknown format version."""
+
+
+class Trace:
+    """The record of a run, up to the moment the trace was taken.
+
+    Attributes:
+        protocol: The protocol's name.
+        nodes: The number of members.
+        actors: The number of members plus services.
+        seed: The seed of the run.
+        recipe: A dictionary with everything that is needed to replay the run.
+    """
+
+    def __init__(self, core: _core.Trace, recipe: dict[str, Any], about: dict[str, Any]) -> None:
+        self._core = core
+        self.recipe = recipe
+        self._about = about
+        self.protocol: str = recipe["protocol"]["name"]
+        self.nodes: int = recipe["protocol"]["nodes"]
+        self.actors: int = about["actors"]
+        self.seed: int = recipe["config"]["seed"]
+
+    def __len__(self) -> int:
+        return len(self._core)
+
+    @property
+    def columns(self) -> dict[str, npt.NDArray[Any]]:
+        """Every column as a read-only NumPy array over the engine's memory; nothing is copied.
+
+        The columns are step, time_ns, kind, node, peer, message, message_kind, timer, detail, role,
+        leader, epoch, other_ns, body, text, first and second. Kinds and roles are indices into
+        ``row_kinds`` and ``roles``.
+        """
+        return self._core.columns()
+
+    @property
+    def row_kinds(self) -> list[str]:
+        """The names of the codes in the column ``kind``."""
+        return list(_ROW_KINDS)
+
+    @property
+    def roles(self) -> list[str]:
+        """The names of the codes in the column ``role``."""
+        return list(_ROLES)
+
+    @property
+    def message_kinds(self) -> list[str]:
+        """The names of the codes in the column ``message_kind``."""
+        return list(self._about["messages"])
+
+    @property
+    def timers(self) -> list[str]:
+        """The names of the codes in the column ``timer``."""
+        return list(self._about["timers"])
+
+    @property
+    def end_ms(self) -> float:
+        """Simulated time at which the trace was taken."""
+        return float(self.recipe["end_ns"]) / 1e6
+
+    def message(self, row: int) -> dict[str, Any] | None:
+        """The fields of a row's message; None when it has none."""
+        fields: dict[str, Any] | None = self._core.message(row)
+        return fields
+
+    def action(self, row: int) -> Action | None:
+        """The action in a row, with a name such as "leader" resolved to a node number.
+
+        You can repeat it with ``cluster.act(trace.action(row))``.
+
+        Returns:
+            The action, or None if the row is not an action or records a skipped random action.
+        """
+        done = self._core.action(row)
+        return None if done is None else Action(done)
+
+    def text(self, row: int) -> str:
+        """Why a handler did what it did, or which invariant broke; empty for other rows."""
+        return self._core.text(row)
+
+    def line(self, row: int) -> str:
+        """Returns one row as a readable line of text.
+
+        Raises:
+            IndexError: There is no such row.
+        """
+        return self._core.line(row)
+
+    def lines(self, *, details: bool = True) -> Iterator[str]:
+        """Yields the rows as readable lines of text.
+
+        Args:
+            details: Include each event's effects: messages sent, writes, views and reasons.
+        """
+        kinds = self.columns["kind"]
+        leading = {
+            _ROW_KINDS.index(k)
+            for k in ("start", "deliver", "drop", "timer", "action", "wait", "lapse")
+        }
+        for row in range(len(self)):
+            if details or kinds[row] in leading:
+                yield self._core.line(row)
+
+    def __str__(self) -> str:
+        return "\n".join(self.lines())
+
+    def __repr__(self) -> str:
+        steps = int(self.columns["step"][-1]) if len(self) else 0
+        return (
+            f"Trace({self.protocol}, nodes={self.nodes}, seed={self.seed}, events={steps}, "
+            f"rows={len(self)}, end_ms={self.end_ms:.3f})"
+        )
+
+    def _repr_html_(self) -> str:
+        """The run as a notebook shows it: its diagram, while that is readable, and its rows."""
+        shown = 40
+        lines = [html.escape(self._core.line(row)) for row in range(min(shown, len(self)))]
+        more = len(self) - len(lines)
+        tail = f"\n… {more:,} more rows" if more > 0 else ""
+        from electionlab import plot
+
+        return (
+            f"<div><b>{html.escape(repr(self))}</b><br>{plot.trace_html(self)}"
+            f"<details><summary>{len(self):,} rows</summary>"
+            f"<pre style='line-height:1.25;overflow-x:auto'>{chr(10).join(lines)}{tail}</pre>"
+            f"</details></div>"
+        )
+
+    @property
+    def hash(self) -> str:
+        """A hash of all rows as 16 hex digits. Equal runs have equal hashes on any machine."""
+        return self._core.hash()  # type: ignore[no-any-return]
+
+    def row(self, index: int) -> dict[str, Any]:
+        """Returns one row as a dictionary with names instead of codes, as in a trace file.
+
+        Raises:
+            ValueError: ``index`` is not a whole number.
+            IndexError: There is no such row.
+        """
+        size = len(self)
+        if isinstance(index, bool) or not hasattr(type(index), "__index__"):
+            raise ValueError(f"index={index!r}: must be a whole number from {-size} to {size - 1}")
+        if not -size <= index < size:
+            raise IndexError(f"row {index} of a trace with {size} rows")
+        entry: dict[str, Any] = self._core.entry(index)
+        return entry
+
+    def to_frame(self) -> pd.DataFrame:
+        """Returns the trace as a pandas DataFrame.
+
+        Returns:
+            A table with the columns step, time_ms, kind, node, peer, message, message_kind, timer,
+            reason, action, role, leader, epoch, sent_ms, due_ms, text. Times are milliseconds since
+            the start. Names (kind, message_kind, timer, reason, action, role) are categories.
+            Missing values are NaN in names and times, 0 in node, peer and leader, -1 in message,
+            and "" in text.
+        """
+        import numpy as np
+        import pandas as pd
+
+        c = self.columns
+        kinds = c["kind"]
+
+        def names(column: npt.NDArray[Any], values: list[str]) -> pd.Categorical[str]:
+            codes: list[int] = column.tolist()
+            return pd.Categorical.from_codes(codes, categories=pd.Index(values, dtype="str"))
+
+        def detail(kind: str) -> npt.NDArray[Any]:
+            return np.where(kinds == _ROW_KINDS.index(kind), c["detail"].astype(np.int64), -1)
+
+        other = np.where(c["other_ns"] >= 0, c["other_ns"] / 1e6, np.nan)
+        sends = kinds == _ROW_KINDS.index("send")
+        arrives = (c["message"] >= 0) & ~sends
+        return pd.DataFrame(
+            {
+                "step": np.array(c["step"]),
+                "time_ms": c["time_ns"] / 1e6,
+                "kind": names(kinds, _ROW_KINDS),
+                "node": np.array(c["node"]),
+                "peer": np.array(c["peer"]),
+                "message": np.array(c["message"]),
+                "message_kind": names(c["message_kind"], self.message_kinds),
+                "timer": names(c["timer"], self.timers),
+                "reason": names(np.maximum(detail("drop") - 1, -1), _DROPS[1:]),  # 0: none
+                "action": names(detail("action"), _ACTIONS),
+                "role": names(np.where(c["node"] > 0, c["role"].astype(np.int64), -1), _ROLES),
+                "leader": np.array(c["leader"]),
+                "epoch": np.array(c["epoch"]),
+                "sent_ms": np.where(arrives, other, np.nan),
+                "due_ms": np.where(sends, other, np.nan),
+                "text": pd.Series([self._core.text(i) for i in range(len(self))], dtype="str"),
+            }
+        )
+
+    # --- files ------------------------------------------------------------------------------------
+
+    def _file_lines(self) -> Iterator[str]:
+        header = {
+            "format": FORMAT,
+            "version": VERSION,
+            "engine": _core.__version__,
+            "rows": len(self),
+            "hash": self.hash,
+            **self.recipe,
+        }
+        yield json.dumps(header, ensure_ascii=False, allow_nan=False)
+        yield from self.row_lines()
+
+    def row_lines(self, first: int = 0) -> Iterator[str]:
+        """Yields the rows from ``first`` onward as lines of a trace file."""
+        return map(self._core.json, range(first, len(self)))
+
+    def file_lines(self) -> Iterator[str]:
+        """Yields the lines of the trace file, without newlines. The last one is the checksum."""
+        digest = hashlib.sha256()
+        for line in self._file_lines():
+            digest.update(line.encode() + b"\n")
+            yield line
+        yield json.dumps({"checksum": "sha256:" + digest.hexdigest()})
+
+    def save(self, path: str | os.PathLike[str]) -> None:
+        """Writes the trace as JSON lines. An existing file is replaced atomically.
+
+        Raises:
+            OSError: The file cannot be written.
+        """
+        target = path_of("path", path)
+        with tempfile.TemporaryDirectory(dir=target.parent, prefix=".trace-") as folder:
+            part = Path(folder, "part")
+            with part.open("w", encoding="utf-8", newline="\n") as out:
+                for line in self.file_lines():
+                    out.write(line + "\n")
+            os.replace(part, target)
+
+    @staticmethod
+    def load(path: str | os.PathLike[str], *, protocol: Any = None) -> Trace:
+        """Reads a trace, replays its run, and compares every row.
+
+        A trace of real servers cannot be replayed, so it is only verified against its checksum.
+
+        Args:
+            path: A file that ``save`` wrote.
+            protocol: The protocol object, if the run used a protocol written in Python.
+
+        Raises:
+            TraceError: The file is truncated, altered, not a trace, or in another format version;
+                the message says which.
+            OSError: The file cannot be read.
+        """
+        from electionlab.cluster import replay as files
+
+        return files.load_trace(path, protocol=protocol)
+
+    def replay(self) -> Cluster:
+        """Replays the run and returns a new cluster at its end, ready to step or undo."""
+        from electionlab.cluster import cluster
+
+        return cluster.Cluster._from_recipe(self.recipe, self._about.get("object"))
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return _replayed, (self.recipe, self._about.get("object"))
+
+    # --- pictures ---------------------------------------------------------------------------------
+
+    def to_html(
+        self,
+        path: str | os.PathLike[str],
+        *,
+        title: str | None = None,
+        positions: Mapping[int, tuple[float, float]] | None = None,
+        bookmarks: Mapping[str, int] | None = None,
+        view: Literal["simple", "full"] = "simple",
+    ) -> None:
+        """Writes a single HTML file that plays the run.
+
+        The page needs no server, Python or network access. It contains the engine, so the reader
+        can crash nodes, cut links, go back and save a trace. If the protocol is written in Python
+        or was loaded from a library, the page is a replay and says so.
+
+        Args:
+            path: The file to write. An existing file is replaced atomically.
+            title: The page title. By default it shows the protocol, node count and seed.
+            positions: Where to draw the nodes, as ``{node: (x, y)}`` with x to the right and y up.
+                By default they form a ring.
+            bookmarks: Captions and their event numbers, such as ``{"Node 5 leads.": 12}``. The
+                simple view plays them as a story. In the full view, click one to jump to it.
+            view: The view that opens first.
+
+        Raises:
+            OSError: The file cannot be written.
+            ValueError: A position refers to an unknown node or is not two finite numbers, or a
+                bookmark refers to an unknown event.
+        """
+        from electionlab import debugger
+
+        debugger.write_html(
+            self, path, title=title, positions=positions, bookmarks=bookmarks, view=view
+        )
+
+    def plot(self, *, ax: Axes | None = None, **options: Any) -> Axes:
+        """Draws the space-time diagram; see `electionlab.plot.plot_space_time`."""
+        from electionlab import plot
+
+        return plot.plot_space_time(self, ax=ax, **options)
+
+    def animate(self, path: str | os.PathLike[str] | None = None, **options: Any) -> str:
+        """Renders the run as an animated SVG; see `electionlab.plot.animation_svg`.
+
+        Args:
+            path: The file to write, ending in .svg. By default no file is written.
+            options: seconds, start_ms, end_ms, kinds, max_messages.
+
+        Returns:
+            The SVG source.
+
+        Raises:
+            ValueError: An option is out of range, or the path does not end in .svg.
+            OSError: The file cannot be written.
+        """
+        target = None if path is None else path_of("path", path)
+        if target is not None and target.suffix.lower() != ".svg":
+            raise ValueError(f"path={str(target)!r}: must end in .svg")
+        from electionlab import plot
+
+        text = plot.animation_svg(self, **options)
+        if target is not None:
+            target.write_text(text, encoding="utf-8")
+        return text
+
+    def plot_roles(self, *, ax: Axes | None = None, **options: Any) -> Axes:
+        """Draws each node's role over time; see `electionlab.plot.plot_roles`."""
+        from electionlab import plot
+
+        return plot.plot_roles(self, ax=ax, **options)
+
+
+def _replayed(recipe: dict[str, Any], protocol: Any) -> Trace:
+    from electionlab.cluster import cluster
+
+    return cluster.Cluster._from_recipe(recipe, protocol).trace
