@@ -7,7 +7,7 @@
 #include <memory>
 
 #include "electionlab/catalog/catalog.h"
-#include "electionlab/protocols/raft.h"
+#include "electionlab/protocols/raft/election.h"
 #include "electionlab/sim/simulation.h"
 
 int main() {

@@ -14,7 +14,7 @@
 
 #include "electionlab/catalog/catalog.h"
 #include "electionlab/check/check.h"
-#include "electionlab/check/draws.h"
+#include "electionlab/check/transitions/draws.h"
 #include "electionlab/core/errors.h"
 
 #include "convert.h"

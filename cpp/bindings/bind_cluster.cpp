@@ -11,7 +11,7 @@
 
 #include "electionlab/catalog/catalog.h"
 #include "electionlab/core/errors.h"
-#include "electionlab/sim/endless_instant.h"
+#include "electionlab/sim/livelock_guard.h"
 
 #include "busy.h"
 #include "convert.h"

@@ -4,7 +4,7 @@
 #include <memory>
 
 #include "electionlab/catalog/catalog.h"
-#include "electionlab/protocols/bully.h"
+#include "electionlab/protocols/classic/bully.h"
 #include "electionlab/sim/simulation.h"
 
 using namespace electionlab;

@@ -44,7 +44,7 @@ def tree(tmp_path: Path) -> Path:
     plant(
         tmp_path,
         "cpp/electionlab/catalog/catalog.cpp",
-        '#include "electionlab/protocols/raft.h"\n#include "electionlab/sim/cluster.h"\n',
+        '#include "electionlab/protocols/raft/election.h"\n#include "electionlab/sim/cluster.h"\n',
     )
     plant(
         tmp_path,
@@ -76,7 +76,7 @@ def test_tree_that_keeps_the_rules_passes(tree: Path) -> None:
     ("name", "text", "where", "rule"),
     [
         ("core/x.h", '#include "electionlab/node/y.h"', 1, "core may not include node"),
-        ("protocols/raft.h", '\n#include "electionlab/sim/y.h"', 2, "may not include sim"),
+        ("protocols/raft/election.h", '\n#include "electionlab/sim/y.h"', 2, "may not include sim"),
         ("sim/x.h", "#include <electionlab/protocols/y.h>", 1, "sim may not include protocols"),
         ("sim/x.h", '#include "electionlab/services/y.h"', 1, "sim may not include services"),
         ("sweep/x.cpp", '#include "electionlab/check/y.h"', 1, "sweep may not include check"),

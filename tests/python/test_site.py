@@ -133,5 +133,5 @@ def test_a_link_to_a_source_file_shows_it(site: Path, browser: Any) -> None:
     page = Watched(browser).page
     page.goto((site / "docs/protocols/bully.html").as_uri())
     page.click("article a:has-text('bully.h')")
-    assert page.inner_text("article h1") == "cpp/electionlab/protocols/bully.h"
+    assert page.inner_text("article h1") == "cpp/electionlab/protocols/classic/bully.h"
     assert "on_message" in page.inner_text("article pre")

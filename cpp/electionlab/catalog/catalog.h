@@ -8,7 +8,7 @@
 #include <string_view>
 #include <vector>
 
-#include "electionlab/check/rules.h"
+#include "electionlab/check/transitions/rules.h"
 #include "electionlab/core/value.h"
 #include "electionlab/node/any_protocol.h"
 #include "electionlab/sim/cluster.h"
@@ -60,7 +60,7 @@ class CatalogEntry {
 /// All protocols, in the order of the list.
 std::span<const CatalogEntry> catalog();
 
-/// Protocols with a resource that their leaders work on (services/at_work.h), each under its
+/// Protocols with a resource that their leaders work on (services/workload.h), each under its
 /// protocol's name and "_at_work".
 std::span<const CatalogEntry> catalog_at_work();
 

@@ -9,7 +9,7 @@
 
 #include "electionlab/core/errors.h"
 #include "electionlab/core/names.h"
-#include "electionlab/node/uniqueness.h"
+#include "electionlab/node/election_safety.h"
 
 namespace electionlab::check {
 namespace {

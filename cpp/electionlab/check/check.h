@@ -7,10 +7,10 @@
 #include <string>
 #include <vector>
 
-#include "electionlab/check/graph.h"
-#include "electionlab/check/liveness.h"
-#include "electionlab/check/search.h"
-#include "electionlab/check/space.h"
+#include "electionlab/check/search/graph.h"
+#include "electionlab/check/search/liveness.h"
+#include "electionlab/check/search/search.h"
+#include "electionlab/check/space/space.h"
 #include "electionlab/core/value.h"
 
 namespace electionlab::check {

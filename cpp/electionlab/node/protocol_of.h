@@ -16,7 +16,7 @@
 #include <vector>
 
 #include "electionlab/node/any_protocol.h"
-#include "electionlab/node/inside.h"
+#include "electionlab/node/visit_fields.h"
 
 namespace electionlab {
 

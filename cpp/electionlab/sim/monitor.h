@@ -19,7 +19,7 @@
 #include "electionlab/core/time.h"
 #include "electionlab/core/value.h"
 #include "electionlab/node/configuration.h"
-#include "electionlab/node/uniqueness.h"
+#include "electionlab/node/election_safety.h"
 #include "electionlab/node/view.h"
 
 namespace electionlab {

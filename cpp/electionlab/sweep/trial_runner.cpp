@@ -6,7 +6,7 @@
 #include <type_traits>
 
 #include "electionlab/core/random.h"
-#include "electionlab/sim/endless_instant.h"
+#include "electionlab/sim/livelock_guard.h"
 
 namespace electionlab {
 namespace {

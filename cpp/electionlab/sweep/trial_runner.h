@@ -7,7 +7,7 @@
 #include <utility>
 #include <vector>
 
-#include "electionlab/sim/opening.h"
+#include "electionlab/sim/shared_prefix.h"
 #include "electionlab/sim/simulation.h"
 #include "electionlab/sweep/trials.h"
 

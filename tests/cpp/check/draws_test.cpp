@@ -1,4 +1,4 @@
-#include "electionlab/check/draws.h"
+#include "electionlab/check/transitions/draws.h"
 
 #include <cstdint>
 #include <vector>

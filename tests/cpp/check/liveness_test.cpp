@@ -1,4 +1,4 @@
-#include "electionlab/check/liveness.h"
+#include "electionlab/check/search/liveness.h"
 
 #include <exception>
 #include <memory>
@@ -6,7 +6,7 @@
 #include <variant>
 #include <vector>
 
-#include "electionlab/check/protocol_rules.h"
+#include "electionlab/check/transitions/protocol_rules.h"
 
 #include "catch_shim.h"
 #include "check/reference_model.h"

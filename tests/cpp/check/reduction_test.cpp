@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "electionlab/check/check.h"
-#include "electionlab/check/protocol_rules.h"
+#include "electionlab/check/transitions/protocol_rules.h"
 #include "electionlab/node/protocol_of.h"
 
 #include "catch_shim.h"

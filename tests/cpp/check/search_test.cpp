@@ -1,4 +1,4 @@
-#include "electionlab/check/search.h"
+#include "electionlab/check/search/search.h"
 
 #include <algorithm>
 #include <map>
@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "electionlab/check/protocol_rules.h"
+#include "electionlab/check/transitions/protocol_rules.h"
 
 #include "catch_shim.h"
 #include "check/reference_model.h"

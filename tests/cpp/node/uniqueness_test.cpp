@@ -1,4 +1,4 @@
-#include "electionlab/node/uniqueness.h"
+#include "electionlab/node/election_safety.h"
 
 #include <vector>
 

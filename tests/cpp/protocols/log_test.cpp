@@ -1,9 +1,9 @@
 #include <array>
 #include <vector>
 
-#include "electionlab/protocols/log_promises.h"
-#include "electionlab/protocols/raft_log.h"
-#include "electionlab/protocols/zab.h"
+#include "electionlab/protocols/replication/log_invariants.h"
+#include "electionlab/protocols/raft/raft_log.h"
+#include "electionlab/protocols/consensus/zab.h"
 
 #include "catch_shim.h"
 

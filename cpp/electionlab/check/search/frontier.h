@@ -1,0 +1,108 @@
+// Worlds that wait to be looked at: number, length and words, in as few bytes as each needs.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <span>
+#include <vector>
+
+#include "electionlab/check/space/space.h"
+#include "electionlab/check/search/visited.h"
+
+namespace electionlab::check {
+
+class Frontier {
+ public:
+    static constexpr std::size_t chunk = 128;  ///< states
+
+    /// `world` as `pack` wrote it.
+    void add(StateId id, std::span<const std::uint8_t> world) {
+        std::uint8_t number[most_bytes];
+        std::vector<std::uint8_t>& out = last_chunk();
+        out.insert(out.end(), number, put(id, number));
+        out.insert(out.end(), world.begin(), world.end());
+    }
+    /// The same at once; `scratch` is the caller's to lend.
+    void add(StateId id, World world, std::vector<std::uint8_t>& scratch) {
+        const auto packed = pack(world, scratch, id);
+        std::vector<std::uint8_t>& out = last_chunk();
+        out.insert(out.end(), packed.begin(), packed.end());
+    }
+    /// Writes over `out`, which only grows; returns what was written: first the numbers given, if
+    /// any.
+    template <class... Numbers>
+    static std::span<const std::uint8_t> pack(World world, std::vector<std::uint8_t>& out,
+                                              Numbers... numbers) {
+        if (const std::size_t most = (world.size() + 2) * most_bytes; out.size() < most) {
+            out.resize(most);
+        }
+        std::uint8_t* end = out.data();
+        ((end = put(numbers, end)), ...);
+        end = put(static_cast<std::uint32_t>(world.size()), end);
+        for (const std::uint32_t word : world) {
+            end = put(word, end);
+        }
+        return {out.data(), end};
+    }
+    [[nodiscard]] std::size_t size() const { return count_; }
+    [[nodiscard]] std::size_t chunks() const { return chunks_.size(); }
+    /// visit(number, world) for each world of a chunk; `scratch` is the caller's to lend.
+    template <class Visit>
+    void for_each_in(std::size_t number, std::vector<std::uint32_t>& scratch, Visit&& visit) const {
+        const std::uint8_t* at = chunks_[number].data();
+        const std::uint8_t* const end = at + chunks_[number].size();
+        while (at != end) {
+            const StateId id = get(at);
+            scratch.resize(get(at));
+            for (std::uint32_t& word : scratch) {
+                word = get(at);
+            }
+            visit(id, World(scratch));
+        }
+    }
+    [[nodiscard]] std::size_t bytes() const {
+        std::size_t sum = 0;
+        for (const auto& each : chunks_) {
+            sum += each.capacity();
+        }
+        return sum;
+    }
+    /// Lets go of a chunk that was looked at.
+    void forget(std::size_t number) { chunks_[number] = {}; }
+    void clear() {
+        chunks_.clear();
+        count_ = 0;
+    }
+
+ private:
+    // Where the next state goes.
+    std::vector<std::uint8_t>& last_chunk() {
+        if (count_++ % chunk == 0) {
+            const std::size_t usual = chunks_.empty() ? 0 : chunks_.back().size();
+            chunks_.emplace_back().reserve(usual + usual / 8);
+        }
+        return chunks_.back();
+    }
+
+    // Seven bits a byte, the low ones first; the highest bit says that more follow.
+    static constexpr std::size_t most_bytes = 5;
+    static std::uint8_t* put(std::uint32_t word, std::uint8_t* at) {
+        for (; word >= 0x80; word >>= 7) {
+            *at++ = static_cast<std::uint8_t>(word | 0x80);
+        }
+        *at++ = static_cast<std::uint8_t>(word);
+        return at;
+    }
+    static std::uint32_t get(const std::uint8_t*& at) {
+        std::uint32_t word = *at & 0x7fU;
+        for (unsigned shift = 7; (*at++ & 0x80U) != 0; shift += 7) {
+            word |= (*at & 0x7fU) << shift;
+        }
+        return word;
+    }
+
+    std::vector<std::vector<std::uint8_t>> chunks_;
+    std::size_t count_ = 0;
+};
+
+}  // namespace electionlab::check

@@ -1,0 +1,138 @@
+// What was used so far of a budget, in 64 bits of a state: how often each fault has happened, which
+// commands were given, and which links are cut now.
+#pragma once
+
+#include <bit>
+#include <cstddef>
+#include <cstdint>
+#include <initializer_list>
+
+#include "electionlab/check/space/budget.h"
+#include "electionlab/check/space/step.h"
+#include "electionlab/core/random.h"
+
+namespace electionlab::check {
+
+class Used {
+ public:
+    Used() = default;
+    explicit constexpr Used(std::uint64_t bits) : bits_(bits) {}
+
+    static constexpr std::size_t most_commands = 12;
+    static constexpr std::size_t most_partitions = (1U << 10) - 1;
+
+    [[nodiscard]] std::uint64_t bits() const { return bits_; }
+    [[nodiscard]] std::uint64_t hash() const {
+        return bits_ == 0 ? 0 : mix64(bits_ ^ 0x5bd1e995bd1e9955ULL);
+    }
+    friend bool operator==(Used, Used) = default;
+
+    /// Whether a fault may happen once more.
+    [[nodiscard]] bool allows(StepKind fault, const Budget& budget) const {
+        const Count count = count_of(fault, budget);
+        return count.most == unlimited || get(count.place) < count.most;
+    }
+    [[nodiscard]] bool has_given(std::uint32_t command) const {
+        return (get(commands) >> command & 1) != 0;
+    }
+    [[nodiscard]] bool has_paused() const { return get(pauses) > 0; }
+    /// The number of the partition that is there now, counted from 1; 0: none.
+    [[nodiscard]] std::uint32_t partition() const { return static_cast<std::uint32_t>(get(cut)); }
+
+    /// After this step.
+    [[nodiscard]] Used after(const Step& step, const Budget& budget) const {
+        switch (step.kind) {
+            case StepKind::deliver:
+            case StepKind::drop_at_down:
+            case StepKind::fire:
+            case StepKind::resume:
+            case StepKind::tick:
+            case StepKind::start:
+                return *this;
+            case StepKind::heal:
+                return with(cut, 0);
+            case StepKind::command:
+                return with(commands, get(commands) | std::uint64_t{1} << step.what);
+            case StepKind::partition:
+                return counted(step.kind, budget).with_partition(step.what);
+            default:
+                return counted(step.kind, budget);
+        }
+    }
+    [[nodiscard]] Used with_partition(std::uint32_t number) const { return with(cut, number + 1); }
+
+    /// Elections share the bits of commands. Each one sets a bit, from the highest downwards.
+    [[nodiscard]] bool allows_election(std::int64_t most) const { return elections() < most; }
+    [[nodiscard]] Used after_election() const {
+        const std::uint64_t highest = std::uint64_t{1} << (most_commands - 1);
+        return with(commands, get(commands) | highest >> elections());
+    }
+
+    /// Whether every fault, command and election that `other` has left is also left here.
+    [[nodiscard]] bool is_within(Used other) const {
+        for (const Place place :
+             {crashes, restarts, reboots, lost_disks, losses, duplicates, pauses, partitions}) {
+            if (get(place) > other.get(place)) {
+                return false;
+            }
+        }
+        return (get(commands) & ~other.get(commands)) == 0;
+    }
+
+ private:
+    struct Place {
+        std::uint8_t shift, bits;
+    };
+    struct Count {
+        Place place;
+        std::uint8_t most;
+    };
+    static constexpr Place crashes{0, 5}, restarts{5, 5}, reboots{10, 5}, lost_disks{15, 5},
+        losses{20, 6}, duplicates{26, 6}, pauses{32, 5}, partitions{37, 5},
+        commands{42, most_commands}, cut{54, 10};
+
+    static Count count_of(StepKind fault, const Budget& budget) {
+        switch (fault) {
+            case StepKind::crash:
+                return {crashes, budget.crashes};
+            case StepKind::restart:
+                return {restarts, budget.restarts};
+            case StepKind::reboot:
+                return {reboots, budget.reboots};
+            case StepKind::restart_empty:
+                return {lost_disks, budget.lost_disks};
+            case StepKind::lose:
+                return {losses, budget.losses};
+            case StepKind::duplicate:
+                return {duplicates, budget.duplicates};
+            case StepKind::pause:
+                return {pauses, budget.pauses};
+            case StepKind::partition:
+                return {partitions, budget.partitions};
+            default:
+                return {crashes, unlimited};
+        }
+    }
+    // May count too many once the bound is reached, because the bits of commands can follow.
+    [[nodiscard]] int elections() const {
+        return std::countl_one(get(commands) << (64 - most_commands));
+    }
+    static constexpr std::uint64_t mask(Place place) {
+        return (std::uint64_t{1} << place.bits) - 1;
+    }
+    [[nodiscard]] std::uint64_t get(Place place) const {
+        return bits_ >> place.shift & mask(place);
+    }
+    [[nodiscard]] Used with(Place place, std::uint64_t value) const {
+        return Used((bits_ & ~(mask(place) << place.shift)) | value << place.shift);
+    }
+    // What is unlimited is not counted, so that states come to an end.
+    [[nodiscard]] Used counted(StepKind fault, const Budget& budget) const {
+        const Count count = count_of(fault, budget);
+        return count.most == unlimited ? *this : with(count.place, get(count.place) + 1);
+    }
+
+    std::uint64_t bits_ = 0;
+};
+
+}  // namespace electionlab::check

@@ -1,0 +1,407 @@
+#include "electionlab/check/space/expansion.h"
+
+#include <algorithm>
+#include <bit>
+
+namespace electionlab::check {
+
+Expansion::Expansion(Space& space, World world, Space::Worker& worker, std::vector<Transition>& out)
+    : space_(space),
+      worker_(worker),
+      out_(out),
+      world_(world),
+      in_flight_(space.items(world)),
+      budget_(space.settings_.budget),
+      used_(space.used(world)),
+      timed_(space.deadlines_.has_value()),
+      keeps_(space.settings_.network == NetworkKind::duplicating),
+      adds_up_(space.settings_.network != NetworkKind::fifo && !timed_),
+      time_may_pass_(timed_ && !in_flight_.empty()) {
+    const SpaceSettings& settings = space.settings_;
+    all_go_out_ = !keeps_ && !settings.drop_stale && used_.partition() == 0;
+    worker.locals.resize(space.actors_);
+    for (NodeId node = 1; node <= space.actors_; ++node) {
+        const LocalInfo& local = space.node(world, node);
+        worker.locals[node - 1] = &local;
+        all_go_out_ = all_go_out_ && !(space.dead_stay_dead_ && local.started && !local.up);
+    }
+    is_direct_ = adds_up_ && all_go_out_ && space.hashes_.size() == 1 &&
+                 !settings.bounds.messages && !worker.takes_no_shortcuts;
+    may_fall_ = used_.allows(StepKind::crash, budget_) || used_.allows(StepKind::reboot, budget_) ||
+                used_.allows(StepKind::pause, budget_) || used_.has_paused();
+    space.sum_up(world, worker.sums);
+}
+
+void Expansion::run() {
+    const std::size_t first = out_.size();
+    if (const NodeId node = first_to_start(); node != no_node) {
+        handle({StepKind::start, node}, {InputKind::start});
+        return;
+    }
+    const bool only_arrive =
+        !used_.allows(StepKind::lose, budget_) && !used_.allows(StepKind::duplicate, budget_);
+    if (is_direct_ && only_arrive) {
+        deliver_all();
+    } else {
+        look_at_in_flight();
+    }
+    for (NodeId node = 1; node <= space_.actors_; ++node) {
+        look_at_node(node);
+    }
+    let_time_pass();
+    cut_links();
+    if (!space_.settings_.between.empty()) {
+        judge(first);
+    }
+}
+
+NodeId Expansion::first_to_start() const {
+    for (NodeId node = 1; node <= space_.actors_ && space_.starts_by_step_; ++node) {
+        if (!worker_.locals[node - 1]->started) {
+            return node;
+        }
+    }
+    return no_node;
+}
+
+// --- what can happen ---
+
+// Most of what is ever asked: what a delivery does, where nothing else can become of a message.
+void Expansion::deliver_all() {
+    for (std::size_t k = 0; k < in_flight_.size(); ++k) {
+        const std::uint32_t id = in_flight_[k];
+        if (k > 0 && in_flight_[k - 1] == id) {
+            continue;  // another copy
+        }
+        const NodeId to = space_.rules_.message(id).to;
+        const LocalInfo& receiver = *worker_.locals[to - 1];
+        if (!receiver.up) {
+            add({StepKind::drop_at_down, to, id}, nullptr, space_.hashes_.message(id));
+        } else if (!receiver.paused) {
+            handle({StepKind::deliver, to, id}, {InputKind::deliver, id});
+        }
+    }
+}
+
+void Expansion::look_at_in_flight() {
+    const auto same_link = [&](std::uint32_t a, std::uint32_t b) {
+        const MessageInfo& x = space_.rules_.message(a);
+        const MessageInfo& y = space_.rules_.message(b);
+        return x.from == y.from && x.to == y.to;
+    };
+    const bool in_order = space_.settings_.network == NetworkKind::fifo;
+    for (std::size_t k = 0; k < in_flight_.size(); ++k) {
+        const std::uint32_t item = in_flight_[k];
+        const bool waits_for_another =
+            k > 0 && (in_order ? same_link(in_flight_[k - 1], item) : in_flight_[k - 1] == item);
+        if (!waits_for_another && (!timed_ || is_due(item))) {
+            look_at_message(item);
+        }
+    }
+}
+
+// Whether it is a message that may arrive now; a timer fires.
+bool Expansion::is_due(std::uint32_t item) {
+    const Deadlines::Item& each = (*space_.deadlines_)[item];
+    const NodeId node = each.timer ? each.node : space_.rules_.message(each.what).to;
+    const bool waits = worker_.locals[node - 1]->paused;  // so it may be overdue
+    time_may_pass_ = time_may_pass_ && (each.most > 0 || waits);
+    if (each.timer && each.least == 0 && !waits) {
+        handle({StepKind::fire, node, each.what}, {InputKind::fire, each.what});
+    }
+    return !each.timer && each.least == 0;
+}
+
+void Expansion::look_at_message(std::uint32_t item) {
+    const MessageId message = space_.message_of(item);
+    const MessageInfo& m = space_.rules_.message(message);
+    const LocalInfo& receiver = *worker_.locals[m.to - 1];
+    const bool in_vain = !receiver.up || space_.is_cut(used_, m);
+    if (!in_vain && !receiver.paused) {
+        handle({StepKind::deliver, m.to, item}, {InputKind::deliver, message});
+    }
+    if (in_vain && !keeps_) {
+        add({StepKind::drop_at_down, m.to, item}, nullptr, space_.item_hashes(item));
+    } else if (used_.allows(StepKind::lose, budget_)) {
+        add({StepKind::lose, m.to, item}, nullptr, space_.item_hashes(item));
+    }
+    if (!keeps_ && used_.allows(StepKind::duplicate, budget_) &&
+        !is_crowded(in_flight_.size() + 1)) {
+        if (space_.is_copy_too_many(in_flight_, item)) {
+            worker_.cut_off.copies = true;
+        } else {
+            add({StepKind::duplicate, m.to, item}, space_.item_hashes(item));
+        }
+    }
+}
+
+void Expansion::look_at_node(NodeId node) {
+    const LocalInfo& local = *worker_.locals[node - 1];
+    if (local.up && !local.paused) {
+        for (std::uint64_t armed = timed_ ? 0 : local.armed; armed != 0; armed &= armed - 1) {
+            const auto slot = static_cast<std::uint32_t>(std::countr_zero(armed));
+            handle({StepKind::fire, node, slot}, {InputKind::fire, slot});
+        }
+        const std::vector<GivenCommand>& commands = space_.settings_.commands;
+        for (std::uint32_t c = 0; c < commands.size(); ++c) {
+            const NodeId to = commands[c].node;
+            if ((to == no_node ? local.view.leads() : to == node) && !used_.has_given(c)) {
+                handle({StepKind::command, node, c}, {InputKind::command, c});
+            }
+        }
+    }
+    if ((may_fall_ || !local.up) && node <= space_.rules_.members()) {
+        let_fail(node);
+    }
+}
+
+void Expansion::let_fail(NodeId node) {
+    const LocalInfo& local = *worker_.locals[node - 1];
+    const auto may = [&](StepKind step, InputKind input) {
+        if (used_.allows(step, budget_)) {
+            handle({step, node}, {input});
+        }
+    };
+    if (!local.up) {
+        may(StepKind::restart, InputKind::restart);
+        may(StepKind::restart_empty, InputKind::restart_empty);
+        return;
+    }
+    may(StepKind::crash, InputKind::crash);
+    may(StepKind::reboot, InputKind::reboot);
+    if (local.paused) {
+        handle({StepKind::resume, node}, {InputKind::resume});
+    } else {
+        may(StepKind::pause, InputKind::pause);
+    }
+}
+
+void Expansion::let_time_pass() {
+    if (!time_may_pass_) {
+        return;
+    }
+    const Step tick{StepKind::tick};
+    const Timing& timing = *space_.settings_.timing;
+    if (timing.until && timing.tick * (worker_.locals[0]->ticks + 1) > *timing.until) {
+        worker_.cut_off.time = true;
+        note_cut(tick);
+        space_.time_was_over_ = true;
+    } else {
+        add(tick);
+    }
+}
+
+void Expansion::cut_links() {
+    if (used_.partition() != 0) {
+        if (budget_.heals) {
+            add({StepKind::heal});
+        }
+    } else if (used_.allows(StepKind::partition, budget_)) {
+        for (std::uint32_t number = 0; number < space_.partitions_.size(); ++number) {
+            add({StepKind::partition, no_node, number});
+        }
+    }
+}
+
+// Asks the predicates about steps; marks those that break one.
+void Expansion::judge(std::size_t first) {
+    const std::vector<BetweenPredicate>& asked = space_.settings_.between;
+    const std::size_t bit = space_.invariants_.size() - asked.size();
+    std::vector<std::uint32_t> after;
+    for (std::size_t i = first; i < out_.size(); ++i) {
+        after.clear();
+        space_.build(world_, out_[i], after);
+        for (std::size_t k = 0; k < asked.size(); ++k) {
+            out_[i].broken |= std::uint64_t{!asked[k].holds(space_, world_, after)} << (bit + k);
+        }
+    }
+}
+
+// --- a step, and where it leads ---
+
+void Expansion::handle(const Step& step, Input input) {
+    const Reactions::Entry& entry =
+        space_.reactions_.find(world_[step.node - 1], input, worker_.memo);
+    if (is_direct_ && entry.plain &&
+        (!space_.settings_.bounds.copies || are_new(entry.known->reaction.sends))) {
+        // Written in place: the processor stalls when it copies a struct that was just filled.
+        Transition& transition = out_.emplace_back();
+        transition.step = {step.kind, step.node, step.what, step.draw};
+        transition.reaction = entry.number;
+        transition.fingerprint = Space::from_sum(worker_.sums[0] + entry.delta);
+    } else {
+        handle_fully(step, input, entry);
+    }
+}
+
+bool Expansion::are_new(const std::vector<MessageId>& sends) const {
+    for (std::size_t i = 0; i < sends.size(); ++i) {
+        const auto earlier = sends.begin() + static_cast<std::ptrdiff_t>(i);
+        if (std::find(in_flight_.begin(), in_flight_.end(), sends[i]) != in_flight_.end() ||
+            std::find(sends.begin(), earlier, sends[i]) != earlier) {
+            return false;
+        }
+    }
+    return true;
+}
+
+void Expansion::handle_fully(const Step& step, Input input, const Reactions::Entry& entry) {
+    const std::uint32_t choices = entry.known->reaction.choices;
+    handle_once(step, 0, entry);
+    for (input.choice = 1; input.choice < choices; ++input.choice) {
+        handle_once(step, input.choice,
+                    space_.reactions_.find(world_[step.node - 1], input, worker_.memo));
+    }
+}
+
+void Expansion::handle_once(Step step, std::uint32_t choice, const Reactions::Entry& entry) {
+    const Reactions::Known& known = *entry.known;
+    const Reaction& reaction = known.reaction;
+    step.draw = reaction.choices > 1 ? choice + 1 : 0;
+    if (known.too_far && !worker_.ignores_epoch_bound) {
+        worker_.cut_off.epoch = true;
+        note_cut(step);
+        return;
+    }
+    if (known.is_election && !used_.allows_election(*space_.settings_.bounds.elections)) {
+        worker_.cut_off.elections = true;
+        note_cut(step);
+        return;
+    }
+    worker_.added.clear();
+    worker_.dropped.clear();
+    drop(step, reaction);
+    const std::size_t gone = adds_up_ ? worker_.dropped.size() : step.kind == StepKind::deliver;
+    if (!reaction.sends.empty() && is_crowded(in_flight_.size() + reaction.sends.size() - gone)) {
+        note_cut(step);
+        return;
+    }
+    Transition transition{step, entry.number, known.is_election, 0, known.broken};
+    if (space_.settings_.per_epoch && reaction.claims) {
+        const std::uint32_t before = world_[space_.actors_];
+        const auto claim = space_.histories_.claim(
+            before, space_.rules_.local(reaction.after).view.epoch, step.node);
+        transition.broken |= std::uint64_t{!claim.is_alone} << space_.per_epoch_bit_;
+        worker_.added.push_back(space_.histories_.hashes(claim.history));
+        worker_.dropped.push_back(space_.histories_.hashes(before));
+    }
+    finish(transition, known.delta.data());
+}
+
+void Expansion::add(const Step& step, const std::uint64_t* more, const std::uint64_t* less) {
+    worker_.added.assign(more != nullptr, more);
+    worker_.dropped.assign(less != nullptr, less);
+    Transition transition{step};
+    finish(transition, nullptr);
+}
+
+void Expansion::finish(Transition& transition, const std::uint64_t* delta) {
+    if (!worker_.needs_fingerprints) {
+        transition.fingerprint = 0;
+    } else if (adds_up_ && !worker_.takes_no_shortcuts) {
+        transition.fingerprint = fingerprint_after(transition, delta);
+    } else {
+        worker_.scratch.clear();
+        space_.build(world_, transition, worker_.scratch);
+        transition.fingerprint = space_.fingerprint(worker_.scratch, worker_);
+    }
+    out_.push_back(transition);
+}
+
+std::uint64_t Expansion::fingerprint_after(const Transition& transition,
+                                           const std::uint64_t* delta) const {
+    const Used then = space_.used_after(used_, transition);
+    const std::uint64_t also = then == used_ ? 0 : then.hash() - used_.hash();
+    std::uint64_t lowest = ~std::uint64_t{0};
+    for (std::size_t i = 0; i < worker_.sums.size(); ++i) {
+        std::uint64_t sum = worker_.sums[i] + also + (delta != nullptr ? delta[i] : 0);
+        for (const std::uint64_t* hashes : worker_.added) {
+            sum += hashes[i];
+        }
+        for (const std::uint64_t* hashes : worker_.dropped) {
+            sum -= hashes[i];
+        }
+        lowest = std::min(lowest, sum);
+    }
+    return Space::from_sum(lowest);
+}
+
+// --- what does not stay in flight, or does not get there: as in successor.cpp ---
+
+void Expansion::drop(const Step& step, const Reaction& reaction) {
+    const std::vector<MessageId>& sends = reaction.sends;
+    if (!adds_up_) {
+        const auto is_too_many = [&](MessageId m) {
+            return space_.is_copy_too_many(in_flight_, space_.sent(m));
+        };
+        worker_.cut_off.copies =
+            worker_.cut_off.copies || (space_.settings_.bounds.copies &&
+                                       std::any_of(sends.begin(), sends.end(), is_too_many));
+        return;
+    }
+    const bool is_taken = step.kind == StepKind::deliver && !keeps_;
+    if (is_taken) {
+        worker_.dropped.push_back(space_.hashes_.message(step.what));
+    }
+    if (all_go_out_ && !space_.settings_.bounds.copies && step.kind != StepKind::crash) {
+        return;
+    }
+    if (dies_for_good(step) ||
+        (space_.settings_.drop_stale && reaction.after != world_[step.node - 1])) {
+        drop_from_flight(step, reaction.after, is_taken);
+    }
+    for (std::size_t i = 0; i < sends.size(); ++i) {
+        if (!space_.goes_out(sends[i], step.node, reaction.after, world_, used_) ||
+            !is_one_more(step, reaction, i, is_taken)) {
+            worker_.dropped.push_back(space_.hashes_.message(sends[i]));
+        }
+    }
+}
+
+// Messages to a node that is dead from now on, or that are stale from now on.
+void Expansion::drop_from_flight(const Step& step, LocalId after, bool is_taken) {
+    for (const MessageId id : in_flight_) {
+        if (is_taken && id == step.what) {
+            is_taken = false;  // this one was dropped already
+        } else if (space_.rules_.message(id).to == step.node &&
+                   (dies_for_good(step) || space_.is_stale(id, step.node, after))) {
+            worker_.dropped.push_back(space_.hashes_.message(id));
+        }
+    }
+}
+
+// Whether a message that is sent adds one to those in flight.
+bool Expansion::is_one_more(const Step& step, const Reaction& reaction, std::size_t send,
+                            bool is_taken) {
+    const auto& most = space_.settings_.bounds.copies;
+    if (!keeps_ && !most) {
+        return true;
+    }
+    const MessageId m = reaction.sends[send];
+    const auto earlier = reaction.sends.begin() + static_cast<std::ptrdiff_t>(send);
+    const std::ptrdiff_t copies = std::count(in_flight_.begin(), in_flight_.end(), m) -
+                                  (is_taken && step.what == m) +
+                                  std::count(reaction.sends.begin(), earlier, m);
+    if (most && copies >= *most) {
+        worker_.cut_off.copies = true;
+        return false;
+    }
+    return !(keeps_ && copies > 0);
+}
+
+// --- bounds ---
+
+bool Expansion::is_crowded(std::size_t messages_then) {
+    const auto& most = space_.settings_.bounds.messages;
+    const bool crowded = most && messages_then > static_cast<std::size_t>(*most);
+    worker_.cut_off.messages = worker_.cut_off.messages || crowded;
+    return crowded;
+}
+
+void Expansion::note_cut(const Step& step) {
+    if (worker_.cut_steps != nullptr) {
+        worker_.cut_steps->push_back(step);
+    }
+}
+
+}  // namespace electionlab::check

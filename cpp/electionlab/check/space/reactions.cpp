@@ -1,0 +1,64 @@
+#include "electionlab/check/space/reactions.h"
+
+#include "electionlab/core/errors.h"
+
+namespace electionlab::check {
+
+const Reactions::Entry& Reactions::learn(LocalId local, Input input, Memo& memo) {
+    EL_ASSERT(input.what < (1U << 24) && input.choice < 16);
+    const std::uint32_t number = work_out(local, input);
+    const Known& known = all_[number];
+    const bool arrives = input.kind == InputKind::deliver;
+    const bool plain = (arrives || input.kind == InputKind::fire) && known.reaction.choices == 1 &&
+                       !known.too_far && !known.is_election && known.broken == 0 &&
+                       !(asked_.per_epoch && known.reaction.claims);
+    const std::uint64_t given = arrives ? rules_.message(input.what).hash : 0;
+    if (++memo.count_ * 2 > memo.entries_.size()) {
+        memo.grow();
+    }
+    return memo.add({key_of(local, input), &known, known.delta[0] - given, number, plain});
+}
+
+void Reactions::Memo::grow() {
+    const std::vector<Entry> old = std::exchange(entries_, std::vector<Entry>(entries_.size() * 2));
+    --shift_;
+    for (const Entry& entry : old) {
+        if (entry.known != nullptr) {
+            add(entry);
+        }
+    }
+}
+
+std::uint32_t Reactions::work_out(LocalId local, Input input) {
+    const std::scoped_lock lock(mutex_);
+    const std::uint64_t key = key_of(local, input);
+    if (const auto place = numbers_.find(key); place != numbers_.end()) {
+        return place->second;
+    }
+    Known k;
+    k.reaction = rules_.react(local, input);
+    const Reaction& r = k.reaction;
+    hashes_.learn();
+    for (std::size_t i = 0; i < hashes_.size(); ++i) {
+        std::uint64_t delta = hashes_.local(r.after)[i] - hashes_.local(local)[i];
+        for (const MessageId m : r.sends) {
+            delta += hashes_.message(m)[i];
+        }
+        k.delta.push_back(delta);
+    }
+    for (std::size_t i = 0; i < asked_.promise_bits.size(); ++i) {
+        if ((r.broken >> i & 1) != 0 && asked_.promise_bits[i] != not_asked) {
+            k.broken |= std::uint64_t{1} << asked_.promise_bits[i];
+        }
+    }
+    k.too_far = asked_.most_epoch && rules_.local(r.after).view.epoch > *asked_.most_epoch;
+    const LocalInfo& before = rules_.local(local);
+    const View& after = rules_.local(r.after).view;
+    k.is_election = asked_.elections && before.up && after.epoch > before.view.epoch &&
+                    (input.kind == InputKind::fire || after.role == Role::candidate);
+    const std::uint32_t number = all_.add(std::move(k));
+    numbers_.emplace(key, number);
+    return number;
+}
+
+}  // namespace electionlab::check

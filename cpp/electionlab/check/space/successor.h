@@ -1,0 +1,44 @@
+// The state that a step leads to.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <vector>
+
+#include "electionlab/check/space/space.h"
+
+namespace electionlab::check {
+
+class Successor {
+ public:
+    /// The state is appended to `out`.
+    Successor(Space& space, World before, const Transition& transition,
+              std::vector<std::uint32_t>& out);
+    void make();
+
+ private:
+    using Iterator = std::vector<std::uint32_t>::iterator;
+
+    void react(const Reaction& reaction);
+    void tick();
+    // What is in flight, and with time the armed timers.
+    [[nodiscard]] Iterator first_item() {
+        return out_.begin() + static_cast<std::ptrdiff_t>(begin_ + space_.head_);
+    }
+    void copy_without(std::uint32_t item);
+    void put(std::uint32_t item);
+    template <class Gone>
+    void forget(const Gone& gone) {
+        out_.erase(std::remove_if(first_item(), out_.end(), gone), out_.end());
+    }
+
+    Space& space_;
+    const World before_;
+    const Transition& transition_;
+    const Step& step_;
+    std::vector<std::uint32_t>& out_;
+    const std::size_t begin_;
+    bool keeps_order_;  // items are put where they belong, and need not be sorted
+};
+
+}  // namespace electionlab::check

@@ -1,0 +1,190 @@
+#include "electionlab/check/transitions/handlers.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "electionlab/check/transitions/draws.h"
+#include "electionlab/core/errors.h"
+
+namespace electionlab::check {
+
+Handlers::Handlers(const Subject& subject, std::vector<GivenCommand> commands)
+    : subject_(subject),
+      protocol_(subject.protocol),
+      commands_(std::move(commands)),
+      effects_(protocol_.make_effects()) {
+    constexpr std::int64_t most_choices = 16;
+    if (protocol_.has().counted_lots) {
+        const std::int64_t range = protocol_.lot_range(subject.options.get(), subject.members);
+        choices_ = range >= 1 && range <= most_choices ? static_cast<std::uint32_t>(range) : 0;
+    }
+}
+
+void Handlers::run(const Situation& situation, Outcome& outcome, Duration on) {
+    KeptNode& node = outcome.after;
+    node = situation.node;
+    outcome.timers.clear();
+    outcome.broken = outcome.draws = 0;
+    const InputKind kind = situation.input.kind;
+    const View before = protocol_.has().promises ? subject_.view(node) : View{};
+    if (kind == InputKind::restart_empty) {
+        protocol_.empty_disk(subject_.stable(node), subject_.options_of(node.node), node.node);
+    }
+    if (kind == InputKind::restart_empty || kind == InputKind::reboot || kind == InputKind::crash) {
+        crash(node);
+    }
+    if (!situation.is_handled()) {
+        node.paused = kind == InputKind::pause;
+        outcome.sends.clear();
+        return;
+    }
+    Subject::Context context(subject_, node);
+    (*context).clock = (*context).clock + on;
+    if (protocol_.has().lots) {
+        (*context).random = stream(node, situation.input.choice);
+    }
+    const std::uint64_t drawn = lots_drawn(node);
+    effects_->clear();
+    effects_->set_told(subject_.told(node));
+    call(situation, node, *context);
+    outcome.draws = lots_drawn(node) - drawn;
+    finish(before, outcome);
+}
+
+void Handlers::call(const Situation& situation, KeptNode& node, const ContextBase& context) {
+    const Input input = situation.input;
+    void* const state = node.cell.get();
+    switch (input.kind) {
+        case InputKind::start:
+            node.up = node.started = true;
+            protocol_.on_start(state, context, *effects_);
+            break;
+        case InputKind::deliver:
+            protocol_.on_message(state, context, situation.message->from,
+                                 situation.message->message.get(), *effects_);
+            break;
+        case InputKind::fire: {
+            node.armed &= ~(std::uint64_t{1} << input.what);
+            const auto place = subject_.timers.place(input.what);
+            protocol_.on_timer(state, context, place.timer, place.about, *effects_);
+            break;
+        }
+        case InputKind::restart_empty:
+        case InputKind::reboot:
+        case InputKind::restart:
+            node.up = true;
+            protocol_.on_restart(state, context, *effects_);
+            break;
+        case InputKind::command:
+            protocol_.on_command(state, context, commands_[input.what].name,
+                                 commands_[input.what].fields, *effects_);
+            break;
+        case InputKind::crash:
+        case InputKind::pause:
+        case InputKind::resume:
+            break;  // the protocol has no say
+    }
+}
+
+void Handlers::crash(KeptNode& node) const {
+    protocol_.disk_type().assign(subject_.disk(node), subject_.stable(node));
+    if (protocol_.has().log) {
+        protocol_.forget(node.cell.get(), false);
+    } else {
+        protocol_.memory_type().destroy(subject_.memory(node));
+        protocol_.memory_type().create(subject_.memory(node));
+    }
+    node.armed = 0;
+    node.up = node.paused = false;
+}
+
+// As Simulation::finish: a node's promises, then its disk, its timers and its messages.
+void Handlers::finish(const View& before, Outcome& outcome) {
+    KeptNode& node = outcome.after;
+    const ValueType& disks = protocol_.disk_type();
+    if (protocol_.has().promises) {
+        const bool tells_news = effects_->tells_news();
+        const View after = subject_.view(node);
+        if (tells_news || after != before) {
+            outcome.broken =
+                protocol_.broken_promises(subject_.told(node), before, subject_.disk(node), after);
+        }
+        if (tells_news || outcome.broken != 0) {
+            disks.assign(subject_.told(node), subject_.disk(node));
+        }
+    }
+    if (effects_->persists()) {
+        disks.assign(subject_.stable(node), subject_.disk(node));
+    }
+    for (const auto& change : effects_->timers()) {
+        EL_ASSERT(subject_.timers.has(node.node, change.timer, change.about));
+        const auto slot =
+            static_cast<std::uint32_t>(subject_.timers.slot_of_one(change.timer, change.about));
+        const std::uint64_t bit = std::uint64_t{1} << slot;
+        node.armed = change.set ? node.armed | bit : node.armed & ~bit;
+        outcome.timers.push_back({slot, change.set, change.spec});
+    }
+    take_sends(outcome);
+}
+
+void Handlers::take_sends(Outcome& outcome) const {
+    const NodeId self = outcome.after.node;
+    std::size_t count = 0;
+    const auto take = [&](NodeId to, const EffectBuffer::Head& head) {
+        if (count == outcome.sends.size()) {
+            outcome.sends.push_back({self, to, head.kind, Box(protocol_.message_type()), {}});
+        }
+        KeptMessage& m = outcome.sends[count++];
+        m.to = to;
+        m.from = self;
+        m.kind = head.kind;
+        m.owners.clear();
+        protocol_.message_type().assign(m.message.get(), &head + 1);
+    };
+    for (const EffectBuffer::Head& head : effects_->sends()) {
+        if (head.to != no_node && head.to != self) {
+            take(head.to, head);
+        }
+        for (NodeId to = 1; head.to == no_node && to <= subject_.members; ++to) {
+            if (to != self) {
+                take(to, head);
+            }
+        }
+    }
+    outcome.sends.resize(count);
+}
+
+bool Handlers::same(const Outcome& a, const Outcome& b) const {
+    const bool with_spans = subject_.clocks.has_value();
+    const auto same_timer = [&](const TimerChange& x, const TimerChange& y) {
+        return x.slot == y.slot && x.armed == y.armed &&
+               (!with_spans || (x.spec.min == y.spec.min && x.spec.max == y.spec.max));
+    };
+    return a.after == b.after && a.sends == b.sends &&
+           std::equal(a.timers.begin(), a.timers.end(), b.timers.begin(), b.timers.end(),
+                      same_timer);
+}
+
+// --- draws by lot: the context has a stream of words, of which each is a choice ---
+
+RandomStream Handlers::stream(const KeptNode& node, std::uint32_t choice) const {
+    return choices_ > 0 ? stream_with(lots_drawn(node), choice, choices_)
+                        : RandomStream{mix64(choice)};
+}
+
+std::uint64_t Handlers::lots_drawn(const KeptNode& node) const {
+    return protocol_.has().counted_lots ? protocol_.lots_drawn(node.cell.get()) : 0;
+}
+
+bool Handlers::draws_unseen(Situation situation, const Outcome& first) {
+    if (!protocol_.has().lots) {
+        return false;
+    }
+    if (choices_ > 0) {
+        return first.draws > 1;
+    }
+    situation.input.choice = ~situation.input.choice;  // another stream
+    return first.draws > 1 || !same(first, run(situation));
+}
+
+}  // namespace electionlab::check

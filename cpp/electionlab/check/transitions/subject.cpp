@@ -1,0 +1,172 @@
+#include "electionlab/check/transitions/subject.h"
+
+#include <algorithm>
+#include <bit>
+#include <string>
+#include <utility>
+
+#include "electionlab/core/errors.h"
+#include "electionlab/core/random.h"
+
+namespace electionlab::check {
+namespace {
+
+using Part = AnyProtocol::Part;
+
+NodeId count_actors(const AnyProtocol& protocol, const void* options, NodeId members) {
+    NodeId actors = members;
+    for (const ActorKind& kind : protocol.actors(options, members)) {
+        actors += kind.count;
+    }
+    return actors;
+}
+
+// The longest span that an option names says how far back a handler may look.
+Duration time_shown(const AnyProtocol& protocol, const void* options, const OptionsByNode& own,
+                    const std::optional<Clocks>& clocks) {
+    if (!clocks || clocks->since_start) {
+        return {};
+    }
+    Duration longest = protocol.longest_option(options);
+    for (const auto& entry : own) {
+        longest = std::max(longest, protocol.longest_option(entry.second.all.get()));
+    }
+    return clocks->horizon.value_or(longest * 2 + clocks->longest_delay);
+}
+
+}  // namespace
+
+Subject::Subject(const AnyProtocol& of, std::shared_ptr<const void> with, NodeId nodes,
+                 NodeId leader, std::optional<Clocks> time, const Value& by_node)
+    : protocol(of),
+      options(std::move(with)),
+      own_options(ClusterOptions{&of, options.get(), nodes}.read(by_node)),
+      members(nodes),
+      actors(count_actors(of, options.get(), nodes)),
+      initial_leader(leader),
+      clocks(std::move(time)),
+      clocks_show(time_shown(of, options.get(), own_options, clocks)),
+      timers(of.describe().per_peer, actors) {
+    EL_ASSERT(!clocks || clocks->step.size() == actors);
+    for (NodeId node = 1; node <= actors; ++node) {
+        if (const std::uint64_t early = of.write_rules(options_of(node)).early(); early != 0) {
+            const auto kind = static_cast<std::size_t>(std::countr_zero(early));
+            invalid("protocol", show(description().about.name),
+                    "with these options, node " + std::to_string(node) + " sends " +
+                        description().messages[kind].name +
+                        " without waiting for its disk. The checker completes every write at once, "
+                        "so it would miss a crash between the two. Let all messages wait for the "
+                        "disk, or use a simulation");
+        }
+    }
+    if (timers.per_node() > 64) {
+        invalid("nodes", std::to_string(members),
+                "the checker takes at most 64 timers per node, but this protocol needs " +
+                    std::to_string(timers.per_node()));
+    }
+}
+
+std::vector<Instant*> Subject::instants(const KeptNode& node) const {
+    std::vector<Instant*> found;
+    protocol.find_instants(Part::disk, disk(node), found);
+    protocol.find_instants(Part::memory, memory(node), found);
+    protocol.find_instants(Part::disk, stable(node), found);
+    protocol.find_instants(Part::disk, told(node), found);
+    return found;
+}
+
+std::vector<Instant*> Subject::instants(const KeptMessage& message) const {
+    std::vector<Instant*> found;
+    protocol.find_instants(Part::message, const_cast<void*>(message.message.get()), found);
+    return found;
+}
+
+std::vector<Epoch> Subject::epochs(const KeptNode& node) const {
+    std::vector<Epoch> found;
+    if (protocol.has().epochs) {
+        protocol.find_epochs(Part::disk, disk(node), found);
+        protocol.find_epochs(Part::memory, memory(node), found);
+        protocol.find_epochs(Part::disk, stable(node), found);
+        protocol.find_epochs(Part::disk, told(node), found);
+    }
+    return found;
+}
+
+std::vector<Epoch> Subject::epochs(const KeptMessage& message) const {
+    std::vector<Epoch> found;
+    if (protocol.has().epochs) {
+        protocol.find_epochs(Part::message, const_cast<void*>(message.message.get()), found);
+    }
+    return found;
+}
+
+void Subject::raise_epochs(KeptNode& node, Epoch by) const {
+    protocol.raise_epochs(Part::disk, disk(node), by);
+    protocol.raise_epochs(Part::memory, memory(node), by);
+    protocol.raise_epochs(Part::disk, stable(node), by);
+    protocol.raise_epochs(Part::disk, told(node), by);
+}
+
+void Subject::raise_epochs(KeptMessage& message, Epoch by) const {
+    protocol.raise_epochs(Part::message, message.message.get(), by);
+}
+
+std::uint64_t Subject::hash(const KeptNode& node) const {
+    const ValueType& disks = protocol.disk_type();
+    std::uint64_t h = golden_gamma;
+    hash_word(h, node.node);
+    disks.hash(h, disk(node));
+    protocol.memory_type().hash(h, memory(node));
+    for (const void* copy : {stable(node), told(node)}) {
+        std::uint64_t of_copy = 0;
+        if (!disks.equal(copy, disk(node))) {
+            of_copy = golden_gamma;
+            disks.hash(of_copy, copy);
+        }
+        hash_word(h, of_copy);
+    }
+    hash_word(h, node.armed);
+    hash_word(h, (node.up ? 1U : 0U) + (node.paused ? 2U : 0U) + (node.started ? 0U : 4U));
+    if (node.ticks != 0) {
+        hash_word(h, node.ticks);
+    }
+    for (const NodeId owner : node.owners) {
+        hash_word(h, owner);
+    }
+    return h;
+}
+
+std::uint64_t Subject::hash(const KeptMessage& message) const {
+    std::uint64_t h = ~golden_gamma;
+    hash_word(h, message.from);
+    hash_word(h, message.to);
+    protocol.message_type().hash(h, message.message.get());
+    for (const NodeId owner : message.owners) {
+        hash_word(h, owner);
+    }
+    return h;
+}
+
+Subject::Context::Context(const Subject& subject, const KeptNode& node) {
+    subject.protocol.make_context(at_, subject.options_of(node.node),
+                                  {node.node,
+                                   subject.members,
+                                   subject.actors,
+                                   subject.initial_leader,
+                                   subject.clock(node),
+                                   {}});
+}
+
+View Subject::view(const KeptNode& node) const {
+    if (!node.up) {
+        return {Role::down, no_node, 0};
+    }
+    const Context context(*this, node);
+    View view = protocol.view(node.cell.get(), *context);
+    if (node.paused) {
+        view.role = Role::paused;
+    }
+    return view;
+}
+
+}  // namespace electionlab::check

@@ -1,0 +1,48 @@
+#include "electionlab/check/transitions/symmetry.h"
+
+namespace electionlab::check {
+namespace {
+
+using Part = AnyProtocol::Part;
+
+NodeId name_of(NodeId node, std::span<const NodeId> names) {
+    return node == no_node ? no_node : names[node - 1];
+}
+
+void rename(std::vector<NodeId>& owners, std::span<const NodeId> names) {
+    for (NodeId& node : owners) {
+        node = name_of(node, names);
+    }
+}
+
+}  // namespace
+
+KeptNode renamed(const Subject& subject, KeptNode node, std::span<const NodeId> names) {
+    node.node = names[node.node - 1];
+    for (void* disk : {subject.disk(node), subject.stable(node), subject.told(node)}) {
+        subject.protocol.rename(Part::disk, disk, names);
+    }
+    subject.protocol.rename(Part::memory, subject.memory(node), names);
+    rename(node.owners, names);
+    // The armed timers are no field: those about peers are renamed by their place.
+    std::uint64_t armed = 0;
+    for (std::size_t slot = 0; slot < subject.timers.per_node(); ++slot) {
+        if ((node.armed >> slot & 1) != 0) {
+            const auto place = subject.timers.place(slot);
+            armed |= std::uint64_t{1}
+                     << subject.timers.slot_of_one(place.timer, name_of(place.about, names));
+        }
+    }
+    node.armed = armed;
+    return node;
+}
+
+KeptMessage renamed(const Subject& subject, KeptMessage message, std::span<const NodeId> names) {
+    message.from = names[message.from - 1];
+    message.to = names[message.to - 1];
+    subject.protocol.rename(Part::message, message.message.get(), names);
+    rename(message.owners, names);
+    return message;
+}
+
+}  // namespace electionlab::check

@@ -1,0 +1,94 @@
+#include "electionlab/protocols/classic/chang_roberts.h"
+
+#include "electionlab/node/protocol_of.h"
+
+namespace electionlab {
+
+About ChangRoberts::about() {
+    return {.name = "chang_roberts",
+            .title = "Chang and Roberts' ring election: only greater ids are passed on",
+            .source = "Chang and Roberts, CACM 22(5), 1979",
+            .assumptions = "no message is lost, no node crashes; any delay, in any order",
+            .cost =
+                "if all nodes start: 2n-1 to n(n+1)/2 ELECTION, n H_n on average over all orders; "
+                "n ELECTED",
+            .weaknesses =
+                "nobody is elected if the greatest id is lost; a leader's crash goes unnoticed; no "
+                "epoch",
+            .fails_over = false,
+            .most_nodes = 1'000'000};
+}
+
+View ChangRoberts::view(const State& s, const Context& ctx) {
+    const Role role = s.memory.leader == no_node    ? Role::candidate
+                      : s.memory.leader == ctx.self ? Role::leader
+                                                    : Role::follower;
+    return {role, s.memory.leader, 0};
+}
+
+void ChangRoberts::on_start(State& s, const Context& ctx, Effects& effects) {
+    s.memory.successor = ctx.options.successor(ctx.self, ctx.members);
+    if (ctx.initial_leader != no_node) {
+        s.memory.takes_part = true;
+        s.memory.leader = ctx.initial_leader;
+    } else if (ctx.options.initiates(ctx.self)) {
+        effects.note("starts an election by sending its id");
+        begin(s, ctx, effects);
+    }
+}
+
+// The source knows no crash; a node that lost its memory can but ask again.
+void ChangRoberts::on_restart(State& s, const Context& ctx, Effects& effects) {
+    s.memory.successor = ctx.options.successor(ctx.self, ctx.members);
+    effects.note("has restarted with no state, so it sends its id");
+    begin(s, ctx, effects);
+}
+
+void ChangRoberts::on_message(State& s, const Context& ctx, NodeId, const Message& message,
+                              Effects& effects) {
+    std::visit([&](const auto& m) { on(s, ctx, m, effects); }, message);
+}
+
+void ChangRoberts::on(State& s, const Context& ctx, const Election& m, Effects& effects) {
+    if (m.id > ctx.self) {
+        effects.note("forwards id {}, which is greater than its own", m.id);
+        s.memory.takes_part = true;
+        effects.send(s.memory.successor, m);
+    } else if (m.id < ctx.self && !s.memory.takes_part) {
+        effects.note("joins the election and sends its own id instead of {}", m.id);
+        begin(s, ctx, effects);
+    } else if (m.id < ctx.self) {
+        effects.note("discards id {}, which is smaller than its own", m.id);
+    } else if (s.memory.leader == no_node) {
+        effects.note("gets its own id back, so it is the greatest and becomes leader");
+        win(s, ctx, effects);
+    }
+}
+
+void ChangRoberts::on(State& s, const Context& ctx, const Elected& m, Effects& effects) {
+    if (m.leader == ctx.self) {
+        effects.note("gets its announcement back, so every node knows the leader");
+        return;
+    }
+    effects.note("accepts node {} as its leader and forwards the announcement", m.leader);
+    s.memory.leader = m.leader;
+    effects.send(s.memory.successor, m);
+}
+
+void ChangRoberts::begin(State& s, const Context& ctx, Effects& effects) {
+    s.memory.takes_part = true;
+    if (s.memory.successor == ctx.self) {  // a ring of one: its id is back at once
+        s.memory.leader = ctx.self;
+        return;
+    }
+    effects.send(s.memory.successor, Election{ctx.self});
+}
+
+void ChangRoberts::win(State& s, const Context& ctx, Effects& effects) {
+    s.memory.leader = ctx.self;
+    effects.send(s.memory.successor, Elected{ctx.self});
+}
+
+EL_PROTOCOL(chang_roberts, ChangRoberts)
+
+}  // namespace electionlab

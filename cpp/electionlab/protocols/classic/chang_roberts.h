@@ -1,0 +1,80 @@
+// Chang and Roberts' election: a node forwards only ids greater than its own, so only the greatest
+// id travels all the way around the ring. Its owner becomes leader.
+//
+// Source:      E. Chang and R. Roberts, "An Improved Algorithm for Decentralized Extrema-Finding
+//              in Circular Configurations of Processes", CACM 22(5), 1979, pages 281-283; in the
+//              form of G. Coulouris et al., Distributed Systems, section 15.3 (5th ed.).
+// Modelled:    Ids on a unidirectional ring, in any order; any set of initiators; discarding
+//              smaller ids; the winner's announcement, a separate message that circles the ring
+//              once.
+// Left out:    Failure detection. The only election runs at startup, so a leader's crash goes
+//              unnoticed.
+// Deviations:  None known from the textbook, which also covers nodes that are not initiators. Such
+//              a node replaces a smaller id with its own. Once it has forwarded a greater id, it is
+//              a participant and never sends its own.
+// Assumptions: No message is lost, no node crashes, and all nodes are up before the first message
+//              arrives. Messages may have any delay and order. If a crash or a lost message
+//              destroys the greatest id, nobody is elected.
+// Cost:        If all n >= 2 nodes start: at most n(n+1)/2 ELECTION (ids descend clockwise), at
+//              least 2n-1 (they ascend), and n H_n = n (1 + 1/2 + ... + 1/n) on average over all
+//              orders. If one node starts, d hops before the greatest: d + n. ELECTED adds n.
+// Weaknesses:  No failure detection, no second election; no epoch, hence no fencing token.
+// Scenarios:   tests/scenarios/chang_roberts/
+#pragma once
+
+#include <variant>
+
+#include "electionlab/node/protocol.h"
+#include "electionlab/protocols/classic/id_ring.h"
+
+namespace electionlab {
+
+struct ChangRoberts {
+    using Options = IdRingOptions;
+
+    // --- messages ---
+    /// An id that travels around the ring, as long as no greater one stops it.
+    struct Election {
+        NodeId id = no_node;
+        EL_FIELDS(Election, id)
+    };
+    /// Who won: once round, back to the winner.
+    struct Elected {
+        NodeId leader = no_node;
+        EL_FIELDS(Elected, leader)
+    };
+    using Message = std::variant<Election, Elected>;
+
+    // --- state ---
+    struct Disk {
+        EL_FIELDS(Disk)
+    };
+    struct Memory {
+        NodeId successor = no_node;  ///< the only node that it sends to
+        bool takes_part = false;     ///< has sent its own id or passed on a greater one
+        NodeId leader = no_node;
+        EL_FIELDS(Memory, successor, takes_part, leader)
+    };
+    using State = electionlab::State<ChangRoberts>;
+    using Context = electionlab::Context<Options>;
+    using Effects = electionlab::Effects<Message>;
+
+    // --- inputs ---
+    static Disk initial_disk(const Options&, NodeId) { return {}; }
+    static void on_start(State& s, const Context& ctx, Effects& effects);
+    static void on_restart(State& s, const Context& ctx, Effects& effects);
+    static void on_message(State& s, const Context& ctx, NodeId from, const Message& message,
+                           Effects& effects);
+
+    static View view(const State& s, const Context& ctx);
+    static About about();
+
+ private:
+    static void on(State& s, const Context& ctx, const Election& m, Effects& effects);
+    static void on(State& s, const Context& ctx, const Elected& m, Effects& effects);
+
+    static void begin(State& s, const Context& ctx, Effects& effects);
+    static void win(State& s, const Context& ctx, Effects& effects);
+};
+
+}  // namespace electionlab

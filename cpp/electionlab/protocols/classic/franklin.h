@@ -1,0 +1,97 @@
+// Franklin's election: in each round, an active node compares its id with those of the nearest
+// active nodes on both sides. Only local maxima stay active.
+//
+// Source:      W. R. Franklin, "On an Improved Algorithm for Decentralized Extrema Finding in
+//              Circular Configurations of Processors", CACM 25(5), 1982, pages 336-337; the
+//              winner's announcement as in Chang and Roberts' (see chang_roberts.h).
+// Modelled:    Ids on a bidirectional ring, in any order; any set of initiators; passive nodes that
+//              forward every message; an announcement that circles the ring once.
+// Left out:    Failure detection. The only election runs at startup, so a leader's crash goes
+//              unnoticed.
+// Deviations:  A node that receives a message before it has joined the election joins first, so the
+//              greatest id wins no matter which nodes start.
+//              In the source, a node reads a link when it wants the next message. Here messages may
+//              arrive early, so the node queues them in order of arrival.
+// Assumptions: No message is lost, no node crashes, and all nodes are up before the first message
+//              arrives. Links may have any delay but deliver in order (link option `fifo`). If
+//              messages are reordered, a node may compare its id with one from another round. The
+//              greatest id still wins, but the order of ids no longer determines the rounds.
+// Cost:        n >= 2 nodes: exactly 2n ELECTION messages a round, of at most floor(lg n) + 1
+//              rounds (fewer than half of the active nodes can be local maxima); n ELECTED more:
+//              at most 2n floor(lg n) + 3n in all.
+// Weaknesses:  No failure detection, no second election; no epoch, hence no fencing token.
+// Scenarios:   tests/scenarios/franklin/
+#pragma once
+
+#include <cstdint>
+#include <variant>
+#include <vector>
+
+#include "electionlab/core/id_list.h"
+#include "electionlab/node/protocol.h"
+#include "electionlab/protocols/classic/id_ring.h"
+
+namespace electionlab {
+
+struct Franklin {
+    using Options = TwoWayRingOptions;
+
+    // --- messages ---
+    /// The id of an active node, sent to the next active one.
+    struct Election {
+        NodeId id = no_node;
+        bool clockwise = false;  ///< in a ring of two, both neighbours are the same node
+        EL_FIELDS(Election, id, clockwise)
+    };
+    /// Who won: once round, clockwise, back to the winner.
+    struct Elected {
+        NodeId leader = no_node;
+        EL_FIELDS(Elected, leader)
+    };
+    using Message = std::variant<Election, Elected>;
+
+    // --- state ---
+    struct Disk {
+        EL_FIELDS(Disk)
+    };
+    struct Memory {
+        NodeId successor = no_node;    ///< clockwise
+        NodeId predecessor = no_node;  ///< counterclockwise
+        RingPart part = RingPart::asleep;
+        std::int64_t round = 0;   ///< 1 for the first
+        IdList from_predecessor;  ///< ids that came and are not compared yet, oldest first
+        IdList from_successor;
+        NodeId leader = no_node;
+        EL_FIELDS(Memory, successor, predecessor, part, round, from_predecessor, from_successor,
+                  leader)
+    };
+    using State = electionlab::State<Franklin>;
+    using Context = electionlab::Context<Options>;
+    using Effects = electionlab::Effects<Message>;
+
+    // --- inputs ---
+    static Disk initial_disk(const Options&, NodeId) { return {}; }
+    static void on_start(State& s, const Context& ctx, Effects& effects);
+    static void on_restart(State& s, const Context& ctx, Effects& effects);
+    static void on_message(State& s, const Context& ctx, NodeId from, const Message& message,
+                           Effects& effects);
+
+    static View view(const State& s, const Context& ctx) {
+        return ring_view(ctx.self, s.memory.leader);
+    }
+    static About about();
+    static std::vector<Property<Franklin>> properties() { return {greatest_id_wins<Franklin>()}; }
+
+ private:
+    static void on(State& s, const Context& ctx, const Election& m, Effects& effects);
+    static void on(State& s, const Context& ctx, const Elected& m, Effects& effects);
+
+    static void find_neighbours(State& s, const Context& ctx);
+    static void next_round(State& s, const Context& ctx, Effects& effects);
+    static void compare(State& s, const Context& ctx, Effects& effects);
+    static void give_up(State& s, Effects& effects);
+    static void pass_on(const State& s, const Election& m, Effects& effects);
+    static void win(State& s, const Context& ctx, Effects& effects);
+};
+
+}  // namespace electionlab

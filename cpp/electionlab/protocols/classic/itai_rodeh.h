@@ -1,0 +1,133 @@
+// Itai and Rodeh's election: anonymous nodes draw random ids, and the greatest id leads. Nodes that
+// tie draw again.
+//
+// Source:      A. Itai and M. Rodeh, "Symmetry Breaking in Distributive Networks", FOCS 1981, pages
+//              150-158, and Information and Computation 88(1), 1990, pages 60-87; in the form of W.
+//              Fokkink and J. Pang, "Simplifying Itai-Rodeh Leader Election for Anonymous Rings",
+//              ENTCS 128(6), 2005, pages 53-68: messages of id, round, hops and a bit.
+// Modelled:    A unidirectional ring of known size; Chang and Roberts' elimination among the ids of
+//              each round; the bit that marks a duplicate id; an announcement that circles the ring
+//              once.
+// Left out:    Failure detection. The only election runs at startup, so a leader's crash goes
+//              unnoticed.
+// Deviations:  A node that receives a message before it has joined the election joins first.
+//              Nodes have no names, so the announcement counts hops to tell each node where the
+//              leader is. The view converts this position to a node number for display.
+//              Node numbers are used only to wire the ring (`order`), and no rule reads them.
+// Assumptions: No message is lost or duplicated, no node crashes, and all nodes are up before the
+//              first message arrives. Messages may have any delay and order. The ring's size is
+//              known, and several nodes may lead if `ring_size` is too small. With only one
+//              possible id nobody ever leads, because no deterministic algorithm can elect one of
+//              several identical nodes (Angluin, STOC 1980).
+// Cost:        It terminates with probability 1, but the time is unbounded. With n = 2, K possible
+//              ids and equal delays, r rounds take exactly 3 + 4 (r - 1) ELECTION messages, or 3 +
+//              4 / (K - 1) on average. In general the average is O(n log n). ELECTED adds n.
+// Weaknesses:  No failure detection, no second election; no epoch, hence no fencing token.
+// Scenarios:   tests/scenarios/itai_rodeh/
+#pragma once
+
+#include <cstdint>
+#include <variant>
+#include <vector>
+
+#include "electionlab/node/protocol.h"
+#include "electionlab/protocols/classic/id_ring.h"
+
+namespace electionlab {
+
+struct ItaiRodehOptions : IdRingOptions {
+    std::int64_t ids = 0;
+    std::int64_t ring_size = 0;
+
+    static constexpr std::array cluster_wide{"ids"};
+
+    template <class Self, class Visit>
+    static void describe(Self& self, Visit&& option) {
+        option("order", self.order,
+               "The nodes in clockwise order, each exactly once. If empty, they ascend from 1. "
+               "Messages travel clockwise only.");
+        option("initiators", self.initiators,
+               "Nodes that start an election on startup; all nodes if empty. The others join when "
+               "a message reaches them.");
+        option(
+            "ids", self.ids,
+            "Ids are drawn from 1 to this number; at most 10^9. With 0, the ring's size is used.");
+        option(
+            "ring_size", self.ring_size,
+            "The ring size that the nodes assume; at most 10^9. With 0, they know the true size.");
+    }
+    void validate(NodeId nodes) const;
+
+    [[nodiscard]] std::int64_t known_size(NodeId members) const {
+        return ring_size == 0 ? members : ring_size;
+    }
+    [[nodiscard]] std::int64_t greatest_id(NodeId members) const {
+        return ids == 0 ? known_size(members) : ids;
+    }
+    /// The node so many hops counterclockwise.
+    [[nodiscard]] NodeId before(NodeId node, std::int64_t hops, NodeId members) const;
+    /// How many hops clockwise it is from one node to the other.
+    [[nodiscard]] std::int64_t hops_between(NodeId from, NodeId to, NodeId members) const;
+};
+
+struct ItaiRodeh {
+    using Options = ItaiRodehOptions;
+    static constexpr bool draws = true;
+
+    // --- messages ---
+    /// An id of this round that travels around the ring, as long as no greater one stops it.
+    struct Election {
+        std::int64_t round = 0;
+        std::int64_t id = 0;
+        std::int64_t hops = 0;  ///< so far, this one included
+        bool unique = false;    ///< no other node on the way had the same
+        EL_FIELDS(Election, round, id, hops, unique)
+    };
+    /// The winner is so many hops back: once round.
+    struct Elected {
+        std::int64_t hops = 0;
+        EL_FIELDS(Elected, hops)
+    };
+    using Message = std::variant<Election, Elected>;
+
+    // --- state ---
+    struct Disk {
+        EL_FIELDS(Disk)
+    };
+    struct Memory {
+        NodeId successor = no_node;  ///< the only node that it sends to
+        RingPart part = RingPart::asleep;
+        std::int64_t round = 0;         ///< 1 for the first
+        std::int64_t id = 0;            ///< drawn for this round
+        std::uint64_t drawn = 0;        ///< words used so far
+        std::int64_t leader_hops = -1;  ///< how far back the leader is; -1: not known
+        EL_FIELDS(Memory, successor, part, round, id, drawn, leader_hops)
+    };
+    using State = electionlab::State<ItaiRodeh>;
+    using Context = electionlab::Context<Options>;
+    using Effects = electionlab::Effects<Message>;
+
+    // --- inputs ---
+    static Disk initial_disk(const Options&, NodeId) { return {}; }
+    static void on_start(State& s, const Context& ctx, Effects& effects);
+    static void on_restart(State& s, const Context& ctx, Effects& effects);
+    static void on_message(State& s, const Context& ctx, NodeId from, const Message& message,
+                           Effects& effects);
+
+    static View view(const State& s, const Context& ctx);
+    static About about();
+    static std::uint64_t drawn(const State& s) { return s.memory.drawn; }
+    static std::int64_t draw_range(const Options& options, NodeId members) {
+        return options.greatest_id(members);
+    }
+    static std::vector<Property<ItaiRodeh>> properties();
+
+ private:
+    static void on(State& s, const Context& ctx, const Election& m, Effects& effects);
+    static void on(State& s, const Context& ctx, const Elected& m, Effects& effects);
+
+    static void next_round(State& s, const Context& ctx, Effects& effects);
+    static void win(State& s, const Context& ctx, Effects& effects);
+};
+
+}  // namespace electionlab

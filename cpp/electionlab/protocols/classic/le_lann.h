@@ -1,0 +1,75 @@
+// Le Lann's election: every id travels all the way around the ring, so every node learns which is
+// the greatest.
+//
+// Source:      G. Le Lann, "Distributed Systems - Towards a Formal Approach", Information
+//              Processing 77 (IFIP Congress), 1977, pages 155-160; as the textbooks tell it (G.
+//              Tel, Introduction to Distributed Algorithms, section 7.2).
+// Modelled:    Ids on a unidirectional ring, in any order; any set of initiators. Each node sends
+//              its id, records and forwards the other ids, and removes its own when it returns.
+// Left out:    The token whose loss starts the election. Failure detection. The only election runs
+//              at startup, so a leader's crash goes unnoticed.
+// Deviations:  A node that receives an id before it has joined the election first sends its own.
+//              All nodes therefore see all ids and decide, no matter which nodes start. In Tel's
+//              form only initiators send ids, and the others never learn that the election is over.
+//              A node decides when it has seen all n ids, including its own. In the source it
+//              decides when its own id returns, because links deliver in order, so that id comes
+//              last. Here messages may be reordered (link option `fifo`), and n is known.
+//              The greatest id leads.
+// Assumptions: No message is lost, no node crashes, and all nodes are up before the first message
+//              arrives. Messages may have any delay. If an id is lost, the nodes that it did not
+//              reach wait forever.
+// Cost:        Exactly n^2 messages for n >= 2, in every order and for every set of initiators.
+// Weaknesses:  No failure detection, no second election; no epoch, hence no fencing token.
+// Scenarios:   tests/scenarios/le_lann/
+#pragma once
+
+#include <variant>
+
+#include "electionlab/core/id_list.h"
+#include "electionlab/node/protocol.h"
+#include "electionlab/protocols/classic/id_ring.h"
+
+namespace electionlab {
+
+struct LeLann {
+    using Options = IdRingOptions;
+
+    // --- messages ---
+    /// An id that travels around the ring.
+    struct Election {
+        NodeId id = no_node;
+        EL_FIELDS(Election, id)
+    };
+    using Message = std::variant<Election>;
+
+    // --- state ---
+    struct Disk {
+        EL_FIELDS(Disk)
+    };
+    struct Memory {
+        NodeId successor = no_node;  ///< the only node that it sends to
+        bool began = false;          ///< its own id has left
+        IdList collected;            ///< ids that came by, the own one when it was back
+        NodeId leader = no_node;
+        EL_FIELDS(Memory, successor, began, collected, leader)
+    };
+    using State = electionlab::State<LeLann>;
+    using Context = electionlab::Context<Options>;
+    using Effects = electionlab::Effects<Message>;
+
+    // --- inputs ---
+    static Disk initial_disk(const Options&, NodeId) { return {}; }
+    static void on_start(State& s, const Context& ctx, Effects& effects);
+    static void on_restart(State& s, const Context& ctx, Effects& effects);
+    static void on_message(State& s, const Context& ctx, NodeId from, const Message& message,
+                           Effects& effects);
+
+    static View view(const State& s, const Context& ctx);
+    static About about();
+
+ private:
+    static void begin(State& s, const Context& ctx, Effects& effects);
+    static void collect(State& s, const Context& ctx, NodeId id, Effects& effects);
+};
+
+}  // namespace electionlab

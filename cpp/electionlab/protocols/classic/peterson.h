@@ -1,0 +1,126 @@
+// Peterson's election, and Dolev, Klawe and Rodeh's: Franklin's idea on a unidirectional ring. An
+// active node adopts its active neighbour's id if that id is a local maximum.
+//
+// Source:      G. L. Peterson, "An O(n log n) Unidirectional Algorithm for the Circular Extrema
+//              Problem", ACM TOPLAS 4(4), 1982, pages 758-762; D. Dolev, M. Klawe and M. Rodeh, "An
+//              O(n log n) Unidirectional Distributed Algorithm for Extrema Finding in a Circle",
+//              Journal of Algorithms 3(3), 1982, pages 245-260: its first algorithm. Neither paper
+//              was available in full, so the rules are based on their widely known content.
+// Modelled:    Both algorithms, which were found independently, and Peterson's improved one (see
+//              `PetersonVariant`); ids in any order; any set of initiators; an announcement that
+//              circles the ring once.
+// Left out:    Dolev, Klawe and Rodeh's refinements that need 1.5 and 1.356 n lg n messages.
+//              Failure detection. The only election runs at startup, so a leader's crash goes
+//              unnoticed.
+// Deviations:  A node that receives a message before it has joined the election joins first, so the
+//              greatest id wins no matter which nodes start.
+//              Peterson's improved variant is reconstructed from its idea and its bound. We chose
+//              the order of its two rules, and made it end like Dolev, Klawe and Rodeh's.
+// Assumptions: No message is lost, no node crashes, and all nodes are up before the first message
+//              arrives. Links may have any delay but deliver in order (link option `fifo`), because
+//              only their order distinguishes the two messages of a phase. If they are reordered,
+//              all nodes may give up while ids circulate forever, or a node without the greatest id
+//              may lead.
+// Cost:        docs/protocols/peterson.md derives these bounds on ELECTION for n >= 2 nodes.
+//              peterson, dolev_klawe_rodeh: at most 2n floor(lg n) + n. At most floor(lg n) phases
+//              have two or more active nodes and cost 2n each. The last costs at most n (exactly n
+//              for dolev_klawe_rodeh).
+//              peterson_improved: about 1.44 n lg n. There are at most p phases of exactly n
+//              messages, where p is the greatest number with Fibonacci(p + 1) <= n.
+//              ELECTED adds n.
+// Weaknesses:  No failure detection, no second election; no epoch, hence no fencing token.
+// Scenarios:   tests/scenarios/peterson/
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <string_view>
+#include <variant>
+#include <vector>
+
+#include "electionlab/node/protocol.h"
+#include "electionlab/protocols/classic/id_ring.h"
+
+namespace electionlab {
+
+enum class PetersonVariant : std::uint8_t {
+    peterson,           ///< the second message is the greater id; an id that is back has won
+    peterson_improved,  ///< one message a phase: an id is compared with one neighbour's only
+    dolev_klawe_rodeh,  ///< the second message is the neighbour's id; the last active node knows
+};
+
+struct PetersonOptions : IdRingOptions {
+    PetersonVariant variant = PetersonVariant::peterson;
+
+    static constexpr std::array cluster_wide{"shuffle", "variant"};
+
+    template <class Self, class Visit>
+    static void describe(Self& self, Visit&& option) {
+        IdRingOptions::describe(self, option);
+        option("variant", self.variant,
+               "Which algorithm runs. Peterson's and Dolev, Klawe and Rodeh's send two messages "
+               "per phase, and the improved one sends one.");
+    }
+};
+
+struct Peterson {
+    using Options = PetersonOptions;
+
+    // --- messages ---
+    /// An id that is sent to the next active node.
+    struct Election {
+        NodeId id = no_node;
+        EL_FIELDS(Election, id)
+    };
+    /// Who won: once round, back to the node that found out.
+    struct Elected {
+        NodeId leader = no_node;
+        EL_FIELDS(Elected, leader)
+    };
+    using Message = std::variant<Election, Elected>;
+
+    // --- state ---
+    struct Disk {
+        EL_FIELDS(Disk)
+    };
+    struct Memory {
+        NodeId successor = no_node;  ///< the only node that it sends to
+        RingPart part = RingPart::asleep;
+        std::int64_t phase = 0;         ///< 1 for the first
+        NodeId temporary_id = no_node;  ///< the id for which it stands; its own at first
+        NodeId neighbour_id = no_node;  ///< this phase's first message, if it has come
+        bool announced = false;         ///< found out who leads
+        NodeId leader = no_node;
+        EL_FIELDS(Memory, successor, part, phase, temporary_id, neighbour_id, announced, leader)
+    };
+    using State = electionlab::State<Peterson>;
+    using Context = electionlab::Context<Options>;
+    using Effects = electionlab::Effects<Message>;
+
+    // --- inputs ---
+    static Disk initial_disk(const Options&, NodeId) { return {}; }
+    static void on_start(State& s, const Context& ctx, Effects& effects);
+    static void on_restart(State& s, const Context& ctx, Effects& effects);
+    static void on_message(State& s, const Context& ctx, NodeId from, const Message& message,
+                           Effects& effects);
+
+    static View view(const State& s, const Context& ctx) {
+        return ring_view(ctx.self, s.memory.leader);
+    }
+    static About about();
+    static std::vector<Property<Peterson>> properties() { return {greatest_id_wins<Peterson>()}; }
+
+ private:
+    static void on(State& s, const Context& ctx, const Election& m, Effects& effects);
+    static void on(State& s, const Context& ctx, const Elected& m, Effects& effects);
+
+    static void begin(State& s, const Context& ctx, Effects& effects);
+    static void first(State& s, const Context& ctx, NodeId id, Effects& effects);
+    static void second(State& s, NodeId id, Effects& effects);
+    static void only(State& s, NodeId id, Effects& effects);
+    static void go_on(State& s, NodeId id, Effects& effects);
+    static void give_up(State& s, Effects& effects);
+    static void announce(State& s, const Context& ctx, NodeId leader, Effects& effects);
+};
+
+}  // namespace electionlab

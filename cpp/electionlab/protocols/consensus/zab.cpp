@@ -1,0 +1,769 @@
+#include "electionlab/protocols/consensus/zab.h"
+
+#include <algorithm>
+#include <string>
+
+#include "electionlab/node/protocol_of.h"
+
+namespace electionlab {
+
+namespace {
+
+// Ballots and learners are kept in ascending order of node; if all are there, it is clear where.
+template <class Entries>
+auto place_of(Entries& entries, NodeId node) {
+    if (node <= entries.size() && entries[node - 1].node == node) {
+        return entries.begin() + (node - 1);
+    }
+    return std::lower_bound(entries.begin(), entries.end(), node,
+                            [](const auto& entry, NodeId wanted) { return entry.node < wanted; });
+}
+
+template <class Entry>
+Entry& entry_of(std::vector<Entry>& entries, NodeId node) {
+    const auto place = place_of(entries, node);
+    if (place != entries.end() && place->node == node) {
+        return *place;
+    }
+    Entry fresh;
+    fresh.node = node;
+    return *entries.insert(place, fresh);
+}
+
+template <class Entry>
+const Entry* find(const std::vector<Entry>& entries, NodeId node) {
+    const auto place = place_of(entries, node);
+    return place != entries.end() && place->node == node ? &*place : nullptr;
+}
+
+// Votes of nodes that look must agree in all; of an ensemble, whose members may have come to it by
+// different rounds, leader and epoch say enough.
+bool same(const Zab::Ballot& a, const Zab::Ballot& b) {
+    if (a.state == Zab::Peer::looking || b.state == Zab::Peer::looking) {
+        return a.vote == b.vote && a.round == b.round;
+    }
+    return a.vote.leader == b.vote.leader && a.vote.peer_epoch == b.vote.peer_epoch;
+}
+
+// The vote of a node for itself.
+ZabVote own_vote(const Zab::State& s, NodeId self) {
+    return {self, s.disk.last_zxid, s.disk.current_epoch};
+}
+
+}  // namespace
+
+const Zab::Ballot* Zab::Ballots::find(NodeId node) const { return electionlab::find(all_, node); }
+
+void Zab::Ballots::put(const Ballot& ballot) {
+    Ballot& entry = entry_of(all_, ballot.node);
+    agreeing_ -= same(entry, asked_) ? 1 : 0;
+    entry = ballot;
+    agreeing_ += same(entry, asked_) ? 1 : 0;
+}
+
+std::size_t Zab::Ballots::agreeing_with(const Ballot& ballot) {
+    if (!(asked_.vote == ballot.vote && asked_.round == ballot.round &&
+          asked_.state == ballot.state)) {
+        asked_ = ballot;
+        agreeing_ = static_cast<std::size_t>(std::count_if(
+            all_.begin(), all_.end(), [&](const Ballot& b) { return same(b, asked_); }));
+    }
+    return agreeing_;
+}
+
+void ZabOptions::validate(NodeId nodes) const {
+    const auto positive = [](const char* name, Duration value) {
+        if (value.ns <= 0) {
+            invalid(name, show(value.to_ms()), "must be above 0");
+        }
+    };
+    const auto at_least_one = [](const char* name, std::int64_t value) {
+        if (value < 1 || value > 1'000'000) {
+            invalid(name, show(value), "must be at least 1 and at most 1000000");
+        }
+    };
+    if (tick_time.ns < 2) {
+        invalid("tick_time_ms", show(tick_time.to_ms()), "must be at least 2 nanoseconds");
+    }
+    at_least_one("init_limit", init_limit);
+    at_least_one("sync_limit", sync_limit);
+    positive("finalize_wait_ms", finalize_wait);
+    positive("min_notification_interval_ms", min_notification_interval);
+    if (max_notification_interval < min_notification_interval) {
+        invalid("max_notification_interval_ms", show(max_notification_interval.to_ms()),
+                "must be at least min_notification_interval_ms");
+    }
+    positive("connect_retry_ms", connect_retry);
+    at_least_one("connect_tries", connect_tries);
+    if (longest_duration.ns / std::max(init_limit, sync_limit) < tick_time.ns) {
+        invalid("tick_time_ms", show(tick_time.to_ms()),
+                "must be at most 10^9 ms divided by init_limit and by sync_limit");
+    }
+    if (!histories.empty() && histories.size() != nodes) {
+        invalid(
+            "histories", show(detail::option_value(histories)),
+            "must be empty or have one entry for each of the " + std::to_string(nodes) + " nodes");
+    }
+    for (const ZabHistory& h : histories) {
+        if (h.zxid_epoch > h.current_epoch) {
+            invalid("histories", show(detail::option_value(histories)),
+                    "the epoch of a zxid must be at most the current epoch of its node");
+        }
+        if (h.zxid_counter > 10'000) {
+            invalid("histories", show(detail::option_value(histories)),
+                    "the counter of a zxid must be at most 10000");
+        }
+        if (h.zxid_epoch == 0 && h.zxid_counter > 0) {
+            invalid("histories", show(detail::option_value(histories)),
+                    "a zxid of epoch 0 must have the counter 0, because nobody led before epoch 1");
+        }
+    }
+}
+
+TimerSpec ZabOptions::notification_interval(std::int64_t repeated) const {
+    Duration interval = min_notification_interval;
+    while (repeated-- > 0 && interval < max_notification_interval) {
+        interval = interval * 2;
+    }
+    return TimerSpec::fixed(std::min(interval, max_notification_interval));
+}
+
+About Zab::about() {
+    return {
+        .name = "zab",
+        .title = "Zab's fast leader election, discovery and new epoch",
+        .source = "Junqueira, Reed and Serafini, DSN 2011; Medeiros 2012; ZooKeeper 3.9",
+        .assumptions = "crash faults, durable epochs; timing matters only for liveness",
+        .cost = "(n-1)(2n-1) to n(n-1)(n+1)/2 notifications when all start, then 7(n-1)",
+        .weaknesses = "needs a majority; may wait a long time for a vote, because retries back off",
+        .epochs = true,
+        .majority = true};
+}
+
+View Zab::view(const State& s, const Context& ctx) {
+    const Memory& m = s.memory;
+    if (m.peer == Peer::following) {
+        const NodeId leader = m.stage == Stage::broadcast ? m.decided.leader : no_node;
+        return {Role::follower, leader, s.disk.accepted_epoch};
+    }
+    if (m.peer == Peer::leading && m.phase == Phase::broadcast) {
+        return {Role::leader, ctx.self, s.disk.accepted_epoch};
+    }
+    return {Role::candidate, no_node, s.disk.accepted_epoch};
+}
+
+auto Zab::initial_disk(const Options& options, NodeId node) -> Disk {
+    Disk disk;
+    if (node <= options.histories.size()) {
+        const ZabHistory& h = options.histories[node - 1];
+        disk = {h.current_epoch, h.current_epoch, {h.zxid_epoch, h.zxid_counter}};
+        for (std::int64_t counter = 1; counter <= h.zxid_counter; ++counter) {
+            disk.history.push_back({{h.zxid_epoch, counter}, counter});
+        }
+    }
+    return disk;
+}
+
+auto Zab::warm_disk(const Options& options, NodeId, NodeId leader) -> Disk {
+    Disk disk = initial_disk(options, leader);
+    disk.current_epoch = 1;
+    for (const ZabHistory& h : options.histories) {
+        disk.current_epoch = std::max(disk.current_epoch, h.current_epoch + 1);
+    }
+    disk.accepted_epoch = disk.current_epoch;
+    return disk;
+}
+
+// A warm start is the state in which everybody has the UPTODATE of the given leader.
+void Zab::on_start(State& s, const Context& ctx, Effects& effects) {
+    const NodeId leader = ctx.initial_leader;
+    if (leader == no_node) {
+        return look(s, ctx, effects);
+    }
+    effects.persist();
+    const Epoch epoch = s.disk.current_epoch;
+    s.memory.round = s.memory.decided_round = 1;
+    s.memory.decided = {leader, s.disk.last_zxid, epoch};
+    s.memory.epoch = epoch;
+    s.memory.committed = s.disk.history.last_index();
+    if (leader != ctx.self) {
+        s.memory.peer = Peer::following;
+        s.memory.stage = Stage::broadcast;
+        effects.set_timer(Timer::read, ctx.options.sync_time());
+        return;
+    }
+    s.memory.peer = Peer::leading;
+    s.memory.phase = Phase::broadcast;
+    for (NodeId node = 1; node <= ctx.members; ++node) {
+        if (node != ctx.self) {
+            s.memory.learners.push_back({node, Stage::broadcast, ctx.options.sync_limit, true, true,
+                                         false, s.memory.committed});
+        }
+    }
+    effects.set_timer(Timer::tick, ctx.options.half_tick());
+}
+
+// What was connected to the node before its crash learns that it no longer is.
+void Zab::on_restart(State& s, const Context& ctx, Effects& effects) {
+    effects.broadcast(Closed{});
+    look(s, ctx, effects);
+}
+
+void Zab::on_command(State& s, const Context& ctx, const Command& command, Effects& effects) {
+    if (const auto* request = std::get_if<Propose>(&command)) {
+        return propose(s, ctx, request->value, effects);
+    }
+    effects.broadcast(Closed{});
+}
+
+void Zab::on_timer(State& s, const Context& ctx, Timer timer, Effects& effects) {
+    switch (timer) {
+        case Timer::notification:
+            effects.note("has no quorum yet, so it resends its vote");
+            ++s.memory.repeated;
+            send_notifications(s, ctx, effects);
+            effects.set_timer(Timer::notification,
+                              ctx.options.notification_interval(s.memory.repeated));
+            return;
+        case Timer::finalize:
+            effects.note(
+                "has received no better vote, so it accepts the quorum's choice of node {}",
+                s.memory.proposal.leader);
+            return decide(s, ctx, s.memory.proposal, s.memory.round, effects);
+        case Timer::connect:
+            effects.send(s.memory.decided.leader, FollowerInfo{s.disk.accepted_epoch});
+            effects.set_timer(Timer::connect, TimerSpec::fixed(ctx.options.connect_retry));
+            return;
+        case Timer::read:
+            effects.note("has not heard from node {} in time, so it starts a new election",
+                         s.memory.decided.leader);
+            return leave(s, ctx, effects);
+        case Timer::phase:
+            effects.note("did not get a quorum of followers in time, so it starts a new election");
+            return leave(s, ctx, effects);
+        case Timer::tick:
+            return half_tick(s, ctx, effects);
+    }
+}
+
+void Zab::on_message(State& s, const Context& ctx, NodeId from, const Message& message,
+                     Effects& effects) {
+    std::visit([&](const auto& m) { on(s, ctx, from, m, effects); }, message);
+}
+
+// --- FastLeaderElection ---
+
+void Zab::look(State& s, const Context& ctx, Effects& effects) {
+    const Epoch round = s.memory.round + 1;
+    const std::int64_t committed = s.memory.committed;
+    s.memory = {};
+    s.memory.committed = committed;
+    s.memory.round = round;
+    s.memory.proposal = own_vote(s, ctx.self);
+    send_notifications(s, ctx, effects);
+    effects.set_timer(Timer::notification, ctx.options.notification_interval(0));
+    count_votes(s, ctx, effects);
+}
+
+void Zab::send_notifications(State& s, const Context& ctx, Effects& effects) {
+    effects.broadcast(Notification{s.memory.proposal, s.memory.round, Peer::looking});
+    s.memory.votes.put({ctx.self, s.memory.proposal, s.memory.round, Peer::looking});
+}
+
+// Who is not looking tells who looks whom it has chosen. Who is looking and hears from an older
+// round tells the sender of its own.
+void Zab::on(State& s, const Context& ctx, NodeId from, const Notification& m, Effects& effects) {
+    if (s.memory.peer != Peer::looking) {
+        if (m.state == Peer::looking) {
+            effects.send(from,
+                         Notification{s.memory.decided, s.memory.decided_round, s.memory.peer});
+        }
+        return;
+    }
+    if (m.state == Peer::looking && m.round < s.memory.round) {
+        effects.note("is already in round {}, so it sends its vote to node {}", s.memory.round,
+                     from);
+        effects.send(from, Notification{s.memory.proposal, s.memory.round, Peer::looking});
+    }
+    // Only the first repetition is postponed, and only by news. Otherwise nodes that keep repeating
+    // a worse vote could silence the best one, which they have missed, forever.
+    const Ballot* const known = s.memory.votes.find(from);
+    const bool news = known == nullptr || !same(*known, {from, m.vote, m.round, m.state});
+    const bool postpones = s.memory.finalizing || (news && s.memory.repeated == 0);
+    if (s.memory.finalizing) {
+        if (!better(m.vote, s.memory.proposal)) {  // read and dropped; the wait starts anew
+            effects.set_timer(Timer::finalize, TimerSpec::fixed(ctx.options.finalize_wait));
+            return;
+        }
+        effects.cancel_timer(Timer::finalize);
+        s.memory.finalizing = false;
+    }
+    if (postpones) {
+        effects.set_timer(Timer::notification,
+                          ctx.options.notification_interval(s.memory.repeated));
+    }
+    if (m.state == Peer::looking) {
+        on_vote(s, ctx, from, m, effects);
+    } else {
+        on_ensemble(s, ctx, from, m, effects);
+    }
+}
+
+// A vote: a later round is joined, an earlier one is over; a better vote is taken over and told.
+void Zab::on_vote(State& s, const Context& ctx, NodeId from, const Notification& m,
+                  Effects& effects) {
+    if (m.round < s.memory.round) {
+        return;
+    }
+    if (m.round > s.memory.round) {
+        effects.note("joins round {} of node {}", m.round, from);
+        s.memory.round = m.round;
+        s.memory.votes.clear();
+        const Vote own = own_vote(s, ctx.self);
+        s.memory.proposal = better(m.vote, own) ? m.vote : own;
+        send_notifications(s, ctx, effects);
+    } else if (better(m.vote, s.memory.proposal)) {
+        effects.note("changes its vote to node {}, which is a better candidate", m.vote.leader);
+        s.memory.proposal = m.vote;
+        send_notifications(s, ctx, effects);
+    }
+    const Ballot* const known = s.memory.votes.find(from);
+    if (known == nullptr || known->state != Peer::looking || !better(known->vote, m.vote)) {
+        s.memory.votes.put({from, m.vote, m.round, m.state});
+    }
+    count_votes(s, ctx, effects);
+}
+
+void Zab::count_votes(State& s, const Context& ctx, Effects& effects) {
+    const Ballot wanted{ctx.self, s.memory.proposal, s.memory.round, Peer::looking};
+    if (!has_quorum(s.memory.votes.agreeing_with(wanted), ctx.members)) {
+        return;
+    }
+    effects.note("sees a quorum for node {}, but waits in case a better vote arrives",
+                 s.memory.proposal.leader);
+    s.memory.finalizing = true;
+    effects.cancel_timer(Timer::notification);
+    effects.set_timer(Timer::finalize, TimerSpec::fixed(ctx.options.finalize_wait));
+}
+
+// A node that has chosen already: with a quorum of such, and word of the leader itself, this one
+// joins them, be it late or in a round of its own.
+void Zab::on_ensemble(State& s, const Context& ctx, NodeId from, const Notification& m,
+                      Effects& effects) {
+    const Ballot ballot{from, m.vote, m.round, m.state};
+    if (m.round == s.memory.round) {
+        s.memory.votes.put(ballot);
+        if (has_quorum(s.memory.votes.agreeing_with(ballot), ctx.members) &&
+            leads_indeed(s, ctx, s.memory.votes, m)) {
+            return decide(s, ctx, m.vote, m.round, effects);
+        }
+    }
+    s.memory.ensemble.put(ballot);
+    if (has_quorum(s.memory.ensemble.agreeing_with(ballot), ctx.members) &&
+        leads_indeed(s, ctx, s.memory.ensemble, m)) {
+        s.memory.round = m.round;
+        decide(s, ctx, m.vote, m.round, effects);
+    }
+}
+
+// A leader must have said itself that it leads, or the dead would be elected again and again; and
+// who is said to lead believes it only of the round that it is in.
+bool Zab::leads_indeed(const State& s, const Context& ctx, const Ballots& ballots,
+                       const Notification& m) {
+    if (m.vote.leader == ctx.self) {
+        return m.round == s.memory.round ||
+               ctx.options.mutations.has(ZabMutation::fle_backward_round);
+    }
+    const Ballot* const word = ballots.find(m.vote.leader);
+    return word != nullptr && word->state == Peer::leading;
+}
+
+void Zab::decide(State& s, const Context& ctx, const Vote& vote, Epoch round, Effects& effects) {
+    effects.cancel_timer(Timer::notification);
+    effects.cancel_timer(Timer::finalize);
+    s.memory.finalizing = false;
+    s.memory.votes.clear();
+    s.memory.ensemble.clear();
+    s.memory.decided = vote;
+    s.memory.decided_round = round;
+    if (vote.leader == ctx.self) {
+        lead(s, ctx, effects);
+    } else {
+        follow(s, ctx, effects);
+    }
+}
+
+// --- a follower ---
+
+void Zab::follow(State& s, const Context& ctx, Effects& effects) {
+    effects.note("follows node {} and asks for the new epoch", s.memory.decided.leader);
+    s.memory.peer = Peer::following;
+    s.memory.stage = Stage::connecting;
+    effects.send(s.memory.decided.leader, FollowerInfo{s.disk.accepted_epoch});
+    effects.set_timer(Timer::connect, TimerSpec::fixed(ctx.options.connect_retry));
+    effects.set_timer(Timer::read, ctx.options.init_time());
+}
+
+// A message of somebody else's leader finds no connection here.
+bool Zab::is_from_leader(const State& s, NodeId from, Effects& effects) {
+    if (s.memory.peer == Peer::following && s.memory.decided.leader == from) {
+        return true;
+    }
+    effects.send(from, Closed{});
+    return false;
+}
+
+void Zab::on(State& s, const Context& ctx, NodeId from, const LeaderInfo& m, Effects& effects) {
+    if (!is_from_leader(s, from, effects)) {
+        return;
+    }
+    if (s.memory.stage != Stage::connecting) {
+        if (m.epoch == s.memory.epoch) {  // the answer was lost
+            effects.send(from, s.memory.accepted);
+        }
+        return;
+    }
+    if (m.epoch < s.disk.accepted_epoch) {
+        effects.note("has already accepted epoch {}, so it cannot join epoch {}",
+                     s.disk.accepted_epoch, m.epoch);
+        return leave(s, ctx, effects);
+    }
+    const bool counts = m.epoch > s.disk.accepted_epoch;
+    if (counts) {
+        s.disk.accepted_epoch = m.epoch;
+        effects.persist();
+    }
+    s.memory.epoch = m.epoch;
+    s.memory.stage = Stage::discovered;
+    s.memory.accepted = {m.epoch, counts, s.disk.current_epoch, s.disk.last_zxid};
+    effects.send(from, s.memory.accepted);
+    effects.cancel_timer(Timer::connect);
+    effects.set_timer(Timer::read, ctx.options.init_time());
+}
+
+void Zab::on(State& s, const Context& ctx, NodeId from, const NewLeader& m, Effects& effects) {
+    if (!is_from_leader(s, from, effects) || s.memory.stage == Stage::connecting ||
+        m.epoch != s.memory.epoch) {
+        return;
+    }
+    if (s.memory.stage == Stage::discovered) {
+        if (m.keep > s.disk.history.last_index()) {
+            effects.note("has lost the history that it reported, so it starts a new election");
+            return leave(s, ctx, effects);
+        }
+        effects.note("copies the history of node {} and enters epoch {}", from, m.epoch);
+        synchronise(s, m, effects);
+        effects.persist();
+        s.memory.stage = Stage::synchronised;
+        effects.set_timer(Timer::read, ctx.options.sync_time());
+    }
+    effects.send(from, Ack{m.epoch, s.disk.history.last_index()});
+}
+
+void Zab::on(State& s, const Context& ctx, NodeId from, const UpToDate& m, Effects& effects) {
+    if (!is_from_leader(s, from, effects) || m.epoch != s.memory.epoch ||
+        (s.memory.stage != Stage::synchronised && s.memory.stage != Stage::broadcast)) {
+        return;
+    }
+    if (s.memory.stage == Stage::synchronised) {
+        effects.note("follows node {} in epoch {}", from, m.epoch);
+        s.memory.stage = Stage::broadcast;
+        if (!ctx.options.mutations.has(ZabMutation::fle_mixed_epochs)) {
+            s.memory.decided.peer_epoch = m.epoch;  // what all of an ensemble tell who looks
+        }
+    }
+    effects.set_timer(Timer::read, ctx.options.sync_time());
+    learn(s, m.committed);
+    effects.send(from, Ack{m.epoch, s.disk.history.last_index()});
+}
+
+// Of a leader's: it lives. Of a learner's: so does that.
+void Zab::on(State& s, const Context& ctx, NodeId from, const Ping& m, Effects& effects) {
+    if (s.memory.peer == Peer::leading) {
+        if (Learner* const l = learner_of(s, from, m.epoch, effects); l != nullptr) {
+            l->deadline = s.memory.tick + ctx.options.sync_limit;
+        }
+        return;
+    }
+    if (!is_from_leader(s, from, effects) || m.epoch != s.memory.epoch ||
+        s.memory.stage != Stage::broadcast) {
+        return;
+    }
+    effects.set_timer(Timer::read, ctx.options.sync_time());
+    learn(s, m.committed);
+    effects.send(from, Ping{m.epoch, s.memory.committed});
+}
+
+void Zab::on(State& s, const Context& ctx, NodeId from, const Closed&, Effects& effects) {
+    if (s.memory.peer == Peer::leading) {
+        if (Learner* const l = learner(s, from); l != nullptr) {
+            effects.note("loses its connection to node {}", from);
+            l->stage = Stage::gone;
+        }
+        return;
+    }
+    if (s.memory.peer != Peer::following || s.memory.decided.leader != from) {
+        return;
+    }
+    if (s.memory.stage == Stage::connecting && ++s.memory.refusals < ctx.options.connect_tries) {
+        effects.note("is refused by node {}, but retries because that node may still become leader",
+                     from);
+        return;
+    }
+    effects.note("loses its connection to node {}, so it starts a new election", from);
+    leave(s, ctx, effects);
+}
+
+// Whoever leads or follows, and does not any more: closes its connections and looks.
+void Zab::leave(State& s, const Context& ctx, Effects& effects) {
+    if (s.memory.peer == Peer::following) {
+        effects.send(s.memory.decided.leader, Closed{});
+        effects.cancel_timer(Timer::connect);
+        effects.cancel_timer(Timer::read);
+    } else {
+        for (const Learner& l : s.memory.learners) {
+            if (l.stage != Stage::gone) {
+                effects.send(l.node, Closed{});
+            }
+        }
+        effects.cancel_timer(Timer::phase);
+        effects.cancel_timer(Timer::tick);
+    }
+    look(s, ctx, effects);
+}
+
+// --- a leader ---
+
+void Zab::lead(State& s, const Context& ctx, Effects& effects) {
+    effects.note("wins the vote and waits for a quorum of followers to agree on a new epoch");
+    s.memory.peer = Peer::leading;
+    s.memory.phase = Phase::discovery;
+    s.memory.epoch = s.disk.accepted_epoch + 1;
+    effects.set_timer(Timer::phase, ctx.options.init_time());
+    effects.set_timer(Timer::tick, ctx.options.half_tick());
+    choose_epoch(s, ctx, effects);
+}
+
+auto Zab::learner(State& s, NodeId node) -> Learner* {
+    const Learner* const found = find(s.memory.learners, node);
+    return found == nullptr || found->stage == Stage::gone ? nullptr : const_cast<Learner*>(found);
+}
+
+// The learner that answers to this epoch; any other's connection is gone.
+auto Zab::learner_of(State& s, NodeId from, Epoch epoch, Effects& effects) -> Learner* {
+    Learner* const found = s.memory.peer == Peer::leading ? learner(s, from) : nullptr;
+    if (found == nullptr) {
+        effects.send(from, Closed{});
+    }
+    return found != nullptr && epoch == s.memory.epoch ? found : nullptr;
+}
+
+// The new epoch is above all that a quorum, the leader among it, has accepted.
+void Zab::on(State& s, const Context& ctx, NodeId from, const FollowerInfo& m, Effects& effects) {
+    if (s.memory.peer != Peer::leading) {
+        effects.send(from, Closed{});
+        return;
+    }
+    Learner& l = entry_of(s.memory.learners, from);
+    l.stage = Stage::connecting;
+    l.held = 0;
+    l.deadline = s.memory.tick + ctx.options.init_limit + ctx.options.sync_limit;
+    if (s.memory.phase == Phase::discovery) {
+        s.memory.epoch = std::max(s.memory.epoch, m.accepted_epoch + 1);
+        choose_epoch(s, ctx, effects);
+    } else {
+        next_step(s, l, effects);
+    }
+}
+
+void Zab::choose_epoch(State& s, const Context& ctx, Effects& effects) {
+    if (!has_quorum(s.memory.learners.size() + 1, ctx.members)) {
+        return;
+    }
+    effects.note("proposes the new epoch {}", s.memory.epoch);
+    s.disk.accepted_epoch = s.memory.epoch;
+    effects.persist();
+    s.memory.phase = Phase::acceptance;
+    effects.set_timer(Timer::phase, ctx.options.init_time());
+    for (Learner& l : s.memory.learners) {
+        next_step(s, l, effects);
+    }
+    accept_epoch(s, ctx, effects);
+}
+
+// A follower whose history goes further shows that the election went wrong; it must not be cut.
+void Zab::on(State& s, const Context& ctx, NodeId from, const AckEpoch& m, Effects& effects) {
+    Learner* const l = learner_of(s, from, m.epoch, effects);
+    if (l == nullptr || l->stage != Stage::connecting) {
+        return;
+    }
+    l->stage = Stage::discovered;
+    l->zxid = m.zxid;
+    if (s.memory.phase != Phase::acceptance) {
+        return next_step(s, *l, effects);
+    }
+    if (m.counts) {
+        if (m.current_epoch > s.disk.current_epoch ||
+            (m.current_epoch == s.disk.current_epoch && m.zxid > s.disk.last_zxid)) {
+            effects.note("cannot lead node {}, whose history is newer", from);
+            l->stage = Stage::gone;
+            effects.send(from, Closed{});
+            return;
+        }
+        l->accepted = true;
+    }
+    accept_epoch(s, ctx, effects);
+}
+
+void Zab::accept_epoch(State& s, const Context& ctx, Effects& effects) {
+    const auto& learners = s.memory.learners;
+    const auto accepted = static_cast<std::size_t>(std::count_if(
+        learners.begin(), learners.end(), [](const Learner& l) { return l.accepted; }));
+    if (!has_quorum(accepted + 1, ctx.members)) {
+        return;
+    }
+    effects.note("has a quorum that accepts epoch {}", s.memory.epoch);
+    s.disk.current_epoch = s.memory.epoch;
+    effects.persist();
+    s.memory.phase = Phase::synchronisation;
+    effects.set_timer(Timer::phase, ctx.options.init_time());
+    for (Learner& l : s.memory.learners) {
+        if (l.stage == Stage::discovered) {
+            next_step(s, l, effects);
+        }
+    }
+    establish(s, ctx, effects);
+}
+
+void Zab::on(State& s, const Context& ctx, NodeId from, const Ack& m, Effects& effects) {
+    Learner* const l = learner_of(s, from, m.epoch, effects);
+    if (l == nullptr || l->stage == Stage::connecting || s.memory.phase < Phase::synchronisation) {
+        return;
+    }
+    l->deadline = s.memory.tick + ctx.options.sync_limit;
+    l->held = std::max(l->held, m.held);
+    commit(s, ctx, effects);
+    if (s.memory.phase == Phase::synchronisation) {
+        l->stage = Stage::synchronised;
+        l->acknowledged = true;
+        establish(s, ctx, effects);
+    } else if (l->stage == Stage::discovered) {
+        l->stage = Stage::synchronised;
+        next_step(s, *l, effects);
+    } else {
+        l->stage = Stage::broadcast;  // it answers UPTODATE
+    }
+}
+
+void Zab::establish(State& s, const Context& ctx, Effects& effects) {
+    const auto& learners = s.memory.learners;
+    const auto acknowledged = static_cast<std::size_t>(std::count_if(
+        learners.begin(), learners.end(), [](const Learner& l) { return l.acknowledged; }));
+    if (!has_quorum(acknowledged + 1, ctx.members)) {
+        return;
+    }
+    effects.note("leads epoch {}", s.memory.epoch);
+    s.memory.phase = Phase::broadcast;
+    s.memory.committed = s.disk.history.last_index();  // a quorum has the whole history
+    s.memory.half = false;
+    s.memory.decided.peer_epoch = s.memory.epoch;
+    effects.cancel_timer(Timer::phase);
+    effects.set_timer(Timer::tick, ctx.options.half_tick());
+    for (Learner& l : s.memory.learners) {
+        if (l.stage == Stage::synchronised) {
+            next_step(s, l, effects);
+        }
+    }
+}
+
+// What a learner is waiting for, as far as the leader itself has come.
+void Zab::next_step(const State& s, Learner& l, Effects& effects) {
+    l.waited = false;
+    const Epoch epoch = s.memory.epoch;
+    switch (l.stage) {
+        case Stage::connecting:
+            if (s.memory.phase >= Phase::acceptance) {
+                effects.send(l.node, LeaderInfo{epoch});
+            }
+            return;
+        case Stage::discovered:
+            if (s.memory.phase >= Phase::synchronisation) {
+                effects.send(l.node, synchronisation(s, l));
+            }
+            return;
+        case Stage::synchronised:
+            if (s.memory.phase == Phase::broadcast) {
+                effects.send(l.node, UpToDate{epoch, s.memory.committed});
+            }
+            return;
+        case Stage::broadcast:
+            if (l.held < s.disk.history.last_index()) {
+                effects.send(l.node, Proposal{epoch, l.held, s.disk.history.after(l.held)});
+            }
+            effects.send(l.node, Ping{epoch, s.memory.committed});
+            return;
+        case Stage::gone:
+            return;
+    }
+}
+
+// Pings leave at every half tick. At every other one a tick has passed: then the leader counts who
+// is still with it, and repeats what a learner has not answered for a tick.
+void Zab::half_tick(State& s, const Context& ctx, Effects& effects) {
+    s.memory.half = !s.memory.half;
+    const bool tick = !s.memory.half;
+    if (tick && s.memory.phase == Phase::broadcast) {
+        ++s.memory.tick;
+        close_silent(s, effects);
+        const auto& learners = s.memory.learners;
+        const auto with = std::count_if(learners.begin(), learners.end(),
+                                        [](const Learner& l) { return l.stage != Stage::gone; });
+        if (!has_quorum(static_cast<std::size_t>(with) + 1, ctx.members)) {
+            effects.note("has lost its quorum of followers, so it starts a new election");
+            return leave(s, ctx, effects);
+        }
+    }
+    for (Learner& l : s.memory.learners) {
+        if (l.stage == Stage::broadcast || (tick && l.waited)) {
+            next_step(s, l, effects);
+        } else {
+            l.waited = l.waited || tick;
+        }
+    }
+    effects.set_timer(Timer::tick, ctx.options.half_tick());
+}
+
+void Zab::close_silent(State& s, Effects& effects) {
+    for (Learner& l : s.memory.learners) {
+        if (l.stage != Stage::gone && s.memory.tick > l.deadline) {
+            effects.note("has not heard from node {} for too long, so it closes the connection",
+                         l.node);
+            l.stage = Stage::gone;
+            effects.send(l.node, Closed{});
+        }
+    }
+}
+
+constexpr std::array<Promise<Zab>, 3> Zab::invariants() {
+    using Known = electionlab::Known<Zab>;
+    return {{
+        {"epochs_never_decrease",
+         [](const Known& before, const Known& after) {
+             return after.disk.accepted_epoch >= before.disk.accepted_epoch &&
+                    after.disk.current_epoch >= before.disk.current_epoch;
+         }},
+        {"accepts_before_it_takes_part",
+         [](const Known&, const Known& after) {
+             return after.disk.current_epoch <= after.disk.accepted_epoch;
+         }},
+        {"leader_keeps_its_epoch",
+         [](const Known& before, const Known& after) {
+             return !before.view.leads() || !after.view.leads() ||
+                    before.view.epoch == after.view.epoch;
+         }},
+    }};
+}
+
+EL_PROTOCOL(zab, Zab)
+
+}  // namespace electionlab

@@ -1,0 +1,149 @@
+// Zab's history of transactions: synchronisation with a new leader, and the broadcast phase.
+#include <algorithm>
+
+#include "electionlab/protocols/consensus/zab.h"
+
+namespace electionlab {
+
+namespace {
+
+bool is_synchronised(Zab::Stage stage) {
+    return stage == Zab::Stage::synchronised || stage == Zab::Stage::broadcast;
+}
+
+// Appends the transactions that are new, unless that would leave a gap. Returns whether it did.
+bool extend(Zab::Disk& disk, std::int64_t after, const std::vector<Zab::Transaction>& sent) {
+    const std::int64_t held = disk.history.last_index();
+    if (after > held || after <= held - std::ssize(sent)) {
+        return false;
+    }
+    disk.history.append({sent.begin() + (held - after), sent.end()});
+    disk.last_zxid = sent.back().zxid;
+    return true;
+}
+
+bool a_quorum_has_the_epoch_of_a_leader(const AllNodes<Zab>& nodes) {
+    for (NodeId node = 1; nodes.known_changed() && node <= nodes.members(); ++node) {
+        if (!nodes.view(node).leads()) {
+            continue;
+        }
+        std::size_t have = 0;
+        for (NodeId other = 1; other <= nodes.members(); ++other) {
+            have += nodes.state(other).disk.current_epoch >= nodes.view(node).epoch;
+        }
+        if (!has_quorum(have, nodes.members())) {
+            return false;
+        }
+    }
+    return true;
+}
+
+}  // namespace
+
+// --- synchronisation ---
+
+// The leader knows only the follower's last zxid. If it has transactions of that epoch too, the
+// histories agree up to the last one that both have. Otherwise it cannot tell where they diverge.
+auto Zab::synchronisation(const State& s, const Learner& l) -> NewLeader {
+    const auto& history = s.disk.history;
+    const std::int64_t index =
+        history.last_where([&](std::int64_t i) { return history.at(i).zxid <= l.zxid; });
+    const Zxid shared = index > 0 ? history.at(index).zxid : Zxid{};
+    const Sync sync = shared == l.zxid               ? Sync::diff
+                      : shared.epoch == l.zxid.epoch ? Sync::trunc
+                                                     : Sync::snap;
+    const std::int64_t keep = sync == Sync::snap ? 0 : index;
+    return {s.memory.epoch, s.disk.last_zxid, sync, keep, history.after(keep)};
+}
+
+// A follower that rejoins its current epoch never truncates. The message may be a delayed one, and
+// the follower may have acknowledged more transactions since it was sent.
+void Zab::synchronise(State& s, const NewLeader& m, Effects& effects) {
+    if (s.disk.current_epoch != m.epoch) {
+        if (m.sync == Sync::trunc) {
+            effects.note("discards its transactions after number {}, because the leader lacks them",
+                         m.keep);
+        }
+        s.disk.history.truncate(m.keep);
+        s.disk.last_zxid = m.zxid;
+        s.disk.current_epoch = m.epoch;
+    }
+    extend(s.disk, m.keep, m.transactions);
+}
+
+// --- broadcast ---
+
+void Zab::propose(State& s, const Context& ctx, std::int64_t value, Effects& effects) {
+    if (!view(s, ctx).leads()) {
+        return effects.note("is not the leader, so the client must ask another node");
+    }
+    const Epoch epoch = s.memory.epoch;
+    const Zxid zxid{epoch, s.disk.last_zxid.epoch == epoch ? s.disk.last_zxid.counter + 1 : 1};
+    const Proposal proposal{epoch, s.disk.history.last_index(), {{zxid, value}}};
+    extend(s.disk, proposal.after, proposal.transactions);
+    effects.persist();
+    for (const Learner& l : s.memory.learners) {
+        if (is_synchronised(l.stage)) {
+            effects.send(l.node, proposal);
+        }
+    }
+    commit(s, ctx, effects);  // in a cluster of one
+}
+
+void Zab::on(State& s, const Context&, NodeId from, const Proposal& m, Effects& effects) {
+    if (!is_from_leader(s, from, effects) || m.epoch != s.memory.epoch ||
+        !is_synchronised(s.memory.stage)) {
+        return;
+    }
+    if (extend(s.disk, m.after, m.transactions)) {
+        effects.persist();
+    }
+    effects.send(from, AckProposal{m.epoch, s.disk.history.last_index()});
+}
+
+void Zab::on(State& s, const Context& ctx, NodeId from, const AckProposal& m, Effects& effects) {
+    if (Learner* const l = learner_of(s, from, m.epoch, effects); l != nullptr) {
+        l->held = std::max(l->held, m.held);
+        commit(s, ctx, effects);
+    }
+}
+
+// A transaction is committed when a quorum, including the leader, has written it.
+void Zab::commit(State& s, const Context& ctx, Effects& effects) {
+    Memory& m = s.memory;
+    const std::int64_t committed = s.disk.history.last_where([&](std::int64_t index) {
+        const auto holders = static_cast<std::size_t>(std::count_if(
+            m.learners.begin(), m.learners.end(), [&](auto& l) { return l.held >= index; }));
+        return has_quorum(holders + 1, ctx.members);
+    });
+    if (m.phase != Phase::broadcast || committed <= m.committed) {
+        return;
+    }
+    m.committed = committed;
+    effects.note("commits the transactions up to number {}", committed);
+    for (const Learner& l : m.learners) {
+        if (is_synchronised(l.stage)) {
+            effects.send(l.node, Commit{m.epoch, committed});
+        }
+    }
+}
+
+void Zab::on(State& s, const Context&, NodeId from, const Commit& m, Effects& effects) {
+    if (is_from_leader(s, from, effects) && m.epoch == s.memory.epoch &&
+        is_synchronised(s.memory.stage)) {
+        learn(s, m.committed);
+    }
+}
+
+void Zab::learn(State& s, std::int64_t committed) {
+    s.memory.committed =
+        std::max(s.memory.committed, std::min(committed, s.disk.history.last_index()));
+}
+
+std::vector<Property<Zab>> Zab::properties() {
+    auto all = Logs::properties();
+    all.push_back({"a_quorum_has_the_epoch_of_a_leader", a_quorum_has_the_epoch_of_a_leader});
+    return all;
+}
+
+}  // namespace electionlab

@@ -1,0 +1,142 @@
+#include "electionlab/protocols/eventual/heartbeat.h"
+
+#include <algorithm>
+#include <cstddef>
+
+#include "electionlab/node/protocol_of.h"
+
+namespace electionlab {
+
+namespace {
+
+// NFD-S needs clocks that show the same, and only the time of day does; the others count spans.
+Instant clock_of(const HeartbeatElection::Context& ctx) {
+    return ctx.options.detector == DetectorKind::nfd_s ? ctx.wall_clock() : ctx.clock;
+}
+
+}  // namespace
+
+About HeartbeatElection::about() {
+    return {.name = "heartbeat",
+            .title = "Heartbeat election",
+            .source =
+                "lowest trusted id on a failure detector: Chandra and Toueg, JACM 43(2), 1996; "
+                "Chen, Toueg and Aguilera 2002; Hayashibara et al. 2004",
+            .assumptions =
+                "bounded delay, few losses within the detector's timeout, no partitions; nfd_s: "
+                "synchronised clocks",
+            .cost = "n(n-1) heartbeats in each interval; no message for an election",
+            .weaknesses =
+                "two leaders in a partition and after every false alarm; no epoch to use as a "
+                "fencing token",
+            .clock = "monotonic; wall with detector nfd_s",
+            .most_nodes = 1000};
+}
+
+void HeartbeatElection::on_start(State& s, const Context& ctx, Effects& effects) {
+    begin(s, ctx, ctx.initial_leader, effects);
+}
+
+void HeartbeatElection::on_restart(State& s, const Context& ctx, Effects& effects) {
+    effects.note("has restarted and initially trusts every node");
+    begin(s, ctx, no_node, effects);
+}
+
+void HeartbeatElection::on_timer(State& s, const Context& ctx, Timer timer, NodeId about,
+                                 Effects& effects) {
+    if (timer == Timer::beat) {
+        trust_best(s, ctx);  // who was told a leader at the start comes forward with its first one
+        effects.broadcast(Heartbeat{s.memory.beats});
+        return expect_beat(s, ctx, effects);
+    }
+    effects.note("suspects node {} because no heartbeat arrived in time", about);
+    s.memory.watch.at(about - 1).suspect();
+    trust_best(s, ctx);
+}
+
+void HeartbeatElection::on_message(State& s, const Context& ctx, NodeId from,
+                                   const Message& message, Effects& effects) {
+    PeerWatch& peer = s.memory.watch.at(from - 1);
+    const bool was_suspected = peer.suspected;
+    const std::int64_t number = std::get<Heartbeat>(message).number;
+    const auto patience = peer.heard(ctx.options, number, clock_of(ctx));
+    if (!patience) {
+        effects.note("receives heartbeat {} from node {} too late for it to count", number, from);
+        return;
+    }
+    effects.set_timer(Timer::suspect, from, TimerSpec::fixed(*patience));
+    if (was_suspected) {
+        effects.note("hears from node {} and trusts it again", from);
+        trust_best(s, ctx);
+    }
+}
+
+void HeartbeatElection::begin(State& s, const Context& ctx, NodeId known, Effects& effects) {
+    s.memory.watch.resize(ctx.members);
+    for (NodeId peer = 1; peer <= ctx.members; ++peer) {
+        if (peer == ctx.self) {
+            continue;
+        }
+        PeerWatch& watch = s.memory.watch.at(peer - 1);
+        const Duration patience = watch.begin(ctx.options, clock_of(ctx));
+        if (known != no_node && is_better(ctx.options, peer, known)) {
+            watch.suspect();
+        } else {
+            effects.set_timer(Timer::suspect, peer, TimerSpec::fixed(patience));
+        }
+    }
+    trust_best(s, ctx);
+    // Who leads from the start is followed by its betters, too, until the first heartbeats.
+    if (known != no_node && is_better(ctx.options, ctx.self, known)) {
+        s.memory.leader = known;
+    }
+    s.memory.beats = INT64_MIN / 2;
+    expect_beat(s, ctx, effects);
+}
+
+void HeartbeatElection::expect_beat(State& s, const Context& ctx, Effects& effects) {
+    const Duration interval = ctx.options.heartbeat_interval;
+    NextBeat next = next_beat(interval, clock_of(ctx), s.memory.beats);
+    // A timer that expires early uses up a later number. That earns the node no time with detectors
+    // that ignore the numbers, so it must not fall silent until its clock has caught up.
+    const DetectorKind kind = ctx.options.detector;
+    if ((kind == DetectorKind::fixed || kind == DetectorKind::phi) && next.wait > interval * 2) {
+        next = next_beat(interval, clock_of(ctx), INT64_MIN / 2);
+    }
+    s.memory.beats = next.number;
+    effects.set_timer(Timer::beat, TimerSpec::fixed(next.wait));
+}
+
+bool HeartbeatElection::is_better(const Options& options, NodeId a, NodeId b) {
+    return options.prefers == Preference::lowest ? a < b : a > b;
+}
+
+void HeartbeatElection::trust_best(State& s, const Context& ctx) {
+    s.memory.leader = ctx.self;
+    for (NodeId peer = 1; peer <= ctx.members; ++peer) {
+        if (peer != ctx.self && !s.memory.watch.at(peer - 1).suspected &&
+            is_better(ctx.options, peer, s.memory.leader)) {
+            s.memory.leader = peer;
+        }
+    }
+    if (ctx.options.partition_handling == PartitionHandling::pause_minority) {
+        const auto suspected = std::ranges::count(s.memory.watch, true, &PeerWatch::suspected);
+        if (!has_quorum(ctx.members - static_cast<std::size_t>(suspected), ctx.members)) {
+            s.memory.leader = no_node;
+        }
+    }
+}
+
+std::vector<Property<HeartbeatElection>> HeartbeatElection::properties() {
+    return {{"nobody_follows_a_suspect", [](const AllNodes<HeartbeatElection>& nodes) {
+                 return nodes.every_member([&](NodeId node) {
+                     const Memory& m = nodes.state(node).memory;
+                     return m.leader == no_node || m.leader == node ||
+                            !m.watch.at(m.leader - 1).suspected;
+                 });
+             }}};
+}
+
+EL_PROTOCOL(heartbeat, HeartbeatElection)
+
+}  // namespace electionlab

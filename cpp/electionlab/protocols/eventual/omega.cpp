@@ -1,0 +1,187 @@
+#include "electionlab/protocols/eventual/omega.h"
+
+#include <algorithm>
+
+#include "electionlab/node/protocol_of.h"
+
+namespace electionlab {
+
+void OmegaOptions::validate(NodeId) const {
+    if (heartbeat_interval.ns <= 0) {
+        invalid("heartbeat_interval_ms", show(heartbeat_interval.to_ms()), "must be above 0");
+    }
+    if (timeout.ns <= 0) {
+        invalid("timeout_ms", show(timeout.to_ms()), "must be above 0");
+    }
+    if (timeout_increment.ns <= 0) {
+        invalid("timeout_increment_ms", show(timeout_increment.to_ms()), "must be above 0");
+    }
+}
+
+About Omega::about() {
+    return {.name = "omega",
+            .title = "Omega, communication-efficient",
+            .source = "Aguilera, Delporte-Gallet, Fauconnier and Toueg, PODC 2004",
+            .assumptions =
+                "one live node whose messages become timely, fair lossy links, durable counts",
+            .cost = "n-1 ALIVE per interval once stable, all from the leader",
+            .weaknesses = "two leaders in a partition and while it settles; no epoch",
+            .most_nodes = 1000};
+}
+
+void Omega::on_start(State& s, const Context& ctx, Effects& effects) {
+    s.memory.peers.resize(ctx.members);
+    if (ctx.initial_leader != no_node) {
+        for (NodeId lower = 1; lower < ctx.initial_leader; ++lower) {
+            s.memory.peers.at(lower - 1).accusations = 1;
+        }
+        if (ctx.self < ctx.initial_leader) {
+            s.disk.accusations = 1;
+            effects.persist();
+        }
+        if (ctx.self != ctx.initial_leader) {
+            s.memory.peers.at(ctx.initial_leader - 1).active = true;
+            await(s, ctx, ctx.initial_leader, effects);
+        }
+    }
+    update_leader(s, ctx, effects);
+}
+
+void Omega::on_restart(State& s, const Context& ctx, Effects& effects) {
+    effects.note("has restarted and counts that as an accusation");
+    s.memory.peers.resize(ctx.members);
+    ++s.disk.accusations;
+    effects.persist();
+    update_leader(s, ctx, effects);
+}
+
+void Omega::on_timer(State& s, const Context& ctx, Timer timer, NodeId about, Effects& effects) {
+    if (timer == Timer::alive) {
+        return send_alive(s, ctx, effects);
+    }
+    effects.note("has not heard from node {} in time, so it accuses that node", about);
+    Peer& peer = s.memory.peers.at(about - 1);
+    peer.active = false;
+    ++peer.expiries;
+    effects.send(about, Accusation{peer.phase});
+    update_leader(s, ctx, effects);
+}
+
+void Omega::on_message(State& s, const Context& ctx, NodeId from, const Message& message,
+                       Effects& effects) {
+    std::visit([&](const auto& m) { on(s, ctx, from, m, effects); }, message);
+}
+
+void Omega::on(State& s, const Context& ctx, NodeId from, const Alive& m, Effects& effects) {
+    Peer& peer = s.memory.peers.at(from - 1);
+    const auto leading = standing(s, ctx, s.memory.leader);
+    if (m.accusations < peer.accusations) {
+        effects.note("knows of {} accusations against node {}, so it sends a reminder",
+                     peer.accusations, from);
+        effects.send(from, Reminder{peer.accusations});
+    }
+    peer.accusations = std::max(peer.accusations, m.accusations);
+    peer.phase = m.phase;
+    peer.active = true;
+    await(s, ctx, from, effects);
+    if (standing(s, ctx, from) < leading || standing(s, ctx, s.memory.leader) != leading) {
+        update_leader(s, ctx, effects);
+    }
+}
+
+// Only what is held against the present phase counts: before, the silence was its own choice.
+void Omega::on(State& s, const Context& ctx, NodeId from, const Accusation& m, Effects& effects) {
+    if (m.phase != s.memory.phase) {
+        effects.note(
+            "stepped down voluntarily in phase {}, so the accusation from node {} does not count",
+            m.phase, from);
+        return;
+    }
+    effects.note("is accused by node {}", from);
+    accept_count(s, ctx, s.disk.accusations + 1, effects);
+}
+
+void Omega::on(State& s, const Context& ctx, NodeId, const Reminder& m, Effects& effects) {
+    accept_count(s, ctx, m.accusations, effects);
+}
+
+void Omega::accept_count(State& s, const Context& ctx, std::int64_t count, Effects& effects) {
+    if (count > s.disk.accusations) {
+        s.disk.accusations = count;
+        effects.persist();
+        update_leader(s, ctx, effects);
+    }
+}
+
+std::pair<std::int64_t, NodeId> Omega::standing(const State& s, const Context& ctx, NodeId node) {
+    return {node == ctx.self ? s.disk.accusations : s.memory.peers.at(node - 1).accusations, node};
+}
+
+// The least accused of the active nodes leads, the lowest among equals; a node counts itself in.
+void Omega::update_leader(State& s, const Context& ctx, Effects& effects) {
+    auto [least, best] = standing(s, ctx, ctx.self);
+    for (NodeId node = 1; node <= ctx.members; ++node) {
+        const Peer& peer = s.memory.peers.at(node - 1);
+        if (node != ctx.self && peer.active &&
+            (peer.accusations < least || (peer.accusations == least && node < best))) {
+            best = node;
+            least = peer.accusations;
+        }
+    }
+    if (best == s.memory.leader) {
+        return;
+    }
+    const bool led = s.memory.leader == ctx.self;
+    s.memory.leader = best;
+    if (best == ctx.self) {
+        effects.note("has not heard from a better node recently, so it becomes leader");
+        send_alive(s, ctx, effects);
+    } else {
+        effects.note("follows node {}, whose accusation count is {}", best, least);
+        if (led) {
+            ++s.memory.phase;
+            effects.cancel_timer(Timer::alive);
+        }
+    }
+}
+
+void Omega::send_alive(State& s, const Context& ctx, Effects& effects) {
+    effects.broadcast(Alive{s.disk.accusations, s.memory.phase});
+    effects.set_timer(Timer::alive, TimerSpec::fixed(ctx.options.heartbeat_interval));
+}
+
+void Omega::await(State& s, const Context& ctx, NodeId peer, Effects& effects) {
+    const Duration step = ctx.options.timeout_increment;
+    const std::int64_t steps =
+        std::min(s.memory.peers.at(peer - 1).expiries, longest_duration.ns / step.ns);
+    effects.set_timer(Timer::silence, peer, TimerSpec::fixed(ctx.options.timeout + step * steps));
+}
+
+constexpr std::array<Promise<Omega>, 1> Omega::invariants() {
+    return {
+        {{"accusations_never_decrease", [](const Known<Omega>& before, const Known<Omega>& after) {
+              return after.disk.accusations >= before.disk.accusations;
+          }}}};
+}
+
+std::vector<Property<Omega>> Omega::properties() {
+    return {
+        {"nobody_leads_behind_an_active_better_one", [](const AllNodes<Omega>& nodes) {
+             return nodes.every_member([&](NodeId node) {
+                 const Memory& m = nodes.state(node).memory;
+                 const std::int64_t own = nodes.state(node).disk.accusations;
+                 for (NodeId other = 1; m.leader == node && other <= nodes.members(); ++other) {
+                     const Peer& peer = m.peers.at(other - 1);
+                     if (other != node && peer.active &&
+                         (peer.accusations < own || (peer.accusations == own && other < node))) {
+                         return false;
+                     }
+                 }
+                 return true;
+             });
+         }}};
+}
+
+EL_PROTOCOL(omega, Omega)
+
+}  // namespace electionlab

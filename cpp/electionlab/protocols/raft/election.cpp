@@ -1,0 +1,217 @@
+#include "electionlab/protocols/raft/election.h"
+
+#include <algorithm>
+#include <string>
+
+#include "electionlab/node/protocol_of.h"
+#include "electionlab/protocols/raft/election_rules.h"
+
+namespace electionlab {
+
+void RaftOptions::validate(NodeId nodes) const {
+    if (election_timeout.min.ns <= 0) {
+        invalid("election_timeout_ms", show(detail::option_value(election_timeout)),
+                "both ends must be above 0");
+    }
+    if (heartbeat_interval.ns <= 0) {
+        invalid("heartbeat_interval_ms", show(heartbeat_interval.to_ms()), "must be above 0");
+    }
+    if (tick.ns <= 0) {
+        invalid("tick_ms", show(tick.to_ms()), "must be above 0");
+    }
+    const bool ticks =
+        timeout_policy != TimeoutPolicy::redrawn && timeout_policy != TimeoutPolicy::drawn_once;
+    if (ticks &&
+        (election_timeout.min.ns < tick.ns || tick.ns * 1'000'000 < election_timeout.max.ns)) {
+        invalid(
+            "tick_ms", show(tick.to_ms()),
+            "must be at most the minimum of election_timeout_ms and at least a millionth of it");
+    }
+    if (!logs.empty() && logs.size() != nodes) {
+        invalid(
+            "logs", show(detail::option_value(logs)),
+            "must be empty or have one entry for each of the " + std::to_string(nodes) + " nodes");
+    }
+    const auto impossible = [](const LogEnd& log) { return (log.term == 0) != (log.index == 0); };
+    if (std::ranges::any_of(logs, impossible)) {
+        invalid("logs", show(detail::option_value(logs)),
+                "each log's last term and last index must be above 0, or (0, 0) for an empty log");
+    }
+    if (!terms.empty() && terms.size() != nodes) {
+        invalid("terms", show(to_value(terms)),
+                "must be empty or have one for each of the " + std::to_string(nodes) + " nodes");
+    }
+    for (std::size_t i = 0; i < std::min(terms.size(), logs.size()); ++i) {
+        if (terms[i] < logs[i].term) {
+            invalid("terms", show(to_value(terms)),
+                    "must be at least the last term of each node's log, which is " +
+                        std::to_string(logs[i].term) + " at node " + std::to_string(i + 1));
+        }
+    }
+    if (const Duration limit = variants.backoff_limit, most = election_timeout.max;
+        limit.ns != 0 && (limit < most || limit.ns / 1024 > most.ns)) {
+        invalid("backoff_limit_ms", show(limit.to_ms()),
+                "must be 0, or 1 to 1024 times the maximum of election_timeout_ms");
+    }
+    variants.validate(nodes, election_timeout.min);
+    const bool quantised = timeout_policy == TimeoutPolicy::quantised ||
+                           timeout_policy == TimeoutPolicy::quantised_per_term;
+    if (variants.stickiness_by_ticks && (!quantised || election_timeout.min < tick * 2)) {
+        invalid("stickiness_by_ticks", "True",
+                "needs timeout_policy='quantised' or 'quantised_per_term', and an "
+                "election_timeout_ms of at least two ticks");
+    }
+}
+
+bool RaftOptions::up_to_date(const LogEnd& candidate, const LogEnd& own) const {
+    if (has(RaftMutation::no_log_check)) {
+        return true;
+    }
+    if (has(RaftMutation::length_only_log_check)) {
+        return candidate.index >= own.index;
+    }
+    if (has(RaftMutation::longer_and_later_log_check)) {
+        return candidate.index >= own.index && candidate.term >= own.term;
+    }
+    return at_least_as_up_to_date(candidate, own);
+}
+
+template <std::size_t MaxNodes>
+About Raft<MaxNodes>::about() {
+    return {.name = "raft",
+            .title = "Raft leader election",
+            .source = "Ongaro and Ousterhout, USENIX ATC 2014, sections 5.1, 5.2, 5.4.1",
+            .assumptions = "crash faults, durable votes; timing matters only for liveness",
+            .cost = "2(n-1) messages per attempt",
+            .weaknesses = "needs a majority; an isolated node inflates terms (see pre_vote)",
+            .clock = "monotonic",
+            .epochs = true,
+            .majority = true,
+            .epoch_word = "term"};
+}
+
+template <std::size_t MaxNodes>
+auto Raft<MaxNodes>::initial_disk(const Options& options, NodeId node) -> Disk {
+    Disk disk;
+    if (node <= options.logs.size()) {
+        disk.last_log = options.logs[node - 1];
+    }
+    disk.current_term = options.first_term(node);
+    return disk;
+}
+
+// Who leads from the start is one that could have been elected.
+template <std::size_t MaxNodes>
+static void check_first_leader(const RaftOptions& options, NodeId leader) {
+    if (!options.variants.may_stand(leader)) {
+        invalid("initial_leader", std::to_string(leader),
+                "must be a node that may run for election: not in non_voters or witnesses, and not "
+                "of priority 0");
+    }
+    if (options.logs.empty()) {
+        return;
+    }
+    NodeSet<MaxNodes> voters;
+    const auto members = static_cast<NodeId>(options.logs.size());
+    for (NodeId node = 1; node <= members; ++node) {
+        if (options.variants.may_vote(node) &&
+            options.up_to_date(options.logs[leader - 1], options.logs[node - 1])) {
+            voters.insert(node);
+        }
+    }
+    if (!options.variants.is_quorum(voters, members)) {
+        invalid(
+            "initial_leader", std::to_string(leader),
+            "must be a node that a quorum would vote for, but most other nodes have newer logs");
+    }
+}
+
+template <std::size_t MaxNodes>
+auto Raft<MaxNodes>::warm_disk(const Options& options, NodeId node, NodeId leader) -> Disk {
+    Disk disk = initial_disk(options, node);
+    const std::size_t given = std::max(options.terms.size(), options.logs.size());
+    for (NodeId other = 1; other <= given; ++other) {
+        disk.current_term = std::max(disk.current_term, options.first_term(other));
+    }
+    ++disk.current_term;
+    disk.voted_for = leader;
+    if (node == leader) {
+        check_first_leader<MaxNodes>(options, leader);
+    }
+    return disk;
+}
+
+template <std::size_t MaxNodes>
+std::string Raft<MaxNodes>::why_no_leader(const Options& options, std::span<const View> views) {
+    NodeSet<MaxNodes> voters;
+    std::size_t live = 0;
+    bool somebody = false;
+    for (NodeId node = 1; node <= views.size(); ++node) {
+        const Role role = views[node - 1].role;
+        if (role != Role::down && role != Role::paused) {
+            ++live;
+            somebody = somebody || options.variants.may_stand(node);
+            if (options.variants.may_vote(node)) {
+                voters.insert(node);
+            }
+        }
+    }
+    const auto members = static_cast<NodeId>(views.size());
+    const std::string up = std::to_string(live) + (live == 1 ? " node is up" : " nodes are up");
+    if (!options.variants.is_quorum(voters, members)) {
+        const NodeId all = options.variants.voters(members);
+        return "no leader is possible: " + up +
+               (options.variants.quorum.kind != Quorum::Kind::majority
+                    ? ", which is not a quorum"
+                    : (all < members ? ", " + std::to_string(voters.size()) + " with a vote" : "") +
+                          ", and a quorum of " + std::to_string(all) + " needs " +
+                          std::to_string(quorum_size(all)));
+    }
+    return somebody ? ""
+                    : "no leader is possible: " + up + ", and none of them may run for election";
+}
+
+template <std::size_t MaxNodes>
+bool Raft<MaxNodes>::has_caught_up(const State& s, const Context& ctx, NodeId follower) {
+    const std::vector<LogEnd>& logs = ctx.options.logs;
+    return logs.empty() || at_least_as_up_to_date(logs[follower - 1], s.disk.last_log);
+}
+
+template <std::size_t MaxNodes>
+std::uint64_t Raft<MaxNodes>::heartbeat_kinds() {
+    return WriteRules::kinds<Message, Heartbeat, HeartbeatReply, RoundHeartbeat,
+                             RoundHeartbeatReply>();
+}
+
+template <std::size_t MaxNodes>
+constexpr std::array<Promise<Raft<MaxNodes>>, 3> Raft<MaxNodes>::invariants() {
+    return Election::invariants();
+}
+
+template struct RaftElection<Raft<64>>;
+template struct RaftElection<Raft<10240>>;
+template struct Raft<64>;
+template struct Raft<10240>;
+
+// Most runs are Raft's, and most of their time is this: one function for all that a message can do.
+template <>
+EL_FLAT View ProtocolOf<Raft<64>>::on_message(void* state, const ContextBase& context, NodeId from,
+                                              const void* message, EffectBuffer& effects) const {
+    return after(state, context, effects, [&](auto& s, auto& c, auto& e) {
+        Raft<64>::on_message(s, c, from, *static_cast<const Message*>(message), e);
+    });
+}
+
+template <>
+EL_FLAT View ProtocolOf<Raft<64>>::on_timer(void* state, const ContextBase& context,
+                                            std::uint32_t timer, NodeId,
+                                            EffectBuffer& effects) const {
+    return after(state, context, effects, [&](auto& s, auto& c, auto& e) {
+        Raft<64>::on_timer(s, c, static_cast<RaftTimer>(timer), e);
+    });
+}
+
+EL_PROTOCOL(raft, Raft<64>)
+EL_PROTOCOL(raft_large, Raft<10240>)
+
+}  // namespace electionlab

@@ -1,0 +1,274 @@
+// Joins the election, replication and membership rules into one protocol.
+#include "electionlab/protocols/raft/raft_log.h"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include "electionlab/node/protocol_of.h"
+#include "electionlab/protocols/raft/membership_rules.h"
+#include "electionlab/protocols/raft/replication_rules.h"
+#include "electionlab/protocols/raft/election_rules.h"
+
+namespace electionlab {
+
+About RaftLog::about() {
+    About about = Raft<>::about();
+    about.name = "raft_log";
+    about.title = "Raft with its log, membership changes and snapshots";
+    about.source = "Ongaro and Ousterhout 2014, sections 5 to 8; Ongaro's thesis, chapters 3 and 4";
+    about.assumptions = "crash faults, durable votes and entries; timing matters only for liveness";
+    about.cost = "2(n-1) messages per attempt, and 2(n-1) per entry";
+    about.most_nodes = Nodes::capacity;
+    return about;
+}
+
+// "7", "no-op", "{1,2,3}", "{1,2,3}&{3,4,5}" (joint) or "{1,2,3}+{4}" (with a learner).
+std::string RaftLog::Entry::label() const {
+    if (!members) {
+        return value ? std::to_string(*value) : "no-op";
+    }
+    const auto list = [](const Nodes& nodes) {
+        std::string text;
+        nodes.for_each([&](NodeId n) { text += (text.empty() ? "" : ",") + std::to_string(n); });
+        return "{" + text + "}";
+    };
+    return (members->is_joint() ? list(members->old_voters) + "&" : "") + list(members->voters) +
+           (members->learners.size() > 0 ? "+" + list(members->learners) : "");
+}
+
+// --- disks ---------------------------------------------------------------------------------------
+
+auto RaftLog::initial_disk(const Options& options, NodeId node) -> Disk {
+    Disk disk;
+    disk.current_term = options.first_term(node);
+    disk.configurations.push_back({0, options.first_members});
+    if (node <= options.entry_terms.size()) {
+        for (const Term term : options.entry_terms[node - 1]) {
+            disk.log.push_back({.term = term, .value = disk.log.last_index() + 1});
+        }
+    }
+    return disk;
+}
+
+// All members have committed the leader's no-op. If logs are given, however, the leader has only
+// just been elected and still has to repair them (Figure 7).
+auto RaftLog::warm_disk(const Options& options, NodeId node, NodeId leader) -> Disk {
+    Disk disk = initial_disk(options, node);
+    const Term term = Raft<>::warm_disk(options, node, leader).current_term;
+    if (options.first_members.has_member(node)) {
+        disk.current_term = term;
+        disk.voted_for = leader;
+        if (options.logs.empty()) {
+            disk.log.push_back({.term = term});
+        }
+    }
+    return disk;
+}
+
+auto RaftLog::empty_disk(const Options& options, NodeId) -> Disk {
+    Disk disk;
+    if (options.has(Bug::lost_disk_votes)) {
+        disk.configurations.push_back({0, options.first_members});
+    }
+    return disk;
+}
+
+WriteRules RaftLog::write_rules(const Options& options) {
+    WriteRules rules = Election::write_rules(options.variants);
+    rules.timers_after_write |= std::uint64_t{1} << static_cast<unsigned>(Timer::written);
+    return rules;
+}
+
+// --- inputs --------------------------------------------------------------------------------------
+
+// Runs the handler of an input, and then the rules that depend only on the resulting state.
+template <class Handler>
+void RaftLog::handle(State& s, const Context& ctx, Effects& effects, const Handler& handler) {
+    if (leads(s)) {  // the role may have been set by hand
+        s.memory.progress.resize(ctx.members, {s.disk.log.last_index() + 1, 0});
+    }
+    const bool had_timeout = Election::times_out(s, ctx), led = leads(s);
+    const std::int64_t reads = s.memory.more.reads.answered;
+    handler();
+    if (leads(s)) {
+        lead(s, ctx, effects);
+    }
+    if (s.memory.more.reads.answered > reads) {
+        effects.note("returns the state at entry {} to the readers ({} in all)",
+                     s.memory.commit_index, s.memory.more.reads.answered - reads);
+    }
+    if (const Index threshold = ctx.options.snapshot_threshold;
+        threshold > 0 && s.memory.commit_index - threshold >= s.disk.snapshot_index) {
+        on(s, ctx, TakeSnapshot{}, effects);
+    }
+    // A new configuration can start or stop the election timer.
+    if (!leads(s) && Election::times_out(s, ctx) != (had_timeout || led)) {
+        effects.cancel_timer(RaftTimer::election);
+        if (s.memory.leader != no_node) {
+            Election::follow(s, ctx, s.memory.leader, effects);
+        } else {
+            Election::await_leader(s, ctx, effects);
+        }
+    }
+    forget_election(s, ctx);
+}
+
+// A commit can allow the next configuration, and a new configuration can allow a commit.
+void RaftLog::lead(State& s, const Context& ctx, Effects& effects) {
+    do {
+        count_replicas(s, ctx, effects);
+    } while (advance_change(s, ctx, effects));
+    if (leads(s)) {
+        await_own_write(s, ctx, effects);
+    }
+    if (s.memory.more.rounds.open != 0) {  // reads may have been waiting for the no-op
+        Election::close_round(s, ctx, effects);
+    }
+}
+
+// Clears what no rule will read again, so that the checker finds fewer distinct states.
+void RaftLog::forget_election(State& s, const Context& ctx) {
+    Memory& memory = s.memory;
+    const bool asks = memory.role == Role::candidate || memory.more.polling;
+    if (!asks) {
+        memory.votes.clear();
+        memory.more.transferred = false;
+    }
+    if (!(asks && ctx.options.retry_interval.ns > 0) &&
+        !(leads(s) && ctx.options.variants.check_quorum)) {
+        memory.answered = memory.votes;
+    }
+    memory.more.lease_given_up &= leads(s);
+}
+
+void RaftLog::on_start(State& s, const Context& ctx, Effects& effects) {
+    if (!configuration(s).has_member(ctx.self)) {
+        effects.note("waits to be added to the cluster");
+        Election::start_detector(ctx, effects);
+        return Election::await_leader(s, ctx, effects);
+    }
+    Election::on_start(s, ctx, effects);
+    if (ctx.initial_leader != no_node && ctx.options.logs.empty()) {
+        s.memory.commit_index = 1;
+        for (NodeId node = 1; leads(s) && node <= ctx.members; ++node) {
+            const Index match = configuration(s).has_member(node) ? 1 : 0;
+            s.memory.progress.push_back({match + 1, match});
+        }
+    } else if (leads(s)) {
+        on_elected(s, ctx, effects);
+        Election::send_heartbeats(s, ctx, effects);
+        lead(s, ctx, effects);
+    }
+}
+
+// A node that lost its disk has forgotten its votes and the entries that it acknowledged. It
+// cannot safely take part under its old identity, so another node must replace it (thesis, 3.8).
+void RaftLog::on_restart(State& s, const Context& ctx, Effects& effects) {
+    if (is_lost(s.disk)) {
+        Election::start_detector(ctx, effects);  // the process runs, although Raft does not
+        return effects.note("has lost its disk, so it stays silent and must be replaced");
+    }
+    s.memory.commit_index = std::max(s.disk.snapshot_index, s.disk.committed_configuration);
+    Election::on_restart(s, ctx, effects);
+}
+
+void RaftLog::on_timer(State& s, const Context& ctx, Timer timer, Effects& effects) {
+    handle(s, ctx, effects, [&] {
+        if (timer != Timer::written) {
+            Election::on_timer(s, ctx, static_cast<RaftTimer>(timer), effects);
+        } else if (leads(s)) {
+            Index& written = s.memory.progress[ctx.self - 1].match_index;
+            written = std::max(written, std::exchange(s.memory.writing, 0));
+        }
+    });
+}
+
+void RaftLog::on_message(State& s, const Context& ctx, NodeId from, const Message& message,
+                         Effects& effects) {
+    if (is_lost(s.disk)) {
+        return effects.note("ignores node {} because it has lost its own disk", from);
+    }
+    handle(s, ctx, effects, [&] { Election::on_message(s, ctx, from, message, effects); });
+}
+
+void RaftLog::on(State& s, const Context& ctx, NodeId from, const VersionedPreVoteRequest& m,
+                 Effects& effects) {
+    const auto& accepted = ctx.options.accepted_versions;
+    if (accepted.empty() || std::ranges::count(accepted, m.version) > 0) {
+        return Election::on(s, ctx, from, m.request, effects);
+    }
+    Election::doubt_leader(s, ctx, from);
+    effects.note("would not vote for node {}, which runs version {}", from, m.version);
+    effects.send(from, PreVoteReply{s.disk.current_term, m.request.next_term, false});
+}
+
+void RaftLog::on_command(State& s, const Context& ctx, const Command& command, Effects& effects) {
+    const auto obey = [&](const auto& asked) {
+        if constexpr (requires { RaftLog::on(s, ctx, asked, effects); }) {
+            on(s, ctx, asked, effects);
+        } else {
+            Election::on(s, ctx, asked, effects);
+        }
+    };
+    handle(s, ctx, effects, [&] { std::visit(obey, command); });
+}
+
+// --- promises, and what the checker asks ---------------------------------------------------------
+
+// The election's promises do not bind a node that has lost its disk and left for good.
+constexpr std::array<Promise<RaftLog>, 3> RaftLog::invariants() {
+    return []<std::size_t... i>(std::index_sequence<i...>) {
+        return std::array{Promise<RaftLog>{Election::invariants()[i].name, keeps_promise<i>}...};
+    }(std::make_index_sequence<3>{});
+}
+
+template <std::size_t i>
+bool RaftLog::keeps_promise(const Known<RaftLog>& before, const Known<RaftLog>& after) {
+    return is_lost(after.disk) || Election::invariants()[i].holds(before, after);
+}
+
+std::vector<Property<RaftLog>> RaftLog::properties() {
+    auto all = Logs::properties();
+    all.push_back({"one_configuration_at_a_time", [](const AllNodes<RaftLog>& nodes) {
+                       return nodes.every_member(
+                           [&](NodeId node) { return has_one_configuration(nodes.state(node)); });
+                   }});
+    return all;
+}
+
+// Initial logs, terms and members become part of the state, so no rule refers to them later.
+bool RaftLog::symmetric(const Options& options) {
+    RaftOptions rules = options;
+    rules.logs.clear();
+    rules.terms.clear();
+    if (!options.has(Bug::lost_disk_votes)) {
+        rules.variants.non_voters.clear();
+    }
+    return Raft<>::symmetric(rules);
+}
+
+bool RaftLog::is_stale(const State& s, const Context& ctx, const Message& message) {
+    if (ctx.options.has(Bug::stale_append_reply_counted) || ctx.options.has(Bug::lost_disk_votes)) {
+        return false;
+    }
+    const auto* vote = std::get_if<VoteReply>(&message);
+    const bool is_idle_refusal =
+        vote != nullptr && !vote->granted && vote->term == s.disk.current_term &&
+        ctx.options.retry_interval.ns == 0 && ctx.options.mutations.empty();
+    return is_lost(s.disk) || is_idle_refusal || Election::is_stale(s, ctx, message);
+}
+
+// With majority quorums, the simulator explains it from the nodes' configurations. With any other
+// quorum, the voters never change.
+std::optional<std::string> RaftLog::why_no_leader(const Options& options,
+                                                  std::span<const View> views) {
+    if (options.variants.quorum.kind == Quorum::Kind::majority) {
+        return std::nullopt;
+    }
+    return Raft<>::why_no_leader(options, views);
+}
+
+EL_PROTOCOL(raft_log, RaftLog)
+
+}  // namespace electionlab

@@ -1,0 +1,89 @@
+#include "electionlab/protocols/raft/raft_log_options.h"
+
+#include <algorithm>
+#include <string>
+
+namespace electionlab {
+namespace {
+
+// Refuses logs that no run of Raft can produce.
+void check_entry_terms(const std::vector<std::vector<Term>>& logs, NodeId nodes) {
+    const auto need = [&](bool holds, const std::string& allowed) {
+        if (!holds) {
+            invalid("logs", show(to_value(logs)), allowed);
+        }
+    };
+    need(logs.empty() || logs.size() == nodes,
+         "must be empty or have one log for each of the " + std::to_string(nodes) + " nodes");
+    for (const auto& log : logs) {
+        need(std::is_sorted(log.begin(), log.end()) && (log.empty() || log.front() > 0),
+             "the terms in a log must be above 0 and must not decrease");
+        for (const auto& other : logs) {
+            for (std::size_t i = 1; i < std::min(log.size(), other.size()); ++i) {
+                need(log[i] != other[i] || log[i - 1] == other[i - 1],
+                     "two logs with the same term at an index must be equal up to that index");
+            }
+        }
+    }
+}
+
+}  // namespace
+
+void RaftLogOptions::validate(NodeId nodes) const {
+    if (max_entries < 1) {
+        invalid("max_entries", std::to_string(max_entries), "must be at least 1");
+    }
+    if (version > 0 && !variants.pre_vote) {
+        invalid("version", std::to_string(version), "needs pre_vote=True");
+    }
+    check_entry_terms(entry_terms, nodes);
+    RaftVariants::check_nodes(voters, nodes, "voters");
+    RaftVariants::check_nodes(learners, nodes, "non_voters");
+    for (const NodeId node : voters) {
+        if (std::ranges::count(learners, node) != 0) {
+            invalid("voters", show(to_value(voters)), "must not be among non_voters");
+        }
+    }
+    RaftLogOptions prepared = *this;
+    prepared.prepare(nodes);
+    // A witness may join later, so it need not be a voter yet.
+    RaftVariants::check_nodes(variants.witnesses, nodes, "witnesses");
+    std::erase_if(prepared.variants.witnesses,
+                  [&](NodeId node) { return !prepared.first_members.has_voter(node); });
+    const auto may_lead = [&](NodeId node) { return variants.may_lead(node); };
+    if (!voters.empty() && (variants.priorities.empty() || variants.priorities.size() == nodes) &&
+        std::none_of(voters.begin(), voters.end(), may_lead)) {
+        invalid("voters", show(to_value(voters)),
+                "must include a node that is not a witness and has a priority above 0");
+    }
+    prepared.RaftOptions::validate(nodes);
+}
+
+void RaftLogOptions::prepare(NodeId nodes) {
+    logs.clear();
+    for (const auto& log : entry_terms) {
+        logs.push_back({log.empty() ? 0 : log.back(), static_cast<std::int64_t>(log.size())});
+    }
+    first_members = {};
+    variants.non_voters.clear();
+    for (NodeId node = 1; node <= nodes; ++node) {
+        if (std::ranges::count(learners, node) != 0) {
+            first_members.learners.insert(node);
+        } else if (voters.empty() || std::ranges::count(voters, node) != 0) {
+            first_members.voters.insert(node);
+        }
+        if (!first_members.has_voter(node)) {
+            variants.non_voters.push_back(node);
+        }
+    }
+    Value::List names;
+    for (std::size_t i = 0; i < election_mutations; ++i) {
+        if (all_mutations.has(static_cast<AnyRaftMutation>(i))) {
+            names.emplace_back(enum_name(static_cast<RaftMutation>(i)));
+        }
+    }
+    mutations = Mutations<RaftMutation>::from_value(names, "mutations");
+    RaftOptions::prepare(nodes);
+}
+
+}  // namespace electionlab

@@ -1,0 +1,253 @@
+// The promises of a replicated log, written once for every protocol that has one. Four are from
+// Figure 3 of the Raft paper; its fifth, election safety, is checked in node/election_safety.h.
+// docs/protocols/logs.md explains them.
+//
+// A protocol P provides:
+//
+//     using Logs = LogPromises<P>;
+//     static LogView<Entry> log(const State&);    also called for a node that is down
+//     Witness<Entry> witness;                     a field of its Memory, which no rule may touch
+//     P::properties()                             returns Logs::properties() and any of its own
+//
+// An entry is a number, or a struct with a `label()`. If entries have no field `term`, P also has:
+//
+//     P::term_at(state, index)                    the term that an entry belongs to
+//     P::logs_match(state, state)                 optional: replaces Raft's form of log matching
+#pragma once
+
+#include <algorithm>
+#include <string>
+#include <vector>
+
+#include "electionlab/node/properties.h"
+#include "electionlab/protocols/replication/log.h"
+
+namespace electionlab {
+
+/// What the promises need to know about one node's log.
+template <class Entry, class Term = Epoch>
+struct LogView {
+    const Log<Entry>& entries;  ///< from index 1, including the entries that a snapshot covers
+    Term term{};                ///< the node's current term, ballot, view or epoch
+    std::int64_t committed = 0;
+    std::int64_t applied = committed;
+    std::int64_t compacted = 0;  ///< the last index that its snapshot covers
+};
+
+/// What an observer remembers about a node, even after a crash or the loss of its disk.
+///
+/// Everything here adds states to the checker's search. Every commit starts at a leader, so it is
+/// enough to record those of leaders. The flags are never set in a correct run.
+template <class Entry, class Term = Epoch>
+struct Witness {
+    Log<Entry> committed;    ///< the longest prefix that the node has committed as a leader
+    Term term{};             ///< the term in which it did so
+    bool overwrote = false;  ///< it removed or changed an entry while it was the leader
+    bool dropped = false;    ///< it removed or changed an entry that it knew to be committed
+    EL_FIELDS(Witness, committed, term, overwrote, dropped)
+};
+
+template <class P>
+class LogPromises {
+ public:
+    static std::vector<Property<P>> properties() {
+        return {{"leader_append_only", leader_append_only},
+                {"log_matching", log_matching},
+                {"leader_completeness", leader_completeness},
+                {"state_machine_safety", state_machine_safety},
+                {"no_committed_entry_lost", no_committed_entry_lost}};
+    }
+
+    // --- called by the engine (node/protocol_of.h) ---
+
+    /// Runs a handler and records what it did to the log.
+    template <class Context, class Handler>
+    static void watch(State<P>& s, const Context& ctx, const Handler& handler) {
+        const auto before = P::log(s);
+        const auto entries = before.entries;
+        const bool led = !entries.empty() && P::view(s, ctx).leads();
+        auto witness = std::move(s.memory.witness);  // the handler may reset its whole memory
+        handler();
+        const auto now = P::log(s);
+        const bool leads = !now.entries.empty() && P::view(s, ctx).leads();
+        const bool same_term = led && now.term == before.term;
+        witness.overwrote |=
+            same_term && !now.entries.starts_with(entries) && P::view(s, ctx).leads();
+        witness.dropped |= !now.entries.starts_with(entries, before.committed);
+        // A leader may commit and step down in one event. A commit that contradicts the record
+        // does not replace it, so that the contradiction is reported.
+        if ((leads || same_term) && now.committed > witness.committed.last_index() &&
+            now.entries.starts_with(witness.committed)) {
+            witness.committed = now.entries.prefix(now.committed);
+            witness.term = now.term;
+        }
+        s.memory.witness = std::move(witness);
+    }
+
+    /// Clears the memory of a crashed node, except for the witness.
+    static void forget(State<P>& s, bool was_writing) {
+        auto witness = std::move(s.memory.witness);
+        s.memory = {};
+        if (was_writing) {
+            // A leader that is a quorum by itself commits before its write is complete. Its
+            // messages wait for the write, so nobody has heard of that commit.
+            auto& committed = witness.committed;
+            committed.truncate(committed.last_where(
+                [&](std::int64_t i) { return P::log(s).entries.starts_with(committed, i); }));
+        }
+        s.memory.witness = std::move(witness);
+    }
+
+    /// The log in the form that is common to all protocols.
+    static Value show(const State<P>& s) {
+        const auto log = P::log(s);
+        Value::List rows;
+        for (std::int64_t index = 1; index <= log.entries.last_index(); ++index) {
+            rows.emplace_back(Value::Dict{{"index", index},
+                                          {"term", term_at(s, index)},
+                                          {"label", label(log.entries.at(index))},
+                                          {"committed", index <= log.committed},
+                                          {"applied", index <= log.applied},
+                                          {"snapshot", index <= log.compacted}});
+        }
+        return rows;
+    }
+
+ private:
+    using Nodes = AllNodes<P>;
+
+    /// A leader never removes or changes an entry of its log.
+    static bool leader_append_only(const Nodes& nodes) {
+        return nodes.every_member(
+            [&](NodeId node) { return !nodes.state(node).memory.witness.overwrote; });
+    }
+
+    /// If two logs have an entry with the same index and term, they are equal up to that index.
+    static bool log_matching(const Nodes& nodes) {
+        return nodes.every_member([&](NodeId node) {
+            const State<P>& s = nodes.state(node);
+            return P::log(s).entries.empty() || all(nodes, [&](NodeId other) {
+                       return other == node || match(s, nodes.state(other));
+                   });
+        });
+    }
+
+    /// A leader has every entry that was committed in its own term or an earlier one.
+    static bool leader_completeness(const Nodes& nodes) {
+        const auto has_commits_of = [&](NodeId leader, NodeId node) {
+            const auto log = P::log(nodes.state(leader));
+            return all_commits(nodes.state(node), [&](auto& entries, auto count, auto term) {
+                return log.term < term || log.entries.starts_with(entries, count);
+            });
+        };
+        return nodes.every_member([&](NodeId node) {
+            const State<P>& s = nodes.state(node);
+            if (nodes.view(node).leads() && (nodes.known_changed() || s.memory.witness.overwrote) &&
+                !all(nodes, [&](NodeId other) { return has_commits_of(node, other); })) {
+                return false;
+            }
+            return !has_commits(s) || all(nodes, [&](NodeId other) {
+                return !nodes.view(other).leads() || has_commits_of(other, node);
+            });
+        });
+    }
+
+    /// No two different entries are committed or applied at the same index.
+    static bool state_machine_safety(const Nodes& nodes) {
+        return nodes.every_member([&](NodeId node) {
+            return all_commits(nodes.state(node), [&](auto& mine, auto count, auto) {
+                return all(nodes, [&](NodeId other) {
+                    return all_commits(nodes.state(other), [&](auto& theirs, auto limit, auto) {
+                        return mine.starts_with(theirs, std::min(count, limit));
+                    });
+                });
+            });
+        });
+    }
+
+    /// No node drops an entry that it knows to be committed, and every entry that a leader has
+    /// ever committed is still in some node's log.
+    static bool no_committed_entry_lost(const Nodes& nodes) {
+        const auto keeps_its_own = [&](NodeId node) {
+            const auto log = P::log(nodes.state(node));
+            return !nodes.state(node).memory.witness.dropped &&
+                   log.committed <= log.entries.last_index();
+        };
+        const auto survives = [&](NodeId node) {
+            const auto& committed = nodes.state(node).memory.witness.committed;
+            // The entries may be spread over several logs, because Multi-Paxos allows holes.
+            for (std::int64_t index = committed.last_index(); index > 0; --index) {
+                bool held = false;
+                for (NodeId other = 1; other <= nodes.members(); ++other) {
+                    const auto log = P::log(nodes.state(other));
+                    if (log.entries.starts_with(committed, index)) {
+                        return true;
+                    }
+                    held = held || (index <= log.entries.last_index() &&
+                                    log.entries.at(index) == committed.at(index));
+                }
+                if (!held) {
+                    return false;
+                }
+            }
+            return true;
+        };
+        return nodes.every_member(keeps_its_own) &&
+               (!nodes.known_changed() || all(nodes, survives));
+    }
+
+    static bool match(const State<P>& a, const State<P>& b) {
+        if constexpr (requires { P::logs_match(a, b); }) {
+            return P::logs_match(a, b);
+        } else {
+            // Finds the last index with equal terms. Terms never decrease along a log, so the
+            // search can skip all entries of one log that are newer than the other's.
+            const auto first = P::log(a), second = P::log(b);
+            std::int64_t index = std::min(first.entries.last_index(), second.entries.last_index());
+            while (!first.entries.starts_with(second.entries, index)) {
+                const Epoch of_a = term_at(a, index), of_b = term_at(b, index);
+                if (of_a == of_b) {
+                    return false;
+                }
+                index = first.entries.last_where([&](std::int64_t i) {
+                    return i < index && term_at(of_a > of_b ? a : b, i) <= std::min(of_a, of_b);
+                });
+            }
+            return true;
+        }
+    }
+
+    /// Whether holds(entries, count, term) is true both for the prefix that the node now regards
+    /// as committed and for the one on record. Each was committed in `term` or earlier.
+    static bool all_commits(const State<P>& s, const auto& holds) {
+        const auto log = P::log(s);
+        const auto& witness = s.memory.witness;
+        const auto count = std::min(std::max(log.committed, log.applied), log.entries.last_index());
+        return (count <= 0 || holds(log.entries, count, log.term)) &&
+               (witness.committed.empty() ||
+                holds(witness.committed, witness.committed.last_index(), witness.term));
+    }
+    static bool has_commits(const State<P>& s) {
+        return !all_commits(s, [](auto&, auto, auto) { return false; });
+    }
+    static bool all(const Nodes& nodes, const auto& holds) {
+        for (NodeId node = 1; node <= nodes.members(); ++node) {
+            if (!holds(node)) {
+                return false;
+            }
+        }
+        return true;
+    }
+
+    static Epoch term_at(const State<P>& s, std::int64_t index) {
+        if constexpr (requires { P::term_at(s, index); }) {
+            return P::term_at(s, index);
+        } else {
+            return P::log(s).entries.at(index).term;
+        }
+    }
+    static std::string label(std::int64_t entry) { return std::to_string(entry); }
+    static std::string label(const HasFields auto& entry) { return entry.label(); }
+};
+
+}  // namespace electionlab

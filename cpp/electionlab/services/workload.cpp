@@ -1,0 +1,627 @@
+#include "electionlab/services/workload.h"
+
+#include <algorithm>
+#include <concepts>
+#include <cstddef>
+#include <memory>
+#include <optional>
+#include <span>
+#include <string>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include "electionlab/node/options.h"
+#include "electionlab/services/resource.h"
+
+namespace electionlab {
+namespace {
+
+/// On the resource's disk.
+struct OwnDisk {
+    std::optional<Resource> resource;
+    EL_FIELDS(OwnDisk, resource)
+};
+/// In a member's memory.
+struct OwnMemory {
+    View view;  ///< of the election
+    Work work;
+    EL_FIELDS(OwnMemory, view, work)
+};
+/// What leaders and the resource say to each other; nothing in a message of the election.
+using OwnMessage = std::variant<std::monostate, TakeOver, TakeOverReply, Write, WriteReply>;
+
+/// A value of the election's with one of ours beside it.
+template <class Own>
+class Beside : public ValueType {
+ public:
+    static constexpr std::size_t own_size = (sizeof(Own) + alignment - 1) / alignment * alignment;
+
+    Beside(const ValueType& election, bool own_first)
+        : ValueType(own_size + election.size(),
+                    election.is_plain() && std::is_trivially_copyable_v<Own>),
+          election_(&election),
+          election_at_(own_first ? own_size : 0),
+          own_at_(own_first ? 0 : election.size()) {}
+
+    [[nodiscard]] void* election(void* value) const {
+        return static_cast<std::byte*>(value) + election_at_;
+    }
+    [[nodiscard]] const void* election(const void* value) const {
+        return static_cast<const std::byte*>(value) + election_at_;
+    }
+    [[nodiscard]] Own& own(void* value) const {
+        return *reinterpret_cast<Own*>(static_cast<std::byte*>(value) + own_at_);
+    }
+    [[nodiscard]] const Own& own(const void* value) const {
+        return *reinterpret_cast<const Own*>(static_cast<const std::byte*>(value) + own_at_);
+    }
+    [[nodiscard]] const ValueType& election_type() const { return *election_; }
+
+    void create(void* at) const override {
+        election_->create(election(at));
+        ::new (static_cast<void*>(&own(at))) Own{};
+    }
+    void destroy(void* value) const override {
+        election_->destroy(election(value));
+        own(value).~Own();
+    }
+    void assign(void* to, const void* from) const override {
+        election_->assign(election(to), election(from));
+        own(to) = own(from);
+    }
+    [[nodiscard]] bool equal(const void* a, const void* b) const override {
+        return election_->equal(election(a), election(b)) && own(a) == own(b);
+    }
+    void hash(std::uint64_t& hash, const void* value) const override {
+        election_->hash(hash, election(value));
+        if constexpr (HasFields<Own>) {
+            hash_into(hash, own(value));
+        }
+    }
+    [[nodiscard]] Value to_value(const void* value) const override {
+        Value::Dict dict{{"election", election_->to_value(election(value))}};
+        if constexpr (HasFields<Own>) {
+            Own::for_each_field(own(value), [&](std::string_view name, const auto& field) {
+                dict.emplace_back(std::string(name), electionlab::to_value(field));
+            });
+        }
+        return dict;
+    }
+
+ private:
+    const ValueType* election_;
+    std::size_t election_at_;
+    std::size_t own_at_;
+};
+
+/// visit(message) if it is one of ours.
+template <class Visit>
+void visit_own(const OwnMessage& message, const Visit& visit) {
+    std::visit(
+        [&]<class Kind>(const Kind& m) {
+            if constexpr (!std::same_as<Kind, std::monostate>) {
+                visit(m);
+            }
+        },
+        message);
+}
+
+/// A message of the election, or one of ours.
+class MessageType final : public Beside<OwnMessage> {
+ public:
+    MessageType(const ValueType& election, std::size_t kinds)
+        : Beside(election, false), election_kinds_(kinds) {}
+
+    /// Counted on from the election's.
+    [[nodiscard]] std::size_t kind(const OwnMessage& message) const {
+        return election_kinds_ + message.index() - 1;
+    }
+    void hash(std::uint64_t& hash, const void* value) const override {
+        if (own(value).index() == 0) {
+            election_type().hash(hash, election(value));
+        }
+        visit_own(own(value), [&](const auto& m) {
+            std::uint64_t of_message = mix64(kind(own(value)) + 1);
+            hash_into(of_message, m);
+            hash_word(hash, of_message);
+        });
+    }
+    [[nodiscard]] Value to_value(const void* value) const override {
+        Value shown;
+        if (own(value).index() == 0) {
+            shown = election_type().to_value(election(value));
+        }
+        visit_own(own(value), [&](const auto& m) { shown = electionlab::to_value(m); });
+        return shown;
+    }
+
+ private:
+    std::size_t election_kinds_;
+};
+
+struct OptionsAtWork {
+    std::shared_ptr<const void> election;
+    WorkOptions work;
+};
+
+/// What a node at work wants done, and a buffer for what its election wants.
+class EffectsAtWork final : public EffectBuffer {
+ public:
+    EffectsAtWork(const AnyProtocol& protocol, const MessageType& message)
+        : EffectBuffer(message), type_(&message), election_(protocol.make_effects()) {
+        election_->want_notes(true);
+    }
+
+    void send(NodeId to, const OwnMessage& message) {
+        void* const made = next_message();
+        type_->create(made);
+        type_->own(made) = message;
+        sent(to, static_cast<std::uint32_t>(type_->kind(message)));
+    }
+
+    EffectBuffer& election() { return *election_; }
+    void take_over_from_election() {
+        if (election_->persists()) {
+            persist();
+        }
+        for (const TimerChange& change : election_->timers()) {
+            if (change.set) {
+                set_timer(change.timer, change.about, change.spec);
+            } else {
+                cancel_timer(change.timer, change.about);
+            }
+        }
+        for (const Head& head : election_->sends()) {
+            void* const made = next_message();
+            type_->create(made);
+            type_->election_type().assign(type_->election(made), &head + 1);
+            sent(head.to, head.kind);
+        }
+        for (const Note& wanted : election_->notes()) {
+            note(wanted.text, wanted.first, wanted.second);
+        }
+    }
+
+ private:
+    const MessageType* type_;
+    std::unique_ptr<EffectBuffer> election_;
+};
+
+// Kept here, so that the base class can refer to them.
+struct Types {
+    explicit Types(const AnyProtocol& election)
+        : disks(election.disk_type(), true),
+          memories(election.memory_type(), false),
+          messages(election.message_type(), election.describe().messages.size()) {}
+
+    // The election's disk and memory stay side by side, as in its own state.
+    Beside<OwnDisk> disks;
+    Beside<OwnMemory> memories;
+    MessageType messages;
+};
+
+class AtWork final : private Types, public AnyProtocol {
+    using AtWorkContext = Context<OptionsAtWork>;
+
+ public:
+    explicit AtWork(const AnyProtocol& election)
+        : Types(election),
+          AnyProtocol(disks, memories, messages,
+                      Beside<OwnDisk>::own_size + election.node_type().memory_at(),
+                      {.lots = election.has().lots,
+                       .promises = true,
+                       .properties = election.has().properties,
+                       .commands = election.has().commands,
+                       .handled_once = election.has().handled_once,
+                       .log = election.has().log}),
+          election_(election),
+          description_(election.describe()),
+          name_(std::string(description_.about.name) + "_at_work"),
+          title_(std::string(description_.about.title) + ", at work on a resource"),
+          next_job_(static_cast<std::uint32_t>(description_.timers.size())),
+          write_(next_job_ + 1) {
+        complete_description();
+    }
+
+    const Description& describe() const override { return description_; }
+    std::vector<ActorKind> actors(const void* options, NodeId members) const override {
+        auto kinds = election_.actors(of(options).election.get(), members);
+        kinds.push_back({"resource", 1});
+        return kinds;
+    }
+
+    // --- options: the election's, and then the work's ---
+
+    std::shared_ptr<const void> read_options(const Value& given, NodeId nodes) const override {
+        Reader all(given, "");
+        Value::Dict of_election, of_work;
+        for (const OptionInfo& option : description_.options) {
+            if (const Value& value = all.take(option.name); !value.is_null()) {
+                const bool work = &option - description_.options.data() >= first_work_option_;
+                (work ? of_work : of_election).emplace_back(option.name, value);
+            }
+        }
+        all.finish();
+        auto read = std::make_shared<OptionsAtWork>();
+        read->election = election_.read_options(std::move(of_election), nodes);
+        read->work = options_from_value<WorkOptions>(std::move(of_work));
+        read->work.validate();
+        return read;
+    }
+    Value options_to_value(const void* options) const override {
+        Value all = election_.options_to_value(of(options).election.get());
+        Value work = electionlab::options_to_value(of(options).work);
+        auto dict = *all.get_if<Value::Dict>();
+        for (const auto& option : *work.get_if<Value::Dict>()) {
+            dict.push_back(option);
+        }
+        return dict;
+    }
+    std::vector<std::string> option_warnings(const void* options) const override {
+        return election_.option_warnings(of(options).election.get());
+    }
+    Duration longest_option(const void* options) const override {
+        const WorkOptions& work = of(options).work;
+        return std::max(
+            {election_.longest_option(of(options).election.get()), work.work_interval, work.work});
+    }
+    WriteRules write_rules(const void* options) const override {
+        return election_.write_rules(of(options).election.get());
+    }
+
+    // --- inputs ---
+
+    ContextBase& make_context(void* at, const void* options,
+                              const ContextBase& base) const override {
+        static_assert(sizeof(AtWorkContext) == context_size);
+        return *::new (at) AtWorkContext(of(options), base);
+    }
+    std::unique_ptr<EffectBuffer> make_effects() const override {
+        return std::make_unique<EffectsAtWork>(election_, messages);
+    }
+    void initial_disk(void* disk, const void* options, NodeId node, NodeId leader) const override {
+        disks.own(disk) = {};
+        election_.initial_disk(disks.election(disk), of(options).election.get(), node, leader);
+    }
+    void empty_disk(void* disk, const void* options, NodeId node) const override {
+        disks.own(disk) = {};
+        election_.empty_disk(disks.election(disk), of(options).election.get(), node);
+    }
+    View on_start(void* state, const ContextBase& base, EffectBuffer& buffer) const override {
+        return start(state, base, buffer, [&](void* s, const ContextBase& c, EffectBuffer& e) {
+            return election_.on_start(s, c, e);
+        });
+    }
+    View on_restart(void* state, const ContextBase& base, EffectBuffer& buffer) const override {
+        return start(state, base, buffer, [&](void* s, const ContextBase& c, EffectBuffer& e) {
+            return election_.on_restart(s, c, e);
+        });
+    }
+    View on_message(void* state, const ContextBase& base, NodeId from, const void* message,
+                    EffectBuffer& buffer) const override {
+        auto& effects = static_cast<EffectsAtWork&>(buffer);
+        const AtWorkContext& context = in(base);
+        const OwnMessage& own = messages.own(message);
+        if (const auto* take_over = std::get_if<TakeOver>(&own)) {
+            answer(effects, from, resource_of(state, context).take_over(from, *take_over));
+        } else if (const auto* write = std::get_if<Write>(&own)) {
+            answer(effects, from, resource_of(state, context).write(*write));
+        } else if (const auto* taken = std::get_if<TakeOverReply>(&own)) {
+            on_take_over_reply(memory_of(state).work, context, *taken, effects);
+        } else if (const auto* written = std::get_if<WriteReply>(&own)) {
+            on_write_reply(memory_of(state).work, context, *written, effects);
+        } else {
+            elect(state, context, effects, [&](void* s, const ContextBase& c, EffectBuffer& e) {
+                return election_.on_message(s, c, from, messages.election(message), e);
+            });
+        }
+        return after(state, context, effects);
+    }
+    View on_timer(void* state, const ContextBase& base, std::uint32_t timer, NodeId about,
+                  EffectBuffer& buffer) const override {
+        auto& effects = static_cast<EffectsAtWork&>(buffer);
+        const AtWorkContext& context = in(base);
+        if (timer == next_job_) {
+            begin_job(memory_of(state).work, context, effects);
+        } else if (timer == write_) {
+            write_result(memory_of(state).work, context, effects);
+        } else {
+            elect(state, context, effects, [&](void* s, const ContextBase& c, EffectBuffer& e) {
+                return election_.on_timer(s, c, timer, about, e);
+            });
+        }
+        return after(state, context, effects);
+    }
+    View on_command(void* state, const ContextBase& base, const std::string& name,
+                    const Value& fields, EffectBuffer& buffer) const override {
+        auto& effects = static_cast<EffectsAtWork&>(buffer);
+        elect(state, in(base), effects, [&](void* s, const ContextBase& c, EffectBuffer& e) {
+            return election_.on_command(s, c, name, fields, e);
+        });
+        return after(state, in(base), effects);
+    }
+    void make_message(void* message, std::size_t kind, const Value& fields) const override {
+        const std::vector<KindInfo>& all = description_.messages;
+        if (const std::size_t own = election_.describe().messages.size(); kind < own) {
+            return election_.make_message(messages.election(message), kind, fields);
+        }
+        std::visit([&](const auto& made) { messages.own(message) = made; },
+                   CommandTraits<std::variant<TakeOver, TakeOverReply, Write, WriteReply>>::make(
+                       all[kind].name, fields));
+    }
+    /// Of its election.
+    bool set_field(void* state, const ContextBase& base, std::string_view name,
+                   const Value& value) const override {
+        bool found = false;
+        if (!is_resource(base)) {
+            with_election(in(base), [&](const ContextBase& inner) {
+                found = election_.set_field(disks.election(state), inner, name, value);
+                memory_of(state).view = election_.view(disks.election(state), inner);
+            });
+        }
+        return found;
+    }
+    View view(const void* state, const ContextBase& base) const override {
+        if (!is_resource(base)) {
+            return memories.own(node_type().memory(state)).view;
+        }
+        const auto& resource = disks.own(state).resource;
+        return {Role::service, no_node, resource ? resource->highest_token : 0};
+    }
+
+    // --- what must hold: the election's promises, and two of the resource's ---
+
+    std::uint64_t broken_promises(const void* told, const View& before, const void* disk,
+                                  const View& view_after) const override {
+        std::uint64_t broken = 0;
+        if (election_.has().promises) {
+            broken = election_.broken_promises(disks.election(told), before, disks.election(disk),
+                                               view_after);
+        }
+        const auto& was = disks.own(told).resource;
+        const auto& is = disks.own(disk).resource;
+        const std::size_t first = election_.describe().promises.size();
+        if (is && is->fencing == Fencing::token &&
+            (is->lower_tokens != 0 || (was && is->highest_token < was->highest_token))) {
+            broken |= std::uint64_t{1} << first;
+        }
+        if (is && is->fencing == Fencing::takeover && is->stale + is->repeated != 0) {
+            broken |= std::uint64_t{1} << (first + 1);
+        }
+        return broken;
+    }
+    std::uint64_t broken_properties(const void* options, const AllStates& states,
+                                    std::span<const View> views, NodeId members) const override {
+        return election_.broken_properties(of(options).election.get(),
+                                           states.inner(Beside<OwnDisk>::own_size),
+                                           views.first(views.size() - 1), members);
+    }
+    Value log(const void* state) const override { return election_.log(disks.election(state)); }
+    const Configuration* configuration(const void* state) const override {
+        return election_.configuration(disks.election(state));
+    }
+    void forget(void* state, bool was_writing) const override {
+        election_.forget(disks.election(state), was_writing);
+        memory_of(state) = {};
+    }
+    std::optional<std::string> why_no_leader(const void* options,
+                                             std::span<const View> views) const override {
+        return election_.why_no_leader(of(options).election.get(), views);
+    }
+
+    void encode(const void* message, std::vector<std::int64_t>& words) const override {
+        if (messages.own(message).index() == 0) {
+            return election_.encode(messages.election(message), words);
+        }
+        visit_own(messages.own(message), [&](const auto& m) { encode_fields(m, words); });
+    }
+
+    // --- for the checker ---
+
+    void find_instants(Part part, void* value, std::vector<Instant*>& found) const override {
+        if (part != Part::message || messages.own(value).index() == 0) {
+            election_.find_instants(part, of_election(part, value), found);
+        }
+    }
+    void find_epochs(Part, void*, std::vector<Epoch>&) const override {}
+    void rename(Part, void*, std::span<const NodeId>) const override {}
+    bool is_symmetric(const void*) const override { return false; }
+    bool is_stale(const void*, const ContextBase&, const void*) const override { return false; }
+    std::uint64_t lots_drawn(const void*) const override { return 0; }
+    std::int64_t lot_range(const void*, NodeId) const override { return 0; }
+
+ private:
+    static const OptionsAtWork& of(const void* options) {
+        return *static_cast<const OptionsAtWork*>(options);
+    }
+    static const AtWorkContext& in(const ContextBase& base) {
+        return static_cast<const AtWorkContext&>(base);
+    }
+    static bool is_resource(const ContextBase& context) { return context.self == context.actors; }
+    OwnMemory& memory_of(void* state) const { return memories.own(node_type().memory(state)); }
+    Resource& resource_of(void* state, const AtWorkContext& context) const {
+        auto& resource = disks.own(state).resource;
+        if (!resource) {
+            resource.emplace().fencing = context.options.work.fencing;
+        }
+        return *resource;
+    }
+    void* of_election(Part part, void* value) const {
+        return part == Part::disk     ? disks.election(value)
+               : part == Part::memory ? memories.election(value)
+                                      : messages.election(value);
+    }
+
+    void complete_description() {
+        Description& d = description_;
+        d.about.name = name_;
+        d.about.title = title_;
+        d.about.most_nodes = 64;
+        for (auto& kind : message_kinds(
+                 std::type_identity<std::variant<TakeOver, TakeOverReply, Write, WriteReply>>{})) {
+            d.messages.push_back(std::move(kind));
+        }
+        for (const char* timer : {"next_job", "write"}) {
+            d.timers.emplace_back(timer);
+            d.per_peer.push_back(false);
+        }
+        const auto wrap = [](std::vector<FieldInfo>& election, std::vector<FieldInfo> own) {
+            own.insert(own.begin(), {"election", FieldType::record, {}, std::move(election)});
+            election = std::move(own);
+        };
+        wrap(d.disk, field_infos<OwnDisk>());
+        wrap(d.memory, field_infos<OwnMemory>());
+        first_work_option_ = static_cast<std::ptrdiff_t>(d.options.size());
+        for (OptionInfo& option : option_infos<WorkOptions>()) {
+            d.options.push_back(std::move(option));
+        }
+        d.promises.emplace_back("tokens accepted never decrease");
+        d.promises.emplace_back("a replaced leader no longer writes");
+    }
+
+    View after(void* state, const AtWorkContext& context, EffectsAtWork& effects) const {
+        effects.tell_news(effects.has_sends() && !disks.equal(effects.told(), state));
+        return view(state, context);
+    }
+
+    // The context as the election sees it, which knows nothing of the resource.
+    template <class Use>
+    void with_election(const AtWorkContext& context, const Use& use) const {
+        alignas(ValueType::alignment) std::byte at[context_size];
+        ContextBase base = context;
+        --base.actors;
+        use(election_.make_context(at, context.options.election.get(), base));
+    }
+
+    // Runs one of the election's handlers on its part of the state, and hands on what it wants.
+    template <class Handler>
+    void elect(void* state, const AtWorkContext& context, EffectsAtWork& effects,
+               const Handler& handler) const {
+        effects.election().clear();
+        effects.election().set_told(disks.election(effects.told()));
+        OwnMemory& own = memory_of(state);
+        with_election(context, [&](const ContextBase& inner) {
+            own.view = handler(disks.election(state), inner, effects.election());
+        });
+        effects.take_over_from_election();
+        if (context.self <= context.members) {
+            look(own, context, effects);
+        }
+    }
+    template <class Handler>
+    View start(void* state, const ContextBase& base, EffectBuffer& buffer,
+               const Handler& handler) const {
+        auto& effects = static_cast<EffectsAtWork&>(buffer);
+        if (!is_resource(base)) {
+            elect(state, in(base), effects, handler);
+        }
+        return after(state, in(base), effects);
+    }
+
+    // --- the worker ---
+
+    // Whether this node has begun or ceased to lead.
+    void look(OwnMemory& own, const AtWorkContext& context, EffectsAtWork& effects) const {
+        Work& work = own.work;
+        if (own.view.leads() && (!work.leads || work.token != own.view.epoch)) {
+            work = {true, false, own.view.epoch, 0, 0, work.written};
+            ask_to_take_over(work, context, effects);
+            effects.cancel_timer(write_);
+        } else if (!own.view.leads() && work.leads) {
+            work.leads = false;
+            if (context.options.work.keeps_working && work.takeover != 0 && !work.fenced) {
+                return effects.note("keeps working, although it no longer leads");
+            }
+            effects.cancel_timer(next_job_);
+            effects.cancel_timer(write_);
+        }
+    }
+
+    void ask_to_take_over(const Work& work, const AtWorkContext& context,
+                          EffectsAtWork& effects) const {
+        effects.send(context.actors, TakeOver{work.token});
+        if (context.options.work.jobs == 0) {
+            effects.set_timer(next_job_, TimerSpec::fixed(context.options.work.work_interval));
+        } else {
+            effects.cancel_timer(next_job_);
+        }
+    }
+
+    static bool has_jobs(const Work& work, const AtWorkContext& context) {
+        return context.options.work.jobs == 0 || work.written < context.options.work.jobs;
+    }
+
+    void begin_job(const Work& work, const AtWorkContext& context, EffectsAtWork& effects) const {
+        if (work.takeover == 0) {
+            ask_to_take_over(work, context, effects);
+        } else {
+            effects.set_timer(write_, TimerSpec::fixed(context.options.work.work));
+        }
+    }
+
+    void write_result(Work& work, const AtWorkContext& context, EffectsAtWork& effects) const {
+        effects.send(context.actors, Write{work.token, work.takeover, work.job});
+        ++work.written;
+        if (has_jobs(work, context)) {
+            effects.set_timer(next_job_, TimerSpec::fixed(context.options.work.work_interval));
+        }
+    }
+
+    template <class Reply>
+    static void answer(EffectsAtWork& effects, NodeId to, const Reply& reply) {
+        effects.persist();
+        effects.send(to, reply);
+    }
+
+    void on_take_over_reply(Work& work, const AtWorkContext& context, const TakeOverReply& reply,
+                            EffectsAtWork& effects) const {
+        if (!work.leads || work.fenced || work.takeover != 0 || reply.token != work.token) {
+            return;
+        }
+        if (!reply.accepted) {
+            return fence_off(work, effects);
+        }
+        work.takeover = reply.takeover;
+        work.job = reply.next_job;
+        effects.cancel_timer(next_job_);
+        if (has_jobs(work, context)) {
+            effects.set_timer(write_, TimerSpec::fixed(context.options.work.work));
+        }
+    }
+
+    void on_write_reply(Work& work, const AtWorkContext& context, const WriteReply& reply,
+                        EffectsAtWork& effects) const {
+        const bool works = work.leads || context.options.work.keeps_working;
+        if (!works || work.fenced || reply.takeover != work.takeover) {
+            return;
+        }
+        if (!reply.accepted) {
+            return fence_off(work, effects);
+        }
+        work.job = std::max(work.job, reply.next_job);
+    }
+
+    void fence_off(Work& work, EffectsAtWork& effects) const {
+        work.fenced = true;
+        effects.note("is fenced off because another node has taken over the resource");
+        effects.cancel_timer(next_job_);
+        effects.cancel_timer(write_);
+    }
+
+    const AnyProtocol& election_;
+    Description description_;
+    std::string name_;
+    std::string title_;
+    std::uint32_t next_job_;  // our timers
+    std::uint32_t write_;
+    std::ptrdiff_t first_work_option_ = 0;
+};
+
+}  // namespace
+
+std::unique_ptr<const AnyProtocol> at_work(const AnyProtocol& election) {
+    return std::make_unique<AtWork>(election);
+}
+
+}  // namespace electionlab

@@ -1,0 +1,140 @@
+#include "electionlab/sim/shared_prefix.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace electionlab {
+
+Opening::Opening(Simulation& simulation, Instant until) {
+    if (!is_alike(simulation)) {
+        return;
+    }
+    simulation.reset(simulation.config_->seed, simulation.config_->trial);
+    std::vector<RandomTimer> timers;
+    for (int events = 0; events < most_events && positions_.size() < most_positions; ++events) {
+        // Starts come before all else at their time, whatever is drawn.
+        const bool starts = events < static_cast<int>(simulation.actors_);
+        const Instant next = simulation.next_time();
+        if (next > until || (!starts && next >= first_chance(simulation, timers))) {
+            return;
+        }
+        simulation.run(next, 1);
+        if (!note_timers(simulation, timers)) {
+            return;
+        }
+        const Instant later = std::min(simulation.next_time(), first_chance(simulation, timers));
+        if (later > simulation.now_ && events + 1 >= static_cast<int>(simulation.actors_)) {
+            positions_.push_back({simulation, timers, random_messages(simulation)});
+            Simulation& beginning = positions_.back().simulation;
+            beginning.timers_.forget_streams();
+            for (std::size_t i = 0; i < beginning.slots_.size(); ++i) {
+                beginning.slots_[i].network_key = 0;
+            }
+        }
+    }
+}
+
+// Whether chance decides nothing but how long random timers and messages take.
+bool Opening::is_alike(const Simulation& simulation) {
+    const SimulationConfig& config = *simulation.config_;
+    const auto is_plain = [](const NodeConfig& node) {
+        return node.processing.is_zero() && node.timer_lateness.is_zero() && node.start.is_zero() &&
+               node.write_delay.kind() == Distribution::Kind::constant &&
+               node.clock_drift_ppb == 0 && node.clock_drift_max_ppb == 0 && node.timeout_seed == 0;
+    };
+    return is_plain(config.every_node) &&
+           std::all_of(config.nodes.begin(), config.nodes.end(),
+                       [&](const auto& node) { return is_plain(node.second); }) &&
+           config.actions.empty() && config.network.is_calm() && !simulation.has_.lots &&
+           config.options.empty() && simulation.write_rules_.timers_after_write == 0 &&
+           !simulation.trace_;
+}
+
+// Keeps `timers` the random ones that are armed; false if one is drawn in an unusual way.
+bool Opening::note_timers(const Simulation& simulation, std::vector<RandomTimer>& timers) {
+    for (const EffectBuffer::TimerChange& change : simulation.effects_->timers()) {
+        const NodeId node = simulation.last_.node;
+        const std::size_t slot = simulation.slot_of(node, change.timer, change.about);
+        std::erase_if(timers, [&](const RandomTimer& timer) { return timer.slot == slot; });
+        if (!change.set) {
+            continue;
+        }
+        if (change.spec.policy != TimeoutPolicy::redrawn) {
+            return false;
+        }
+        if (change.spec.min != change.spec.max) {
+            timers.push_back({slot, node, change.timer, change.about, simulation.now_,
+                              change.spec.min, change.spec.max});
+        }
+    }
+    return true;
+}
+
+// The earliest moment at which something could happen, or not, by chance.
+Instant Opening::first_chance(const Simulation& simulation,
+                              const std::vector<RandomTimer>& timers) {
+    Instant first = Instant::never();
+    for (const RandomTimer& timer : timers) {
+        first = std::min(first, timer.armed + timer.min);
+    }
+    const Distribution& delay = simulation.network_.everywhere().delay;
+    if (delay.kind() != Distribution::Kind::constant) {
+        simulation.queue_.for_each([&](const QueueKey& key) {
+            const auto& pending = simulation.bodies_[key.slot()];
+            if (pending.tags.kind == Simulation::PendingKind::message) {
+                first = std::min(first, pending.sent + delay.lowest());
+            }
+        });
+    }
+    return first;
+}
+
+// Those in flight, if their delays are random. None has arrived then, so that the draws of each
+// node go by the order in which it has sent.
+std::vector<Opening::RandomMessage> Opening::random_messages(const Simulation& simulation) {
+    std::vector<RandomMessage> messages;
+    if (simulation.network_.everywhere().delay.kind() == Distribution::Kind::constant) {
+        return messages;
+    }
+    std::vector<QueueKey> keys = simulation.queue_.keys();
+    std::sort(keys.begin(), keys.end(),
+              [](const QueueKey& a, const QueueKey& b) { return a.order() < b.order(); });
+    std::vector<std::uint64_t> sent(simulation.actors_ + 1);
+    for (const QueueKey& key : keys) {
+        const NodeId from = simulation.bodies_[key.slot()].from;
+        messages.push_back({key.slot(), key.order(), sent[from]++ * 8 + 1});
+    }
+    return messages;
+}
+
+void Opening::start(Simulation& simulation, std::uint64_t seed, std::uint64_t trial,
+                    Instant until) const {
+    const auto later = std::find_if(positions_.begin(), positions_.end(),
+                                    [&](const Position& p) { return p.simulation.now_ > until; });
+    if (later == positions_.begin()) {
+        return simulation.reset(seed, trial);
+    }
+    const Position& position = *std::prev(later);
+    simulation.take_over(position.simulation);
+    simulation.key_ = trial_key(seed, trial);
+    for (const RandomTimer& timer : position.timers) {
+        RandomStream& stream = simulation.timers_.stream(timer.slot);
+        stream = simulation.timer_stream(Purpose::timer, timer.node, timer.timer, timer.about);
+        const Duration wait{uniform_integer(stream.word(simulation.timers_.at(timer.slot).draws),
+                                            timer.min.ns, timer.max.ns)};
+        simulation.timers_.set(timer.slot, timer.armed + wait,
+                               simulation.timers_.at(timer.slot).order);
+    }
+    if (!position.messages.empty()) {
+        simulation.queue_.clear();
+        for (const RandomMessage& message : position.messages) {
+            const auto& pending = simulation.bodies_[message.place];
+            const Duration delay = simulation.draw_delay(
+                pending.from, simulation.slots_[pending.from - 1], message.draw);
+            simulation.queue_.push(
+                QueueKey::make(pending.sent + delay, message.order, message.place));
+        }
+    }
+}
+
+}  // namespace electionlab

@@ -1,0 +1,925 @@
+// Raft's options beyond Figure 2: one handler at a time, and whole clusters.
+#include "electionlab/protocols/raft/extensions.h"
+
+#include <array>
+#include <cmath>
+#include <vector>
+
+#include "electionlab/core/random.h"
+#include "electionlab/protocols/raft/election.h"
+
+#include "catch_shim.h"
+#include "golden.h"
+#include "leader_crash.h"
+#include "machine.h"
+#include "story.h"
+
+using namespace story;
+using R = Raft<64>;
+using Timer = R::Timer;
+
+namespace {
+
+using RaftNode = Machine<R>;
+
+Instant at_ms(std::int64_t whole) { return Instant{} + ms(whole); }
+
+RaftNode member(NodeId self, NodeId count, const RaftVariants& variants, NodeId leader = no_node) {
+    RaftOptions options;
+    options.variants = variants;
+    options.validate(count);
+    RaftNode node(self, count, std::move(options));
+    node.initial_leader = leader;
+    node.start();
+    return node;
+}
+
+Duration timer_of(const RaftNode& node, Timer timer) {
+    for (const auto& change : node.effects.timers()) {
+        if (change.timer == static_cast<std::uint32_t>(timer) && change.set) {
+            return change.spec.min;
+        }
+    }
+    return {};
+}
+
+// A cluster whose timers fire by hand only, or nearly so.
+Story quiet_raft(NodeId count, const Value& options, const Value& config = Dict{}) {
+    return Story(
+        "raft", count,
+        merged(Dict{{"election_timeout_ms", List{150, 1e7}}, {"heartbeat_interval_ms", 50}},
+               options),
+        merged(Dict{{"network", network(5)}, {"initial_leader", 1}}, config));
+}
+
+void ask(Story& s, NodeId node, const char* command, const Value& fields = Dict{}) {
+    s.act(Dict{{"action", "command"}, {"node", node}, {"command", command}, {"fields", fields}});
+}
+
+void isolate(Story& s, NodeId node) {
+    List others;
+    for (NodeId other = 1; other <= s->members(); ++other) {
+        if (other != node) {
+            others.emplace_back(other);
+        }
+    }
+    s.partition(List{List{node}, others});
+}
+
+std::int64_t answered(const Story& s, NodeId node) {
+    return s.whole(node, "memory.more.reads.answered");
+}
+
+}  // namespace
+
+// --- PreVote (thesis, 9.6)
+// ------------------------------------------------------------------------
+
+TEST_CASE("raft pre_vote: a node asks first, and raises its term only if a quorum would vote",
+          "[raft][variants][9.6]") {
+    RaftVariants v;
+    v.pre_vote = true;
+    RaftNode node = member(1, 5, v);
+    node.expire(Timer::election);
+    REQUIRE(node.sent<R::PreVoteRequest>().size() == 1);
+    CHECK(node.sent<R::PreVoteRequest>()[0].second.next_term == 1);
+    CHECK(node.sent<R::VoteRequest>().empty());
+    CHECK(node.view() == View{Role::follower, no_node, 0});
+    CHECK_FALSE(node.effects.persists());  // nothing is promised
+    CHECK(node.sets(Timer::election));
+    node.receive(2, R::PreVoteReply{0, 1, true});
+    node.receive(2, R::PreVoteReply{0, 1, true});  // a duplicate counts once
+    node.receive(3, R::PreVoteReply{0, 1, false});
+    node.receive(4, R::PreVoteReply{0, 9, true});  // an answer to something else
+    CHECK(node.view().role == Role::follower);
+    node.receive(4, R::PreVoteReply{0, 1, true});
+    CHECK(node.view() == View{Role::candidate, no_node, 1});
+    CHECK(node.sent<R::VoteRequest>().size() == 1);
+    CHECK(node.effects.persists());
+    node.receive(5, R::PreVoteReply{0, 1, true});  // too late to matter: it stands already
+    CHECK(node.view().epoch == 1);
+    CHECK(node.effects.sends().empty());
+}
+
+TEST_CASE("raft pre_vote: a yes from a newer term counts, a no makes the node adopt that term",
+          "[raft][variants][9.6]") {
+    RaftVariants v;
+    v.pre_vote = true;
+    RaftNode node = member(1, 3, v);
+    node.expire(Timer::election);
+    SECTION("yes") {
+        node.receive(2,
+                     R::PreVoteReply{1, 1, true});  // it has adopted term 1, and voted for nobody
+        CHECK(node.view() == View{Role::candidate, no_node, 1});
+    }
+    SECTION("no") {
+        node.receive(2, R::PreVoteReply{7, 1, false});
+        CHECK(node.view() == View{Role::follower, no_node, 7});
+    }
+}
+
+TEST_CASE(
+    "raft pre_vote: would it vote? not while it hears a leader, and only as it would in truth",
+    "[raft][variants][9.6]") {
+    RaftVariants v;
+    v.pre_vote = true;
+    RaftNode node = member(2, 3, v, 1);  // has just heard node 1, in term 1
+    const auto grants = [&](NodeId from, const R::PreVoteRequest& request) {
+        const State<R> before = node.state;
+        node.receive(from, request);
+        CHECK(node.state == before);  // nothing changes
+        CHECK(node.effects.timers().empty());
+        const auto replies = node.sent<R::PreVoteReply>();
+        REQUIRE(replies.size() == 1);
+        CHECK(replies[0].first == from);
+        CHECK(replies[0].second.next_term == request.next_term);
+        CHECK(replies[0].second.term == before.disk.current_term);
+        return replies[0].second.granted;
+    };
+    node.clock = at_ms(150) + nanoseconds(-1);
+    CHECK_FALSE(grants(3, {2, {}}));
+    node.clock = at_ms(150);
+    CHECK(grants(3, {2, {}}));
+    CHECK(grants(3, {9, {}}));
+    CHECK_FALSE(grants(3, {1, {}}));  // its vote of term 1 went to node 1
+    CHECK_FALSE(grants(3, {0, {}}));
+    node.state.disk.last_log = {1, 2};
+    CHECK_FALSE(grants(3, {2, {1, 1}}));
+    node.receive(1, R::Heartbeat{1});
+    CHECK_FALSE(grants(3, {2, {1, 2}}));  // 150 ms anew
+    RaftNode leader = member(1, 3, v, 1);
+    leader.clock = at_ms(100'000);
+    leader.receive(3, R::PreVoteRequest{2, {}});
+    CHECK_FALSE(leader.sent<R::PreVoteReply>()[0].second.granted);  // a leader hears itself
+}
+
+TEST_CASE("raft pre_vote: a leader, a vote or a newer term ends the asking",
+          "[raft][variants][9.6]") {
+    RaftOptions options;
+    options.variants.pre_vote = true;
+    options.retry_interval = ms(20);
+    RaftNode asking(1, 3, options);
+    asking.start();
+    asking.expire(Timer::election);
+    CHECK(asking.sets(Timer::retry));
+    asking.expire(Timer::retry);
+    CHECK(asking.sent<R::PreVoteRequest>().size() == 2);
+    SECTION("a leader") { asking.receive(2, R::Heartbeat{0}); }
+    SECTION("a vote") { asking.receive(2, R::VoteRequest{0, {}}); }
+    SECTION("a newer term") { asking.receive(2, R::PreVoteReply{7, 1, false}); }
+    SECTION("a request of a newer term") { asking.receive(2, R::VoteRequest{1, {}}); }
+    CHECK(asking.cancels(Timer::retry));
+    CHECK_FALSE(asking.state.memory.more.polling);
+    asking.receive(2, R::PreVoteReply{0, 1, true});
+    CHECK(asking.view().role == Role::follower);
+}
+
+TEST_CASE("raft pre_vote: a node that comes back does not unseat the leader", "[raft][variants]") {
+    for (const bool pre_vote : {false, true}) {
+        Story s("raft", 5, Dict{{"pre_vote", pre_vote}}, Dict{{"seed", 1}, {"initial_leader", 1}});
+        s.until(10);
+        isolate(s, 5);
+        s.until(5000);
+        const Epoch inflated = s.epoch(5);
+        s.act("heal");
+        s.until(7000);
+        CAPTURE(pre_vote, inflated);
+        CHECK((inflated > 10) == !pre_vote);
+        CHECK((s.measures().leaderships == 1) == pre_vote);
+        CHECK((s.leader() == 1 && s.epoch(1) == 1) == pre_vote);
+        CHECK(s.violations() == 0);
+    }
+}
+
+// --- leader stickiness (4.2.3)
+// --------------------------------------------------------------------
+
+TEST_CASE("raft leader_stickiness: requests are ignored until the minimum timeout is over",
+          "[raft][variants][4.2.3]") {
+    RaftVariants v;
+    v.leader_stickiness = true;
+    RaftNode node = member(2, 3, v, 1);
+    const auto ignored = [&] {
+        const State<R> before = node.state;
+        node.receive(3, R::VoteRequest{9, {}});
+        return node.state == before && node.effects.sends().empty() &&
+               node.effects.timers().empty();
+    };
+    node.clock = at_ms(149);
+    CHECK(ignored());
+    node.receive(1, R::Heartbeat{1});
+    node.clock = at_ms(298);
+    CHECK(ignored());
+    node.clock = at_ms(299);
+    CHECK_FALSE(ignored());
+    CHECK(node.state.disk.voted_for == 3);
+    RaftNode leader = member(1, 3, v, 1);
+    leader.clock = at_ms(100'000);
+    leader.receive(3, R::VoteRequest{9, {}});
+    CHECK(leader.view().leads());  // whoever leads ignores them always
+    leader.receive(3, R::HeartbeatReply{9});
+    CHECK_FALSE(leader.view().leads());
+    leader.receive(3, R::VoteRequest{9, {}});
+    CHECK(leader.state.disk.voted_for == 3);
+}
+
+TEST_CASE("raft leader_stickiness: a request of an old term is still refused", "[raft][variants]") {
+    RaftVariants v;
+    v.leader_stickiness = true;
+    RaftNode node = member(2, 3, v, 1);
+    node.receive(3, R::VoteRequest{0, {}});
+    REQUIRE(node.sent<R::VoteReply>().size() == 1);
+    CHECK(node.sent<R::VoteReply>()[0].second == R::VoteReply{1, false});
+}
+
+// --- CheckQuorum (6.2)
+// ----------------------------------------------------------------------------
+
+TEST_CASE(
+    "raft check_quorum: a leader steps down unless a quorum has answered since it last looked",
+    "[raft][variants][6.2]") {
+    RaftVariants v;
+    v.check_quorum = true;
+    SECTION("at the minimum election timeout") {
+        CHECK(timer_of(member(1, 5, v, 1), Timer::election) == ms(150));
+    }
+    SECTION("or as asked") {
+        v.quorum_timeout = ms(70);
+        CHECK(timer_of(member(1, 5, v, 1), Timer::election) == ms(70));
+    }
+    RaftNode leader = member(1, 5, v, 1);
+    leader.receive(2, R::HeartbeatReply{1});
+    leader.receive(3, R::HeartbeatReply{1});
+    leader.expire(Timer::election);
+    CHECK(leader.view().leads());
+    CHECK(leader.sets(Timer::election));
+    leader.receive(2, R::HeartbeatReply{1});
+    leader.receive(2, R::HeartbeatReply{1});  // one node, twice
+    leader.receive(3, R::HeartbeatReply{0});  // of an earlier term
+    leader.expire(Timer::election);
+    CHECK(leader.view() == View{Role::follower, no_node, 1});
+    CHECK(leader.cancels(Timer::heartbeat));
+    CHECK(leader.sets(Timer::election));
+    CHECK_FALSE(leader.effects.persists());  // term and vote stay
+}
+
+TEST_CASE("raft check_quorum: a leader cut off steps down within two quorum timeouts",
+          "[raft][variants][6.2]") {
+    for (std::int64_t seed = 0; seed < seeds(200); ++seed) {
+        Story s("raft", 5, Dict{{"check_quorum", true}}, Dict{{"seed", seed}}, false);
+        CAPTURE(seed);
+        REQUIRE(s.until_agreement(20'000));
+        const NodeId leader = s.leader();
+        s.for_ms(static_cast<double>(seed % 150));
+        isolate(s, leader);
+        const double cut = s.now_ms();
+        while (s.role(leader) == Role::leader) {
+            s->step();
+        }
+        REQUIRE(s.now_ms() - cut <= 2 * 150);
+        REQUIRE(s.violations() == 0);
+    }
+}
+
+TEST_CASE("raft check_quorum: nobody steps down while a majority answers",
+          "[raft][variants][6.2]") {
+    Story s("raft", 5, Dict{{"check_quorum", true}, {"pre_vote", true}},
+            Dict{{"seed", 4}, {"initial_leader", 1}}, false);
+    s.until(10);
+    s.crash(4);
+    s.crash(5);
+    s.until(60'000);
+    CHECK(s.leader() == 1);
+    CHECK(s.measures().leaderships == 1);
+}
+
+TEST_CASE(
+    "raft pre_vote alone keeps a leader without a majority; with check_quorum another is found",
+    "[raft][variants][liveness]") {
+    // Howard and Abraham 2020: the leader 4 reaches node 2 only, node 5 is down, 1 2 3 are whole.
+    for (const bool check_quorum : {false, true}) {
+        Story s("raft", 5, Dict{{"pre_vote", true}, {"check_quorum", check_quorum}},
+                Dict{{"seed", 2}, {"initial_leader", 4}});
+        s.until(10);
+        s.crash(5);
+        s.cut(nodes({4}), nodes({1, 3}), true);
+        s.until(20'000);
+        CAPTURE(check_quorum);
+        CHECK((s.leader() == 4) == !check_quorum);
+        CHECK((s.leader() >= 1 && s.leader() <= 3) == check_quorum);
+        CHECK(s.measures().leaderships == (check_quorum ? 2 : 1));  // stable, for better or worse
+    }
+}
+
+// --- leadership transfer (3.10)
+// -------------------------------------------------------------------
+
+TEST_CASE("raft transfer: the target stands at once, past PreVote and stickiness",
+          "[raft][variants][3.10]") {
+    const Value options = Dict{{"pre_vote", true},
+                               {"check_quorum", true},
+                               {"leader_stickiness", true},
+                               {"priorities", List{9, 9, 9, 1, 1}}};
+    Story s = quiet_raft(5, options);
+    s.until(60);
+    ask(s, 1, "TransferLeadership", Dict{{"to", 4}});
+    s.until(85);  // one delay to tell it, two to elect it, one to announce it
+    CHECK(s.all_follow(4));
+    CHECK(s.epoch(4) == 2);
+    CHECK(s.sent("PreVoteRequest") == 0);
+    CHECK(s.sent("VoteRequest") == 0);
+    CHECK(s.sent("TransferVoteRequest") == 4);
+    CHECK(s.measures().no_leader <= ms(5));  // the old one leads until it is asked for its vote
+    CHECK(s.violations() == 0);
+}
+
+TEST_CASE("raft transfer: is given up after a quorum timeout", "[raft][variants][3.10]") {
+    RaftVariants v;
+    RaftNode leader = member(1, 3, v, 1);
+    leader.command(R::TransferLeadership{2});
+    REQUIRE(leader.sent<R::TimeoutNow>().size() == 1);
+    CHECK(leader.sent<R::TimeoutNow>()[0].first == 2);
+    CHECK(leader.sent<R::TimeoutNow>()[0].second.term == 1);
+    CHECK(timer_of(leader, Timer::transfer) == ms(150));
+    CHECK(leader.state.memory.more.transfer_to == 2);
+    leader.command(R::Read{});
+    CHECK(leader.state.memory.more.reads.refused == 1);  // no client's request meanwhile
+    leader.expire(Timer::transfer);
+    CHECK(leader.state.memory.more.transfer_to == no_node);
+    CHECK(leader.view().leads());
+    leader.command(R::Read{});
+    CHECK(leader.state.memory.more.reads.refused == 1);
+}
+
+TEST_CASE("raft transfer: has one deadline, whatever is asked meanwhile, and can be cancelled",
+          "[raft][variants][3.10]") {
+    RaftVariants v;
+    v.check_quorum = true;
+    RaftNode leader = member(1, 5, v, 1);
+    leader.command(R::TransferLeadership{2});
+    CHECK(leader.sets(Timer::transfer));
+    CHECK_FALSE(leader.sets(Timer::election));  // it is still time to look who has answered
+    const State<R> before = leader.state;
+    leader.command(R::TransferLeadership{2});
+    CHECK(leader.state == before);
+    CHECK(leader.effects.sends().empty());
+    CHECK_FALSE(leader.sets(Timer::transfer));
+    leader.command(R::TransferLeadership{3});
+    CHECK(leader.sent<R::TimeoutNow>().size() == 1);
+    CHECK_FALSE(leader.sets(Timer::transfer));
+    leader.command(R::CancelTransfer{});
+    CHECK(leader.state.memory.more.transfer_to == no_node);
+    CHECK(leader.cancels(Timer::transfer));
+    leader.command(R::TransferLeadership{3});
+    CHECK(leader.sets(Timer::transfer));
+    leader.expire(Timer::election);  // nobody has answered
+    CHECK(leader.view().role == Role::follower);
+    CHECK(leader.cancels(Timer::transfer));
+}
+
+TEST_CASE("raft transfer: not to oneself, to nobody, or to who may not stand; not by a follower",
+          "[raft][variants][3.10]") {
+    RaftVariants v;
+    v.non_voters = {3};
+    v.witnesses = {4};
+    RaftNode leader = member(1, 5, v, 1);
+    const NodeId to = GENERATE(0u, 1u, 3u, 4u, 6u);
+    leader.command(R::TransferLeadership{to});
+    CHECK(leader.effects.sends().empty());
+    CHECK(leader.state.memory.more.transfer_to == no_node);
+    RaftNode follower = member(2, 5, v, 1);
+    follower.command(R::TransferLeadership{5});
+    CHECK(follower.effects.sends().empty());
+    follower.receive(1, R::TimeoutNow{0});  // of an old term
+    CHECK(follower.view().role == Role::follower);
+    follower.receive(1, R::TimeoutNow{1});
+    CHECK(follower.view() == View{Role::candidate, no_node, 2});
+    CHECK(follower.sent<R::TransferVoteRequest>().size() == 3);  // 3 has no vote
+    follower.expire(Timer::election);  // that attempt failed: the next is an ordinary one
+    CHECK(follower.sent<R::TransferVoteRequest>().empty());
+    CHECK(follower.sent<R::VoteRequest>().size() == 3);
+}
+
+// --- reads (6.4)
+// ----------------------------------------------------------------------------------
+
+TEST_CASE("raft reads: confirmed by a round that began after the read", "[raft][variants][6.4]") {
+    RaftNode leader = member(1, 5, {}, 1);
+    const auto& reads = leader.state.memory.more.reads;
+    leader.command(R::Read{});
+    REQUIRE(leader.sent<R::RoundHeartbeat>().size() == 1);
+    CHECK(leader.sent<R::RoundHeartbeat>()[0].second.round == 1);
+    leader.command(R::Read{});  // must not be answered by round 1
+    leader.command(R::Read{});
+    CHECK(leader.effects.sends().empty());
+    CHECK(reads.waiting == 1);
+    CHECK(reads.queued == 2);
+    leader.receive(2, R::RoundHeartbeatReply{0, 1});  // of an earlier term
+    leader.receive(3, R::RoundHeartbeatReply{0, 1});
+    CHECK(reads.answered == 0);
+    leader.receive(2, R::RoundHeartbeatReply{1, 1});
+    leader.receive(2, R::RoundHeartbeatReply{1, 1});
+    CHECK(reads.answered == 0);
+    leader.receive(3, R::RoundHeartbeatReply{1, 1});
+    CHECK(reads.answered == 1);
+    CHECK(leader.sent<R::RoundHeartbeat>()[0].second.round == 2);
+    leader.receive(4, R::RoundHeartbeatReply{1, 1});  // an answer to the old round
+    leader.receive(5, R::RoundHeartbeatReply{1, 1});
+    CHECK(reads.answered == 1);
+    leader.expire(Timer::heartbeat);  // round 3: whoever answers it has followed after round 2, too
+    CHECK(leader.sent<R::RoundHeartbeat>()[0].second.round == 3);
+    leader.receive(4, R::RoundHeartbeatReply{1, 3});
+    leader.receive(5, R::RoundHeartbeatReply{1, 2});
+    CHECK(reads.answered == 3);
+    leader.expire(Timer::heartbeat);
+    CHECK(leader.sent<R::Heartbeat>().size() == 1);  // nothing waits: an ordinary one
+    CHECK(leader.sent<R::RoundHeartbeat>().empty());
+}
+
+TEST_CASE("raft reads: who leads no longer answers none", "[raft][variants][6.4]") {
+    RaftNode leader = member(1, 5, {}, 1);
+    leader.command(R::Read{});
+    leader.command(R::Read{});
+    leader.receive(2, R::RoundHeartbeatReply{2, 1});
+    CHECK_FALSE(leader.view().leads());
+    CHECK(leader.state.memory.more.reads.refused == 2);
+    leader.receive(3, R::RoundHeartbeatReply{1, 1});
+    leader.receive(4, R::RoundHeartbeatReply{1, 1});
+    leader.command(R::Read{});
+    CHECK(leader.state.memory.more.reads.answered == 0);
+    CHECK(leader.state.memory.more.reads.refused == 3);
+}
+
+TEST_CASE("raft lease: lasts timeout (1-r)/(1+r) from the sending of the round",
+          "[raft][variants][6.4.1]") {
+    RaftVariants v;
+    v.reads = ReadPolicy::lease;
+    v.clock_drift_bound_ppm = 100'000;
+    RaftNode leader = member(1, 3, v, 1);
+    leader.clock = at_ms(1000);
+    leader.expire(Timer::heartbeat);
+    leader.clock = at_ms(1050);
+    leader.expire(Timer::heartbeat);
+    leader.receive(2, R::RoundHeartbeatReply{1, 2});
+    const Duration lease = v.lease(ms(150));
+    CHECK(lease == nanoseconds(150'000'000LL * 9 / 11));
+    CHECK(leader.state.memory.more.lease_until == at_ms(1000) + lease);  // of the first round open
+    leader.clock = at_ms(1000) + lease + nanoseconds(-1);
+    leader.command(R::Read{});
+    CHECK(leader.state.memory.more.reads.answered == 1);
+    leader.clock = at_ms(1000) + lease;
+    leader.command(R::Read{});
+    CHECK(leader.state.memory.more.reads.answered == 1);
+    CHECK(leader.state.memory.more.reads.waiting + leader.state.memory.more.reads.queued == 1);
+    CHECK(RaftVariants{}.lease(longest_duration) == longest_duration);
+    v.clock_drift_bound_ppm = 999'999;
+    CHECK(v.lease(longest_duration).ns == longest_duration.ns / 1'999'999);
+}
+
+TEST_CASE("raft lease: is gone once another was told to stand, for the whole term",
+          "[raft][variants][6.4.1]") {
+    RaftVariants v;
+    v.reads = ReadPolicy::lease;
+    RaftNode leader = member(1, 3, v, 1);
+    leader.expire(Timer::heartbeat);
+    leader.receive(2, R::RoundHeartbeatReply{1, 1});
+    REQUIRE(leader.state.memory.more.leased);
+    leader.command(R::TransferLeadership{2});
+    CHECK_FALSE(leader.state.memory.more.leased);
+    leader.expire(Timer::transfer);  // gives up; but the message may still be on its way
+    REQUIRE(leader.view().leads());
+    leader.expire(Timer::heartbeat);
+    leader.receive(2, R::RoundHeartbeatReply{1, 2});
+    CHECK_FALSE(leader.state.memory.more.leased);
+}
+
+TEST_CASE("raft lease: a node that restarts withholds its vote, for it may have promised silence",
+          "[raft][variants][6.4.1]") {
+    RaftVariants v;
+    v.reads = ReadPolicy::lease;
+    RaftNode node = member(2, 3, v, 1);
+    node.clock = at_ms(1000);
+    node.restart();
+    node.clock = at_ms(1149);
+    node.receive(3, R::VoteRequest{2, {}});
+    CHECK(node.effects.sends().empty());
+    node.clock = at_ms(1150);
+    node.receive(3, R::VoteRequest{2, {}});
+    CHECK(node.sent<R::VoteReply>()[0].second.granted);
+}
+
+TEST_CASE("raft lease: a newer term does not end the silence", "[raft][variants][6.4.1]") {
+    RaftVariants v;
+    v.reads = ReadPolicy::lease;
+    RaftNode node = member(2, 3, v, 1);
+    node.receive(3, R::PreVoteReply{5, 9, false});  // whatever brings the news
+    CHECK(node.view().epoch == 5);
+    node.receive(3, R::VoteRequest{6, {}});
+    CHECK(node.effects.sends().empty());
+}
+
+namespace {
+
+// The leader 1 of three is cut off when a round has just been answered; its clock runs slow and the
+// others' fast, by 10 %. As soon as node 3's silence is over, node 2's request arrives there.
+struct Overlap {
+    Story s;
+    double sent_ms, elected_ms;
+};
+Overlap drifting(std::int64_t bound_ppm) {
+    const auto drift = [](int node, int ppm) {
+        return Dict{{"node", node}, {"config", Dict{{"clock_drift_ppm", ppm}}}};
+    };
+    Story s =
+        quiet_raft(3, Dict{{"reads", "lease"}, {"clock_drift_bound_ppm", bound_ppm}},
+                   Dict{{"nodes", List{drift(1, -100'000), drift(2, 100'000), drift(3, 100'000)}}});
+    const double sent = 3 * 50 / 0.9;  // node 1's third heartbeat
+    s.until(sent + 11);
+    s.partition(groups({{1}, {2, 3}}));
+    s.until(sent + 150 / 1.1 + 1e-5);  // node 3 heard it 5 ms after `sent`
+    s.fire(2, "election");
+    REQUIRE(s.until_leader(0));
+    while (s.role(2) != Role::leader) {
+        s->step();
+    }
+    const double elected = s.now_ms();
+    return {std::move(s), sent, elected};
+}
+
+}  // namespace
+
+TEST_CASE("raft lease: drift beyond the bound gives a stale read, of the length that theory says",
+          "[raft][variants][6.4.1][drift]") {
+    Overlap o = drifting(0);
+    // The lease is 150 ms of a slow clock, the silence 150 ms of a fast one and 5 ms later, and
+    // the answer takes 5 ms: 2 r T / (1 - r^2) less two delays.
+    CHECK(std::abs(o.elected_ms - (o.sent_ms + 150 / 1.1 + 10)) < 1e-4);
+    const double ends = o.sent_ms + 150 / 0.9;
+    CHECK(std::abs(ends - o.elected_ms - (2 * 0.1 * 150 / (1 - 0.01) - 10)) < 1e-4);
+    o.s.until(ends - 1e-4);
+    CHECK(o.s.role(2) == Role::leader);
+    ask(o.s, 1, "Read");
+    CHECK(answered(o.s, 1) == 1);  // by the old leader, of the old term: stale
+    o.s.until(ends + 1e-4);
+    ask(o.s, 1, "Read");
+    CHECK(answered(o.s, 1) == 1);
+}
+
+TEST_CASE("raft lease: drift within the bound gives none, and none is lost either",
+          "[raft][variants][6.4.1][drift]") {
+    Overlap o = drifting(100'000);
+    const double ends = o.sent_ms + 150 * 0.9 / 1.1 / 0.9;  // a lease of the slow clock
+    CHECK(std::abs(ends - (o.elected_ms - 10)) < 1e-4);     // just so, but for the two delays
+    ask(o.s, 1, "Read");
+    o.s.for_ms(1000);
+    CHECK(answered(o.s, 1) == 0);
+    CHECK(o.s.violations() == 0);
+}
+
+TEST_CASE("raft lease: random drift within the bound never gives a stale read",
+          "[raft][variants][6.4.1][drift]") {
+    constexpr NodeId old = 1;  // the leader's clock is the slowest: bad luck
+    const auto clocks = [](int low, int high) {
+        return Dict{{"clock_drift_ppm", List{low, high}}, {"clock_offset_ms", -50}};
+    };
+    const auto stale_reads = [&](std::int64_t seed, const char* policy, std::int64_t bound) {
+        Story s("raft", 5,
+                Dict{{"reads", policy},
+                     {"clock_drift_bound_ppm", bound},
+                     {"election_timeout_ms", List{150, 200}},
+                     {"heartbeat_interval_ms", 20}},
+                Dict{{"seed", seed},
+                     {"initial_leader", old},
+                     {"every_node", clocks(0, 400'000)},
+                     {"nodes", List{Dict{{"node", old}, {"config", clocks(-400'000, 0)}}}}},
+                false);
+        s.until(100 + static_cast<double>(seed % 20));
+        isolate(s, old);
+        std::int64_t stale = 0;
+        for (int probe = 0; probe < 150; ++probe) {
+            s.for_ms(2);
+            const std::int64_t before = answered(s, old);
+            ask(s, old, "Read");
+            for (NodeId node = 1; node <= 5; ++node) {
+                stale += s.role(node) == Role::leader && s.epoch(node) > s.epoch(old)
+                             ? answered(s, old) - before
+                             : 0;
+            }
+        }
+        return stale;
+    };
+    std::int64_t too_trusting = 0, unchecked = 0;
+    for (std::int64_t seed = 0; seed < seeds(60); ++seed) {
+        CAPTURE(seed);
+        REQUIRE(stale_reads(seed, "lease", 400'000) == 0);
+        REQUIRE(stale_reads(seed, "confirmed", 0) == 0);
+        too_trusting += stale_reads(seed, "lease", 0);
+        unchecked += stale_reads(seed, "unchecked", 0);
+    }
+    CHECK(unchecked > too_trusting);
+    if (seeds(60) == 60) {
+        CHECK(too_trusting > 0);
+    }
+}
+
+// --- priorities (NuRaft)
+// --------------------------------------------------------------------------
+
+TEST_CASE("raft priorities: the target sinks from timeout to timeout, and a leader restores it",
+          "[raft][variants][priorities]") {
+    RaftVariants v;
+    v.priorities = {100, 100, 80, 80, 50};
+    RaftNode node = member(3, 5, v);
+    const auto& target = node.state.memory.more.target_priority;
+    node.expire(Timer::election);
+    CHECK(target == 100);
+    CHECK(node.view() == View{});
+    CHECK(node.sets(Timer::election));
+    CHECK(node.effects.sends().empty());
+    node.receive(5, R::VoteRequest{1, {}});  // 50 is below its target
+    CHECK_FALSE(node.sent<R::VoteReply>()[0].second.granted);
+    CHECK(node.state.disk.voted_for == no_node);
+    node.receive(1, R::VoteRequest{1, {}});
+    CHECK(node.sent<R::VoteReply>()[0].second.granted);
+    node.expire(Timer::election);
+    CHECK(target == 80);  // less a fifth: its turn
+    CHECK(node.view().role == Role::candidate);
+    node.receive(1, R::Heartbeat{2});
+    CHECK(target == 0);
+    node.receive(4, R::VoteRequest{3, {}});
+    CHECK_FALSE(node.sent<R::VoteReply>()[0].second.granted);  // 80 is below 100 again
+    v.priorities = {20, 15, 1};
+    RaftNode low = member(3, 3, v);
+    const std::int64_t steps[] = {20, 10};  // less 10 at least
+    for (const std::int64_t expected : steps) {
+        low.expire(Timer::election);
+        CHECK(low.state.memory.more.target_priority == expected);
+        CHECK(low.view().role == Role::follower);
+    }
+    low.expire(Timer::election);
+    CHECK(low.state.memory.more.target_priority == 1);
+    CHECK(low.view().role == Role::candidate);
+}
+
+TEST_CASE("raft priorities: the highest live one leads nearly always, and somebody always",
+          "[raft][variants][priorities]") {
+    int best = 0;
+    const int trials = static_cast<int>(seeds(400));
+    for (int seed = 0; seed < trials; ++seed) {
+        Story s("raft", 5, Dict{{"priorities", List{50, 100, 80, 0, 60}}}, Dict{{"seed", seed}},
+                false);
+        CAPTURE(seed);
+        REQUIRE(s.until_agreement(60'000));
+        best += s.leader() == 2 ? 1 : 0;
+        s.crash(2);
+        REQUIRE(s.until_agreement(60'000));
+        REQUIRE(s.leader() != 4);  // 0: never
+        s.crash(s.leader());
+        REQUIRE(s.until_agreement(60'000));
+        REQUIRE(s.leader() != 4);
+        REQUIRE(s.violations() == 0);
+    }
+    CHECK(best >= trials * 95 / 100);
+}
+
+// --- learners, witnesses, quorums
+// -----------------------------------------------------------------
+
+TEST_CASE("raft non_voters: follow, neither vote nor stand, and count in no quorum",
+          "[raft][variants][4.2.1]") {
+    RaftVariants v;
+    v.non_voters = {4, 5};
+    RaftNode learner = member(4, 5, v);
+    CHECK_FALSE(learner.sets(Timer::election));
+    learner.receive(1, R::VoteRequest{1, {}});
+    CHECK_FALSE(learner.sent<R::VoteReply>()[0].second.granted);
+    CHECK(learner.state.disk.voted_for == no_node);
+    learner.receive(1, R::Heartbeat{1});
+    CHECK(learner.view() == View{Role::follower, 1, 1});
+    CHECK_FALSE(learner.sets(Timer::election));
+    RaftNode candidate = member(1, 5, v);
+    candidate.expire(Timer::election);
+    CHECK(candidate.sent<R::VoteRequest>().size() == 2);  // the two other voters
+    candidate.receive(2, R::VoteReply{1, true});
+    CHECK(candidate.view().leads());  // two of three
+    v.check_quorum = true;
+    RaftNode leader = member(1, 5, v, 1);
+    leader.receive(4, R::HeartbeatReply{1});
+    leader.receive(5, R::HeartbeatReply{1});
+    leader.expire(Timer::election);
+    CHECK_FALSE(leader.view().leads());
+}
+
+TEST_CASE("raft witnesses: vote but never stand", "[raft][variants]") {
+    RaftVariants v;
+    v.witnesses = {3};
+    RaftNode witness = member(3, 3, v);
+    CHECK_FALSE(witness.sets(Timer::election));
+    witness.receive(1, R::VoteRequest{1, {}});
+    CHECK(witness.sent<R::VoteReply>()[0].second.granted);
+    CHECK_FALSE(witness.sets(Timer::election));
+    // Two nodes and a witness survive the loss of one, as three do.
+    for (std::int64_t seed = 0; seed < seeds(100); ++seed) {
+        Story s("raft", 3, Dict{{"witnesses", List{3}}}, Dict{{"seed", seed}}, false);
+        CAPTURE(seed);
+        REQUIRE(s.until_agreement(20'000));
+        const NodeId leader = s.leader();
+        REQUIRE(leader != 3);
+        s.crash(leader);
+        REQUIRE(s.until_agreement(20'000));
+        REQUIRE(s.leader() == 3 - leader);
+        s.crash(s.leader());
+        REQUIRE(s->why_no_leader().find("no leader is possible: 1 node is up") == 0);
+    }
+}
+
+TEST_CASE("raft quorum: weights, sets and grids elect as they say", "[raft][variants][quorum]") {
+    struct Case {
+        Value quorum;
+        std::vector<NodeId> dead;
+        bool lives;
+    };
+    const Value heavy = Dict{{"weights", List{3, 1, 1, 1, 1, 1}}};  // 5 of 8
+    const Value grid = Dict{{"grid", List{2, 3}}};
+    const Value four = Dict{{"at_least", 4}};
+    const Case c = GENERATE_COPY(values<Case>({{heavy, {4, 5, 6}, true},  // 3 + 1 + 1
+                                               {heavy, {1}, true},        // the five others
+                                               {heavy, {1, 2}, false},
+                                               {grid, {4, 5}, true},   // 1 2 3 and 6 below 3
+                                               {grid, {3, 4}, false},  // no whole row
+                                               {four, {1, 2}, true},
+                                               {four, {1, 2, 3}, false}}));
+    Story s("raft", 6, Dict{{"quorum", c.quorum}}, Dict{{"seed", 3}, {"initial_leader", 6}});
+    s.until(1);
+    for (const NodeId node : c.dead) {
+        s.crash(node);
+    }
+    s.crash(6);
+    CAPTURE(c.quorum.to_json(), c.dead.size());
+    s.restart(6);
+    CHECK(s->why_no_leader().empty() == c.lives);
+    CHECK(s.until_leader(10'000) == c.lives);
+    CHECK(s.violations() == 0);
+}
+
+TEST_CASE("raft quorum: an unsafe one elects two leaders of one term, and the monitor says so",
+          "[raft][variants][quorum][safety]") {
+    Story s = quiet_raft(4, Dict{{"quorum", Dict{{"at_least", 2}, {"unsafe", true}}}},
+                         Dict{{"initial_leader", 0}});
+    s.until(1);
+    s.partition(groups({{1, 2}, {3, 4}}));
+    s.fire(1, "election");
+    s.fire(3, "election");
+    s.until(20);
+    CHECK(s.role(1) == Role::leader);
+    CHECK(s.role(3) == Role::leader);
+    CHECK(s.epoch(1) == s.epoch(3));
+    REQUIRE(s.violations() == 1);
+    CHECK(s->monitor().violations()[0].invariant == one_leader_per_epoch);
+}
+
+// --- the disk
+// -------------------------------------------------------------------------------------
+
+TEST_CASE("raft: a vote that is lost with the disk gives two leaders of one term",
+          "[raft][variants]") {
+    const Value options = GENERATE(Value(Dict{}), Value(Dict{{"check_quorum", true}}),
+                                   Value(Dict{{"leader_stickiness", true}}));
+    const bool lost = GENERATE(false, true);
+    Story s = quiet_raft(3, options, Dict{{"initial_leader", 0}});
+    s.until(1);
+    s.cut(nodes({1}), nodes({3}), true);
+    s.fire(1, "election");
+    s.until(6.5);  // node 2's vote for node 1 is on its way
+    s.crash(2);
+    s.act(Dict{{"action", "restart"}, {"node", 2}, {"lose_disk", lost}});
+    s.fire(3, "election");
+    s.until(20);
+    CHECK(s.role(1) == Role::leader);
+    CHECK((s.role(3) == Role::leader) == lost);
+    CHECK((s.violations() == 2) == lost);  // the term that fell, and the second leader
+    CHECK((s.violations() == 0) == !lost);
+}
+
+// --- bad input
+// ------------------------------------------------------------------------------------
+
+TEST_CASE("raft variants: what makes no sense is refused by name", "[raft][variants][errors]") {
+    const auto check = [](const Value& options) {
+        return find_protocol("raft").check_options(options, 3);
+    };
+    CHECK_THROWS_WITH(check(Dict{{"clock_drift_bound_ppm", 1'000'000}}),
+                      contains("clock_drift_bound_ppm") && contains("999999"));
+    CHECK_THROWS_WITH(check(Dict{{"priorities", List{1, 2}}}),
+                      contains("priorities") && contains("3 nodes"));
+    CHECK_THROWS_WITH(check(Dict{{"priorities", List{0, 0, 0}}}), contains("priorities"));
+    CHECK_THROWS_WITH(check(Dict{{"non_voters", List{4}}}),
+                      contains("non_voters") && contains("1 to 3"));
+    CHECK_THROWS_WITH(check(Dict{{"non_voters", List{2, 2}}}), contains("non_voters"));
+    CHECK_THROWS_WITH(check(Dict{{"non_voters", List{1, 2, 3}}}), contains("non_voters"));
+    CHECK_THROWS_WITH(check(Dict{{"witnesses", List{1, 2, 3}}}), contains("witnesses"));
+    CHECK_THROWS_WITH(check(Dict{{"witnesses", List{1}}, {"non_voters", List{1}}}),
+                      contains("witnesses"));
+    CHECK_THROWS_WITH(check(Dict{{"reads", "always"}}), contains("reads") && contains("'lease'"));
+    CHECK_THROWS_WITH(check(Dict{{"quorum", Dict{{"at_least", 1}}}}), contains("share no node"));
+    CHECK_THROWS_WITH(check(Dict{{"quorum", Dict{{"at_least", 3}}}, {"non_voters", List{1}}}),
+                      contains("quorum") && contains("from 1 to 2"));
+    CHECK_THROWS_WITH(
+        check(Dict{{"quorum", Dict{{"weights", List{1, 1, 1}}}}, {"non_voters", List{1}}}),
+        contains("quorum") && contains("must not count node 1"));
+    CHECK_THROWS_WITH(
+        check(Dict{{"quorum", Dict{{"sets", List{Value(List{1, 2})}}}}, {"non_voters", List{2}}}),
+        contains("must not count node 2"));
+    CHECK_NOTHROW(
+        check(Dict{{"quorum", Dict{{"weights", List{0, 1, 1}}}}, {"non_voters", List{1}}}));
+}
+
+// --- whole runs
+// -----------------------------------------------------------------------------------
+
+TEST_CASE(
+    "leader crash: Raft with PreVote and CheckQuorum finds a new leader whenever the old one dies",
+    "[raft][variants][liveness][safety][acceptance]") {
+    // docs/protocols/raft_variants.md, "How long after a crash": with delays of up to d, timeouts
+    // from a to b and s live nodes a term is lost with at most p = 1 - (1 - 6d / (b - a))^s, and
+    // later than k b + 6d come at most p^k of all crashes; one more where an election was under
+    // way.
+    constexpr double d = 2, a = 150, b = 300;
+    const auto lost = [](const leader_crash::Crash& crash) {
+        return 1 - std::pow(1 - 6 * d / (b - a), static_cast<double>(crash.nodes - crash.dead));
+    };
+    constexpr int most_terms = 4;
+    std::array<double, most_terms> late{}, allowed{};
+    leader_crash::survives(
+        {.protocol = "raft",
+         .options = Dict{{"pre_vote", true}, {"check_quorum", true}, {"leader_stickiness", true}},
+         .config = Dict{{"network", Dict{{"one_way_delay_ms", List{1, 2}}}}},
+         .bound_ms =
+             [&](const leader_crash::Crash& crash) {
+                 return (std::ceil(std::log(1e-9) / std::log(lost(crash))) + 1) * b + 6 * d;
+             },
+         .stays = false,
+         .seeds = 2000,
+         .seen =
+             [&](const leader_crash::Crash& crash, double took_ms) {
+                 const int more = crash.moment == leader_crash::Moment::any ? 0 : 1;
+                 for (int k = 1; k <= most_terms; ++k) {
+                     late[k - 1] += took_ms > (k + more) * b + 6 * d ? 1 : 0;
+                     allowed[k - 1] += std::pow(lost(crash), k);
+                 }
+             }},
+        GENERATE(3u, 4u, 5u, 6u, 7u, 8u, 9u));
+    for (int k = 1; k <= most_terms; ++k) {
+        CAPTURE(k);
+        CHECK(late[k - 1] <= allowed[k - 1]);
+    }
+    if (seeds(2000) == 2000) {  // the bound is alive: a second term is needed now and then
+        CHECK(late[0] > 0);
+    }
+}
+
+TEST_CASE("golden runs: Raft's variants have the traces they always had",
+          "[raft][variants][golden]") {
+    const auto at = [](double at_ms, const Value& action) {
+        return Dict{{"action", "at"}, {"at_ms", at_ms}, {"do", action}};
+    };
+    const auto command = [](const char* name, const Value& fields = Dict{}) {
+        return Dict{
+            {"action", "command"}, {"node", "leader"}, {"command", name}, {"fields", fields}};
+    };
+    List handovers, reads;
+    for (int i = 1; i <= 9; ++i) {
+        handovers.push_back(at(500 * i, command("TransferLeadership", Dict{{"to", 1 + i % 5}})));
+    }
+    for (int i = 1; i <= 40; ++i) {
+        reads.push_back(at(1000 + 37 * i, command("Read")));
+    }
+    const Value etcd =
+        Dict{{"pre_vote", true}, {"check_quorum", true}, {"leader_stickiness", true}};
+    golden::check_runs(
+        "raft_variants",
+        {{"etcd_crashes", "raft", 5, etcd,
+          Dict{{"seed", 1}, {"actions", List{golden::plan(golden::random_node("crash"), 700)}}},
+          8000},
+         {"etcd_partitions", "raft", 5, etcd,
+          Dict{{"seed", 2},
+               {"network", golden::bad_links()},
+               {"actions", List{golden::plan(Dict{{"action", "partition"}}, 900),
+                                golden::plan(Dict{{"action", "cut"}}, 500)}}},
+          8000},
+         {"transfers", "raft", 5, merged(etcd, Dict{{"retry_interval_ms", 30}}),
+          Dict{{"seed", 3}, {"actions", handovers}}, 5000},
+         {"leases", "raft", 3, Dict{{"reads", "lease"}, {"clock_drift_bound_ppm", 100'000}},
+          Dict{{"seed", 4}, {"every_node", golden::machines()}, {"actions", reads}}, 4000},
+         {"confirmed_reads", "raft", 5, Dict{},
+          Dict{{"seed", 5}, {"network", golden::bad_links()}, {"actions", reads}}, 4000},
+         {"priorities_and_roles", "raft", 7,
+          Dict{{"priorities", List{9, 80, 100, 60, 0, 50, 100}},
+               {"non_voters", List{7}},
+               {"witnesses", List{6}}},
+          Dict{{"seed", 6}, {"actions", List{golden::plan(golden::random_node("crash"), 900)}}},
+          8000},
+         {"grid", "raft", 9, merged(etcd, Dict{{"quorum", Dict{{"grid", List{3, 3}}}}}),
+          Dict{{"seed", 7}, {"actions", List{golden::plan(golden::random_node("crash"), 900)}}},
+          6000}});
+}
