@@ -5,7 +5,7 @@
 """Every task of a contributor by name: ``nox -l`` lists them, ``nox -s lint`` runs one.
 
 All run in .venv, which dev/setup.sh makes, wherever nox itself is installed. Words after "--" go to
-the task's own command: ``nox -s tests -- tests/python/test_trace.py``.
+the task's own command: ``nox -s tests -- tests/python/traces/test_trace.py``.
 """
 
 from __future__ import annotations
@@ -151,7 +151,7 @@ def cpp(session: nox.Session) -> None:
     where = ("--component", "development", "--prefix", str(prefix))
     session.run("cmake", "--install", "build/gcc-O3", *where, silent=True, log=False)
     run(
-        session, "cmake", "-S", "tests/install", "-B", "build/install-user", "-G", "Ninja",
+        session, "cmake", "-S", "tests/packaging/cmake", "-B", "build/install-user", "-G", "Ninja",
         "--log-level=WARNING", f"-DCMAKE_CXX_COMPILER={GCC}", f"-DCMAKE_PREFIX_PATH={prefix}",
     )  # fmt: skip
     run(session, "cmake", "--build", "build/install-user")
@@ -184,7 +184,7 @@ def python(session: nox.Session) -> None:
     limits = ("-n", "3", "--timeout", "600", "--timeout-method", "thread")
     run_pytest(session, "pytest", *limits, MPLBACKEND="agg")
     say("notebooks")
-    run_pytest(session, "notebooks", *limits, "tests/notebooks")
+    run_pytest(session, "notebooks", *limits, "tests/docs")
 
 
 @nox.session

@@ -17,7 +17,7 @@ from pathlib import Path
 
 from electionlab.logs.lines import first_time
 
-LOGS = Path(__file__).parents[1] / "tests/python/logs"
+LOGS = Path(__file__).parents[1] / "tests/data/logs"
 #: For each kind of trouble, the capture and the lines that are repeated.
 TROUBLES = {
     "etcd warns of a lost peer": ("etcd-3.7", "prober detected|lost TCP|inactive"),

@@ -31,7 +31,7 @@ struct Expected {
     std::int64_t states;
 };
 
-// Counted by other programs: tests/python/test_reference_model.py, bench/peers.
+// Counted by other programs: tests/python/checker/test_reference_model.py, bench/peers.
 constexpr Expected all_expected[] = {
     {"base", 1, false, 1111},    {"base", 1, true, 205},      {"loss", 1, false, 1396},
     {"loss", 1, true, 255},      {"dup", 1, false, 197},      {"dup", 1, true, 41},

@@ -5,7 +5,7 @@
 Counts what the installed engine executes, without the start of Python and without building
 anything but a few lines of C that tell callgrind where each piece begins and ends. Needs valgrind
 (Debian: valgrind) and a C compiler. The same binary and the same work give the same counts within
-0.03 %, on a busy machine too; another compiler gives others. tests/python/test_instructions.py pins
+0.03 %, on a busy machine too; another compiler gives others. tests/packaging/test_instructions.py pins
 them.
 """
 

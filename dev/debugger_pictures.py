@@ -16,12 +16,11 @@ from pathlib import Path
 from typing import Any
 
 ROOT = Path(__file__).resolve().parents[1]
-sys.path.insert(0, str(ROOT / "tests" / "python"))
-
-from browser import PICTURES, Watched, chromium  # noqa: E402
+sys.path.insert(0, str(ROOT))
 
 import electionlab as el  # noqa: E402
 from electionlab.debugger import Session  # noqa: E402
+from tests.browser.pages import PICTURES, Watched, chromium  # noqa: E402
 
 DOCS = ROOT / "docs" / "pictures"
 

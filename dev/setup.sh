@@ -195,7 +195,7 @@ if [ "${BASH_SOURCE[0]}" = "$0" ]; then
         pip_install --no-build-isolation -e ".[plot,sweep]" codespell hypothesis jsonschema mypy nox \
             pandas-stubs pre-commit pybind11-stubgen pytest pytest-rerunfailures pytest-timeout \
             pytest-xdist ruff scipy-stubs types-jsonschema types-tqdm zizmor
-        say "try: .venv/bin/nox -s tests -- tests/python/test_trace.py"
+        say "try: .venv/bin/nox -s tests -- tests/python/traces/test_trace.py"
     else
         setup_package
         say "electionlab is installed: .venv/bin/electionlab --help"

@@ -2,7 +2,7 @@
 """Builds the engine as WebAssembly for saved pages. Needs emscripten (apt-get install emscripten).
 
 The result is committed, so that installing the package needs no emscripten. Build it again when
-tests/python/test_wasm.py reports that it is stale.
+tests/browser/test_wasm.py reports that it is stale.
 """
 
 from __future__ import annotations

@@ -309,7 +309,7 @@ def _incidents() -> list[bytes]:
     """For each captured cluster, the first lines about its elections, in one stream."""
     wanted = re.compile(rb"became|lost leader| state:|won|timeout|contact|quorum of|when following")
     found = []
-    for folder in sorted((ROOT / "tests/python/logs").glob("*/")):
+    for folder in sorted((ROOT / "tests/data/logs").glob("*/")):
         logs = (outside.read_bytes(path).splitlines() for path in sorted(folder.glob("*.gz")))
         found.append(b"\n".join(line for log in logs for line in [*filter(wanted.search, log)][:9]))
     return found
@@ -321,7 +321,7 @@ def _read_metrics(path: Path) -> None:
 
 
 def _metrics() -> list[bytes]:
-    page = outside.read_text(ROOT / "tests/metrics/etcd-3.5.1-member1.txt.gz")
+    page = outside.read_text(ROOT / "tests/data/metrics/etcd-3.5.1-member1.txt.gz")
     wanted = (b"etcd_disk_wal_f", b"etcd_network_peer_round", b"etcd_server_id", b"process_start")
     contact = b'consul_raft_leader_lastContact{quantile="0.%d"} %d\n'
     etcd = b"\n".join(line for line in page.splitlines() if line.startswith(wanted))

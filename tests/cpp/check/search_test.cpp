@@ -65,7 +65,7 @@ SpaceSettings variant(const std::string& name) {
 
 }  // namespace
 
-// The numbers are those of a second search, in Python: tests/python/test_reference_model.py.
+// The numbers are those of a second search, in Python: tests/python/checker/test_reference_model.py.
 TEST_CASE("reference model: states, transitions, ends and levels of five small variants",
           "[check][reference]") {
     struct Expected {
@@ -134,7 +134,7 @@ TEST_CASE("reference model: the shortest way to two leaders of one term has seve
 }
 
 TEST_CASE("reference model: symmetry keeps one state of each orbit", "[check][symmetry]") {
-    // Counted from outside: tests/python/test_reference_model.py renames every state.
+    // Counted from outside: tests/python/checker/test_reference_model.py renames every state.
     const std::pair<const char*, std::int64_t> orbits[] = {
         {"base", 205}, {"loss", 255}, {"dup", 41}, {"restart", 911}, {"amnesia", 1521}};
     for (const auto& [name, expected] : orbits) {

@@ -1,0 +1,44 @@
+"""The table of public reports says what its cases measure, and its pictures show their runs."""
+
+from __future__ import annotations
+
+import importlib.util
+import re
+from typing import Any
+
+import pytest
+from PIL import Image
+from public_reports import CASES
+
+from tests.support import ROOT
+
+
+def _writer() -> Any:
+    spec = importlib.util.spec_from_file_location("reports", ROOT / "dev/reports.py")
+    assert spec is not None
+    assert spec.loader is not None
+    module = importlib.util.module_from_spec(spec)
+    spec.loader.exec_module(module)
+    return module
+
+
+reports = _writer()
+TEXT = reports.PAGE.read_text(encoding="utf-8")
+
+
+def test_the_page_has_the_figures_that_are_measured() -> None:
+    said, measured = TEXT.splitlines(), reports.filled(TEXT).splitlines()
+    assert said == measured, "run dev/reports.py"
+
+
+def test_every_case_has_one_row_in_the_order_of_the_page() -> None:
+    tried, open_ones = TEXT.split("\n## Open\n")
+    rows = re.findall(r"^\| [^|[]*\[([^]]+)\]\(", tried, re.M)
+    assert rows == list(CASES)
+    assert not set(re.findall(r"\[([^]]+)\]\(", open_ones)) & set(CASES)
+
+
+@pytest.mark.parametrize("name", reports.SHOWN)
+def test_the_pictures_show_the_runs_of_today(name: str) -> None:
+    with Image.open(reports.PICTURES / f"{name}.png") as picture:
+        assert picture.info["Comment"] == reports.runs_of(name), "run dev/reports.py"

@@ -1,0 +1,38 @@
+"""Damaged files: what once did harm, and a few seconds of search for more."""
+
+from __future__ import annotations
+
+import platform
+import runpy
+import subprocess
+import sys
+
+import pytest
+
+from tests.fuzz import readers
+from tests.support import ROOT
+
+
+@pytest.mark.parametrize("path", sorted(readers.FOUND.glob("*-*")), ids=lambda path: path.name)
+def test_what_once_did_harm(path: readers.Path) -> None:
+    readers.READERS[path.name.partition("-")[0]].read(path.read_bytes())
+
+
+@pytest.mark.parametrize("name", readers.READERS)
+def test_good_files_are_taken(name: str) -> None:
+    """Else the fuzzer would search in the wrong place."""
+    reader = readers.READERS[name]
+    assert all(map(reader.read, reader.beginnings()))
+
+
+def test_the_script_offers_every_reader() -> None:
+    assert set(runpy.run_path(str(ROOT / "dev/fuzz.py"))["IN_PYTHON"]) == set(readers.READERS)
+
+
+@pytest.mark.slow
+@pytest.mark.skipif(platform.machine() != "x86_64", reason="atheris has no wheels for others")
+def test_a_short_search_finds_nothing() -> None:
+    command = [sys.executable, "dev/fuzz.py", "--seconds", "5", "together"]
+    done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stdout + done.stderr
+    assert "found: nothing" in done.stdout

@@ -1,0 +1,232 @@
+"""What an installation holds, what an import loads, and the package in several threads."""
+
+from __future__ import annotations
+
+import importlib.metadata
+import json
+import re
+import subprocess
+import sys
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from typing import Any
+
+import pytest
+from packaging.requirements import Requirement
+
+import electionlab as el
+from electionlab import _core
+from electionlab._util.optional import EXTRAS
+from tests.support import ROOT
+
+if sys.version_info >= (3, 11):
+    import tomllib
+else:
+    import tomli as tomllib
+
+PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))["project"]
+
+
+def run(code: str, *options: str, **env: str) -> Any:
+    """What a Python of its own prints, read as JSON."""
+    result = subprocess.run(
+        [sys.executable, *options, "-c", code],
+        capture_output=True,
+        text=True,
+        check=False,
+        env={"PYTHONPATH": ":".join(sys.path), **env},
+    )
+    assert result.returncode == 0, result.stderr
+    return json.loads(result.stdout)
+
+
+# --- import ---------------------------------------------------------------------------------------
+
+
+def test_an_import_loads_little() -> None:
+    before, after = run(
+        "import json, sys; before = set(sys.modules); import electionlab;"
+        "print(json.dumps([sorted(before), sorted(set(sys.modules) - before)]))"
+    )
+    assert "numpy" not in {*before, *after}
+    own = [name for name in after if name.startswith("electionlab.")]
+    assert len(own) <= 12, own  # those of old names are among them, and empty
+    assert len(after) <= 90
+
+
+def test_every_name_is_there_when_it_is_asked_for() -> None:
+    stub = (Path(el.__file__).with_suffix(".pyi")).read_text(encoding="utf-8")
+    imported = set(re.findall(r"^    (\w+),$|import (\w+)$", stub, re.MULTILINE))
+    assert imported
+    assert len(set(el.__all__)) == len(el.__all__)
+    for name in dir(el):
+        assert getattr(el, name) is not None
+    with pytest.raises(AttributeError, match="no attribute 'Rafd'"):
+        _ = el.Rafd
+
+
+# --- a small installation -------------------------------------------------------------------------
+
+
+def needed(requirements: list[str]) -> set[str]:
+    """Names of the distributions that these requirements bring, and what those need."""
+    found: set[str] = set()
+    waiting = [Requirement(text) for text in requirements]
+    while waiting:
+        wanted = waiting.pop()
+        if wanted.name not in found and (
+            not wanted.marker or wanted.marker.evaluate({"extra": ""})
+        ):
+            found.add(wanted.name)
+            waiting += map(Requirement, importlib.metadata.requires(wanted.name) or [])
+    return found
+
+
+@pytest.fixture(scope="module")
+def small(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """A folder with the package and what pip brings with it, without any extra."""
+    site = tmp_path_factory.mktemp("site")
+    for name in needed(PROJECT["dependencies"]):
+        for file in importlib.metadata.files(name) or []:
+            top = site / file.parts[0]
+            if file.parts[0] not in ("..", "__pycache__") and not top.exists():
+                top.symlink_to(
+                    Path(str(file.locate())).parents[len(file.parts) - 1] / file.parts[0]
+                )
+    own = site / "electionlab"
+    own.mkdir()
+    for path in (*Path(el.__file__).parent.iterdir(), Path(_core.__file__)):
+        if path.name != "__pycache__" and not (own / path.name).exists():
+            (own / path.name).symlink_to(path)
+    return site
+
+
+def test_a_small_installation_is_small(small: Path) -> None:
+    sizes = {
+        top.name: sum(
+            file.stat().st_size
+            for path in (top.resolve().rglob("*") if top.name != "electionlab" else top.iterdir())
+            for file in (path.rglob("*") if path.is_symlink() and path.is_dir() else [path])
+            if file.is_file() and "__pycache__" not in file.parts
+        )
+        for top in small.iterdir()
+    }
+    assert sizes["electionlab"] > 1e6
+    assert sum(sizes.values()) <= 120e6, sizes
+
+
+def test_it_runs_steps_and_traces_and_names_the_extra_for_more(small: Path) -> None:
+    said = run(
+        """
+import json
+import electionlab as el
+
+cluster = el.Cluster(el.Raft(nodes=5), seed=7)
+while not cluster.leader:
+    cluster.step()
+cluster.crash("leader")
+cluster.run_until_leader(agreed=True)
+cluster.undo(3)
+said = {"lines": len(list(cluster.trace.lines())), "trace": cluster.trace.hash}
+result = el.sweep(el.Raft(nodes=3), trials=5)
+for what, call in {
+    "matplotlib": cluster.plot,
+    "pandas": cluster.trace.to_frame,
+    "scipy": lambda: result.estimate("agreed_ms", "mean"),
+    "pyarrow": lambda: el.Sweep.read_parquet("x.parquet"),
+}.items():
+    try:
+        call()
+    except ModuleNotFoundError as error:
+        said[what] = str(error)
+print(json.dumps(said))
+""",
+        "-S",
+        PYTHONPATH=str(small),
+    )
+    assert said.pop("lines") > 50
+    assert len(said.pop("trace")) > 8
+    assert said == {
+        name: f"this needs {name}: pip install 'electionlab[{EXTRAS[name]}]'"
+        for name in ("matplotlib", "pandas", "scipy", "pyarrow")
+    }
+
+
+def test_it_runs_the_first_example_of_the_readme(small: Path) -> None:
+    readme = (ROOT / "README.md").read_text(encoding="utf-8")
+    code, output = re.findall(r"```(?:python|text)\n(.*?)```", readme, re.DOTALL)[:2]
+    command = [sys.executable, "-S", "-c", code]
+    assert subprocess.check_output(command, text=True, env={"PYTHONPATH": str(small)}) == output
+
+
+def test_the_command_line_names_the_extra_in_one_line(small: Path) -> None:
+    command = ["run", "raft", "--until", "300ms", "--plot", "picture.png"]
+    result = subprocess.run(
+        [sys.executable, "-S", "-m", "electionlab", *command],
+        capture_output=True,
+        text=True,
+        check=False,
+        env={"PYTHONPATH": str(small)},
+    )
+    assert result.returncode == 2
+    assert result.stderr == "error: this needs matplotlib: pip install 'electionlab[plot]'\n"
+
+
+def test_each_extra_brings_what_it_is_named_for() -> None:
+    extras = PROJECT["optional-dependencies"]
+    for library, extra in EXTRAS.items():
+        assert library in {Requirement(text).name for text in extras[extra]}, library
+
+
+# --- threads --------------------------------------------------------------------------------------
+
+
+class Highest(el.UserProtocol):
+    """The highest node says that it leads."""
+
+    messages = ("Lead",)
+    timers = ()
+
+    def memory(self, node: int) -> dict[str, Any]:
+        return {"leader": 0}
+
+    def view(self, ctx: el.NodeContext) -> tuple[str, int, int]:
+        leader = ctx.memory["leader"]
+        return "leader" if leader == ctx.node else "follower", leader, 0
+
+    def on_start(self, ctx: el.NodeContext) -> None:
+        if ctx.node == ctx.members:
+            ctx.memory["leader"] = ctx.node
+            ctx.broadcast("Lead")
+
+    def on_message(self, ctx: el.NodeContext, sender: int, message: el.Message) -> None:
+        ctx.memory["leader"] = sender
+
+
+def work(seed: int) -> list[Any]:
+    """What one thread does: a sweep, clusters of every kind, a check."""
+    found = [el.sweep(el.Raft(nodes=3), trials=20, seed=seed, threads=2).digest]
+    for protocol in (el.Raft(nodes=5), el.Bully(nodes=4), Highest(3)):
+        cluster = el.Cluster(protocol, seed=seed)
+        cluster.run(until=400)
+        cluster.crash("leader")
+        cluster.run(until=800)
+        cluster.undo(5)
+        found += [cluster.trace.hash, cluster.fork().fingerprint, len(cluster.pending)]
+    return [*found, el.check(el.Bully(nodes=2), "one_leader_at_a_time").states]
+
+
+def test_threads_at_once_find_what_each_finds_alone() -> None:
+    seeds = range(4)
+    alone = [work(seed) for seed in seeds]
+    with ThreadPoolExecutor(4) as pool:
+        assert list(pool.map(work, seeds)) == alone
+
+
+@pytest.mark.skipif(
+    not hasattr(sys, "_is_gil_enabled") or sys._is_gil_enabled(),
+    reason="this Python has a global lock",
+)
+def test_an_import_does_not_switch_the_global_lock_on() -> None:
+    code = "import json, sys, electionlab._core; print(json.dumps(sys._is_gil_enabled()))"
+    assert run(code, "-W", "error") is False

@@ -1,0 +1,197 @@
+"""Protocols that were compiled outside of this project: the example of the documentation."""
+
+from __future__ import annotations
+
+import pickle
+import re
+import subprocess
+import sys
+from concurrent.futures import ProcessPoolExecutor
+from multiprocessing import get_context
+from pathlib import Path
+from typing import Any
+
+import cloudpickle
+import pytest
+
+import electionlab as el
+from tests.support import ROOT, settled, whole_state
+
+TEXT = (ROOT / "docs/adding_a_protocol.md").read_text(encoding="utf-8")
+EXAMPLE = re.search(r"^```cpp lowest.cpp\n(.*?)^```$", TEXT, re.M | re.S)
+
+
+pytestmark = pytest.mark.usefixtures("only_the_catalogue_afterwards")
+
+
+def electionlab(*arguments: object) -> subprocess.CompletedProcess[str]:
+    command = [sys.executable, "-m", "electionlab", *map(str, arguments)]
+    return subprocess.run(command, capture_output=True, text=True, check=False)
+
+
+def build(folder: Path, compiler: str = "c++", **changes: str) -> Path:
+    """The example, compiled after some texts in it were replaced."""
+    assert EXAMPLE is not None
+    source = EXAMPLE[1]
+    for old, new in changes.items():
+        assert old in source
+        source = re.sub(rf"\b{old}\b", new, source)
+    (folder / "lowest.cpp").write_text(source, encoding="utf-8")
+    done = electionlab("build", folder / "lowest.cpp", "--cxx", compiler)
+    assert (done.returncode, done.stderr) == (0, "")
+    assert done.stdout == f"{folder / 'lowest.so'}\n"
+    return folder / "lowest.so"
+
+
+@pytest.fixture(scope="module")
+def library(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    return build(tmp_path_factory.mktemp("outside"), "g++")
+
+
+@pytest.fixture
+def lowest(library: Path) -> Any:
+    return el.load_protocol(library)
+
+
+def test_library_of_another_compiler_gives_the_same_run(library: Path, tmp_path: Path) -> None:
+    run = ("run", "lowest", "--crash", "leader@300ms", "--seed", 3)
+    of_clang, of_gcc = build(tmp_path, "clang++"), library
+    done = electionlab("--load", of_clang, *run)
+    assert done.returncode == 0, done.stderr
+    assert "hears from no lower node, so it leads" in done.stdout
+    assert done.stdout == electionlab("--load", of_gcc, *run).stdout
+
+
+def test_class_is_like_those_of_the_engine(lowest: Any) -> None:
+    assert lowest.__name__ == "Lowest"
+    assert "patience_ms: Silence after which a node leads" in lowest.__doc__
+    assert repr(lowest(5, patience_ms=120)) == "Lowest(nodes=5, patience_ms=120)"
+    assert el.make_protocol("lowest", 5) == lowest(5)
+    with pytest.raises(ValueError, match=r"patience_ms=0\.0: must be above 0"):
+        lowest(5, patience_ms=0)
+    with pytest.raises(ValueError, match="patience"):
+        lowest(5, patiense_ms=1)
+    with pytest.warns(UserWarning, match=r"heartbeat_interval_ms=100\.0: not below patience_ms"):
+        lowest(5, heartbeat_interval_ms=100)
+
+
+def test_runs_faults_and_traces(lowest: Any, tmp_path: Path) -> None:
+    cluster = settled(lowest(5))
+    assert cluster.leader == 1
+    before = whole_state(cluster)
+    cluster.crash("leader")
+    leader = cluster.run_until_leader(agreed=True)
+    assert isinstance(leader, el.Leader)
+    assert leader.node == 2
+    cluster.trace.save(tmp_path / "run.jsonl")
+    assert el.Trace.load(tmp_path / "run.jsonl").hash == cluster.trace.hash
+    cluster.trace.to_html(tmp_path / "run.html")
+    page = (tmp_path / "run.html").read_text(encoding="utf-8")
+    assert 'data-replay="its protocol was loaded from a library"' in page
+    assert 'id="engine"' not in page
+    assert whole_state(pickle.loads(pickle.dumps(cluster))) == whole_state(cluster)
+    cluster.undo(cluster.events - before["events"])
+    assert whole_state(cluster) == before
+
+
+def test_checker_finds_two_leaders(lowest: Any) -> None:
+    found = el.check(lowest(2), "one_leader_at_a_time", bounds=el.Bounds(depth=6))
+    assert found.violated
+
+
+def test_trials_in_other_processes_are_the_same(lowest: Any) -> None:
+    """New processes load the library themselves."""
+
+    def swept(executor: Any) -> Any:
+        return el.sweep(lowest(5), {"patience_ms": [100, 200]}, trials=20, executor=executor)
+
+    with ProcessPoolExecutor(2, mp_context=get_context("spawn")) as pool:
+        assert swept(pool).digest == swept(None).digest
+
+
+@pytest.mark.parametrize("pickler", [pickle, cloudpickle], ids=lambda module: module.__name__)
+def test_object_reaches_a_process_that_knows_nothing(
+    pickler: Any, lowest: Any, tmp_path: Path
+) -> None:
+    (tmp_path / "object").write_bytes(pickler.dumps(lowest(3, patience_ms=150)))
+    code = f"import pickle; print(pickle.load(open({str(tmp_path / 'object')!r}, 'rb')))"
+    done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)
+    assert done.stdout == "Lowest(nodes=3, patience_ms=150)\n"
+
+
+def test_trace_asks_for_its_library_and_never_loads_it_unasked(lowest: Any, tmp_path: Path) -> None:
+    settled(lowest(3)).trace.save(tmp_path / "run.jsonl")
+    done = electionlab("replay", tmp_path / "run.jsonl")
+    assert done.returncode == 2
+    assert "protocol 'lowest' from 'lowest.so': load that library first" in done.stderr
+    done = electionlab("--load", lowest.library, "replay", tmp_path / "run.jsonl", "-q")
+    assert (done.returncode, done.stderr) == (0, "")
+
+
+def test_each_class_runs_the_code_that_it_was_loaded_with(lowest: Any, tmp_path: Path) -> None:
+    first = el.load_protocol(build(tmp_path, Heartbeat="Beat", silence="long_silence"))
+    again = el.load_protocol(build(tmp_path, Heartbeat="Alive"))  # the same file, built again
+    assert el.load_protocol(tmp_path / "lowest.so") is again
+    assert el.PROTOCOLS["lowest"] is again
+    for cls, message, timer in (
+        (lowest, "Heartbeat", "silence"),
+        (first, "Beat", "long_silence"),
+        (again, "Alive", "silence"),
+    ):
+        cluster = settled(cls(3))
+        assert list(cluster.metrics["messages"]["by_kind"]) == [message]
+        assert list(cluster.node(3).timers_due_ms) == [timer]
+
+
+def test_name_of_one_of_the_engine_is_taken(tmp_path: Path) -> None:
+    with pytest.raises(ValueError, match="called 'raft', like a built-in protocol"):
+        el.load_protocol(build(tmp_path, lowest="raft"))
+
+
+def test_library_for_another_version_is_refused(library: Path, tmp_path: Path) -> None:
+    content = library.read_bytes()
+    version = re.search(rb"electionlab ([\d.]+), headers \w+, libstdc\+\+", content)
+    assert version is not None
+    other = version[0].replace(b"electionlab 0", b"electionlab 9"), version[0][:-9] + b"libc++   "
+    for text in other:
+        (tmp_path / "old.so").write_bytes(content.replace(version[0], text))
+        with pytest.raises(ValueError, match="electionlab build") as error:
+            el.load_protocol(tmp_path / "old.so")
+        assert f"was compiled for {text.decode()}, but this is {version[0].decode()};" in str(
+            error.value
+        )
+
+
+def test_what_is_no_library(tmp_path: Path) -> None:
+    (tmp_path / "text.so").write_text("int main() {}")
+    with pytest.raises(ValueError, match="contains no protocol"):
+        el.load_protocol(tmp_path / "text.so")
+    with pytest.raises(ValueError, match=r"none\.so'.*must be a readable library"):
+        el.load_protocol(tmp_path / "none.so")
+
+
+def test_wrong_use_of_the_compiler(tmp_path: Path) -> None:
+    (tmp_path / "bad.cpp").write_text("int main() { return }")
+    done = electionlab("build", tmp_path / "bad.cpp")
+    assert done.returncode == 1
+    assert "error:" in done.stderr
+    assert [file.name for file in tmp_path.iterdir()] == ["bad.cpp"]
+    done = electionlab("build", tmp_path / "bad.cpp", "--cxx", "no-such-compiler")
+    assert (done.returncode, "no such compiler" in done.stderr) == (2, True)
+    assert electionlab("build", tmp_path / "none.cpp").returncode == 2
+
+
+def test_cmake_builds_it_in_three_lines(tmp_path: Path) -> None:
+    assert EXAMPLE is not None
+    lines = re.search(r"^```cmake CMakeLists.txt\n(.*?)^```$", TEXT, re.M | re.S)
+    assert lines is not None
+    (tmp_path / "lowest.cpp").write_text(EXAMPLE[1], encoding="utf-8")
+    (tmp_path / "CMakeLists.txt").write_text(lines[1], encoding="utf-8")
+    found = electionlab("build", "--cmake-dir").stdout.strip()
+    for command in (
+        ["cmake", "-S", ".", "-B", "build", f"-Delectionlab_protocol_DIR={found}"],
+        ["cmake", "--build", "build"],
+    ):
+        subprocess.run(command, cwd=tmp_path, check=True, capture_output=True)
+    done = electionlab("--load", tmp_path / "build/liblowest.so", "run", "lowest", "-q")
+    assert done.returncode == 0, done.stderr

@@ -1,0 +1,221 @@
+"""`advise`: its estimates against formulas and plain simulation, its inputs and its output."""
+
+from __future__ import annotations
+
+import dataclasses
+import gzip
+import json
+import re
+import runpy
+import shlex
+import subprocess
+import sys
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+import pytest
+from typer.testing import CliRunner
+
+import electionlab as el
+from electionlab.advice.conditions import Time, place_members
+from electionlab.advice.prometheus import read_metrics
+from electionlab.cli import app
+from electionlab.cli.advise import _round_trips
+from tests.support import ROOT
+
+#: The unchanged pages of a real cluster, after a minute of ten writes a second.
+FILES = sorted((ROOT / "tests/data/metrics").glob("etcd-*.gz"))
+PAGES = [gzip.decompress(path.read_bytes()).decode() for path in FILES]
+UNKNOWN = dict.fromkeys(("round_trip_ms", "fsync_ms", "writes_per_second"))
+METHOD = runpy.run_path(str(ROOT / "docs/advice_method.py"))
+CONSUL = 'consul_raft_leader_lastContact{quantile="%s"} %s\n'
+
+
+def default_row(system: str, **given: Any) -> Any:
+    return el.advise(system, **{"settings": [{}], "trials": 400, **given}).rows[0]
+
+
+def command(line: str, **options: Any) -> Any:
+    return CliRunner().invoke(app, ["advise", *shlex.split(line), "--trials", "400"], **options)
+
+
+@pytest.mark.parametrize(
+    ("system", "median_s", "messages", "config"),
+    [
+        ("etcd", (1.1, 1.3), 2400, "--heartbeat-interval=100 --election-timeout=1000"),
+        ("consul", (9.5, 11), 3520, "performance { raft_multiplier = 5 }"),
+        ("nomad", (1.9, 2.2), 4800, "server { raft_multiplier = 1 }"),
+        ("vault", (9.5, 11), 3520, 'storage "raft" { performance_multiplier = 5 }'),
+        ("zookeeper", (9.5, 10.2), 240, "tickTime=2000\nsyncLimit=5\ninitLimit=10"),
+        ("kubernetes", (15, 18), 135, "--leader-elect-lease-duration=15s --leader-elect-renew-"),
+    ],
+)
+def test_the_defaults(system: str, median_s: Any, messages: int, config: str) -> None:
+    row = default_row(system)
+    assert median_s[0] < row.failover_median_ms.value / 1000 < median_s[1]
+    assert row.messages_per_minute.value == pytest.approx(messages, rel=0.01)
+    assert row.needless_per_month.high < 1e-6
+    assert row.config.startswith(config)
+
+
+@pytest.mark.parametrize("name", ["etcd, slow disks", "ZooKeeper, pauses", "Kubernetes, pauses"])
+def test_stalls_cause_as_many_changes_as_in_a_plain_simulation(name: str) -> None:
+    case = METHOD["CASES"][name]
+    estimated, counted = METHOD["compare"](case._replace(hours=case.hours // 2))
+    assert counted > 80
+    assert abs(estimated - counted) < 3 * counted**0.5
+
+
+def test_the_network_formula_is_near_a_plain_simulation() -> None:
+    case = METHOD["CASES"]["etcd, 5 members, 15 % loss"]
+    estimated, counted = METHOD["compare"](case._replace(hours=2))
+    assert counted / 4 < estimated < counted * 4
+
+
+def test_a_rare_stall_gets_a_useful_interval() -> None:
+    """No stall below 0.8 s deposes etcd's leader, and every stall above 2 s does."""
+    row = default_row("etcd", fsync_ms={50: 8, 99: 60})
+    least, most = 10 * 86_400 * 30 * Time("", {50: 8, 99: 60}).above([2000, 800])
+    assert 0 < least < row.needless_per_month.low < row.needless_per_month.high < most < 2
+    assert row.needless_with_heavy_tails > 10
+
+
+def test_only_etcd_loses_its_leader_to_a_slow_disk() -> None:
+    disk = {50: 8, 99: 600}
+    assert default_row("etcd", fsync_ms=disk).needless_per_month.low > 1000
+    assert default_row("nomad", fsync_ms=disk).needless_per_month.high < 0.01
+
+
+@pytest.mark.parametrize(
+    ("outage", "length_ms", "slow_ms", "share"),
+    [
+        ("silent", 4000, None, 0),
+        ("silent", 6000, None, 0.5),  # the second and last request leaves 5 s after the first
+        ("refusing", 6000, None, 0),
+        ("refusing", 9000, None, 0.5),  # the last one leaves after 8 s
+        ("slow", 60_000, 3000, 0),
+        ("slow", 60_000, 6000, 1),
+    ],
+)
+def test_outages_of_the_api_server(outage: str, length_ms: int, slow_ms: Any, share: float) -> None:
+    row = default_row(
+        "kubernetes", api_outage=outage, api_outage_ms=length_ms, api_slow_ms=slow_ms,
+        api_outages_per_hour=1 / 720, trials=2000,
+    )  # fmt: skip
+    assert row.needless_by_cause["api"] == pytest.approx(share, abs=0.1)
+    assert row.writes_per_minute.value == pytest.approx(30, rel=0.01)
+
+
+def test_the_recommendation_is_the_fastest_setting_that_survives_the_pauses() -> None:
+    advice = el.advise("consul", pause_ms=1200, pauses_per_hour=1, trials=400)
+    assert "faster setting 2 risks up to 720 a month, mostly from process pauses" in advice.reason
+    assert list(advice.to_frame().query("recommended").raft_multiplier) == [3]
+    assert dataclasses.replace(advice, tolerated_per_month=800).recommended is advice.rows[0]
+
+
+def test_timeouts_below_the_default_need_known_pauses() -> None:
+    assert "-> 2000/5/10*" in command("zookeeper").output
+    assert "-> 200/5/100" in command("zookeeper --pauses-per-hour 0").output
+
+
+def test_a_hopeless_setting_is_not_recommended(tmp_path: Path) -> None:
+    ran = command(f"etcd --setting 10/50 --round-trip 400 --plot {tmp_path}/a.png")
+    assert ran.exit_code == 1
+    assert "None of these settings" in ran.output
+    assert (tmp_path / "a.png").exists()
+
+
+@pytest.mark.parametrize(
+    "texts", [["12/70/140"], ["0,12,70;12,0,140;70,140,0"], ["x/y=12", "z/x=70ms", "y/z=0.14s"]]
+)
+def test_the_forms_of_round_trips_agree(texts: list[str]) -> None:
+    _, trips, _ = place_members(_round_trips(texts), 5, None)
+    assert [trips[pair].median for pair in ((1, 2), (3, 1), (2, 5), (5, 4))] == [1, 12, 70, 140]
+
+
+def test_the_pages_of_a_real_etcd() -> None:
+    found, note, _ = read_metrics("etcd", FILES[0], UNKNOWN)
+    shares = 1 - Time("", found["fsync_ms"]).above([1, 4, 16])
+    assert 658 * shares == pytest.approx([211, 541, 653], abs=0.3)
+    assert found["round_trip_ms"][0][1] == pytest.approx(4.781598 / 6)
+    assert "Pages are missing" in note
+    found, note, _ = read_metrics("etcd", PAGES, UNKNOWN)
+    assert np.shape(found["round_trip_ms"]) == (3, 3)
+    assert "missing" not in note
+
+
+def test_the_rate_of_fsyncs_comes_from_the_uptime() -> None:
+    page = PAGES[0] + "process_start_time_seconds 1000\ngo_memstats_last_gc_time_seconds 2000\n"
+    assert read_metrics("etcd", page, UNKNOWN)[0]["writes_per_second"] == 0.658
+
+
+def test_warns_if_the_pages_contradict_the_advice() -> None:
+    page = PAGES[0] + "etcd_server_leader_changes_seen_total 41\n"
+    printed = command("etcd - --setting 1000/10000", input=page).output
+    assert "Warning: A member has seen 40 leader changes" in printed
+    assert "Warning: The pages hold only 658 fsyncs" in printed
+
+
+def test_a_lease_that_allows_two_leaders_is_not_recommended() -> None:
+    ran = command("kubernetes --setting 15s/14s/5s")
+    assert ran.exit_code == 1
+    assert "allows two leaders" in ran.output
+
+
+def test_the_commands_errors_name_its_options() -> None:
+    assert "--pause=2000.0, --pauses-per-hour: give both" in command("etcd --pause 2s").output
+
+
+def test_consuls_page_from_standard_input() -> None:
+    ran = command("consul - --setting 5 --json", input=CONSUL % (0.5, 30) + CONSUL % (0.99, 95))
+    assert json.loads(ran.output)["assumptions"][0] == "A round trip takes 30 ms (p99 95 ms)."
+
+
+@pytest.mark.parametrize(
+    ("given", "message"),
+    [
+        ({"system": "etdc"}, "did you mean 'etcd'"),
+        ({"metrics": ""}, "page 1 has no samples"),
+        ({"metrics": CONSUL % (0.5, 1)}, "no complete histogram etcd_disk_wal_fsync"),
+        ({"metrics": PAGES[0].replace("round_trip", "x")}, "no samples of etcd_network_peer"),
+        ({"metrics": PAGES[0].replace("} 541", "} 5")}, "not a cumulative histogram"),
+        ({"metrics": [PAGES[0]] * 2}, "the same member"),
+        ({"metrics": PAGES[0] + PAGES[1]}, "one page per member"),
+        ({"metrics": [PAGES[0], re.sub('(To|_id)="', r'\1="0', PAGES[1])]}, "different clusters"),
+        ({"system": "consul", "metrics": CONSUL % (0.5, "NaN") + "up 1"}, "only the leader"),
+        ({"system": "zookeeper", "metrics": PAGES}, "only the pages of etcd"),
+        ({"system": "consul", "metrics": PAGES}, "comes from etcd"),
+        ({"metrics": PAGES, "members": 5}, "describe 3 members"),
+        ({"metrics": "http://localhost:2379/metrics"}, "use curl"),
+        ({"members": 2}, "members=2: must be at least 3"),
+        ({"round_trip_ms": [1, 2]}, "square matrix"),
+        ({"round_trip_ms": {"a/b": 1, "b/c": 2}}, "a/c is missing"),
+        ({"round_trip_ms": {"a/b": 1}, "regions": ["a", "b", "c"]}, "regions='c'"),
+        ({"fsync_ms": {99: 60}}, "fsync_ms=.*two or more percentiles"),
+        ({"loss_probability": 1}, "loss_probability=1: must be a number from 0 to 0.3"),
+        ({"pause_ms": 100}, "pauses_per_hour=None: give both"),
+        ({"api_outage_ms": 1, "api_outages_per_hour": 1}, "only to kubernetes"),
+        ({"settings": [{"election-timeout": 400}]}, "election-timeout=400.*500"),
+        ({"settings": [{"tickTime": 1}]}, "tickTime.*heartbeat-interval"),
+        ({"system": "kubernetes", "settings": [{"leaseDuration": 15}]}, "must be in ms"),
+    ],
+)
+def test_bad_input_is_explained(given: Any, message: str) -> None:
+    with pytest.raises(ValueError, match=message):
+        el.advise(**{"system": "etcd", **given})
+
+
+def test_terminal_codes_in_a_page_are_not_printed() -> None:
+    ran = command("etcd - --setting 1000/10000", input=PAGES[0].replace('To="', 'To="\x1b]0;'))
+    assert "etcd with 3 members" in ran.output
+    assert "\x1b" not in ran.output
+
+
+def test_needs_no_optional_library() -> None:
+    code = """if True:
+        import sys
+        sys.modules.update(scipy=None, pandas=None, matplotlib=None)
+        import electionlab as el
+        str(el.advise("etcd", settings=[{}], trials=400, fsync_ms=el.lognormal(8, 1)))"""
+    subprocess.run([sys.executable, "-c", code], check=True)

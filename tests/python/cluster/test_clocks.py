@@ -1,0 +1,77 @@
+"""A node has a monotonic clock and a wall clock: which one do the rules read?"""
+
+from __future__ import annotations
+
+import re
+from typing import Any
+
+import pytest
+
+import electionlab as el
+from tests.support import ROOT, rows
+
+FAULTS = (ROOT / "docs/faults.md").read_text(encoding="utf-8")
+CLOCKS = dict(
+    re.findall(
+        r"^\| `(\w+)`[^|]* \| ([^|]+) \|",
+        FAULTS.split("| its rules read |")[1].split("\n\n")[0],
+        re.M,
+    )
+)
+#: Those whose rules compare times, with all that makes them do so.
+READERS: dict[str, list[el.Protocol]] = {
+    "raft_log": [el.RaftLog(3, reads="lease", leader_stickiness=True)],
+    "raft": [el.Raft(3, reads="lease", leader_stickiness=True)],
+    "lease": [el.Lease(3)],
+    "heartbeat": [el.Heartbeat(3, detector="nfd_e")],
+    "swim": [el.Swim(3)],
+    "kubernetes": [el.Kubernetes(3)],
+    "etcd": [el.Etcd(3, session_ttl_ms=2000)],
+}
+
+
+def test_the_table_of_clocks_says_what_the_engine_says() -> None:
+    told = {name: protocol.about["clock"] for name, protocol in el.PROTOCOLS.items()}
+    assert {name: clock for name, clock in told.items() if clock != "none"} == CLOCKS
+    assert set(READERS) == set(CLOCKS)
+
+
+@pytest.mark.parametrize("name", el.PROTOCOLS)
+def test_a_step_of_the_wall_clock_changes_a_run_only_if_rules_read_it(name: str) -> None:
+    def trace_of(protocol: el.Protocol, step_ms: float, monotonic: bool) -> list[Any]:
+        machine = el.Machine(monotonic_clock=monotonic)
+        cluster = el.Cluster(protocol, seed=1, machine=machine)
+        for number in range(1, 13):
+            cluster.run(until=1500 * number)
+            node = number % cluster.actors + 1
+            cluster.set_clock(node, offset_ms=step_ms * (1 + number % 3))
+            if number in (4, 8):
+                cluster.crash("leader", restart_after_ms=700)
+            for command in protocol.about["commands"]:
+                if command["name"] == "Read":
+                    cluster.command("leader", "Read")
+        kinds = ("deliver", "timer", "view", "note")
+        return [
+            (row["kind"], row["node"], row["time_ns"], row.get("message_kind"), row.get("text"))
+            for row in rows(cluster.trace)
+            if row["kind"] in kinds
+        ]
+
+    for protocol in READERS.get(name, [el.make_protocol(name, 3)]):
+        still = trace_of(protocol, 0.001, True)
+        assert trace_of(protocol, 20_000.0, True) == still
+        differs = trace_of(protocol, 20_000.0, False) != trace_of(protocol, 0.001, False)
+        assert differs == (name in READERS)
+
+
+def test_rules_that_read_times_of_day_are_fooled_by_a_step() -> None:
+    """What client-go and others knew before Go had a monotonic clock: two leaders."""
+    for monotonic in (True, False):
+        machine = el.Machine(monotonic_clock=monotonic)
+        cluster = el.Cluster(el.Kubernetes(2), seed=1, initial_leader=1, machine=machine)
+        cluster.run(until=30_000)
+        cluster.cut("leader", "API server", both_ways=True)
+        cluster.run_for(4000)
+        cluster.set_clock(2, offset_ms=20_000)
+        cluster.run_for(30_000)
+        assert (cluster.metrics["split_brain_ms"] > 0) is not monotonic

@@ -1,0 +1,462 @@
+"""Stepping as a tester wants it: one situation, brought about by hand; and two clocks."""
+
+from __future__ import annotations
+
+import copy
+import inspect
+import pickle
+import re
+from collections.abc import Callable
+from typing import Any
+
+import pytest
+
+import electionlab as el
+from electionlab import _core
+from electionlab.debugger.session import ACTIONS, Session
+from electionlab.model import actions
+from tests.support import ROOT, messages_in_flight, settled, whole_state
+
+# --- one name everywhere --------------------------------------------------------------------------
+
+PAGE = (ROOT / "docs/stepping.md").read_text(encoding="utf-8")
+LINES = re.findall(r"^\| .* \| `(cluster\..*)` \| `(.*)` \|$", PAGE, re.M)
+
+
+def test_the_page_does_the_same_in_python_and_in_a_scenario() -> None:
+    assert len(LINES) >= 15
+    cluster = el.Cluster(el.Raft(3), seed=1)
+    lines = ["cluster raft nodes=3 seed=1"]
+    for number, (python, scenario) in enumerate(LINES):
+        events = cluster.events
+        exec(python, {"cluster": cluster, "el": el})
+        assert cluster.events > events, python
+        lines.append(scenario)
+        printed = _core.run_scenario("\n".join([*lines, "tell", "----"])).split("----\n")[1]
+        assert printed.splitlines() == list(cluster.trace.lines()), (number, python, scenario)
+
+
+def test_an_action_has_one_name() -> None:
+    functions = {
+        name
+        for name, function in inspect.getmembers(actions, inspect.isfunction)
+        if function.__annotations__.get("return") == "Action" and not name.startswith("_")
+    }
+    assert functions == {*_core.action_kinds, "isolate"}
+    for name in functions:
+        assert callable(getattr(el, name)), name
+        assert callable(getattr(el.Cluster, name)), name
+    assert {*ACTIONS, "at", "when", "at_random"} == functions
+
+
+# --- all of it is recorded ------------------------------------------------------------------------
+
+DONE: dict[str, Callable[[el.Cluster], Any]] = {
+    "settle": lambda c: c.settle(),
+    "deliver": lambda c: c.deliver("Heartbeat", "leader", "follower"),
+    "drop": lambda c: c.drop("Heartbeat"),
+    "delay": lambda c: c.delay("Heartbeat", 40, receiver=[2, 3]),
+    "duplicate": lambda c: c.duplicate("Heartbeat", "leader"),
+    "send": lambda c: c.send("VoteRequest", 2, [1, 3], term=7),
+    "tick": lambda c: c.tick("leader", 170),
+    "tick of a follower": lambda c: c.tick("follower", 400),
+    "set_timer": lambda c: c.set_timer(2, "election", 3),
+    "set_state": lambda c: c.set_state("follower", current_term=5, voted_for=1),
+    "set_options": lambda c: c.set_options("leader", heartbeat_interval_ms=20),
+    "isolate": lambda c: c.isolate("leader"),
+    "partition": lambda c: c.partition("leader", [1, 2, 3]),
+    "cut": lambda c: c.cut("leader", [1, 2, 3]),
+    "set_link": lambda c: c.set_link(el.Link(one_way_delay_ms=90), "leader", "follower"),
+    "run": lambda c: c.run({"role": "candidate"}, within_ms=200),
+    "at": lambda c: (c.at(c.now + 5, el.isolate("leader")), c.run_for(50)),
+    "when": lambda c: (
+        c.when(el.isolate("trigger"), node="leader", message="Heartbeat"),
+        c.run_for(500),
+    ),
+    "at_random": lambda c: (
+        c.at_random(el.isolate("random"), every_ms=100, repair_after_ms=30),
+        c.at_random(el.tick("random", 50), every_ms=100),
+        c.run_for(900),
+    ),
+}
+
+
+@pytest.mark.parametrize("what", DONE)
+@pytest.mark.parametrize("record", [True, False])
+def test_what_is_done_by_hand_is_recorded(what: str, record: bool) -> None:
+    cluster = settled(el.Raft(3), record=record)
+    cluster.run({"message": "Heartbeat"})
+    before, events, other = cluster.fingerprint, cluster.events, copy.copy(cluster)
+    DONE[what](cluster)
+    assert cluster.fingerprint != before
+    DONE[what](other)
+    other.run_for(500)
+    after = cluster.fingerprint
+    if record:
+        after = whole_state(cluster)
+        assert whole_state(pickle.loads(pickle.dumps(cluster))) == after
+        assert whole_state(cluster.trace.replay()) == after
+        last = cluster.events
+        cluster.seek(events)
+        assert cluster.fingerprint == before
+        cluster.seek(last)
+        assert cluster.trace.hash == after["trace"]
+    cluster.run_for(500)
+    assert cluster.fingerprint == other.fingerprint
+
+
+def test_rows_tell_what_was_done_as_data_that_can_be_done_again() -> None:
+    cluster = settled(el.Raft(3))
+    leader = cluster.leader
+    others = [n for n in (1, 2, 3) if n != leader]
+    cluster.isolate("leader")
+    cluster.send("VoteRequest", others[0], others[1], term=9)
+    cluster.deliver("VoteRequest", others[0])
+    trace = cluster.trace
+    done = [trace.action(row) for row in range(len(trace))]
+    shown = [repr(action) for action in done if action is not None]
+    assert shown[0] == f"partition([{leader}], {others})"
+    assert shown[1] == f"send('VoteRequest', {others[0]}, {others[1]}, term=9)"
+    assert re.fullmatch(r"deliver\(message=\d+, copy=0\)", shown[2])
+    assert repr(el.at(5, el.isolate("leader"))) == "at(5, isolate('leader'))"
+    assert repr(el.drop("VoteReply", receiver=2)) == "drop('VoteReply', receiver=2)"
+    assert repr(el.set_state(2, current_term=3)) == "set_state(2, current_term=3)"
+
+
+def test_a_violation_that_was_brought_about_by_hand_shrinks() -> None:
+    cluster = settled(el.Raft(3), one_leader_at_a_time=True)
+    old = cluster.leader
+    assert old
+    cluster.isolate(old)
+    other = old % 3 + 1
+    cluster.set_state(other, current_term=8)
+    cluster.tick(other, 400)
+    term = cluster.node(other).epoch
+    cluster.send("VoteReply", 6 - old - other, other, term=term, granted=True)
+    cluster.settle()
+    assert cluster.violations
+    run = el.shrink(cluster)
+    assert len(run) < cluster.events
+    assert run.cluster().violations
+
+
+# --- each call ------------------------------------------------------------------------------------
+
+
+@pytest.mark.parametrize("name", el.PROTOCOLS)
+def test_settle_lets_no_time_pass_and_does_not_depend_on_delays(name: str) -> None:
+    outcomes = set()
+    for seed in range(3):
+        cluster = el.Cluster(el.make_protocol(name, 3), seed=seed, initial_leader=3)
+        assert cluster.settle()
+        assert cluster.now == 0
+        assert not messages_in_flight(cluster)
+        outcomes.add(str([(node.role, node.leader) for node in cluster.nodes]))
+    if name not in ("itai_rodeh", "flood_max", "swim", "zk_recipe", "zk_lock"):  # which draw by lot
+        assert len(outcomes) == 1
+
+
+def test_settle_ends_when_messages_do_not() -> None:
+    class Echo(el.UserProtocol):
+        messages = ("Ping",)
+
+        def view(self, ctx: el.NodeContext) -> tuple[str, int, int]:
+            return "follower", 0, 0
+
+        def on_start(self, ctx: el.NodeContext) -> None:
+            ctx.broadcast("Ping")
+
+        def on_message(self, ctx: el.NodeContext, sender: int, message: el.Message) -> None:
+            ctx.send(sender, "Ping")
+
+    cluster = el.Cluster(Echo(2), seed=1)
+    with pytest.raises(
+        RuntimeError, match="max_events=500: nodes are still exchanging messages at 0"
+    ):
+        cluster.settle(max_events=500)
+    assert cluster.events == 500
+
+
+def test_settle_leaves_what_waits() -> None:
+    cluster = settled(el.Raft(3))
+    leader = cluster.leader
+    assert leader
+    other = leader % 3 + 1
+    cluster.pause(other)
+    cluster.run({"message": "Heartbeat"})
+    cluster.settle()
+    assert [p.node for p in cluster.pending if p.kind == "waiting"] == [other]
+
+
+def test_time_passes_at_one_node_only() -> None:
+    cluster = settled(el.Raft(3, heartbeat_interval_ms=50))
+    leader = cluster.leader
+    assert leader
+    now, due, clocks = cluster.now, cluster.node(leader).timers_due_ms, []
+    sent = cluster.metrics["messages"]["by_kind"]["Heartbeat"]["sent"]
+    clocks = [node.clock_ms for node in cluster.nodes]
+    cluster.tick("leader", 500)
+    assert cluster.now == now
+    assert cluster.metrics["messages"]["by_kind"]["Heartbeat"]["sent"] == sent + 2 * 10
+    passed = [node.clock_ms - clock for node, clock in zip(cluster.nodes, clocks, strict=True)]
+    assert passed == pytest.approx([500.0 * (n == leader) for n in (1, 2, 3)])
+    assert cluster.node(leader).timers_due_ms == pytest.approx(due)
+
+
+def test_set_state_counts_as_written_and_blames_nobody() -> None:
+    cluster = settled(el.Raft(3))
+    cluster.set_state("follower", current_term=1, voted_for=0)
+    cluster.set_state("leader", current_term=6)
+    assert cluster.node("leader").epoch == 6
+    assert cluster.node("leader").durable["current_term"] == 6
+    cluster.run_for(1000)
+    assert not cluster.violations
+    cluster = el.Cluster(el.Raft(3), seed=1, resource=el.Resource())
+    assert cluster.run_until_leader()
+    cluster.set_state("leader", current_term=6)
+    assert cluster.node("leader").epoch == 6
+
+
+def test_every_field_of_every_protocol_can_be_set() -> None:
+    for name, protocol in el.PROTOCOLS.items():
+        cluster = el.Cluster(protocol(3), seed=1)
+        cluster.run_for(300)
+        for node in cluster.nodes:
+            both = {*node.disk} & {*node.memory}  # a name that both have is set in both
+            fields = {
+                name: value
+                for name, value in {**node.disk, **node.memory}.items()
+                if name not in both or node.disk[name] == node.memory[name]
+            }
+            before = cluster.node(node.node)
+            cluster.set_state(node.node, **fields)
+            assert cluster.node(node.node) == before, name
+
+
+def test_a_message_that_nobody_would_send_breaks_no_engine() -> None:
+    for name, protocol in el.PROTOCOLS.items():
+        cluster = el.Cluster(protocol(3), seed=1)
+        cluster.run_for(300)
+        for kind in protocol.about["messages"]:
+            for sender, receiver in ((1, 2), (3, 1), (cluster.actors, 2), (2, cluster.actors)):
+                if sender != receiver:
+                    cluster.send(kind["name"], sender, receiver)
+            cluster.run_for(20)
+        cluster.run_for(1000)
+        assert cluster.events, name
+
+
+def test_a_node_starts_when_it_is_told_to() -> None:
+    cluster = el.Cluster(el.Raft(3), seed=1, actions=[el.start(3, after_ms=60_000)])
+    assert cluster.run_until_leader()
+    assert cluster.node(3).role == "down"
+    cluster.run_for(100)
+    event = cluster.start(3)
+    assert (event.kind, event.node) == ("start", 3)
+    assert cluster.run_until_leader(200, agreed=True)
+    with pytest.raises(ValueError, match="node=3: has already started"):
+        cluster.start(3)
+
+
+def test_run_until_a_condition_within_a_time() -> None:
+    cluster = el.Cluster(el.Raft(3), seed=1)
+    assert cluster.run({"role": "candidate"}, within_ms=1000)
+    assert [node.role for node in cluster.nodes].count("candidate") == 1
+    assert cluster.run({"role": "candidate"}, within_ms=0)
+    assert not cluster.run({"epoch": 99}, within_ms=50)
+    now = cluster.now
+    assert not cluster.run(lambda c: c.violations != [], within_ms=25)
+    assert cluster.now == pytest.approx(now + 25)
+    assert cluster.run(stop="leader", within_ms=5000)
+    with pytest.raises(ValueError, match=r"until.role='boss'"):
+        cluster.run({"role": "boss"})
+    with pytest.raises(ValueError, match="within_ms=5: allowed only with a condition"):
+        cluster.run(1e5, within_ms=5)
+
+
+def test_services_have_names() -> None:
+    cluster = el.Cluster(
+        el.Lease(3),
+        seed=1,
+        machines={"lease manager": el.Machine(write_delay_ms=3)},
+        network=el.Network(
+            one_way_delay_ms=5, links={((1, 2), "lease manager"): el.Link(one_way_delay_ms=9)}
+        ),
+    )
+    assert cluster.config["nodes"][0]["node"] == 4
+    assert [(e["from"], e["to"]) for e in cluster.config["network"]["links"]] == [(1, 4), (2, 4)]
+    assert cluster.crash("lease manager").node == 4
+    assert cluster.view("lease manager")[0] == "down"
+    with pytest.raises(ValueError, match="or 'leader', 'follower', 'random', 'lease manager'"):
+        cluster.restart("manager")
+
+
+def test_names_stand_for_nodes_wherever_numbers_do() -> None:
+    cluster = settled(el.Raft(5))
+    leader = cluster.leader
+    assert leader
+    assert cluster.node("leader") == cluster.node(leader)
+    assert cluster.view("leader") == cluster.view(leader)
+    cluster.cut("leader", [1, 2, 3, 4, 5])
+    assert all(cluster.is_cut("leader", n) for n in range(1, 6) if n != leader)
+    cluster.heal()
+    cluster.partition("leader", [1, 2, 3, 4, 5])
+    assert cluster.is_cut(leader % 5 + 1, "leader")
+    cluster.mend("leader", range(1, 6), both_ways=True)
+    cluster.isolate(["leader", leader % 5 + 1])
+    assert not cluster.is_cut(leader, leader % 5 + 1)
+    cluster.crash("leader")
+    with pytest.raises(ValueError, match="node='leader': nobody leads"):
+        cluster.node("leader")
+
+
+MISTAKES: list[tuple[Callable[[el.Cluster], Any], str]] = [
+    (lambda c: c.send("Vote", 1, 2), r"send.message='Vote': did you mean 'VoteRe"),
+    (lambda c: c.send("VoteReply", 1, 9), r"send.receiver=9: must be a node from 1 to 3"),
+    (lambda c: c.send("VoteReply", 1, 2, vote=1), r"VoteReply.vote"),
+    (lambda c: c.send("VoteReply", 1, 2, term="x"), r"VoteReply.term='x': must be a whole number"),
+    (lambda c: c.drop("VoteReply", 1, 2), r"message='VoteReply': no such message is in flight"),
+    (lambda c: c.drop(1, 1, 2), r"only with a message kind"),
+    (lambda c: c.tick(1, -1), r"tick.for_ms=-1"),
+    (lambda c: c.set_timer(1, "election", None), r"set_timer.after_ms=None"),
+    (lambda c: c.set_timer(1, "x", 5), r"set_timer.timer='x': must be one of 'election'"),
+    (lambda c: c.set_state(1), r"set_state=nothing: needs a field"),
+    (lambda c: c.set_state(1, vote=2), r"set_state.vote"),
+    (lambda c: c.set_state(1, voted_for=9), r"voted_for=9: must be a whole number from 0 to 3"),
+    (lambda c: c.start(1), r"node=1: has already started"),
+    (lambda c: c.isolate([]), r"node=\[\]: must be a node or a group"),
+    (lambda c: c.command(1, "TransferLeadership"), r"TransferLeadership.to=None: must be given"),
+    (
+        lambda c: c.command(1, "TransferLeadership", to=4),
+        r"to=4: must be a whole number from 1 to 3",
+    ),
+]
+
+
+@pytest.mark.parametrize(("call", "says"), MISTAKES)
+def test_a_mistake_is_refused_and_changes_nothing(
+    call: Callable[[el.Cluster], Any], says: str
+) -> None:
+    cluster = settled(el.Raft(3))
+    before = whole_state(cluster)
+    with pytest.raises(ValueError, match=says):
+        call(cluster)
+    assert whole_state(cluster) == before
+
+
+def test_a_timer_that_cannot_expire_says_why() -> None:
+    cluster = el.Cluster(el.Raft(3), seed=1)
+    with pytest.raises(ValueError, match="node=1: has not started yet"):
+        cluster.fire(1, "election")
+    cluster.settle()
+    with pytest.raises(ValueError, match="node='leader': nobody leads"):
+        cluster.fire("leader", "heartbeat")
+    with pytest.raises(ValueError, match="node='leader': nobody leads"):
+        cluster.isolate("leader")
+    cluster.crash(1)
+    with pytest.raises(ValueError, match="node=1: is down"):
+        cluster.fire(1, "election")
+
+
+@pytest.mark.parametrize("how", ["by hand", "by the network"])
+@pytest.mark.parametrize("which", [0, 1])
+def test_what_is_done_to_a_copy_is_done_to_that_copy(how: str, which: int) -> None:
+    twice = el.Network(duplicate_probability=1.0 if how == "by the network" else 0.0)
+    cluster = settled(el.Raft(3), network=twice)
+    cluster.tick("leader", 60)
+
+    def copies() -> list[el.PendingEvent]:
+        return [p for p in messages_in_flight(cluster) if p.message == number]
+
+    number = max(p.message for p in cluster.pending if p.message_kind == "Heartbeat")
+    if how == "by hand":
+        cluster.duplicate(number)
+        cluster.delay(number, 3)
+    chosen, other = copies()[:: 1 - 2 * which]
+    cluster.delay(chosen, 50)
+    assert {p.copy: p.at_ms for p in copies()} == pytest.approx(
+        {chosen.copy: (chosen.at_ms or 0) + 50, other.copy: other.at_ms}
+    )
+    cluster.duplicate(chosen)
+    assert len({p.copy for p in copies()}) == 3
+    event = cluster.deliver(chosen)
+    assert event.message == number
+    assert chosen.copy not in {p.copy for p in copies()}
+    cluster.drop(other)
+    assert len(copies()) == 1
+    with pytest.raises(ValueError, match="is not in flight"):
+        cluster.drop(other)
+
+
+class Counter(el.UserProtocol):
+    messages = ("Add",)
+    timers = ("beat",)
+
+    def view(self, ctx: el.NodeContext) -> tuple[str, int, int]:
+        return "follower", 0, 0
+
+    def disk(self, node: int) -> dict[str, Any]:
+        return {"sum": 0}
+
+    def on_start(self, ctx: el.NodeContext) -> None:
+        ctx.set_timer("beat", 50)
+
+    def on_timer(self, ctx: el.NodeContext, timer: str, about: int = 0) -> None:
+        ctx.broadcast("Add", by=1)
+        ctx.set_timer("beat", 50)
+
+    def on_message(self, ctx: el.NodeContext, sender: int, message: el.Message) -> None:
+        ctx.disk["sum"] += message.by
+
+
+def test_protocols_in_python_are_stepped_alike() -> None:
+    cluster = el.Cluster(Counter(3), seed=1)
+    cluster.settle()
+    cluster.tick(1, 500)
+    cluster.send("Add", 3, 2, by=100)
+    cluster.set_state(3, sum=1000)
+    cluster.settle()
+    assert [node.disk["sum"] for node in cluster.nodes] == [0, 110, 1010]
+    with pytest.raises(ValueError, match="set_state='total': is not a field of node 1"):
+        cluster.set_state(1, total=3)
+    assert whole_state(pickle.loads(pickle.dumps(cluster))) == whole_state(cluster)
+
+
+def test_the_session_steps_alike() -> None:
+    session = Session(el.Cluster(el.Raft(3), seed=1))
+    for request in (
+        {"do": "settle"},
+        {"do": "act", "actions": [{"action": "tick", "node": 1, "for_ms": 300}]},
+        {"do": "settle"},
+        {"do": "act", "actions": [{"action": "isolate", "node": "leader"}]},
+        {"do": "run_to", "what": {"role": "candidate"}, "within_ms": 1000},
+    ):
+        answer = session.answer(request)
+        assert "error" not in answer, answer
+        assert not answer.get("note")
+    assert session.cluster.is_cut(1, 2)
+    assert session.answer({"do": "run_to", "what": {"epoch": 99}, "within_ms": 5})["note"]
+
+
+def test_a_very_long_tick_leaves_no_timer_in_the_past() -> None:
+    cluster = el.Cluster(el.Raft(1), seed=1, initial_leader=1, record=False)
+    cluster.settle()
+    cluster.tick(1, 1e8)
+    assert [event.at_ms for event in cluster.pending] == [50]
+
+
+@pytest.mark.parametrize(
+    ("protocol", "action"),
+    [
+        (el.MultiPaxos, el.send("Accept", 1, 2, ballot={"round": 9, "node": 1}, slot=0)),
+        (el.MultiPaxos, el.send("AcceptReply", 2, 1, ballot={"round": 1, "node": 1}, slot=10**9)),
+        (el.Viewstamped, el.set_state(1, committed=-1)),
+        (el.Swim, el.set_state(2, order=[1, 3], next=10**9)),
+        (el.Omega, el.set_state(2, leader=0)),
+        (el.Lease, el.set_timer(4, "ask", 0)),
+    ],
+)
+def test_an_impossible_state_is_an_error_and_not_a_crash(protocol: Any, action: el.Action) -> None:
+    cluster = el.Cluster(protocol(3), seed=1, initial_leader=1, actions=[el.at(1, action)])
+    with pytest.raises(ValueError, match="a state that its protocol cannot handle"):
+        cluster.run_for(1000)

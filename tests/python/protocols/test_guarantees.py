@@ -1,0 +1,161 @@
+"""Every promise on a protocol's page has a test: docs/protocols/promises.txt says which."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+
+import pytest
+
+import electionlab as el
+from electionlab.studies.soak_testing.configurations import SUBJECTS
+from tests.support import ROOT
+
+PAGES = sorted((ROOT / "docs" / "protocols").glob("*.md"))
+#: Sections whose words in bold are promises or formulas.
+PROMISING = ("What it needs, and what it promises", "What it promises", "How long", "Messages",
+             "How much skew")  # fmt: skip
+
+
+def _listed() -> dict[str, list[tuple[str, str]]]:
+    """By page: words on it, and the test."""
+    found: dict[str, list[tuple[str, str]]] = {}
+    page = ""
+    text = (ROOT / "docs" / "protocols" / "promises.txt").read_text(encoding="utf-8")
+    for line in text.splitlines():
+        if line.startswith("["):
+            page = line[1:-1]
+            found[page] = []
+        elif line and not line.startswith("#"):
+            words, bar, test = line.rpartition(" | ")
+            assert bar, line
+            found[page].append((words, test))
+    return found
+
+
+PROMISES = _listed()
+
+
+def _plain(text: str) -> str:
+    """A page without its code, in one line."""
+    return re.sub(r"\s+", " ", re.sub(r"```.*?```", "", text, flags=re.DOTALL))
+
+
+def _names() -> Iterator[str]:
+    """All that a promise may name."""
+    for file in (ROOT / "tests" / "cpp").rglob("*_test.cpp"):
+        yield from re.findall(r'TEST_CASE\(\s*"([^"]+)"', file.read_text(encoding="utf-8"))
+    for file in (ROOT / "tests" / "python").glob("test_*.py"):
+        yield from re.findall(r"^def (test_\w+)", file.read_text(encoding="utf-8"), re.MULTILINE)
+    for file in (ROOT / "tests" / "scenarios").rglob("*.scenario"):
+        yield file.relative_to(ROOT).as_posix()
+    yield from (f"soak: {line}" for line in SUBJECTS)
+
+
+def test_each_promise_names_a_test() -> None:
+    names = list(_names())
+    tests = {test for entries in PROMISES.values() for _, test in entries}
+    assert not [test for test in tests if not any(name.startswith(test) for name in names)]
+
+
+def test_each_page_is_listed() -> None:
+    assert sorted(PROMISES) == [page.stem for page in PAGES]
+
+
+@pytest.mark.parametrize("page", PAGES, ids=lambda page: page.stem)
+def test_each_promise_is_on_its_page_and_none_is_missing(page: object) -> None:
+    text = page.read_text(encoding="utf-8")  # type: ignore[attr-defined]
+    words = [words for words, _ in PROMISES[page.stem]]  # type: ignore[attr-defined]
+    assert not [each for each in words if each not in _plain(text)]
+    sections = re.split(r"^## ", text, flags=re.MULTILINE)[1:]
+    bold = [
+        each
+        for section in sections
+        if section.startswith(PROMISING)
+        for each in re.findall(r"\*\*(.+?)\*\*", _plain(section))
+    ]
+    listed = " | ".join(words)
+    assert not [each for each in bold if each.rstrip(".") not in listed]
+
+
+@pytest.mark.parametrize(
+    ("protocol", "command", "delays"),
+    [
+        (el.Lease(2, retry_interval_ms=60), "Resign", 3),
+        (
+            el.Kubernetes(2, retry_period_ms=60, jitter_percent=0, release_on_cancel=True),
+            "Cancel",
+            6,
+        ),
+    ],
+    ids=["lease", "kubernetes"],
+)
+def test_a_released_lease_is_taken_over_within_the_bound(
+    protocol: el.Protocol, command: str, delays: int
+) -> None:
+    """The bound is one wait plus `delays` delays, and one delay fewer would not be enough."""
+    wait_ms, delay_ms, slowest_ms = 60, 10, 0.0
+    # In the worst case, one fast request overtakes the release and all other messages are slow.
+    network = el.Network(one_way_delay_ms=el.empirical([1, delay_ms, delay_ms, delay_ms]))
+    for seed in range(500):
+        cluster = el.Cluster(protocol, seed=seed, initial_leader=1, network=network, record=False)
+        cluster.run(until=1000 + seed)
+        messages = [each for each in cluster.pending if each.kind == "message"]
+        if any(1 in (each.peer, each.node) for each in messages):
+            continue  # a renewal is in flight: see the next two tests
+        released_ms = cluster.now
+        cluster.command(1, command)
+        slowest_ms = max(slowest_ms, cluster.run_until_leader().at_ms - released_ms)
+        assert cluster.leader == 2
+    assert wait_ms + (delays - 1) * delay_ms < slowest_ms <= wait_ms + delays * delay_ms
+
+
+def test_a_release_that_overtakes_a_renewal_costs_a_ttl() -> None:
+    cluster = el.Cluster(el.Lease(2, retry_interval_ms=60), seed=1, initial_leader=1)
+    cluster.run(until=50)
+    cluster.command(1, "Resign")
+    cluster.deliver("Release")
+    assert cluster.run_until_leader().at_ms > 50 + 150
+
+
+def test_a_release_during_a_renewal_is_refused_in_kubernetes() -> None:
+    cluster = el.Cluster(el.Kubernetes(2, release_on_cancel=True), seed=1, initial_leader=1)
+    cluster.run(until=2000)
+    cluster.deliver("Update")
+    cluster.command(1, "Cancel")
+    assert cluster.run_until_leader().at_ms > 2000 + 15_000
+
+
+@pytest.mark.parametrize("name", ["zk_recipe", "zk_lock"])
+@pytest.mark.parametrize("steps_down", [True, False])
+def test_stepping_down_on_disconnect_prevents_a_second_leader(name: str, steps_down: bool) -> None:
+    found = el.soak(
+        el.make_protocol(name, 3, {"step_down_on_disconnect": steps_down}),
+        kinds=["crash", "partition", "one-way cut", "isolation", "loss"],
+        one_leader_at_a_time=True,
+        faults=2000,
+        seed=1,
+        most_failures=0,
+    )
+    assert bool(found.broken) is not steps_down, found
+
+
+def test_a_paused_etcd_leader_wakes_up_as_a_second_leader() -> None:
+    cluster = el.Cluster(el.Etcd(2), seed=1, initial_leader=1, one_leader_at_a_time=True)
+    cluster.run(until=1000)
+    cluster.pause(1)
+    cluster.run_for(70_000)
+    assert (cluster.leader, cluster.violations) == (2, [])
+    cluster.resume(1)
+    assert [each["invariant"] for each in cluster.violations] == ["one_leader_at_a_time"]
+
+
+def test_paxos_never_replaces_the_chosen_node() -> None:
+    cluster = el.Cluster(el.Paxos(3), seed=1)
+    cluster.run_until_leader(agreed=True)
+    chosen = cluster.leader
+    cluster.crash(chosen)
+    assert not cluster.run_until_leader(within_ms=60_000)
+    cluster.restart(chosen)
+    assert cluster.run_until_leader(agreed=True)
+    assert cluster.leader == chosen
