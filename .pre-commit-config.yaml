@@ -22,7 +22,7 @@ repos:
         pass_filenames: false
       - id: layers
         name: who may import whom
-        entry: .venv/bin/python dev/check_layers.py
+        entry: .venv/bin/python dev/check_includes.py
         language: system
         types_or: [python, c++]
         pass_filenames: false

@@ -73,36 +73,36 @@ def format_(session: nox.Session) -> None:
 @task
 def generated(session: nox.Session) -> None:
     """Write anew what is made from the code: type stubs, the drawing of the rooms, scenarios."""
-    run(session, PYTHON, "dev/stubs.py")
+    run(session, PYTHON, "dev/generate/stubs.py")
     run(session, PYTHON, "dev/rooms.py")
-    run(session, PYTHON, "dev/scenarios.py", "--rewrite")
+    run(session, PYTHON, "dev/generate/scenarios.py", "--rewrite")
 
 
 @task
 def wasm(session: nox.Session) -> None:
     """Build the engine as WebAssembly for saved pages; commit the result."""
     need(session, "emscripten")
-    run(session, PYTHON, "dev/wasm.py", *session.posargs)
+    run(session, PYTHON, "dev/generate/wasm.py", *session.posargs)
 
 
 @task
 def site(session: nox.Session) -> None:
     """Build the documentation as a site."""
     need(session, "test_packages")
-    run(session, PYTHON, "dev/site.py", *session.posargs)
+    run(session, PYTHON, "dev/generate/site.py", *session.posargs)
 
 
 @task
 def notebooks(session: nox.Session) -> None:
     """Execute notebooks and save their outputs: nox -s notebooks -- 02."""
     need(session, "test_packages")
-    run(session, PYTHON, "dev/notebooks.py", "--write", *session.posargs)
+    run(session, PYTHON, "dev/generate/notebooks.py", "--write", *session.posargs)
 
 
 @task
 def mutants(session: nox.Session) -> None:
     """Make small wrong changes to the protocols' rules, and see which of them the tests notice."""
-    run(session, PYTHON, "dev/mutants.py", *session.posargs)
+    run(session, PYTHON, "tests/mutants/run.py", *session.posargs)
 
 
 @task
@@ -143,7 +143,7 @@ def cpp(session: nox.Session) -> None:
     run(session, GCC, "-std=c++20", "-fsyntax-only", *headers, *benchmarks)
     say("wrong rules, which the tests must notice")
     short = ("--short", "--tree", "build/gcc-O3", "--jobs", JOBS)
-    run(session, PYTHON, "dev/mutants.py", *short)
+    run(session, PYTHON, "tests/mutants/run.py", *short)
     passed("mutants")
 
     say("installation, and a program that uses it")

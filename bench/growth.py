@@ -1,7 +1,7 @@
 """How cost grows: with nodes for every protocol, with the number of trials, with threads.
 
     python bench/growth.py [--most-nodes 10000] [--most-trials 10000000] [--seconds 0.2]
-                           [--table docs/pictures/growth.csv] [--plot docs/pictures/growth.png]
+                           [--table docs/images/growth.csv] [--plot docs/images/growth.png]
 
 Nodes: every protocol is measured in two phases. "steady" is normal work under a leader that was
 there from the start. "election" begins with the crash of that leader and ends when all others agree

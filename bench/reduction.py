@@ -1,4 +1,4 @@
-"""Measures what the checker's reduction saves, for the table in docs/checker.md.
+"""Measures what the checker's reduction saves, for the table in docs/guides/checker.md.
 
 Usage: python bench/reduction.py [ROW ...], where rows are numbered from 1.
 """

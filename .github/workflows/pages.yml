@@ -29,7 +29,7 @@ jobs:
       - run: >-
           .venv/bin/pip install --constraint dev/requirements-test.txt
           '.[notebook]' furo myst-nb sphinx sphinx-design
-      - run: .venv/bin/python dev/site.py
+      - run: .venv/bin/python dev/generate/site.py
       - uses: actions/upload-pages-artifact@v4
         with:
           path: build/site

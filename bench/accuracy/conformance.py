@@ -1,4 +1,4 @@
-"""Compares `electionlab conform` with the truth; docs/conform.md has the results.
+"""Compares `electionlab conform` with the truth; docs/reference/conform.md has the results.
 
 python bench/accuracy/conformance.py lab 440    # storms of the lab's own Raft
 python bench/accuracy/conformance.py text 60    # such storms as text logs

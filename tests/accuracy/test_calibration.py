@@ -1,4 +1,4 @@
-"""Downtimes that were measured once, docs/measured, beside what the engine simulates today."""
+"""Downtimes that were measured once, bench/accuracy/data, beside what the engine simulates today."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from electionlab.real.calibration.plot import plot_calibration, plot_formula
 from electionlab.real.calibration.result import share_above_one
 from tests.support import ROOT
 
-MEASURED = ROOT / "docs/measured"
+MEASURED = ROOT / "bench/accuracy/data"
 #: The model holds: within what chance allows.
 HOLDS = ("etcd_3_pre_vote", "etcd_3", "etcd_5", "etcd_lease", "etcd_lease_short")
 #: A known difference remains.
@@ -31,7 +31,7 @@ def compared(name: str) -> el.real.Calibration:
 
 def stated() -> dict[str, tuple[float, float]]:
     """The distances that the page tells: of the simulation, of the naive model."""
-    page = (ROOT / "docs/reality.md").read_text(encoding="utf-8")
+    page = (ROOT / "docs/validation/calibration.md").read_text(encoding="utf-8")
     rows = re.findall(r"^\| `(\w+)` \|.*?\| \**([\d.]+)\** \[.*?\| ([\d.]+) \[", page, re.M)
     return {name: (float(simulated), float(naive)) for name, simulated, naive in rows}
 

@@ -14,7 +14,9 @@ from tests.support import ROOT
 
 
 def _writer() -> Any:
-    spec = importlib.util.spec_from_file_location("reports", ROOT / "dev/reports.py")
+    spec = importlib.util.spec_from_file_location(
+        "reports", ROOT / "dev/generate/public_reports.py"
+    )
     assert spec is not None
     assert spec.loader is not None
     module = importlib.util.module_from_spec(spec)
@@ -28,7 +30,7 @@ TEXT = reports.PAGE.read_text(encoding="utf-8")
 
 def test_the_page_has_the_figures_that_are_measured() -> None:
     said, measured = TEXT.splitlines(), reports.filled(TEXT).splitlines()
-    assert said == measured, "run dev/reports.py"
+    assert said == measured, "run dev/generate/public_reports.py"
 
 
 def test_every_case_has_one_row_in_the_order_of_the_page() -> None:
@@ -41,4 +43,6 @@ def test_every_case_has_one_row_in_the_order_of_the_page() -> None:
 @pytest.mark.parametrize("name", reports.SHOWN)
 def test_the_pictures_show_the_runs_of_today(name: str) -> None:
     with Image.open(reports.PICTURES / f"{name}.png") as picture:
-        assert picture.info["Comment"] == reports.runs_of(name), "run dev/reports.py"
+        assert picture.info["Comment"] == reports.runs_of(name), (
+            "run dev/generate/public_reports.py"
+        )

@@ -114,7 +114,7 @@ def test_the_committed_module_matches_the_native_engine() -> None:
 
 def test_a_rebuilt_module_matches_the_native_engine(tmp_path: Path) -> None:
     module = tmp_path / "engine.wasm.gz"
-    build = [sys.executable, ROOT / "dev/wasm.py", "--quick", module, "--jobs", "1"]
+    build = [sys.executable, ROOT / "dev/generate/wasm.py", "--quick", module, "--jobs", "1"]
     subprocess.run(build, check=True)
     assert not differences(module)
 

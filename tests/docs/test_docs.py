@@ -120,13 +120,13 @@ def test_readme_names_files_that_are_there() -> None:
 
 
 def test_overview_links_each_protocol_once() -> None:
-    text = (ROOT / "docs/overview.md").read_text(encoding="utf-8")
+    text = (ROOT / "docs/reference/overview.md").read_text(encoding="utf-8")
     linked = re.findall(r"\]\(protocols/(\w+)\.md\)", text)
     assert sorted(linked) == sorted({*PROTOCOLS, "raft_variants", "logs"})
 
 
 def test_overview_names_every_command_in_the_order_of_the_help() -> None:
-    text = (ROOT / "docs/overview.md").read_text(encoding="utf-8")
+    text = (ROOT / "docs/reference/overview.md").read_text(encoding="utf-8")
     named = re.search(r"\*\*A command line\*\*: `electionlab (.*?);", text, re.S)
     assert named is not None
     assert re.findall(r"\w+", named[1]) == list(get_command(app).commands)

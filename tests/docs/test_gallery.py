@@ -20,7 +20,7 @@ _spec.loader.exec_module(gallery)
 def test_no_picture_is_of_older_code() -> None:
     made_by = json.loads(gallery.MADE_BY.read_text(encoding="utf-8"))
     now = dict(gallery.pictures(PAGE.read_text(encoding="utf-8")))
-    assert made_by == now, "run python dev/gallery.py, and look at what it made"
+    assert made_by == now, "run python dev/generate/gallery.py, and look at what it made"
     for image in now:
         assert (PAGE.parent / image).stat().st_size > 1000, image
 

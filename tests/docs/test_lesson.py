@@ -11,7 +11,7 @@ import electionlab as el
 from electionlab.classroom.stories import STORIES
 from tests.support import ROOT
 
-PLAN = " ".join((ROOT / "docs/lesson.md").read_text(encoding="utf-8").split())
+PLAN = " ".join((ROOT / "docs/teaching/lesson.md").read_text(encoding="utf-8").split())
 
 
 def rows(story: str, kind: str) -> list[dict[str, Any]]:
@@ -21,7 +21,7 @@ def rows(story: str, kind: str) -> list[dict[str, Any]]:
 
 def test_the_stories_have_the_numbers_that_the_lesson_uses() -> None:
     titles = [story().title for story in STORIES.values()]
-    handout = (ROOT / "docs/handout.md").read_text(encoding="utf-8")
+    handout = (ROOT / "docs/teaching/handout.md").read_text(encoding="utf-8")
     named = re.findall(r"^## Story (\d): (.*)", handout, re.M)
     assert len(named) == 4
     for number, title in named:

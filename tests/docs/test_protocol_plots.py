@@ -19,7 +19,7 @@ TAUGHT = (
 
 
 def test_the_most_taught_protocols_have_a_picture_and_no_picture_is_left_over() -> None:
-    names = {path.stem.removeprefix("run_") for path in ROOT.glob("docs/pictures/run_*.png")}
+    names = {path.stem.removeprefix("run_") for path in ROOT.glob("docs/images/run_*.png")}
     assert names == set(TAUGHT)
 
 
@@ -27,13 +27,13 @@ def test_the_most_taught_protocols_have_a_picture_and_no_picture_is_left_over() 
 def test_a_page_shows_its_picture_and_the_command_that_draws_it(name: str, tmp_path: Path) -> None:
     text = (PAGES / f"{name}.md").read_text(encoding="utf-8")
     assert f"](../pictures/run_{name}.png)" in text
-    assert (ROOT / f"docs/pictures/run_{name}.png").stat().st_size < 100_000
+    assert (ROOT / f"docs/images/run_{name}.png").stat().st_size < 100_000
     command = re.search(
-        r"^electionlab (run .*?--plot docs/pictures/run_\w+\.png)$", text, re.M | re.S
+        r"^electionlab (run .*?--plot docs/images/run_\w+\.png)$", text, re.M | re.S
     )
     assert command is not None
     *arguments, picture = shlex.split(command[1].replace("\\\n", " "))
-    assert picture == f"docs/pictures/run_{name}.png"
+    assert picture == f"docs/images/run_{name}.png"
     assert arguments[1] == name
     result = CliRunner().invoke(app, [*arguments, str(tmp_path / "drawn.png"), "--quiet"])
     assert result.exit_code == 0, result.output

@@ -1,6 +1,6 @@
 """What the fuzzers try: every reader of files from outside must take a file, or say what is wrong.
 
-`dev/fuzz.py` runs them with atheris, which finds inputs that reach new code. Inputs that once did
+`tests/fuzz/run.py` runs them with atheris, which finds inputs that reach new code. Inputs that once did
 harm are kept in `found`, as READER-WORD, and tried by the normal tests.
 """
 
@@ -197,7 +197,7 @@ measure = "agreed_ms"
 
 
 def _calibrations() -> list[bytes]:
-    return [path.read_bytes() for path in sorted((ROOT / "docs/measured").glob("*.json"))[:2]]
+    return [path.read_bytes() for path in sorted((ROOT / "bench/accuracy/data").glob("*.json"))[:2]]
 
 
 # --- results of sweeps ----------------------------------------------------------------------------

@@ -1,4 +1,4 @@
-"""One reader under atheris: run_reader.py READER FOLDER [libFuzzer's options]; see dev/fuzz.py."""
+"""One reader under atheris: run_reader.py READER FOLDER [libFuzzer's options]; see tests/fuzz/run.py."""
 
 from __future__ import annotations
 

@@ -26,13 +26,13 @@ def test_good_files_are_taken(name: str) -> None:
 
 
 def test_the_script_offers_every_reader() -> None:
-    assert set(runpy.run_path(str(ROOT / "dev/fuzz.py"))["IN_PYTHON"]) == set(readers.READERS)
+    assert set(runpy.run_path(str(ROOT / "tests/fuzz/run.py"))["IN_PYTHON"]) == set(readers.READERS)
 
 
 @pytest.mark.slow
 @pytest.mark.skipif(platform.machine() != "x86_64", reason="atheris has no wheels for others")
 def test_a_short_search_finds_nothing() -> None:
-    command = [sys.executable, "dev/fuzz.py", "--seconds", "5", "together"]
+    command = [sys.executable, "tests/fuzz/run.py", "--seconds", "5", "together"]
     done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stdout + done.stderr
     assert "found: nothing" in done.stdout

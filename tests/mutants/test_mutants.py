@@ -1,4 +1,4 @@
-"""dev/mutants.py and its lists: each mutant has its place in the sources, as they are today."""
+"""tests/mutants/run.py and its lists: each mutant has its place in the sources, as they are today."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ def test_each_mutant_changes_a_place_of_its_own(protocol: str) -> None:
 
 
 def test_the_table_of_the_docs_counts_the_mutants_of_today() -> None:
-    text = (ROOT / "docs/mutants.md").read_text()
+    text = (ROOT / "docs/validation/mutants.md").read_text()
     rows = {name: int(count) for name, count in re.findall(r"^\| (\w+) \| (\d+) \|", text, re.M)}
     total = rows.pop("all")
     assert rows == {name: len(mutants.read(name)) for name in mutants.every_protocol()}

@@ -29,7 +29,7 @@ PACKAGE = {
 
 def check(tree: Path) -> subprocess.CompletedProcess[str]:
     return subprocess.run(
-        [sys.executable, str(ROOT / "dev/check_layers.py"), str(tree)],
+        [sys.executable, str(ROOT / "dev/check_includes.py"), str(tree)],
         capture_output=True,
         text=True,
         check=False,

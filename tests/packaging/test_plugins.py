@@ -17,7 +17,7 @@ import pytest
 import electionlab as el
 from tests.support import ROOT, settled, whole_state
 
-TEXT = (ROOT / "docs/adding_a_protocol.md").read_text(encoding="utf-8")
+TEXT = (ROOT / "docs/guides/adding_a_protocol.md").read_text(encoding="utf-8")
 EXAMPLE = re.search(r"^```cpp lowest.cpp\n(.*?)^```$", TEXT, re.M | re.S)
 
 

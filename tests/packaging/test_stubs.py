@@ -11,7 +11,7 @@ ROOT = Path(__file__).resolve().parents[2]
 
 def test_stubs_are_up_to_date() -> None:
     result = subprocess.run(
-        [sys.executable, str(ROOT / "dev/stubs.py"), "--check"],
+        [sys.executable, str(ROOT / "dev/generate/stubs.py"), "--check"],
         capture_output=True,
         text=True,
         check=False,

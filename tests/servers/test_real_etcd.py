@@ -24,7 +24,7 @@ from electionlab.real.harness.etcd_client import Gateway
 from electionlab.real.recipes import flawed as broken
 from tests.support import ROOT
 
-SCHEMA = json.loads((ROOT / "docs/trace.schema.json").read_text(encoding="utf-8"))
+SCHEMA = json.loads((ROOT / "docs/reference/trace.schema.json").read_text(encoding="utf-8"))
 #: What a busy machine may add to a takeover.
 MARGIN_MS = 5000.0
 

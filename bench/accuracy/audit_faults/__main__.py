@@ -1,4 +1,4 @@
-"""The command ``python -m audit_faults``; see docs/audit_accuracy.md."""
+"""The command ``python -m audit_faults``; see docs/validation/audit_accuracy.md."""
 
 import collections
 import itertools

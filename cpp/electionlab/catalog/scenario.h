@@ -18,7 +18,7 @@
 //     run for_ms=T | until_ms=T | leader | agreement | violation   [within_ms=T, 60000]
 //     run [node=] [role=] [epoch=] [message=] [within_ms=]  until this holds, as in `when`
 //     settle                   all messages in flight arrive, and no time passes
-//     ACTION [WORDS] [entries] any action (docs/stepping.md): crash 3 | cut 1->[2,3] | heal | ...
+//     ACTION [WORDS] [entries] any action (docs/guides/stepping.md): crash 3 | cut 1->[2,3] | heal | ...
 //     deliver KIND A->B        also drop, duplicate, delay (by_ms=): the earliest such message
 //     command NODE NAME [field=...]    also send KIND A->B, set_state NODE: what is said or set
 //     tell [brief]             the rows since the last tell; brief: without sends, writes and views

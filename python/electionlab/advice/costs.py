@@ -1,4 +1,4 @@
-"""Measures what one choice of settings costs. docs/advice_method.md explains the estimators."""
+"""Measures what one choice of settings costs. docs/validation/advice_method.md explains the estimators."""
 
 from __future__ import annotations
 

@@ -167,7 +167,7 @@ def compare(
 ) -> None:
     """Compare protocols by guarantees, speed, cost and stability.
 
-    All protocols get the same network and comparable timeouts. docs/compare.md defines every
+    All protocols get the same network and comparable timeouts. docs/protocols/compare.md defines every
     measure.
 
     \b
@@ -210,7 +210,7 @@ def soak(
         list[str] | None,
         typer.Argument(
             metavar="PROTOCOL",
-            help="Protocols, or rows of the table in docs/soak.md. Default: all.",
+            help="Protocols, or rows of the table in docs/validation/soak.md. Default: all.",
         ),
     ] = None,
     seed: Seed = 0,
@@ -226,7 +226,7 @@ def soak(
 
     Each run injects random faults, repairs them, and checks that the nodes agree on one leader in
     time. The protocol's promises are checked throughout, and a failing run is reduced to a minimal
-    example. docs/soak.md lists the time limits and the results of a long test.
+    example. docs/validation/soak.md lists the time limits and the results of a long test.
 
     \b
     Examples:

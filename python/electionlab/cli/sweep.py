@@ -223,7 +223,7 @@ def sweep_arguments(document: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def sweep_command(
-    file: Annotated[Path, typer.Argument(help="The sweep's TOML file; see docs/sweeps.md.")],
+    file: Annotated[Path, typer.Argument(help="The sweep's TOML file; see docs/guides/sweeps.md.")],
     out: Annotated[
         Path, typer.Option("--out", metavar="FILE", help="The .parquet file for the results.")
     ],

@@ -561,7 +561,7 @@ class Cluster(Interventions, _core.Cluster):
 
     @property
     def metrics(self) -> Metrics:
-        """Measures, messages, failovers and the seed; each is defined in docs/measures.md."""
+        """Measures, messages, failovers and the seed; each is defined in docs/reference/measures.md."""
         return Metrics(
             {"seed": self.seed}
             | self.measures()

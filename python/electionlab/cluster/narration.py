@@ -190,7 +190,7 @@ def _broken(violation: Mapping[str, Any], word: str) -> str:
 
 
 def measure_lines(cluster: Cluster) -> list[str]:
-    """What the run cost and how long it was without a leader; each word as in docs/measures.md."""
+    """What the run cost and how long it was without a leader; each word as in docs/reference/measures.md."""
     metrics, report = cluster.metrics, cluster.fault_report
     traffic = metrics["messages"]
     kinds = ", ".join(f"{n['sent']} {kind}" for kind, n in traffic["by_kind"].items() if n["sent"])

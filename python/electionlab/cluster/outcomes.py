@@ -105,7 +105,7 @@ class Node:
 
 
 class Metrics(Named[Any]):
-    """The measures of a run by name, with units in the names; see docs/measures.md."""
+    """The measures of a run by name, with units in the names; see docs/reference/measures.md."""
 
     kind = "measure"
 

@@ -1,4 +1,4 @@
-"""Judges whether Raft allows a recorded run; see docs/your_own_raft.md.
+"""Judges whether Raft allows a recorded run; see docs/guides/your_own_raft.md.
 
 Three readers (`etcd`, `lab` and `text`) turn a file into the events of `record`. If the record is
 complete, `replay` reconstructs every server's state. If it has gaps, `search` looks for a run that

@@ -55,7 +55,7 @@ class Conformance:
         verdict: "valid", "invalid" or "unknown".
         event: The first event that no allowed run explains, counted from 0, or None.
         line: That event's line in the file, counted from 1, or None.
-        rule: The rule that the event breaks, or None; docs/conform.md lists the rules.
+        rule: The rule that the event breaks, or None; docs/reference/conform.md lists the rules.
         sentence: The reason for the verdict.
         protects: The promise that the checker reports once breaking this rule does harm, if any.
         evidence: The text of that line and of the line that it contradicts, by line number.

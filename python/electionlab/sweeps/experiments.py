@@ -6,7 +6,7 @@ An experiment is a frozen value with named parameters; ``"experiment.NAME"`` swe
     >>> experiments.leader_crash(at=0.5)
     leader_crash(at=0.5)
 
-The engine runs all experiments except `custom`. docs/sweeps.md says what each one measures.
+The engine runs all experiments except `custom`. docs/guides/sweeps.md says what each one measures.
 """
 
 from __future__ import annotations

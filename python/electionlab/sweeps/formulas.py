@@ -464,7 +464,7 @@ def _phi(point: Setting) -> float:
 
 
 #: The formulas for `electionlab.Sweep.plot_lines`. Each predicts a point's value, or returns NaN if
-#: it does not apply. docs/sweeps.md says which measure each one predicts.
+#: it does not apply. docs/guides/sweeps.md says which measure each one predicts.
 FORMULAS: dict[str, Callable[[Setting], float]] = {
     "first_timeout": _first_timeout,
     "split_vote": _split_vote,

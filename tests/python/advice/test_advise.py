@@ -28,7 +28,7 @@ from tests.support import ROOT
 FILES = sorted((ROOT / "tests/data/metrics").glob("etcd-*.gz"))
 PAGES = [gzip.decompress(path.read_bytes()).decode() for path in FILES]
 UNKNOWN = dict.fromkeys(("round_trip_ms", "fsync_ms", "writes_per_second"))
-METHOD = runpy.run_path(str(ROOT / "docs/advice_method.py"))
+METHOD = runpy.run_path(str(ROOT / "bench/accuracy/advice_method.py"))
 CONSUL = 'consul_raft_leader_lastContact{quantile="%s"} %s\n'
 
 

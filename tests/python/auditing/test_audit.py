@@ -276,7 +276,7 @@ def test_json_from_a_gzipped_stream_of_all_members() -> None:
 
 
 def test_every_cause_is_documented() -> None:
-    page = (LOGS.parents[2] / "docs/operators.md").read_text(encoding="utf-8")
+    page = (LOGS.parents[2] / "docs/guides/operators.md").read_text(encoding="utf-8")
     found = {change.cause for name in CAPTURES for change in whole(name).changes}
     assert found == set(CAUSES) <= set(re.findall(r"^\| `(\w+)` \|", page, re.M))
 

@@ -174,7 +174,7 @@ def explore(model: Model) -> tuple[set[State], int, list[int]]:
     return seen, transitions, levels
 
 
-#: Each model with its numbers of states and transitions, as docs/checker.md gives them.
+#: Each model with its numbers of states and transitions, as docs/guides/checker.md gives them.
 MODELS = {
     "replication": (Model(3, 1, "multiset", values=(7,)), 9920, 65232),
     "repair": (Model(2, 3, "multiset", logs=((1, 1, 1), (1, 2))), 277, 948),

@@ -10,7 +10,7 @@ import electionlab as el
 from electionlab.classroom import exercises
 from tests.support import ROOT
 
-SOLUTIONS = ROOT / "docs/solutions"
+SOLUTIONS = ROOT / "docs/teaching/solutions"
 NAMES = [name for lesson in exercises.lessons() for name in exercises.of_lesson(lesson)]
 
 
@@ -67,7 +67,7 @@ def test_hints_go_on_to_the_last(capsys: pytest.CaptureFixture[str]) -> None:
     lines = capsys.readouterr().out.splitlines()
     numbers = [int(line.split()[1]) for line in lines if line.startswith("hint")]
     assert numbers == [*range(1, last + 1)]
-    assert lines[-1] == "the solution is in docs/solutions/12.md"
+    assert lines[-1] == "the solution is in docs/teaching/solutions/12.md"
 
 
 def test_what_cannot_be_tried_is_told_in_a_sentence() -> None:

@@ -19,7 +19,7 @@ from electionlab.conformance import spec as model
 from electionlab.conformance.rules import RULES, Budget
 from tests.support import ROOT
 
-PAGE = (ROOT / "docs/conform.md").read_text(encoding="utf-8")
+PAGE = (ROOT / "docs/reference/conform.md").read_text(encoding="utf-8")
 MUSEUM = {
     name: rule
     for rule, names in re.findall(r"^\| `(\w+)`.*\| (.*) \|", PAGE.split("# The museum")[1], re.M)

@@ -1,7 +1,7 @@
 """The situations in the test scripts of go.etcd.io/raft v3.7.0, replayed against RaftLog.
 
 Each test is named after its script. "Differs" marks an outcome that is not etcd's, and gives the
-number of the difference in docs/etcd_scripts.md.
+number of the difference in docs/validation/etcd_scripts.md.
 """
 
 from __future__ import annotations
@@ -98,7 +98,7 @@ def led(nodes: int = 3, **options: Any) -> Group:
 
 
 def test_the_page_lists_every_replayed_script() -> None:
-    page = (ROOT / "docs/etcd_scripts.md").read_text(encoding="utf-8")
+    page = (ROOT / "docs/validation/etcd_scripts.md").read_text(encoding="utf-8")
     listed = re.findall(r"^\| `(\w+)`", page, re.M)
     assert len(set(listed)) == 28
     assert [name for name in listed if f"test_{name}" not in globals()] == []

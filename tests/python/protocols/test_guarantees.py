@@ -1,4 +1,4 @@
-"""Every promise on a protocol's page has a test: docs/protocols/promises.txt says which."""
+"""Every promise on a protocol's page has a test: tests/data/guarantees.txt says which."""
 
 from __future__ import annotations
 

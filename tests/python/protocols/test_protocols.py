@@ -169,7 +169,7 @@ WITHOUT_TIMERS = {
 
 
 def run_with_every_fault(name: str) -> el.Cluster:
-    """Each kind of docs/faults.md at least once."""
+    """Each kind of docs/guides/faults.md at least once."""
     cluster = el.Cluster(
         el.make_protocol(name, 5),
         seed=1982,

@@ -20,7 +20,7 @@ import electionlab as el
 from tests.python.cluster.test_undo import some_action
 from tests.support import ENGINE, ROOT, rows, settled, whole_state
 
-SCHEMA = json.loads((ROOT / "docs/trace.schema.json").read_text(encoding="utf-8"))
+SCHEMA = json.loads((ROOT / "docs/reference/trace.schema.json").read_text(encoding="utf-8"))
 
 
 def busy_cluster(protocol: Any = el.Raft, seed: int = 3) -> el.Cluster:

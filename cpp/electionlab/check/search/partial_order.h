@@ -2,7 +2,7 @@
 //
 // A step is quiet if it leaves its node unchanged and only sends messages, like a leader's
 // heartbeat. Unless it uses up a message, it cannot disable any other step or change its outcome.
-// docs/checker.md has the full argument.
+// docs/guides/checker.md has the full argument.
 #pragma once
 
 #include <cstddef>

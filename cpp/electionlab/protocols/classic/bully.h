@@ -35,7 +35,7 @@
 
 namespace electionlab {
 
-/// Documented bugs, for the museum; see docs/museum.md.
+/// Documented bugs, for the museum; see docs/teaching/museum.md.
 enum class BullyMutation : std::uint8_t {
     asks_lower_nodes,   ///< ELECTION goes to lower nodes, and an answer wins
     no_second_timeout,  ///< after an OK it waits for COORDINATOR forever
@@ -67,7 +67,7 @@ struct BullyOptions {
                "A node leads only while this many nodes follow it, including itself "
                "(Elasticsearch's minimum_master_nodes). If this is above 1, heartbeat_interval_ms "
                "must exceed two one-way delays.");
-        option("mutations", self.mutations, "Names of the bugs to inject; see docs/museum.md.");
+        option("mutations", self.mutations, "Names of the bugs to inject; see docs/teaching/museum.md.");
     }
     void validate(NodeId nodes) const;
     [[nodiscard]] std::vector<std::string> warnings() const {

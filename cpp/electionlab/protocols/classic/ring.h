@@ -28,7 +28,7 @@
 
 namespace electionlab {
 
-/// Documented bugs, for the museum; see docs/museum.md.
+/// Documented bugs, for the museum; see docs/teaching/museum.md.
 enum class RingMutation : std::uint8_t {
     first_on_list_leads,   ///< the initiator of a list leads, and not its highest node
     no_coordinator_round,  ///< who leads is not told to the others
@@ -58,7 +58,7 @@ struct RingOptions {
                "the heartbeat interval plus the variation in delay. After an election, a node "
                "waits at least n ack_timeout_ms, because the winner may hear the result only after "
                "the other nodes have been skipped.");
-        option("mutations", self.mutations, "Names of the bugs to inject; see docs/museum.md.");
+        option("mutations", self.mutations, "Names of the bugs to inject; see docs/teaching/museum.md.");
     }
     void validate(NodeId nodes) const;
     [[nodiscard]] std::vector<std::string> warnings() const {

@@ -35,7 +35,7 @@ enum class Learning : std::uint8_t {
     broadcast,  ///< every acceptor sends its acceptances to all nodes
 };
 
-/// Documented bugs, for the museum; see docs/museum.md.
+/// Documented bugs, for the museum; see docs/teaching/museum.md.
 enum class PaxosMutation : std::uint8_t {
     promise_not_persisted,    ///< an acceptor's promise is gone after a crash
     proposes_own_value,       ///< a proposer sends its own value, whatever was accepted
@@ -79,7 +79,7 @@ struct PaxosOptions {
                "Which nodes must accept a proposal for its value to be chosen. Every accept quorum "
                "must share a node with every prepare quorum, unless one of the two is marked "
                "'unsafe'.");
-        option("mutations", self.mutations, "Names of the bugs to inject; see docs/museum.md.");
+        option("mutations", self.mutations, "Names of the bugs to inject; see docs/teaching/museum.md.");
     }
     /// Throws `InvalidArgument` naming the option.
     void validate(NodeId nodes) const;

@@ -71,7 +71,7 @@ constexpr bool better(const ZabVote& a, const ZabVote& b) {
     return a.zxid != b.zxid ? a.zxid > b.zxid : a.leader > b.leader;
 }
 
-/// Documented bugs, for the museum; see docs/museum.md.
+/// Documented bugs, for the museum; see docs/teaching/museum.md.
 enum class ZabMutation : std::uint8_t {
     fle_backward_round,  ///< who is said to lead in an earlier round believes it
     fle_mixed_epochs,    ///< a follower goes on telling the epoch it voted in
@@ -124,7 +124,7 @@ struct ZabOptions {
         option("histories", self.histories,
                "Each node's initial disk as (current epoch, epoch of its last zxid, counter of its "
                "last zxid), starting with node 1. If empty, all nodes are new.");
-        option("mutations", self.mutations, "Names of the bugs to inject; see docs/museum.md.");
+        option("mutations", self.mutations, "Names of the bugs to inject; see docs/teaching/museum.md.");
     }
     void validate(NodeId nodes) const;
 

@@ -33,7 +33,7 @@
 
 namespace electionlab {
 
-/// Documented bugs, for the museum; see docs/museum.md.
+/// Documented bugs, for the museum; see docs/teaching/museum.md.
 enum class KubernetesMutation : std::uint8_t {
     no_stop_callback,       ///< a leader that misses its deadline goes on trying, and acting
     wall_clock_lease,       ///< trusts the time that the holder wrote, by the holder's clock
@@ -72,7 +72,7 @@ struct KubernetesOptions {
         option("stable_identity", self.stable_identity,
                "Whether a restarted process keeps its identity, as it does if the identity is just "
                "the pod's name.");
-        option("mutations", self.mutations, "Names of the bugs to inject; see docs/museum.md.");
+        option("mutations", self.mutations, "Names of the bugs to inject; see docs/teaching/museum.md.");
     }
     void validate(NodeId nodes) const;
 

@@ -44,7 +44,7 @@ enum class WatchedZnode : std::uint8_t {
     leader,       ///< the herd: all are woken
 };
 
-/// Documented bugs, for the museum; see docs/museum.md.
+/// Documented bugs, for the museum; see docs/teaching/museum.md.
 enum class ZkRecipeMutation : std::uint8_t {
     trusts_old_node,          ///< takes the znode of its own earlier session for its own
     no_recheck_after_exists,  ///< waits for a znode that exists() did not find
@@ -76,7 +76,7 @@ struct ZkRecipeOptions {
         option("look_interval_ms", self.look_interval,
                "How often a follower lists the znodes to find out who leads. With 0, it does so "
                "only when a watch fires.");
-        option("mutations", self.mutations, "Names of the bugs to inject; see docs/museum.md.");
+        option("mutations", self.mutations, "Names of the bugs to inject; see docs/teaching/museum.md.");
     }
     /// Throws `InvalidArgument` naming the option.
     void validate(NodeId nodes) const;

@@ -47,7 +47,7 @@ constexpr bool at_least_as_up_to_date(const LogEnd& a, const LogEnd& b) {
     return a.term != b.term ? a.term > b.term : a.index >= b.index;
 }
 
-/// Documented bugs, for the museum; see docs/museum.md.
+/// Documented bugs, for the museum; see docs/teaching/museum.md.
 enum class RaftMutation : std::uint8_t {
     double_vote,                 ///< a voter does not look whom it voted for
     vote_not_persisted,          ///< the disk has the term, and not the vote in it
@@ -103,7 +103,7 @@ struct RaftOptions {
                "Each node's initial term, starting with node 1. It must be at least the last term "
                "in the node's log, which is also the default.");
         RaftVariants::describe(self.variants, option);
-        option("mutations", self.mutations, "Names of the bugs to inject; see docs/museum.md.");
+        option("mutations", self.mutations, "Names of the bugs to inject; see docs/teaching/museum.md.");
     }
     /// Throws `InvalidArgument` naming the option.
     void validate(NodeId nodes) const;

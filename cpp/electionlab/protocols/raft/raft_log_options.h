@@ -10,7 +10,7 @@
 
 namespace electionlab {
 
-/// Bugs in replication, membership changes and snapshots; see docs/museum.md.
+/// Bugs in replication, membership changes and snapshots; see docs/teaching/museum.md.
 enum class RaftLogMutation : std::uint8_t {
     commit_old_terms,               ///< entries of any term are committed by counting (Figure 8)
     no_noop,                        ///< a new leader appends nothing
@@ -89,7 +89,7 @@ struct RaftLogOptions : RaftOptions {
         option("accepted_versions", self.accepted_versions,
                "A node refuses the PreVote of a node with any other version. If empty, it accepts "
                "all versions.");
-        option("mutations", self.all_mutations, "Names of the bugs to inject; see docs/museum.md.");
+        option("mutations", self.all_mutations, "Names of the bugs to inject; see docs/teaching/museum.md.");
     }
     /// Throws `InvalidArgument` naming the option.
     void validate(NodeId nodes) const;

@@ -2,7 +2,7 @@
 
 The lab stores no answers. It checks yours by running or computing what the question asks. The
 exercises live next to their notebooks (python/electionlab/classroom/exercises/exercises_01.py and so on), so Python must be
-started in that folder. The solutions are in docs/solutions.
+started in that folder. The solutions are in docs/teaching/solutions.
 """
 
 from __future__ import annotations
@@ -244,7 +244,7 @@ def hint(name: str) -> None:
     _tries[name] = _tries.get(name, 0) + 1
     number = _tries[name]
     if number > len(hints):
-        print(f"the solution is in docs/solutions/{int(name.split('.')[0]):02}.md")
+        print(f"the solution is in docs/teaching/solutions/{int(name.split('.')[0]):02}.md")
     else:
         print(f"hint {number} of {len(hints)}: {hints[number - 1]}")
 

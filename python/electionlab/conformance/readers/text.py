@@ -1,4 +1,4 @@
-"""Reads any text log with the help of a pattern file; see docs/printing_events.md."""
+"""Reads any text log with the help of a pattern file; see docs/guides/printing_events.md."""
 
 from __future__ import annotations
 

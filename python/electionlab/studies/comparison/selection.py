@@ -233,7 +233,7 @@ def requirements(
 
     Each run has ``seconds`` of faults. Then all faults end, and the cluster has ``patience_s`` to
     agree. The report covers uniqueness, liveness, fault tolerance, performance, stability,
-    agreement and fairness. docs/compare.md defines each measure.
+    agreement and fairness. docs/protocols/compare.md defines each measure.
 
     Args:
         protocol: A built-in protocol or a `UserProtocol`.

@@ -7,7 +7,7 @@
     >>> round(quality.mistake_recurrence_ms), round(quality.mistake_duration_ms, 2)
     (104934, 24.14)
 
-docs/detectors.md defines the measures and shows the curve.
+docs/guides/detectors.md defines the measures and shows the curve.
 """
 
 from __future__ import annotations

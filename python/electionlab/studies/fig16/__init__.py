@@ -7,7 +7,7 @@
     >>> bool(result.summary()["mean_ms"].between(20, 250).all())
     True
 
-docs/fig16.md tells each modelling choice, and how far the curves are from the published ones.
+docs/validation/fig16.md tells each modelling choice, and how far the curves are from the published ones.
 """
 
 from __future__ import annotations
@@ -82,7 +82,7 @@ FITTED = Model(
     clock_drift_ppm=(-55.0, 55.0),
     timeout_policy="rounded",
 )
-#: The best constant latencies (docs/fig16_scan.py); timeouts are real numbers, as in the paper.
+#: The best constant latencies (bench/accuracy/fig16_scan.py); timeouts are real numbers, as in the paper.
 CONSTANT = Model(name="constant", one_way_delay_ms=1.0, write_delay_ms=0.75, processing_ms=2.0)
 #: The same with timeouts in whole milliseconds.
 CONSTANT_WHOLE_MS = Model(

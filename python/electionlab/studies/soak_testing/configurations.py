@@ -1,4 +1,4 @@
-"""The configurations that `electionlab soak` tests: the rows of the table in docs/soak.md."""
+"""The configurations that `electionlab soak` tests: the rows of the table in docs/validation/soak.md."""
 
 from __future__ import annotations
 

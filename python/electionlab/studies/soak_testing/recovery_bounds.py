@@ -1,6 +1,6 @@
 """What protocols promise under trouble: within what time all agree, and what they are spared.
 
-docs/soak.md tells how each bound follows from the protocol's options.
+docs/validation/soak.md tells how each bound follows from the protocol's options.
 """
 
 from __future__ import annotations

@@ -5,7 +5,7 @@
 >>> found.failures
 ()
 
-docs/soak.md has the results for all protocols and the time within which each must agree.
+docs/validation/soak.md has the results for all protocols and the time within which each must agree.
 """
 
 from __future__ import annotations
@@ -238,7 +238,7 @@ class Soak:
         bound_ms: The time that was allowed for this in the largest cluster.
         failures: The first few failed runs, shrunk.
         limited: The number of runs that ended without agreement because of a known limit of the
-            real system. Only Zab has one; see docs/soak.md.
+            real system. Only Zab has one; see docs/validation/soak.md.
     """
 
     runs: int
@@ -363,7 +363,7 @@ def soak(
             protocol claims to tolerate.
         one_leader_at_a_time: Also fail if two nodes act as leader at the same instant.
         within_ms: How soon after a storm the nodes must agree. By default, the bound in
-            docs/soak.md, which depends on the protocol's options.
+            docs/validation/soak.md, which depends on the protocol's options.
         seed: The seed of all storms, 0 or more.
         threads: The number of threads, or 0 for one per core.
         save: A folder in which to save each failure as a file for `electionlab scenario`.

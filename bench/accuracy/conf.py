@@ -1,0 +1,212 @@
+"""The documentation as a site: ``python dev/generate/site.py`` builds it into build/site.
+
+docs/internals/architecture.md explains why the generator is Sphinx with MyST. It reads the docs and the
+notebooks in place, so the same links work in a checkout and on the site.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping
+from pathlib import Path
+from typing import Any
+
+from docutils import nodes
+from sphinx import addnodes
+
+import electionlab as el
+from electionlab.debugger import write_runs
+
+ROOT = Path(__file__).resolve().parents[2]
+
+project = "electionlab"
+author = "the electionlab authors"
+copyright = author
+release = version = el.__version__
+
+extensions = [
+    "myst_nb", "sphinx_design", "sphinx.ext.autodoc", "sphinx.ext.autosummary",
+    "sphinx.ext.napoleon",
+]  # fmt: skip
+root_doc = "docs/index"
+include_patterns = ["docs/**", "notebooks/*.ipynb"]
+exclude_patterns = ["build", ".*", "cpp", "tests", "python", "bench", "bench/accuracy/data"]
+html_theme = "furo"
+html_title = "electionlab"
+html_static_path = ["static"]
+html_css_files = ["site.css"]
+html_extra_path = ["root"]
+html_copy_source = False
+html_show_sphinx = False
+
+nb_execution_mode = "off"  # the tests run the notebooks; the site shows what they printed
+nb_merge_streams = True
+myst_enable_extensions = ["colon_fence", "attrs_inline"]
+myst_heading_anchors = 4
+myst_links_external_new_tab = False
+suppress_warnings = ["mystnb.unknown_mime_type"]  # widgets need a kernel
+
+default_role = "py:obj"  # a name in backticks in a docstring becomes a link
+smartquotes_action = "D"  # only dashes, because docstrings quote Python strings
+autodoc_typehints = "none"  # the signatures have them
+autodoc_member_order = "groupwise"
+napoleon_use_ivar = True  # attributes may be described at their definition as well
+
+
+def one_signature(
+    app: Any, what: str, name: str, thing: object, options: Any, lines: list[str]
+) -> None:
+    """Keeps only the first overload in the docstring of a method that the engine defines."""
+    if "Overloaded function." in lines:
+        first = next(i for i, line in enumerate(lines) if line.startswith("1. "))
+        second = next(i for i, line in enumerate(lines) if line.startswith("2. "))
+        lines[:] = lines[first + 1 : second]
+
+
+# --- a run of each protocol, at the top of its page -----------------------------------------------
+
+
+def run_of(name: str) -> el.Cluster:
+    """A first election. The page is live, so the reader takes over from there."""
+    cluster = el.Cluster(el.make_protocol(name, 5), seed=7)
+    cluster.run_until_leader(agreed=True)
+    return cluster
+
+
+#: The clusters that notebooks open in the debugger, as their cells spell them.
+NOTEBOOK_RUNS = {
+    "log": "el.Cluster(el.RaftLog(nodes=3), seed=1, initial_leader=1)",
+    "membership": "el.Cluster(el.RaftLog(nodes=4, voters=[1, 2, 3]), seed=1, initial_leader=1)",
+}
+
+
+def add_runs(app: Any) -> None:
+    """Writes one page with the runs of all protocols, so that they share one engine."""
+    folder = Path(app.outdir) / "runs"
+    folder.mkdir(parents=True, exist_ok=True)
+    runs = {name: run_of(name).trace for name in el.PROTOCOLS}
+    for name, code in NOTEBOOK_RUNS.items():
+        cluster = eval(code, {"el": el})
+        cluster.run(until=100)
+        runs[name] = cluster.trace
+    write_runs(folder / "protocols.html", "A live election", runs)
+
+
+def prepare(app: Any, page: str, source: list[str]) -> None:
+    """Turns the names in an ``{api}`` block into their descriptions, and anchors into targets."""
+
+    def entries(names: re.Match[str]) -> str:
+        found = []
+        for name in names[1].split():
+            thing = getattr(el, name)
+            if isinstance(thing, type):
+                options = ":members:\n   :inherited-members: object, Exception, tuple, dict"
+                found.append(f".. autoclass:: electionlab.{name}\n   {options}\n")
+            elif isinstance(thing, Mapping):
+                found.append(f".. autodata:: electionlab.{name}\n   :no-value:\n")
+            else:
+                found.append(f".. autofunction:: electionlab.{name}\n")
+        return "\n".join(["```{eval-rst}", *found, "```"])
+
+    source[0] = re.sub(r'<a id="([\w-]+)"></a>', r"(\1)=", source[0])  # as MyST writes it
+    source[0] = re.sub(r"```\{api\}\n(.*?)```", entries, source[0], flags=re.S)
+
+
+def show_run(app: Any, page: str, source: list[str]) -> None:
+    """Puts the run below the title of a protocol's page."""
+    folder, _, name = page.rpartition("/")
+    if folder == "docs/protocols" and name in el.PROTOCOLS:
+        title, _, rest = source[0].partition("\n")
+        frame = (
+            f'<iframe class="run" src="../../runs/protocols.html#run={name}" '
+            f'title="An election that you can play, and a leader that you can crash"></iframe>'
+        )
+        source[0] = f"{title}\n\n```{{raw}} html\n{frame}\n```\n{rest}"
+
+
+# --- the stories ----------------------------------------------------------------------------------
+
+
+def show_stories(app: Any, page: str, source: list[str]) -> None:
+    """Writes the stories, and replaces a ``{stories}`` block with a card that opens each one."""
+    block, address = "```{stories}\n```", "../runs/stories.html"
+    if block not in source[0]:
+        return
+    el.stories.write_stories(Path(app.outdir) / "runs/stories.html")
+    cards = "".join(
+        f":::{{grid-item-card}} Story {number}: {story().title}\n"
+        f":link: {address}#{number}\n\n{story.__doc__}\n:::\n"
+        for number, story in enumerate(el.stories.STORIES.values(), 1)
+    )
+    download = f'<a href="{address}" download>Download all stories as one file</a>'
+    grid = f"::::{{grid}} 1 2 2 2\n:gutter: 3\n\n{cards}::::\n\n{download}"
+    source[0] = source[0].replace(block, grid)
+
+
+def show_debuggers(app: Any, tree: nodes.document, page: str) -> None:
+    """Replaces the output of a notebook's debugger cell with the site's live page of that run."""
+    addresses = {"el.Cluster(el.Raft(nodes=5), seed=7).debug()": "protocols.html#run=raft"}
+    for name, code in NOTEBOOK_RUNS.items():
+        addresses[f"{code}.debug()"] = f"protocols.html#run={name}"
+    for number, name in enumerate(el.stories.STORIES, 1):
+        addresses[f"el.stories.{name}().debug()"] = f"stories.html#{number}"
+    for cell in list(tree.findall(nodes.container)):
+        if cell.get("nb_element") == "cell_code":
+            last_line = cell[0].astext().strip().rpartition("\n")[2]
+            if address := addresses.get(last_line):
+                frame = f'<iframe class="run" src="../runs/{address}" title="A live run"></iframe>'
+                cell[1:] = [nodes.raw("", frame, format="html")]
+
+
+def explain_notebook(app: Any, tree: nodes.document, page: str) -> None:
+    """Tells the reader of a notebook that its cells do not run on the site."""
+    if page.startswith("notebooks/"):
+        text = (
+            f"This page shows saved outputs. To run the cells, open {page}.ipynb in JupyterLab. "
+            "To crash nodes right here in your browser, open "
+        )
+        link = nodes.reference("", "the stories", refuri="../docs/stories.html")
+        note = nodes.note("", nodes.paragraph("", text, link, nodes.Text(".")))
+        next(tree.findall(nodes.section)).insert(1, note)
+
+
+# --- source files that the texts link to ----------------------------------------------------------
+
+LANGUAGES = {".cpp": "cpp", ".h": "cpp", ".py": "python"}
+
+#: The source files that are linked, by the name of the page that shows each.
+linked: dict[str, Path] = {}
+
+
+def link_sources(app: Any, tree: nodes.document, page: str) -> None:
+    """A link to a source file leads to a page that shows the file, instead of a download."""
+    for link in list(tree.findall(addnodes.download_reference)):
+        path = (ROOT / page).parent.joinpath(link["reftarget"]).resolve()
+        if path.suffix in LANGUAGES:
+            shown = f"source/{path.relative_to(ROOT)}"
+            linked[shown] = path
+            uri = app.builder.get_relative_uri(page, shown)
+            link.replace_self(nodes.reference("", "", *link.children, internal=True, refuri=uri))
+
+
+def source_pages(app: Any) -> Iterator[tuple[str, dict[str, str], str]]:
+    """The pages that show the linked source files."""
+    for shown, path in sorted(linked.items()):
+        code = app.builder.highlighter.highlight_block(
+            path.read_text(encoding="utf-8"), LANGUAGES[path.suffix], linenos=False
+        )
+        title = str(path.relative_to(ROOT))
+        yield shown, {"title": title, "body": f"<h1>{title}</h1>{code}"}, "page.html"
+
+
+def setup(app: Any) -> None:
+    """Called by Sphinx."""
+    app.connect("builder-inited", add_runs)
+    app.connect("source-read", show_run)
+    app.connect("source-read", show_stories)
+    app.connect("autodoc-process-docstring", one_signature)
+    app.connect("source-read", prepare)
+    app.connect("doctree-resolved", explain_notebook)
+    app.connect("doctree-resolved", show_debuggers)
+    app.connect("doctree-resolved", link_sources)
+    app.connect("html-collect-pages", source_pages)

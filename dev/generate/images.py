@@ -1,0 +1,109 @@
+#!/usr/bin/env python3
+"""Redraws the pictures in docs/images that have no script of their own.
+
+    python dev/generate/images.py [runs] [cases] [checker] [measured] [reproductions] [compare]
+
+Without arguments it draws all of them. See also gallery.py, museum.py, reality.py and reports.py.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+import shlex
+import subprocess
+import sys
+from pathlib import Path
+from typing import Any
+
+os.environ.setdefault("MPLBACKEND", "Agg")
+sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "docs"))
+
+import advice_accuracy
+import published
+from PIL import Image
+
+import electionlab as el
+from electionlab.plot.layout import fit
+from electionlab.plot.saving import save
+from electionlab.plot.style import write_title
+from electionlab.studies.comparison import plot as pictures
+
+DOCS = Path(published.__file__).parent
+
+
+def keep(name: str, ax: Any) -> None:
+    print(save(ax, DOCS / "pictures" / f"{name}.png", dpi=110).name, flush=True)
+
+
+def command(line: str) -> None:
+    arguments = [sys.executable, "-m", "electionlab", *shlex.split(line.replace("\\\n", " "))]
+    subprocess.run(arguments, cwd=DOCS.parent, check=True, stdout=subprocess.DEVNULL)
+
+
+def example(page: str, containing: str) -> dict[str, Any]:
+    """Runs the first example on a page that contains a text, and returns its variables."""
+    blocks = re.findall(r"```python\n(.*?)```", (DOCS / page).read_text(encoding="utf-8"), re.S)
+    variables: dict[str, Any] = {"el": el}
+    exec(re.sub(r".*savefig.*", "", next(b for b in blocks if containing in b)), variables)
+    return variables
+
+
+def runs() -> None:
+    keep("conform", example("your_own_raft.md", "EXAMPLE")["result"].plot())
+    keep("logs", example("protocols/raft_log.md", "plot_logs(")["ax"])
+    for page in sorted(DOCS.glob("protocols/*.md")):
+        text = page.read_text(encoding="utf-8")
+        for line in re.findall(r"^electionlab (run (?:.*\\\n)*.*--plot docs/\S+)$", text, re.M):
+            command(line)
+            path = DOCS.parent / line.split()[-1]
+            Image.open(path).convert("RGB").quantize(240).save(path, optimize=True)
+
+
+def cases() -> None:
+    for name in re.findall(r"pictures/case_(\w+)", (DOCS / "cases.md").read_text(encoding="utf-8")):
+        keep(f"case_{name}", el.cases[name].run().plot()[0])
+
+
+def checker() -> None:
+    keep("counterexample", example("checker.md", "el.check(")["result"].counterexample.plot())
+    keep("state_graph", example("checker.md", "el.state_graph(")["graph"].plot())
+
+
+def measured() -> None:
+    keep("advice_accuracy", advice_accuracy.plot())
+    keep("split_votes", example("sweeps.md", "split_votes.png")["ax"])
+    keep("advice", example("operators.md", "el.advise(")["advice"].plot())
+    command("detectors --plot docs/images/detectors.png")
+    command("fig16 --plot docs/images/fig16.png")
+
+
+def reproductions() -> None:
+    for name, result, message in (
+        ("splits", published.split_votes(), "The measured rates of split votes match the formula"),
+        (
+            "overall",
+            published.overall(trials=2000),
+            "A timeout range of 3 to 4 latencies elects fastest",
+        ),
+        ("swim", published.swim_detection(), "A crash is probed within 1.6 periods on average"),
+    ):
+        ax = result.plot()
+        write_title(ax, message, result.title)
+        fit(ax.get_figure(root=True), None)
+        keep(f"published_{name}", ax)
+
+
+def compare() -> None:
+    result = el.compare()
+    keep("compare", pictures.plot_guarantees(result))
+    keep("compare_downtime", pictures.plot_downtimes(result))
+    keep("compare_cost", pictures.plot_costs(result))
+
+
+if __name__ == "__main__":
+    groups = {f.__name__: f for f in (runs, cases, checker, measured, reproductions, compare)}
+    for wanted in sys.argv[1:] or groups:
+        if wanted not in groups:
+            sys.exit(f"{wanted!r}: must be one of {', '.join(groups)}")
+        groups[wanted]()
