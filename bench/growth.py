@@ -287,8 +287,8 @@ def main() -> None:
     parser.add_argument("--most-nodes", type=int, default=10_000)
     parser.add_argument("--most-trials", type=int, default=10_000_000, help="0: as they are")
     parser.add_argument("--seconds", type=float, default=0.2, help="of each number of nodes")
-    parser.add_argument("--table", type=Path, default=ROOT / "docs" / "pictures" / "growth.csv")
-    parser.add_argument("--plot", type=Path, default=ROOT / "docs" / "pictures" / "growth.png")
+    parser.add_argument("--table", type=Path, default=ROOT / "docs" / "images" / "growth.csv")
+    parser.add_argument("--plot", type=Path, default=ROOT / "docs" / "images" / "growth.png")
     parser.add_argument("--only-plot", action="store_true", help="of the table as it is")
     given = parser.parse_args()
     if given.most_nodes < 3 or 0 != given.most_trials < 1000 or not given.seconds > 0:

@@ -24,7 +24,7 @@ from electionlab.plot.layout import fit
 from electionlab.sweeps.estimates import Estimate, estimate
 from electionlab.sweeps.failover import LOOPBACK
 
-MEASURED = Path(__file__).parent / "measured/advice"
+MEASURED = Path(__file__).parent / "data/advice"
 ETCD = json.loads((MEASURED / "etcd.json").read_text())
 CLIENT_GO = json.loads((MEASURED / "client_go.json").read_text())
 Run = dict[str, Any]

@@ -25,8 +25,8 @@ from electionlab.plot.style import write_title
 from electionlab.real.calibration.plot import plot_calibration, plot_formula
 
 ROOT = Path(__file__).resolve().parents[2]
-PICTURES = ROOT / "docs" / "pictures"
-MEASURED = ROOT / "docs" / "measured"
+PICTURES = ROOT / "docs" / "images"
+MEASURED = ROOT / "bench/accuracy/data"
 
 Contest = el.real.Contest
 

@@ -24,7 +24,7 @@ import electionlab as el
 from electionlab.real.harness.etcd_client import Gateway, GatewayError, to_json
 from electionlab.sweeps.failover import LOOPBACK
 
-MEASURED = Path(__file__).parent / "measured/load/etcd.json"
+MEASURED = Path(__file__).parent / "data/load/etcd.json"
 WRITE_MS = 50
 STALL_MS = 600_000
 #: How long to wait for a new leader: more than two of the longest election timeouts.

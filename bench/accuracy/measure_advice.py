@@ -24,7 +24,7 @@ from electionlab.real.etcd import EtcdCluster
 from electionlab.real.harness import discovery as servers
 from electionlab.real.harness import golang
 
-MEASURED = Path(__file__).parents[1] / "bench/accuracy/data/advice"
+MEASURED = Path(__file__).parent / "data/advice"
 ELECTION_MS = (500, 1000, 2000)
 #: The lengths of pauses are log-normal, with these percentiles.
 PAUSE_MS = {"p50": 1000, "p99": 5000}

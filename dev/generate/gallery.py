@@ -18,8 +18,8 @@ from pathlib import Path
 from typing import Any
 
 ROOT = Path(__file__).resolve().parents[2]
-PAGE = ROOT / "docs" / "gallery.md"
-MADE_BY = ROOT / "docs" / "pictures" / "gallery" / "made_by.json"
+PAGE = ROOT / "docs/reference/gallery.md"
+MADE_BY = ROOT / "docs" / "images" / "gallery" / "made_by.json"
 BLOCK = re.compile(r"^```python\n(?P<code>.*?)^```$|!\[[^\]]*\]\((?P<image>[^)]+)\)", re.M | re.S)
 
 

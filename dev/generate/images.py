@@ -17,7 +17,7 @@ from pathlib import Path
 from typing import Any
 
 os.environ.setdefault("MPLBACKEND", "Agg")
-sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "docs"))
+sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "bench/accuracy"))
 
 import advice_accuracy
 import published
@@ -29,11 +29,11 @@ from electionlab.plot.saving import save
 from electionlab.plot.style import write_title
 from electionlab.studies.comparison import plot as pictures
 
-DOCS = Path(published.__file__).parent
+DOCS = Path(__file__).resolve().parents[2] / "docs"
 
 
 def keep(name: str, ax: Any) -> None:
-    print(save(ax, DOCS / "pictures" / f"{name}.png", dpi=110).name, flush=True)
+    print(save(ax, DOCS / "images" / f"{name}.png", dpi=110).name, flush=True)
 
 
 def command(line: str) -> None:
@@ -61,7 +61,9 @@ def runs() -> None:
 
 
 def cases() -> None:
-    for name in re.findall(r"pictures/case_(\w+)", (DOCS / "cases.md").read_text(encoding="utf-8")):
+    for name in re.findall(
+        r"images/case_(\w+)", (DOCS / "teaching/cases.md").read_text(encoding="utf-8")
+    ):
         keep(f"case_{name}", el.cases[name].run().plot()[0])
 
 

@@ -138,7 +138,7 @@ def _section(exhibit: Exhibit) -> str:
         exhibit.story,
         "",
         f"![{exhibit.title}: the run, and below it the same steps of the repaired protocol]"
-        f"(pictures/museum/{exhibit.name}.png)",
+        f"(../images/museum/{exhibit.name}.png)",
         "",
         "| | |",
         "|---|---|",

@@ -10,16 +10,15 @@ from pathlib import Path
 from typing import Any
 
 os.environ.setdefault("MPLBACKEND", "Agg")
-sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "docs"))
+sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "bench/accuracy"))
 
 import matplotlib.pyplot as plt
-import public_reports
 from public_reports import CASES
 
 from electionlab.plot.style import write_title
 
-PAGE = Path(public_reports.__file__).with_suffix(".md")
-PICTURES = PAGE.parent / "pictures" / "reports"
+PAGE = Path(__file__).resolve().parents[2] / "docs/validation/public_reports.md"
+PICTURES = PAGE.parents[1] / "images" / "reports"
 
 #: Of each picture: the case, from when to when it is shown (ms), and the title of each setting.
 SHOWN: dict[str, tuple[str, float, float, dict[str, str]]] = {

@@ -22,7 +22,7 @@ import electionlab as el  # noqa: E402
 from electionlab.debugger import Session  # noqa: E402
 from tests.browser.pages import PICTURES, Watched, chromium  # noqa: E402
 
-DOCS = ROOT / "docs" / "pictures"
+DOCS = ROOT / "docs" / "images"
 
 
 def amid_a_change(name: str, nodes: int) -> Session:

@@ -71,7 +71,7 @@ def test_vague_answers_count_only_where_the_logs_cannot_tell() -> None:
 
 @pytest.mark.parametrize("fault", CAUSES)
 def test_the_documented_table_is_the_one_that_is_scored(fault: str) -> None:
-    page = (DOCS / "operators.md").read_text(encoding="utf-8")
+    page = (DOCS / "guides/operators.md").read_text(encoding="utf-8")
     (row,) = re.findall(rf"^\| (?:\w+, )?{fault}\b.*", page, re.MULTILINE)
     for system, cell in zip(CANNOT_TELL, row.split("|")[3:6], strict=True):
         accepted = {
@@ -86,7 +86,9 @@ def test_the_documented_table_is_the_one_that_is_scored(fault: str) -> None:
 @pytest.fixture(scope="module")
 def stored(tmp_path_factory: pytest.TempPathFactory) -> Path:
     folder = tmp_path_factory.mktemp("faults")
-    subprocess.run(["tar", "xf", DOCS / "measured/faults.tar.xz", "-C", folder], check=True)
+    subprocess.run(
+        ["tar", "xf", DOCS.parent / "bench/accuracy/data/faults.tar.xz", "-C", folder], check=True
+    )
     return folder
 
 
@@ -95,7 +97,9 @@ def test_the_stored_captures_get_the_documented_score(stored: Path) -> None:
     assert result.exit_code == 0, result.output
     tables = result.output[result.output.index("| system") : result.output.rindex("|")]
     for table in tables.split("\n\n"):
-        assert table in (DOCS / "audit_accuracy.md").read_text(encoding="utf-8"), result.output
+        assert table in (DOCS / "validation/audit_accuracy.md").read_text(encoding="utf-8"), (
+            result.output
+        )
 
 
 @pytest.mark.parametrize("name", ["etcd-103", "hashicorp-202", "hashicorp-300", "zookeeper-300"])

@@ -8,8 +8,8 @@ import sys
 
 from tests.support import ROOT
 
-PAGE = ROOT / "docs" / "gallery.md"
-_spec = importlib.util.spec_from_file_location("gallery_page", ROOT / "dev" / "gallery.py")
+PAGE = ROOT / "docs/reference/gallery.md"
+_spec = importlib.util.spec_from_file_location("gallery_page", ROOT / "dev/generate/gallery.py")
 assert _spec is not None
 assert _spec.loader is not None
 gallery = importlib.util.module_from_spec(_spec)

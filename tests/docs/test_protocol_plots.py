@@ -26,7 +26,7 @@ def test_the_most_taught_protocols_have_a_picture_and_no_picture_is_left_over() 
 @pytest.mark.parametrize("name", TAUGHT)
 def test_a_page_shows_its_picture_and_the_command_that_draws_it(name: str, tmp_path: Path) -> None:
     text = (PAGES / f"{name}.md").read_text(encoding="utf-8")
-    assert f"](../pictures/run_{name}.png)" in text
+    assert f"](../images/run_{name}.png)" in text
     assert (ROOT / f"docs/images/run_{name}.png").stat().st_size < 100_000
     command = re.search(
         r"^electionlab (run .*?--plot docs/images/run_\w+\.png)$", text, re.M | re.S

@@ -22,7 +22,7 @@ import numpy as np
 
 import electionlab as el
 from electionlab import conformance as conform
-from electionlab._util import untrusted as outside
+from electionlab._util import untrusted
 from electionlab.advice.prometheus import read_metrics
 from electionlab.classroom.submissions import read_seeds
 from electionlab.cli.sweep import read_toml, sweep_arguments
@@ -310,7 +310,7 @@ def _incidents() -> list[bytes]:
     wanted = re.compile(rb"became|lost leader| state:|won|timeout|contact|quorum of|when following")
     found = []
     for folder in sorted((ROOT / "tests/data/logs").glob("*/")):
-        logs = (outside.read_bytes(path).splitlines() for path in sorted(folder.glob("*.gz")))
+        logs = (untrusted.read_bytes(path).splitlines() for path in sorted(folder.glob("*.gz")))
         found.append(b"\n".join(line for log in logs for line in [*filter(wanted.search, log)][:9]))
     return found
 
@@ -321,7 +321,7 @@ def _read_metrics(path: Path) -> None:
 
 
 def _metrics() -> list[bytes]:
-    page = outside.read_text(ROOT / "tests/data/metrics/etcd-3.5.1-member1.txt.gz")
+    page = untrusted.read_text(ROOT / "tests/data/metrics/etcd-3.5.1-member1.txt.gz")
     wanted = (b"etcd_disk_wal_f", b"etcd_network_peer_round", b"etcd_server_id", b"process_start")
     contact = b'consul_raft_leader_lastContact{quantile="0.%d"} %d\n'
     etcd = b"\n".join(line for line in page.splitlines() if line.startswith(wanted))
@@ -351,7 +351,11 @@ def _records() -> list[bytes]:
     cluster.command(1, "RemoveMember", member=3)
     cluster.crash(2, restart_after_ms=1)
     cluster.run(until=30)
-    return [outside.read_bytes(conform.EXAMPLE, outside.MOST_TEXT), _body(cluster.trace), _VOTES]
+    return [
+        untrusted.read_bytes(conform.EXAMPLE, untrusted.MOST_TEXT),
+        _body(cluster.trace),
+        _VOTES,
+    ]
 
 
 READERS: dict[str, Reader] = {

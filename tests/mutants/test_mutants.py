@@ -11,7 +11,7 @@ import pytest
 from electionlab.model.protocols import PROTOCOLS
 from tests.support import ROOT
 
-_spec = importlib.util.spec_from_file_location("mutants", ROOT / "dev" / "mutants.py")
+_spec = importlib.util.spec_from_file_location("mutants", ROOT / "tests/mutants/run.py")
 assert _spec is not None
 assert _spec.loader is not None
 mutants = importlib.util.module_from_spec(_spec)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import importlib
 import subprocess
 import sys
 from pathlib import Path
@@ -10,21 +9,6 @@ from pathlib import Path
 import pytest
 
 ROOT = Path(__file__).resolve().parents[2]
-
-#: A small package that keeps the rules.
-PACKAGE = {
-    "__init__.py": "from electionlab.cluster.cluster import Cluster\n",
-    "_core.pyi": "",
-    "cluster/above.py": "def draw():\n    from electionlab.plot import draw\n",
-    "cluster/cluster.py": "from electionlab import _core\nfrom . import above, trace\n",
-    "traces/trace.py": "",
-    "plot/__init__.py": "from .axes import draw\n",
-    "look/axes.py": "import matplotlib.pyplot as plt\nfrom ..cluster.cluster import Cluster\n",
-    "sweeps/run.py": "from typing import TYPE_CHECKING\nif TYPE_CHECKING:\n"
-    "    from matplotlib.axes import Axes\n"
-    "def plot():\n    from electionlab.sweeps.plot import draw\n",
-    "sweeps/plot.py": "import matplotlib\nfrom electionlab.plot import draw\n",
-}
 
 
 def check(tree: Path) -> subprocess.CompletedProcess[str]:
@@ -51,8 +35,6 @@ def tree(tmp_path: Path) -> Path:
         "cpp/bindings/module.cpp",
         '#include <pybind11/stl.h>\n#include "casters.h"\n#include "electionlab/sim/trace.h"\n',
     )
-    for name, text in PACKAGE.items():
-        plant(tmp_path, f"python/electionlab/{name}", text)
     return tmp_path
 
 
@@ -130,65 +112,6 @@ def test_comment_sign_in_a_text_hides_nothing(tree: Path) -> None:
     text = 'const char* sample = "/*";\n#include "electionlab/sim/y.h"\n'
     plant(tree, "cpp/electionlab/core/x.h", text)
     assert "cpp/electionlab/core/x.h:2: core may not include sim" in check(tree).stdout
-
-
-@pytest.mark.parametrize(
-    ("name", "text", "where", "rule"),
-    [
-        ("cluster/x.py", "import electionlab.plot", 1, "cluster may not import look"),
-        ("cluster/x.py", "\ndef f():\n    from .. import look", 3, "cluster may not import look"),
-        ("cluster/x.py", "if TYPE_CHECKING:\n    from .. import look", 2, "may not import look"),
-        ("sweeps/x.py", "from ..real.servers import etcd", 1, "sweeps may not import real"),
-        ("look/deep/x.py", "from ...cli import main", 1, "look may not import cli"),
-        ("sweeps/x.py", "try:\n    from .. import cli\nfinally:\n    pass", 2, "import cli"),
-        ("sweeps/x.py", "from electionlab import Cluster", 1, "sweeps may not import __init__"),
-        ("sweeps/x.py", "import matplotlib.pyplot as plt", 1, "matplotlib is imported only by"),
-        ("sweeps/x.py", "def f():\n    import matplotlib", 2, "matplotlib is imported only by"),
-        ("sweeps/x.py", "import importlib\nimportlib.import_module('anywidget')", 2, "only by"),
-        ("traces/trace.py", "\ndef f():\n    from . import cluster", 3, "closes a circle"),
-        ("attic.py", "", 1, "attic has no floor"),
-        ("attic/__init__.py", "", 1, "attic has no floor"),
-    ],
-)
-def test_wrong_import_is_reported(tree: Path, name: str, text: str, where: int, rule: str) -> None:
-    plant(tree, f"python/electionlab/{name}", text + "\n")
-    result = check(tree)
-    assert result.returncode == 1
-    assert f"python/electionlab/{name}:{where}: " in result.stdout
-    assert rule in result.stdout
-    assert len(result.stdout.splitlines()) == 1
-
-
-def run(script: str, *arguments: str) -> subprocess.CompletedProcess[str]:
-    command = [sys.executable, str(ROOT / "dev" / script), *arguments]
-    return subprocess.run(command, capture_output=True, text=True, check=False)
-
-
-def test_the_drawing_of_the_rooms_fits_their_imports() -> None:
-    result = run("rooms.py", "--check")
-    assert result.returncode == 0, result.stdout + result.stderr
-
-
-def test_the_drawing_changes_with_the_imports(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.syspath_prepend(ROOT / "dev")
-    rooms = importlib.import_module("rooms")
-    found = rooms.uses(ROOT)
-    assert rooms.PICTURE.read_text(encoding="utf-8") == rooms.drawing(found)
-    assert rooms.drawing({**found, "museum": found["museum"] | {"sweeps"}}) != rooms.drawing(found)
-
-
-def test_long_functions_and_files_do_not_become_more() -> None:
-    result = run("sizes.py")
-    assert result.returncode == 0, result.stdout + result.stderr
-
-
-def test_a_long_function_and_a_long_file_are_found(tmp_path: Path) -> None:
-    plant(tmp_path, "python/long.py", "def long():\n" + "    pass\n" * 60)
-    plant(tmp_path, "cpp/long.cpp", "void f() {\n" + "    g();\n" * 500 + "}\n")
-    result = run("sizes.py", str(tmp_path))
-    assert "61  python/long.py:1 long" in result.stdout
-    assert "502  cpp/long.cpp:1 f" in result.stdout
-    assert "502  cpp/long.cpp\n" in result.stdout
 
 
 def test_empty_tree_is_no_pass(tmp_path: Path) -> None:

@@ -18,7 +18,7 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from electionlab import _core
-from electionlab._util import untrusted as outside
+from electionlab._util import untrusted
 from electionlab._util.untrusted import shown
 from electionlab._util.validation import Named, meant, no_such, path_of, truth
 from electionlab.classroom.goals import GOALS
@@ -211,7 +211,7 @@ class Task:
         """
         source = shown(path_of("path", path))
         try:
-            fields = outside.parse_json(outside.read_text(path))
+            fields = untrusted.parse_json(untrusted.read_text(path))
         except ValueError as error:
             raise ValueError(f"{source}: not a task: not JSON ({error})") from None
         known = [field.name for field in dataclasses.fields(Task)]

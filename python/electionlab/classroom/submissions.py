@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 import numpy as np
 import numpy.typing as npt
 
-from electionlab._util import untrusted as outside
+from electionlab._util import untrusted
 from electionlab._util.untrusted import for_spreadsheet, shown
 from electionlab._util.validation import path_of
 from electionlab.classroom.grading import Criterion, Grade, Task, is_count, tasks
@@ -180,7 +180,7 @@ def _inside(folder: Path, left_out: list[str]) -> Iterator[str]:
                 left_out.append(shown(os.path.join(base, name)) + "/ (a link)")
         if not folders and not names and base != os.fspath(folder):
             left_out.append(shown(base) + "/ (empty)")
-        if folders and len(Path(base).parts) - len(folder.parts) >= outside.DEEPEST:
+        if folders and len(Path(base).parts) - len(folder.parts) >= untrusted.DEEPEST:
             left_out.append(shown(base) + "/*/ (nested too deeply)")
             folders.clear()
         for name in names:
@@ -242,7 +242,7 @@ def read_seeds(path: str | os.PathLike[str]) -> dict[str, int]:
     """
     source = shown(path_of("seeds", path))
     try:
-        lines = outside.read_text(path).decode().split("\n")
+        lines = untrusted.read_text(path).decode().split("\n")
         mark = next((mark for mark in "\t;," if mark in lines[0]), ",")
         seeds: dict[str, int] = {}
         for number, row in enumerate(csv.reader(lines, delimiter=mark, strict=True), start=1):

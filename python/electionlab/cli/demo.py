@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 import numpy as np
 import numpy.typing as npt
 
-from electionlab import plot as plot
+from electionlab import plot
 from electionlab._util.validation import whole_number
 from electionlab.cluster.cluster import Cluster, NoLeader
 from electionlab.cluster.narration import failed, measure_lines, outcome_lines, outcome_of, tell

@@ -12,7 +12,7 @@ import textwrap
 from collections.abc import Iterable
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple
 
-from electionlab._util import untrusted as outside
+from electionlab._util import untrusted
 from electionlab._util.validation import no_such, path_of, whole_number
 from electionlab.conformance.complete.replay import Replay
 from electionlab.conformance.excerpt import Excerpt
@@ -87,7 +87,7 @@ class Conformance:
     def __str__(self) -> str:
         head = f": line {self.line} (event {self.event}) breaks {self.rule}" if self.rule else ""
         lines = [self.verdict + head, *textwrap.wrap(self._headline + ".", 96)]
-        lines += [f"{n:>7} | {outside.shown(line, 400)}" for n, line in self.evidence.items()]
+        lines += [f"{n:>7} | {untrusted.shown(line, 400)}" for n, line in self.evidence.items()]
         return "\n".join([*lines, *textwrap.wrap(f"Assumed: {self.assumption}.", 96)])
 
     def _repr_pretty_(self, printer: Any, cycle: bool) -> None:
@@ -181,12 +181,12 @@ def conform(
         if isinstance(trace, Trace):
             data = "\n".join(trace.file_lines()).encode()
         elif str(source) == "-":
-            data = _in_utf8(outside.read_input(_MOST_BYTES))
+            data = _in_utf8(untrusted.read_input(_MOST_BYTES))
         else:
-            data = _in_utf8(outside.read_bytes(source, _MOST_BYTES))
+            data = _in_utf8(untrusted.read_bytes(source, _MOST_BYTES))
         record = _read(data, phrases, servers)
     except ValueError as error:
-        raise ValueError(outside.shown(f"{source}: {error}")) from None
+        raise ValueError(untrusted.shown(f"{source}: {error}")) from None
     if isinstance(protocol, Protocol) and record.format == "text":
         record.quorum = protocol.options["quorum"]
     return _judge(record, missing, data)
@@ -203,9 +203,9 @@ def _read(data: bytes, pattern: text.Pattern | None, servers: int | None) -> Rec
         raise ValueError("the file is empty")
     lines = io.BytesIO(data)
     if pattern is None:
-        first = data[: outside.MOST_TEXT].partition(b"\n")[0].strip()
+        first = data[: untrusted.MOST_TEXT].partition(b"\n")[0].strip()
         if first.startswith(b"{") and json.dumps(FORMAT).encode() in first:
-            return lab.read(outside.parse_json(next(lines)), lines)
+            return lab.read(untrusted.parse_json(next(lines)), lines)
         if first.startswith(b"{") or re.search(rb'"tag": ?"trace"', data):
             return etcd.read(lines)
     return text.read(lines, pattern or text.read_pattern("mit"), servers)
@@ -304,7 +304,7 @@ def _assumption(record: Record, asked: str | None, found: _Finding) -> str:
         words += " (line {} {})".format(*record.gap)
     silent = set(record.servers) - {e.server for e in record.events}
     if silent and record.format == "etcd":
-        words += outside.shown(f"; the servers {listed(silent)} have no lines in the file")
+        words += untrusted.shown(f"; the servers {listed(silent)} have no lines in the file")
     restarted = found.broken and found.broken.rule.endswith("never_decreases")
     if restarted and record.format == "text" and not asked:
         words += "; if the server restarted or an old instance still prints, use --missing restarts"
@@ -325,14 +325,14 @@ def _judge(record: Record, asked: str | None, data: bytes) -> Conformance:
         if missing == "nothing" and record.replayable:
             sentence = f"Raft allows all {len(lines):,} events"
         return Conformance(verdict="valid", sentence=sentence, explanation=explanation, **about)
-    sentence = outside.shown(f"server {broken.server} {broken.deed}", 600)
+    sentence = untrusted.shown(f"server {broken.server} {broken.deed}", 600)
     if record.doubt and broken.line >= record.doubt[0]:
         doubt = record.doubt[1]
     if doubt:
         sentence = f"at line {broken.line}, {sentence}; however, {doubt}"
         return Conformance(verdict="unknown", sentence=sentence, **about)
     evidence = {
-        number: outside.shown(line.decode(errors="replace").strip())
+        number: untrusted.shown(line.decode(errors="replace").strip())
         for number, line in enumerate(io.BytesIO(data), start=1)
         if number in (broken.earlier, broken.line)
     }

@@ -13,7 +13,7 @@ import numpy as np
 import numpy.typing as npt
 
 from electionlab._core import __version__, trial_measures
-from electionlab._util import untrusted as outside
+from electionlab._util import untrusted
 from electionlab._util.validation import no_such, path_of, whole_number
 from electionlab.sweeps.chunks import FLAGS
 from electionlab.sweeps.estimates import Estimate, Statistic, estimate, split_unit, summary
@@ -407,18 +407,18 @@ class Sweep:
         from pyarrow import parquet
 
         source = path_of("path", path)
-        outside.refuse_others(source.stat(), source)
+        untrusted.refuse_others(source.stat(), source)
         try:
             size = parquet.read_metadata(source)
             if size.num_rows * size.num_columns * 8 > 10**9 + 1000 * source.stat().st_size:
                 raise ValueError(f"{size.num_rows:,} trials are too many for a file of its size")
             # Read only numbers: one long text, repeated in every row, would fill the memory.
             schema = parquet.read_schema(source)
-            outside.check_words("a column", schema.names)
+            untrusted.check_words("a column", schema.names)
             numeric = [field.name for field in schema if pa.types.is_primitive(field.type)]
             table = parquet.read_table(source, columns=numeric)
-            about = outside.parse_json((schema.metadata or {})[_METADATA])
-            outside.check_words("a name", about)
+            about = untrusted.parse_json((schema.metadata or {})[_METADATA])
+            untrusted.check_words("a name", about)
             if about["format"] != _FORMAT:
                 raise ValueError(f"has format {about['format']}, not {_FORMAT}")
             points = tuple(
@@ -458,7 +458,7 @@ class Sweep:
             pa.ArrowException, OSError, KeyError, IndexError, TypeError, ValueError, AttributeError
         ) as error:  # fmt: skip
             text = str(error).splitlines()[0] if str(error) else type(error).__name__
-            text = outside.shown(text, 300)
+            text = untrusted.shown(text, 300)
             raise ValueError(f"path={str(source)!r}: is not a sweep result ({text})") from None
 
     # --- joining ----------------------------------------------------------------------------------

@@ -6,7 +6,7 @@ import hashlib
 import os
 from typing import Any, NamedTuple
 
-from electionlab._util import untrusted as outside
+from electionlab._util import untrusted
 from electionlab.traces.trace import FORMAT, VERSION, TraceError
 
 
@@ -31,10 +31,10 @@ def read_sealed(path: str | os.PathLike[str]) -> Sealed:
         TraceError: The file is truncated, altered, foreign or of another version.
         OSError: It cannot be read.
     """
-    name = outside.shown(path)
+    name = untrusted.shown(path)
     try:
-        data = outside.read_text(path, outside.MOST_BYTES)
-    except outside.OutsideError as error:
+        data = untrusted.read_text(path, untrusted.MOST_BYTES)
+    except untrusted.OutsideError as error:
         raise TraceError(f"{name}: not a trace: {error}") from None
     # Editors add a last line end, or take it away.
     data = data.strip() + b"\n"
@@ -42,7 +42,7 @@ def read_sealed(path: str | os.PathLike[str]) -> Sealed:
         raise TraceError(f"{name}: not a trace: the file is empty")
     rows = data.find(b"\n") + 1
     try:
-        header = outside.parse_json(data[:rows])
+        header = untrusted.parse_json(data[:rows])
     except ValueError as error:
         raise TraceError(f"{name}: not a trace: the first line is not JSON ({error})") from None
     if not isinstance(header, dict):
@@ -50,13 +50,13 @@ def read_sealed(path: str | os.PathLike[str]) -> Sealed:
     if header.get("format") != FORMAT:
         raise TraceError(f"{name}: not a trace: the first line does not say {FORMAT!r}")
     if header.get("version") != VERSION:
-        version = outside.shown(repr(header.get("version")), 40)
+        version = untrusted.shown(repr(header.get("version")), 40)
         raise TraceError(
             f"{name}: the file has format version {version}; electionlab reads version {VERSION}"
         )
     end = data.rfind(b"\n", 0, -1) + 1
     try:
-        last = outside.parse_json(data[end:]) if end >= rows else None
+        last = untrusted.parse_json(data[end:]) if end >= rows else None
     except ValueError:
         raise TraceError(f"{name}: truncated: the last line is incomplete") from None
     if not isinstance(last, dict) or "checksum" not in last:

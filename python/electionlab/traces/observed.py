@@ -18,7 +18,7 @@ import numpy as np
 import numpy.typing as npt
 
 from electionlab import _core
-from electionlab._util import untrusted as outside
+from electionlab._util import untrusted
 from electionlab._util.untrusted import check_words, shown
 from electionlab._util.validation import whole_number
 from electionlab.traces.file_format import Sealed, read_sealed
@@ -271,7 +271,7 @@ class _Checked:
 
     def row(self, line: bytes, number: int) -> dict[str, Any]:
         """One row of the file, line ``number``."""
-        row = outside.parse_json(line)
+        row = untrusted.parse_json(line)
         if not isinstance(row, dict) or not {"kind", "time_ns"} <= set(row):
             raise ValueError(f"line {number}: must be an object with 'kind' and 'time_ns'")
         for name, value in row.items():

@@ -442,7 +442,7 @@ def test_the_command_refuses() -> None:
 
 
 def test_the_page_says_what_the_cases_say() -> None:
-    page = " ".join((ROOT / "docs" / "cases.md").read_text(encoding="utf-8").split())
+    page = " ".join((ROOT / "docs/teaching/cases.md").read_text(encoding="utf-8").split())
     for name, case in el.cases.items():
         assert f"electionlab case {name}" in page
         for text in (case.title, case.question, case.story):

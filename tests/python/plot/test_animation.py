@@ -9,7 +9,7 @@ from xml.etree import ElementTree
 import pytest
 
 import electionlab as el
-from electionlab import plot as plot
+from electionlab import plot
 from electionlab.plot import style
 from electionlab.traces import timeline as history
 

@@ -23,7 +23,7 @@ from matplotlib.collections import Collection
 from matplotlib.figure import Figure
 
 import electionlab as el
-from electionlab import plot as plot
+from electionlab import plot
 from electionlab.plot import style
 from electionlab.plot.titles import headline
 from electionlab.traces import timeline as history

@@ -16,14 +16,14 @@ import pytest
 from matplotlib.axes import Axes
 
 import electionlab as el
-from electionlab import plot as plot
+from electionlab import plot
 from electionlab.plot import sizes
 
 #: Where pictures are drawn: in the room for it, and beside the results that they are of.
 MODULES = [
     importlib.import_module(info.name)
     for info in pkgutil.walk_packages(el.__path__, "electionlab.")
-    if info.name.startswith("electionlab.plot.") or info.name.endswith("pictures")
+    if info.name.startswith("electionlab.plot.") or info.name.endswith(".plot")
 ]
 
 

@@ -21,7 +21,7 @@ def _listed() -> dict[str, list[tuple[str, str]]]:
     """By page: words on it, and the test."""
     found: dict[str, list[tuple[str, str]]] = {}
     page = ""
-    text = (ROOT / "docs" / "protocols" / "promises.txt").read_text(encoding="utf-8")
+    text = (ROOT / "tests/data/guarantees.txt").read_text(encoding="utf-8")
     for line in text.splitlines():
         if line.startswith("["):
             page = line[1:-1]
@@ -45,7 +45,7 @@ def _names() -> Iterator[str]:
     """All that a promise may name."""
     for file in (ROOT / "tests" / "cpp").rglob("*_test.cpp"):
         yield from re.findall(r'TEST_CASE\(\s*"([^"]+)"', file.read_text(encoding="utf-8"))
-    for file in (ROOT / "tests" / "python").glob("test_*.py"):
+    for file in (ROOT / "tests").rglob("test_*.py"):
         yield from re.findall(r"^def (test_\w+)", file.read_text(encoding="utf-8"), re.MULTILINE)
     for file in (ROOT / "tests" / "scenarios").rglob("*.scenario"):
         yield file.relative_to(ROOT).as_posix()

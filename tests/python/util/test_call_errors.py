@@ -15,7 +15,7 @@ import matplotlib.pyplot as plt
 import pytest
 
 import electionlab as el
-from electionlab import plot as look
+from electionlab import plot
 from electionlab.studies import fig16
 
 RAFT = el.Raft(3)
@@ -148,18 +148,18 @@ CALLS: dict[str, tuple[Callable[..., Any], tuple[Any, ...], dict[str, Any]]] = {
     "schedule": (el.experiments.schedule, ([(5, CRASH)],), {}),
     "museum.run": (el.museum.run, ("bully-asks-lower",), {}),
     "Case.run": (el.cases["herd"].run, (), {"runs": 1}),
-    "plot_ecdf": (look.plot_ecdf, ([1.0, 2.0],), {}),
-    "plot_cluster": (lambda *a, **k: look.plot_cluster(cluster(), *a, **k), (), {}),
-    "plot_roles": (lambda *a, **k: look.plot_roles(trace(), *a, **k), (), {}),
-    "plot_space_time": (lambda *a, **k: look.plot_space_time(trace(), *a, **k), (), {}),
+    "plot_ecdf": (plot.plot_ecdf, ([1.0, 2.0],), {}),
+    "plot_cluster": (lambda *a, **k: plot.plot_cluster(cluster(), *a, **k), (), {}),
+    "plot_roles": (lambda *a, **k: plot.plot_roles(trace(), *a, **k), (), {}),
+    "plot_space_time": (lambda *a, **k: plot.plot_space_time(trace(), *a, **k), (), {}),
     "Sweep.column": (lambda *a, **k: swept().column(*a, **k), ("agreed_ms",), {}),
     "Sweep.estimate": (lambda *a, **k: swept().estimate(*a, **k), ("agreed_ms",), {"point": 0}),
     "Sweep.plot_ecdf": (lambda *a, **k: swept().plot_ecdf(*a, **k), ("agreed_ms",), {}),
 }
 #: Signatures of what a lambda above calls.
 SIGNATURES = {
-    "plot_cluster": look.plot_cluster, "plot_roles": look.plot_roles,
-    "plot_space_time": look.plot_space_time, "Sweep.column": el.Sweep.column,
+    "plot_cluster": plot.plot_cluster, "plot_roles": plot.plot_roles,
+    "plot_space_time": plot.plot_space_time, "Sweep.column": el.Sweep.column,
     "Sweep.estimate": el.Sweep.estimate, "Sweep.plot_ecdf": el.Sweep.plot_ecdf,
 }  # fmt: skip
 BAD = [object(), "no such", -1, {}, math.nan, [None], (3, 1), b"x", 10**30]
@@ -287,7 +287,7 @@ def test_what_a_users_function_raises_comes_out_as_it_is() -> None:
 
 
 def test_functions_that_explain_themselves_are_still_those_of_their_modules() -> None:
-    for made in (el.crash, el.sweep, el.Cluster, el.experiments.schedule, look.plot_ecdf):
+    for made in (el.crash, el.sweep, el.Cluster, el.experiments.schedule, plot.plot_ecdf):
         assert pickle.loads(pickle.dumps(made)) is made
     assert list(inspect.signature(el.crash).parameters) == ["node", "restart_after_ms", "lose_disk"]
 

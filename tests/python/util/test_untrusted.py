@@ -20,7 +20,7 @@ from typer.testing import CliRunner
 
 import electionlab as el
 from electionlab import _core
-from electionlab._util import untrusted as outside
+from electionlab._util import untrusted
 from electionlab.classroom.submissions import read_seeds
 from electionlab.cli import app
 from electionlab.real.calibration.result import Measured
@@ -142,19 +142,20 @@ def test_a_packed_file_that_ends_early_is_refused(tmp_path: Path) -> None:
 )
 def test_json_of_a_sensible_size(text: str, said: str) -> None:
     with pytest.raises(ValueError, match=said):
-        outside.parse_json(text.encode())
-    assert outside.parse_json(b'[{"\\ud83d\\ude00": [1.5, null]}]') == [{"😀": [1.5, None]}]
+        untrusted.parse_json(text.encode())
+    assert untrusted.parse_json(b'[{"\\ud83d\\ude00": [1.5, null]}]') == [{"😀": [1.5, None]}]
 
 
 def test_what_a_terminal_would_obey_is_escaped() -> None:
-    assert outside.shown("Zoë 😀 3\u00a0%") == "Zoë 😀 3\u00a0%"
+    assert untrusted.shown("Zoë 😀 3\u00a0%") == "Zoë 😀 3\u00a0%"
     assert (
-        outside.shown("a\nb\x1b[8m\x9b\u202e\ud800\x00") == "a\\nb\\x1b[8m\\x9b\\u202e\\ud800\\x00"
+        untrusted.shown("a\nb\x1b[8m\x9b\u202e\ud800\x00")
+        == "a\\nb\\x1b[8m\\x9b\\u202e\\ud800\\x00"
     )
-    assert outside.shown("x" * 2000) == "x" * 749 + "…" + "x" * 250
+    assert untrusted.shown("x" * 2000) == "x" * 749 + "…" + "x" * 250
     for text in ("=1+1", "+1", "-1", "@a", "  =1", "＝1"):
-        assert outside.for_spreadsheet(text) == "'" + text
-    assert outside.for_spreadsheet("a=1") == "a=1"
+        assert untrusted.for_spreadsheet(text) == "'" + text
+    assert untrusted.for_spreadsheet("a=1") == "a=1"
 
 
 def _seal(header: dict[str, Any], rows: str) -> bytes:

@@ -8,7 +8,7 @@ import warnings
 from collections.abc import Iterable
 from pathlib import Path
 
-from electionlab._util import untrusted as outside
+from electionlab._util import untrusted
 from electionlab._util.validation import no_such
 from electionlab.conformance.record import NOBODY, Event, Message, Record, in_order
 from electionlab.logs.lines import COLOUR
@@ -38,7 +38,7 @@ def read_pattern(path: str | os.PathLike[str]) -> Pattern:
     source = Path(__file__).with_name("mit.pattern") if path == "mit" else path
     pattern, where = [], ""
     try:
-        for line, text in enumerate(outside.read_text(source).decode().split("\n"), start=1):
+        for line, text in enumerate(untrusted.read_text(source).decode().split("\n"), start=1):
             where = f"line {line}: "
             if text.strip() and not text.lstrip().startswith("#"):
                 pattern.append(_rule(text))
@@ -46,7 +46,7 @@ def read_pattern(path: str | os.PathLike[str]) -> Pattern:
         if all(word != "line" for word, _ in pattern):
             raise ValueError("must have a rule 'line = REGEX'")
     except (ValueError, re.error, OverflowError, RecursionError) as error:
-        raise ValueError(outside.shown(f"pattern {path}: {where}{error}")) from None
+        raise ValueError(untrusted.shown(f"pattern {path}: {where}{error}")) from None
     return pattern
 
 
@@ -120,7 +120,7 @@ def _meaning(phrases: Pattern, what: str) -> tuple[str, dict[str, str]]:
 
 def _name(text: str) -> str:
     """Servers are often written as S1 in one place and as 1 in another."""
-    return outside.shown(text[1:] if text[:1] in "Ss" and text[1:].isdecimal() else text, 80)
+    return untrusted.shown(text[1:] if text[:1] in "Ss" and text[1:].isdecimal() else text, 80)
 
 
 def _event(line: int, word: str, fields: dict[str, str]) -> Event:
