@@ -257,13 +257,13 @@ def plot(rows: list[Row], file: Path) -> None:
 
 
 def measure(
-    most_nodes: int = 10_000, most_trials: int = 10_000_000, wanted: float = 0.2
+    max_nodes: int = 10_000, max_trials: int = 10_000_000, wanted: float = 0.2
 ) -> list[Row]:
     """Everything, one after the other."""
     header("millions of events a second by number of nodes, one thread")
-    rows = by_nodes(most_nodes, wanted)
+    rows = by_nodes(max_nodes, wanted)
     header("trials")
-    return rows + by_trials(most_trials)
+    return rows + by_trials(max_trials)
 
 
 def read(file: Path) -> list[Row]:
@@ -291,12 +291,12 @@ def main() -> None:
     parser.add_argument("--plot", type=Path, default=ROOT / "docs" / "images" / "growth.png")
     parser.add_argument("--only-plot", action="store_true", help="of the table as it is")
     given = parser.parse_args()
-    if given.most_nodes < 3 or 0 != given.most_trials < 1000 or not given.seconds > 0:
+    if given.max_nodes < 3 or 0 != given.max_trials < 1000 or not given.seconds > 0:
         parser.error("--most-nodes must be 3 or more, --most-trials 0 or 1000, --seconds above 0")
     if not given.only_plot:
         surroundings()
-        rows = measure(given.most_nodes, given.most_trials, given.seconds)
-        if given.most_trials == 0:
+        rows = measure(given.max_nodes, given.max_trials, given.seconds)
+        if given.max_trials == 0:
             rows += [r for r in read(given.table) if r["what"] == "trials"]
         with given.table.open("w", encoding="utf-8", newline="") as text:
             writer = csv.DictWriter(text, COLUMNS, lineterminator="\n")

@@ -12,7 +12,7 @@ from typing import Any
 import electionlab as el
 
 #: A search gives up after this many states.
-MOST_STATES = 18_000_000
+MAX_STATES = 18_000_000
 #: The protocol, the network, the numbers of terms, elections and values, and the initial leader.
 ROWS: list[tuple[Any, str, int, int | None, int, int | None]] = [
     (el.RaftLog(3), "multiset", 2, None, 0, None),
@@ -35,7 +35,7 @@ def measure(row: int, reduction: str) -> str:
         protocol,
         faults=el.Budget(crashes=1),
         bounds=el.Bounds(
-            epoch=terms, elections=elections, copies=1, states=MOST_STATES, memory_bytes=None
+            epoch=terms, elections=elections, copies=1, states=MAX_STATES, memory_bytes=None
         ),
         commands=[el.command("leader", "Propose", value=value) for value in range(values)],
         initial_leader=leader,

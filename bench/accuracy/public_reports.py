@@ -81,13 +81,13 @@ CASES = {
         cluster={**NOBODY, "protocol": el.Raft(3)},
     ),
     "redis#4334": Case(
-        "next leader: {failover_ms}, at most {most_failover_ms}",
+        "next leader: {failover_ms}, at most {max_failover_ms}",
         {"": timeouts(500, 530, 17), "timeouts spread over a second": timeouts(500, 1500, 17)},
         [at(1000, el.crash(1))],
         cluster={"network": el.Network(one_way_delay_ms=(5, 30))},
     ),
     "rethinkdb#6038": Case(
-        "first leader: {first_leader_ms}, at most {most_first_leader_ms}",
+        "first leader: {first_leader_ms}, at most {max_first_leader_ms}",
         {
             "": el.Raft(3),
             "timeouts four times as long": timeouts(600, 1200),
@@ -97,7 +97,7 @@ CASES = {
         cluster={**NOBODY, "machine": el.Machine(write_delay_ms=(100, 250))},
     ),
     "rethinkdb#5279": Case(
-        "first leader: {first_leader_ms}, at most {most_first_leader_ms}",
+        "first leader: {first_leader_ms}, at most {max_first_leader_ms}",
         {
             "": el.Raft(3),
             "if vote requests leave during the write": el.Raft(
@@ -118,7 +118,7 @@ CASES = {
         },
     ),
     "zookeeper#588": Case(
-        "first leader: {first_leader_ms}, at most {most_first_leader_ms}",
+        "first leader: {first_leader_ms}, at most {max_first_leader_ms}",
         {"": el.Zab(5, **ZOOKEEPER), "`initLimit` 2": el.Zab(5, **{**ZOOKEEPER, "init_limit": 2})},
         [el.crash(4)],
         run_ms=25_000,
@@ -130,14 +130,14 @@ CASES = {
         },
     ),
     "openraft#357": Case(
-        "next leader: at most {most_failover_ms}",
+        "next leader: at most {max_failover_ms}",
         {"": el.Raft(3, logs=OLD), "`pre_vote`": el.Raft(3, logs=OLD, pre_vote=True)},
         [at(200, el.crash(1))],
         runs=101,
         cluster=HASTY,
     ),
     "ClickHouse#121252": Case(
-        "highest term after one crash: {epoch}, at most {most_epoch}",
+        "highest term after one crash: {epoch}, at most {max_epoch}",
         {
             "": el.RaftLog(3, pre_vote=True, mutations=["prevote_without_log_check"]),
             "if PreVote compares logs": el.RaftLog(3, pre_vote=True),
@@ -147,14 +147,14 @@ CASES = {
         cluster=HASTY,
     ),
     "hashicorp/raft#609": Case(
-        "next leader: at most {most_failover_ms}",
+        "next leader: at most {max_failover_ms}",
         {"": el.Raft(3, logs=OLD, pre_vote=True)},
         [at(200, el.crash(1))],
         runs=101,
         cluster=HASTY,
     ),
     "ra#439": Case(
-        "next leader: at most {most_failover_ms}",
+        "next leader: at most {max_failover_ms}",
         {"": el.Raft(7, logs=[(1, 1), (1, 2), (1, 3), *[(1, 4)] * 4], pre_vote=True)},
         [at(150, el.crash(node)) for node in (5, 6, 7)],
         runs=101,
@@ -172,7 +172,7 @@ CASES = {
         cluster=NOBODY,
     ),
     "hashicorp/raft#606": Case(
-        "no leader for {no_leader_ms}, at most {most_no_leader_ms}",
+        "no leader for {no_leader_ms}, at most {max_no_leader_ms}",
         {"": el.Raft(3, **CHECKED)},
         [el.crash(3), at(1000, el.cut(2, 1)), at(1250, el.heal())],
     ),
@@ -228,7 +228,7 @@ CASES = {
         [at(1000, el.cut([1, 2, 3, 4], 5))],
     ),
     "redpanda#31547": Case(
-        "no leader for {no_leader_ms}, at most {most_no_leader_ms}",
+        "no leader for {no_leader_ms}, at most {max_no_leader_ms}",
         {"": el.Raft(3, **CHECKED)},
         [
             at(200, el.command(1, "TransferLeadership", to=3)),
@@ -265,7 +265,7 @@ CASES = {
         run_ms=10_200,
     ),
     "ratis#130": Case(
-        "leaderships: {leaderships}, at most {most_leaderships}",
+        "leaderships: {leaderships}, at most {max_leaderships}",
         {
             "": el.Raft(3),
             "if the timer starts after the write": el.Raft(3, election_timer_waits_for_disk=True),
@@ -432,7 +432,7 @@ CASES = {
         cluster={"protocol": el.Kubernetes(2)},
     ),
     "etcd#22387": Case(
-        "two leaders for at most {most_split_brain_ms}",
+        "two leaders for at most {max_split_brain_ms}",
         {"": el.Etcd(3, session_ttl_ms=5000)},
         [
             at(3000, el.cut(2, 4, both_ways=True)),

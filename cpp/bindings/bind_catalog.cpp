@@ -84,7 +84,7 @@ Value describe_value(const CatalogEntry& entry) {
                        {"majority", d.about.majority},
                        {"fails_over", d.about.fails_over},
                        {"loose_epochs", d.about.loose_epochs},
-                       {"max_nodes", d.about.most_nodes},
+                       {"max_nodes", d.about.max_nodes},
                        {"messages", kinds_value(d.messages)},
                        {"commands", kinds_value(d.commands)},
                        {"timers", texts(d.timers)},
@@ -113,8 +113,8 @@ void bind_catalog(py::module_& m) {
         "weaknesses, clock, epochs, majority, fails_over, max_nodes, messages, commands, timers, "
         "peer_timers, disk, memory, options, promises, properties.");
     m.def(
-        "catalog_at_work", [] { return entries(catalog_at_work()); },
-        "Like `catalog`, but for the protocols named NAME_at_work, whose leaders write to a "
+        "catalog_with_workload", [] { return entries(catalog_with_workload()); },
+        "Like `catalog`, but for the protocols named NAME_with_workload, whose leaders write to a "
         "resource.");
     m.def(
         "load_protocol",

@@ -38,7 +38,7 @@ py::object event_object(const Event& event, const Description& description) {
 std::unique_ptr<Cluster> make(const py::object& protocol, std::int64_t nodes,
                               const py::dict& options, const py::dict& config, bool record) {
     const auto [in_python, entry] = choose_protocol(protocol);
-    if (const NodeId most = entry.describe().about.most_nodes; nodes < 1 || nodes > most) {
+    if (const NodeId most = entry.describe().about.max_nodes; nodes < 1 || nodes > most) {
         invalid("nodes", std::to_string(nodes),
                 "must be a whole number from 1 to " + std::to_string(most));
     }
@@ -109,7 +109,7 @@ bool run(Cluster& cluster, std::optional<double> until_ms, std::int64_t max_step
         };
     }
     Stretch stretch;
-    EndlessInstant instant(cluster.actors());
+    LivelockGuard instant(cluster.actors());
     while (max_steps > 0) {
         const std::int64_t before = cluster.steps();
         const std::int64_t steps = std::min(stretch.begin(), max_steps);

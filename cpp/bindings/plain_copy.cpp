@@ -15,7 +15,7 @@ class Copier {
         if (is_atom(value)) {
             return py::reinterpret_borrow<py::object>(value);
         }
-        if (depth > most_depth) {  // it may even contain itself
+        if (depth > max_depth) {  // it may even contain itself
             return {};
         }
         // An object in two places of a state stays one object.
@@ -33,7 +33,7 @@ class Copier {
     }
 
  private:
-    static constexpr int most_depth = 50;
+    static constexpr int max_depth = 50;
 
     static bool is_atom(PyObject* value) {
         if (PyLong_CheckExact(value)) {

@@ -7,7 +7,7 @@ import collections.abc
 import numpy
 import numpy.typing
 import typing
-__all__: list[str] = ['CheckReport', 'Cluster', 'Event', 'PendingEvent', 'Session', 'Trace', 'action_kinds', 'catalog', 'catalog_at_work', 'check_distribution', 'check_link', 'check_machine', 'check_options', 'check_resource', 'closest', 'copy_plain', 'deviations_of_phi', 'draw_distribution', 'drop_reasons', 'is_quorum', 'load_protocol', 'make_session', 'max_nodes', 'option_warnings', 'phi_of_deviations', 'roles', 'row_kinds', 'run_scenario', 'run_trials', 'run_watched', 'seed_that_draws', 'session_actions', 'trial_measures', 'watch_detector']
+__all__: list[str] = ['CheckReport', 'Cluster', 'Event', 'PendingEvent', 'Session', 'Trace', 'action_kinds', 'catalog', 'catalog_with_workload', 'check_distribution', 'check_link', 'check_machine', 'check_options', 'check_resource', 'closest', 'copy_plain', 'deviations_of_phi', 'draw_distribution', 'drop_reasons', 'is_quorum', 'load_protocol', 'make_session', 'max_nodes', 'option_warnings', 'phi_of_deviations', 'roles', 'row_kinds', 'run_scenario', 'run_trials', 'run_watched', 'seed_that_draws', 'session_actions', 'trial_measures', 'watch_detector']
 class CheckReport:
     """
     A check that has ended; see electionlab.check.
@@ -451,9 +451,9 @@ def catalog() -> list[typing.Any]:
     """
     Every protocol of the engine as a dictionary: name, title, source, assumptions, cost, weaknesses, clock, epochs, majority, fails_over, max_nodes, messages, commands, timers, peer_timers, disk, memory, options, promises, properties.
     """
-def catalog_at_work() -> list[typing.Any]:
+def catalog_with_workload() -> list[typing.Any]:
     """
-    Like `catalog`, but for the protocols named NAME_at_work, whose leaders write to a resource.
+    Like `catalog`, but for the protocols named NAME_with_workload, whose leaders write to a resource.
     """
 def check_distribution(value: typing.Any, name: str) -> typing.Any:
     """

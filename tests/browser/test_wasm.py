@@ -78,7 +78,7 @@ def cases() -> dict[str, tuple[str, list[Any], list[Any]]]:
         saved = [json.loads(file[0]), *file[1:-1]]
         found[name] = header, [*requests, {"do": "export"}], [opened, *replies, saved]
 
-    for about in (*_core.catalog(), *_core.catalog_at_work()):
+    for about in (*_core.catalog(), *_core.catalog_with_workload()):
         converse(f"{about['name']}, session", el.make_protocol(about["name"], 4), REQUESTS)
     converse("film", el.Raft(3), [{"do": "settle"}, {"do": "film", "event": 2}])
     converse("large Raft", el.Raft(70), [])

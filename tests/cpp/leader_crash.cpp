@@ -29,10 +29,10 @@ NodeId count_down(const Story& s) {
 
 namespace {
 
-NodeId most_dead(const Promise& promise, const Story& s) {
+NodeId max_dead(const Promise& promise, const Story& s) {
     const NodeId nodes = s->members();
-    if (promise.most_dead) {
-        return promise.most_dead(nodes);
+    if (promise.max_dead) {
+        return promise.max_dead(nodes);
     }
     const bool majority = s->description().about.majority;
     return majority ? nodes - static_cast<NodeId>(quorum_size(nodes)) : nodes - 1;
@@ -93,7 +93,7 @@ void survives(const Promise& promise, NodeId nodes) {
         const auto moment = static_cast<Moment>(seed % moments);
         Story s(promise.protocol, nodes, promise.options,
                 merged(promise.config, Dict{{"seed", seed}}), false);
-        const NodeId may_die = most_dead(promise, s);
+        const NodeId may_die = max_dead(promise, s);
         if (moment >= Moment::twice && may_die < 2) {
             continue;
         }

@@ -37,7 +37,7 @@ struct Promise {
     /// Milliseconds that no crash may pass, derived in docs/protocols/<protocol>.md.
     std::function<double(const Crash&)> bound_ms{};
     /// The most nodes that may be down; a majority protocol's by default, else nodes - 1.
-    std::function<NodeId(NodeId)> most_dead{};
+    std::function<NodeId(NodeId)> max_dead{};
     /// Who must lead in the end; anybody by default.
     std::function<NodeId(const Story&)> heir{};
     /// After the bound the leader stays for `stays_ms`: not by luck at the bound.

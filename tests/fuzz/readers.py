@@ -27,7 +27,7 @@ from electionlab.advice.prometheus import read_metrics
 from electionlab.classroom.submissions import read_seeds
 from electionlab.cli.sweep import read_toml, sweep_arguments
 from electionlab.real.calibration.result import Measured
-from electionlab.real.cluster import Sight
+from electionlab.real.cluster import RoleObservation
 from electionlab.real.etcd import EtcdCluster
 from electionlab.real.zookeeper import ZooKeeperEnsemble
 from electionlab.sweeps import journal
@@ -269,7 +269,7 @@ def _read_logs(data: bytes) -> bool:
         cluster._children = type("Children", (), {"log": lambda self, name: log})()
         recorder = Recorder("x", 3, {})
         for sight in cluster._seen(1):
-            assert isinstance(sight, Sight)
+            assert isinstance(sight, RoleObservation)
             taken = True
             recorder.view(sight.wall_ns, 1, sight.role, sight.leader, sight.epoch)
         trace = recorder.trace(2**62)
@@ -352,7 +352,7 @@ def _records() -> list[bytes]:
     cluster.crash(2, restart_after_ms=1)
     cluster.run(until=30)
     return [
-        untrusted.read_bytes(conform.EXAMPLE, untrusted.MOST_TEXT),
+        untrusted.read_bytes(conform.EXAMPLE, untrusted.MAX_TEXT),
         _body(cluster.trace),
         _VOTES,
     ]

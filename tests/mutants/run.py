@@ -31,7 +31,7 @@ LISTS = ROOT / "tests" / "mutants"
 SOURCES = ROOT / "cpp" / "electionlab" / "protocols"
 SHORT = {"bully": 4, "lease": 4, "multi_paxos": 4}  # how many of each
 OTHERS = {"lease": "~[etcd]~[kubernetes]"}  # they hold leases as well, and have its tag
-MOST_SECONDS, MOST_MEMORY = 30, 4 << 30  # of one run: a mutant may send messages without end
+MAX_SECONDS, MAX_MEMORY = 30, 4 << 30  # of one run: a mutant may send messages without end
 
 
 @dataclass
@@ -229,8 +229,8 @@ def _run(command: list[str], folder: Path = ROOT) -> str:
 
 
 def _limit() -> None:
-    resource.setrlimit(resource.RLIMIT_CPU, (MOST_SECONDS, MOST_SECONDS))
-    resource.setrlimit(resource.RLIMIT_AS, (MOST_MEMORY, MOST_MEMORY))
+    resource.setrlimit(resource.RLIMIT_CPU, (MAX_SECONDS, MAX_SECONDS))
+    resource.setrlimit(resource.RLIMIT_AS, (MAX_MEMORY, MAX_MEMORY))
 
 
 @functools.cache

@@ -61,8 +61,8 @@ class CatalogEntry {
 std::span<const CatalogEntry> catalog();
 
 /// Protocols with a resource that their leaders work on (services/workload.h), each under its
-/// protocol's name and "_at_work".
-std::span<const CatalogEntry> catalog_at_work();
+/// protocol's name and "_with_workload".
+std::span<const CatalogEntry> catalog_with_workload();
 
 /// The entry of that name in either list, or a loaded one (loaded.h); `InvalidArgument` lists the
 /// names of all protocols.

@@ -93,7 +93,7 @@ void check_library_name(const std::string& path, std::string_view name) {
         return entry.describe().about.name == name;
     };
     if (std::ranges::any_of(catalog(), has_name) ||
-        std::ranges::any_of(catalog_at_work(), has_name)) {
+        std::ranges::any_of(catalog_with_workload(), has_name)) {
         invalid("path", "'" + path + "'",
                 "its protocol is called '" + std::string(name) +
                     "', like a built-in protocol; give it another name in about()");

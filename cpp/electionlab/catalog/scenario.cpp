@@ -251,13 +251,13 @@ class Runner {
             if (!good) {
                 invalid("nodes", given,
                         "must be a whole number from 1 to " +
-                            std::to_string(entry.describe().about.most_nodes));
+                            std::to_string(entry.describe().about.max_nodes));
             }
         };
         for (const auto& [key, value] : d.entries) {
             if (key == "nodes") {
                 const auto* n = value.get_if<std::int64_t>();
-                check_nodes(n != nullptr && *n >= 1 && *n <= entry.describe().about.most_nodes,
+                check_nodes(n != nullptr && *n >= 1 && *n <= entry.describe().about.max_nodes,
                             show(value));
                 nodes = static_cast<NodeId>(*n);
             } else if (key == "delay_ms") {
@@ -296,13 +296,13 @@ class Runner {
         return "";
     }
 
-    static constexpr std::int64_t most_steps = 1'000'000;
+    static constexpr std::int64_t max_steps = 1'000'000;
 
     std::string settle() {
-        for (std::int64_t left = most_steps; cluster_->settle_step() != nullptr; --left) {
+        for (std::int64_t left = max_steps; cluster_->settle_step() != nullptr; --left) {
             made(1);
             if (left == 0) {
-                invalid("settle", std::to_string(most_steps) + " events",
+                invalid("settle", std::to_string(max_steps) + " events",
                         "the nodes never stop answering each other's messages");
             }
         }
@@ -345,7 +345,7 @@ class Runner {
 
     bool run_until(Instant until, StopWhen when,
                    const std::function<bool(const Event&)>& met = nullptr) {
-        for (std::int64_t most = most_steps; most > 0;) {
+        for (std::int64_t most = max_steps; most > 0;) {
             const std::int64_t before = cluster_->steps(), steps = std::min(left_, most);
             if (cluster_->run(until, steps, when, met)) {
                 return true;

@@ -10,7 +10,7 @@
 namespace electionlab {
 namespace {
 
-constexpr NodeId most_to_enumerate = 20;
+constexpr NodeId max_to_enumerate = 20;
 constexpr std::int64_t longest_side = 32;  // of a grid
 
 // How many nodes make a quorum, whichever they are; 0 when it matters which.
@@ -109,7 +109,7 @@ bool intersect(const Quorum& a, const Quorum& b, NodeId nodes) {
             return true;
         }
     }
-    return nodes <= most_to_enumerate && meet_by_enumeration(a, b, nodes);
+    return nodes <= max_to_enumerate && meet_by_enumeration(a, b, nodes);
 }
 
 void Quorum::validate(NodeId nodes, std::string_view name) const {

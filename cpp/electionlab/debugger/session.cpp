@@ -13,11 +13,11 @@ namespace {
 
 using List = Value::List;
 
-constexpr std::int64_t most_events = 20'000;  // per request, so that the page stays responsive
+constexpr std::int64_t max_events = 20'000;  // per request, so that the page stays responsive
 constexpr std::int64_t film_events = 200;
-constexpr std::int64_t most_compared_rows = 200;
+constexpr std::int64_t max_compared_rows = 200;
 constexpr std::int64_t key_interval = 128;  // events between the full states of a recording
-constexpr std::size_t most_branches = 256, most_actions = 2500, longest_label = 200;
+constexpr std::size_t max_branches = 256, max_actions = 2500, longest_label = 200;
 constexpr Duration search_time = seconds(60);
 constexpr Duration far_away = seconds(10'000);  // FAR_MS in the page
 constexpr const char* by_hand_note =
@@ -65,7 +65,7 @@ std::function<bool(const Event&)> new_leader_in(const Cluster& cluster) {
 
 Value rows_between(const Trace& trace, std::int64_t after, std::int64_t last) {
     const std::int64_t begin = rows_through(trace, after), end = rows_through(trace, last);
-    const std::int64_t cut = std::min(end, begin + most_compared_rows);
+    const std::int64_t cut = std::min(end, begin + max_compared_rows);
     return Value::Dict{{"rows", log_rows(trace, begin, cut)}, {"more", end - cut}};
 }
 
@@ -138,8 +138,8 @@ void Branch::refresh() {
 }
 
 Branch& Session::add_branch(const std::string& origin) {
-    if (branches_.size() >= most_branches) {
-        invalid("branches", std::to_string(most_branches), "no more can be added");
+    if (branches_.size() >= max_branches) {
+        invalid("branches", std::to_string(max_branches), "no more can be added");
     }
     const std::int64_t event = cluster().steps();
     const std::string name = "branch " + std::to_string(branches_.size() + 1) + " (" + origin +
@@ -243,7 +243,7 @@ Value::Dict Session::state_with(const Value& request, const char* key, Value val
 // A request with a time comes from a film, which may be ahead of the run.
 std::int64_t Session::shown_event(const Value& request) {
     const bool ahead = !by_hand_ && !request["at_ms"].is_null();
-    return number_in(request, "event", 0, branch().last() + (ahead ? most_events : 0));
+    return number_in(request, "event", 0, branch().last() + (ahead ? max_events : 0));
 }
 
 std::int64_t Session::named_branch(const Value& request) const {
@@ -287,7 +287,7 @@ Value::Dict Session::seek(const Value& request) {
 
 // The states and rows after an event. Past the end of the run, it looks ahead on a copy.
 Value::Dict Session::film(const Value& request) {
-    const std::int64_t first = number_in(request, "event", 0, branch().last() + most_events);
+    const std::int64_t first = number_in(request, "event", 0, branch().last() + max_events);
     const auto copy = branch().at(branch().last());
     const auto is_over = [&] { return by_hand_ || next_due(*copy) - copy->now() > far_away; };
     while (copy->steps() < first + film_events && !is_over() && copy->step()) {
@@ -307,7 +307,7 @@ Value::Dict Session::advance(const Value& request) {
     if (branch().in_past()) {
         go_to(std::clamp(event_at(branch().trace(), time), cluster().steps(), branch().last()));
     } else if (!by_hand_ && time > cluster().now()) {
-        run(time, most_events);
+        run(time, max_events);
     }
     const bool idle = !branch().in_past() && (by_hand_ || cluster().pending().empty());
     return state_with(request, "idle", idle);
@@ -327,14 +327,14 @@ Value::Dict Session::run_to(const Value& request) {
     std::string sought = "match";
     if (what == Value("leader")) {
         sought = "leader change";
-        found = copy->run(until, most_events, StopWhen::never, new_leader_in(*copy));
+        found = copy->run(until, max_events, StopWhen::never, new_leader_in(*copy));
     } else if (what == Value("violation")) {
         sought = "violation";
-        found = copy->run(until, most_events, StopWhen::violation, {});
+        found = copy->run(until, max_events, StopWhen::violation, {});
     } else if (what.get_if<Dict>() != nullptr) {
         const Condition condition = condition_from_value(what, copy->scope(), "what");
         const auto holds = [&](const Event&) { return copy->holds(condition); };
-        found = holds({}) || copy->run(until, most_events, StopWhen::never, holds);
+        found = holds({}) || copy->run(until, max_events, StopWhen::never, holds);
     } else {
         invalid("what", show(what), "must be 'leader', 'violation' or a condition");
     }
@@ -353,21 +353,21 @@ Value::Dict Session::run_to(const Value& request) {
 // Delivers everything that is in flight without letting time pass.
 Value::Dict Session::settle(const Value& request) {
     keep_future(false);
-    for (std::int64_t events = 0; events < most_events; ++events) {
+    for (std::int64_t events = 0; events < max_events; ++events) {
         const Event* event = cluster().settle_step();
         if (event == nullptr) {
             return state(request);
         }
         happened(*event);
     }
-    throw InvalidArgument("Messages are still in flight after " + std::to_string(most_events) +
+    throw InvalidArgument("Messages are still in flight after " + std::to_string(max_events) +
                           " events.");
 }
 
 Value::Dict Session::act(const Value& request) {
     const auto* given = request["actions"].get_if<List>();
-    if (given == nullptr || given->empty() || given->size() > most_actions) {
-        throw InvalidArgument("actions: must be a list of 1 to " + std::to_string(most_actions) +
+    if (given == nullptr || given->empty() || given->size() > max_actions) {
+        throw InvalidArgument("actions: must be a list of 1 to " + std::to_string(max_actions) +
                               " actions");
     }
     const std::vector<std::string> allowed = allowed_actions();

@@ -115,7 +115,7 @@ void Store::put(const Txn& txn) {
 void Store::note(bool deleted, KeyValue kv) {
     kv.mod_revision = revision;
     history.push_back({deleted, std::move(kv)});
-    if (history.size() > most_history) {
+    if (history.size() > max_history) {
         compacted = history.front().kv.mod_revision;
         std::erase_if(history, [&](const Event& e) { return e.kv.mod_revision <= compacted; });
     }

@@ -154,7 +154,7 @@ struct Store {
     std::vector<Event> history;        ///< since `compacted`
     EL_FIELDS(Store, revision, compacted, last_lease, keys, leases, history)
 
-    static constexpr std::size_t most_history = 128;  ///< events; the oldest are compacted
+    static constexpr std::size_t max_history = 128;  ///< events; the oldest are compacted
 
     [[nodiscard]] const KeyValue* find(std::string_view key) const;
     [[nodiscard]] const GrantedLease* find_lease(LeaseId id) const;

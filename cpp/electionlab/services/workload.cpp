@@ -140,15 +140,15 @@ class MessageType final : public Beside<OwnMessage> {
     std::size_t election_kinds_;
 };
 
-struct OptionsAtWork {
+struct OptionsWithWorkload {
     std::shared_ptr<const void> election;
     WorkOptions work;
 };
 
 /// What a node at work wants done, and a buffer for what its election wants.
-class EffectsAtWork final : public EffectBuffer {
+class EffectsWithWorkload final : public EffectBuffer {
  public:
-    EffectsAtWork(const AnyProtocol& protocol, const MessageType& message)
+    EffectsWithWorkload(const AnyProtocol& protocol, const MessageType& message)
         : EffectBuffer(message), type_(&message), election_(protocol.make_effects()) {
         election_->want_notes(true);
     }
@@ -201,11 +201,11 @@ struct Types {
     MessageType messages;
 };
 
-class AtWork final : private Types, public AnyProtocol {
-    using AtWorkContext = Context<OptionsAtWork>;
+class WithWorkload final : private Types, public AnyProtocol {
+    using WithWorkloadContext = Context<OptionsWithWorkload>;
 
  public:
-    explicit AtWork(const AnyProtocol& election)
+    explicit WithWorkload(const AnyProtocol& election)
         : Types(election),
           AnyProtocol(disks, memories, messages,
                       Beside<OwnDisk>::own_size + election.node_type().memory_at(),
@@ -217,7 +217,7 @@ class AtWork final : private Types, public AnyProtocol {
                        .log = election.has().log}),
           election_(election),
           description_(election.describe()),
-          name_(std::string(description_.about.name) + "_at_work"),
+          name_(std::string(description_.about.name) + "_with_workload"),
           title_(std::string(description_.about.title) + ", at work on a resource"),
           next_job_(static_cast<std::uint32_t>(description_.timers.size())),
           write_(next_job_ + 1) {
@@ -243,7 +243,7 @@ class AtWork final : private Types, public AnyProtocol {
             }
         }
         all.finish();
-        auto read = std::make_shared<OptionsAtWork>();
+        auto read = std::make_shared<OptionsWithWorkload>();
         read->election = election_.read_options(std::move(of_election), nodes);
         read->work = options_from_value<WorkOptions>(std::move(of_work));
         read->work.validate();
@@ -274,11 +274,11 @@ class AtWork final : private Types, public AnyProtocol {
 
     ContextBase& make_context(void* at, const void* options,
                               const ContextBase& base) const override {
-        static_assert(sizeof(AtWorkContext) == context_size);
-        return *::new (at) AtWorkContext(of(options), base);
+        static_assert(sizeof(WithWorkloadContext) == context_size);
+        return *::new (at) WithWorkloadContext(of(options), base);
     }
     std::unique_ptr<EffectBuffer> make_effects() const override {
-        return std::make_unique<EffectsAtWork>(election_, messages);
+        return std::make_unique<EffectsWithWorkload>(election_, messages);
     }
     void initial_disk(void* disk, const void* options, NodeId node, NodeId leader) const override {
         disks.own(disk) = {};
@@ -300,8 +300,8 @@ class AtWork final : private Types, public AnyProtocol {
     }
     View on_message(void* state, const ContextBase& base, NodeId from, const void* message,
                     EffectBuffer& buffer) const override {
-        auto& effects = static_cast<EffectsAtWork&>(buffer);
-        const AtWorkContext& context = in(base);
+        auto& effects = static_cast<EffectsWithWorkload&>(buffer);
+        const WithWorkloadContext& context = in(base);
         const OwnMessage& own = messages.own(message);
         if (const auto* take_over = std::get_if<TakeOver>(&own)) {
             answer(effects, from, resource_of(state, context).take_over(from, *take_over));
@@ -320,8 +320,8 @@ class AtWork final : private Types, public AnyProtocol {
     }
     View on_timer(void* state, const ContextBase& base, std::uint32_t timer, NodeId about,
                   EffectBuffer& buffer) const override {
-        auto& effects = static_cast<EffectsAtWork&>(buffer);
-        const AtWorkContext& context = in(base);
+        auto& effects = static_cast<EffectsWithWorkload&>(buffer);
+        const WithWorkloadContext& context = in(base);
         if (timer == next_job_) {
             begin_job(memory_of(state).work, context, effects);
         } else if (timer == write_) {
@@ -335,7 +335,7 @@ class AtWork final : private Types, public AnyProtocol {
     }
     View on_command(void* state, const ContextBase& base, const std::string& name,
                     const Value& fields, EffectBuffer& buffer) const override {
-        auto& effects = static_cast<EffectsAtWork&>(buffer);
+        auto& effects = static_cast<EffectsWithWorkload&>(buffer);
         elect(state, in(base), effects, [&](void* s, const ContextBase& c, EffectBuffer& e) {
             return election_.on_command(s, c, name, fields, e);
         });
@@ -432,15 +432,15 @@ class AtWork final : private Types, public AnyProtocol {
     std::int64_t lot_range(const void*, NodeId) const override { return 0; }
 
  private:
-    static const OptionsAtWork& of(const void* options) {
-        return *static_cast<const OptionsAtWork*>(options);
+    static const OptionsWithWorkload& of(const void* options) {
+        return *static_cast<const OptionsWithWorkload*>(options);
     }
-    static const AtWorkContext& in(const ContextBase& base) {
-        return static_cast<const AtWorkContext&>(base);
+    static const WithWorkloadContext& in(const ContextBase& base) {
+        return static_cast<const WithWorkloadContext&>(base);
     }
     static bool is_resource(const ContextBase& context) { return context.self == context.actors; }
     OwnMemory& memory_of(void* state) const { return memories.own(node_type().memory(state)); }
-    Resource& resource_of(void* state, const AtWorkContext& context) const {
+    Resource& resource_of(void* state, const WithWorkloadContext& context) const {
         auto& resource = disks.own(state).resource;
         if (!resource) {
             resource.emplace().fencing = context.options.work.fencing;
@@ -457,7 +457,7 @@ class AtWork final : private Types, public AnyProtocol {
         Description& d = description_;
         d.about.name = name_;
         d.about.title = title_;
-        d.about.most_nodes = 64;
+        d.about.max_nodes = 64;
         for (auto& kind : message_kinds(
                  std::type_identity<std::variant<TakeOver, TakeOverReply, Write, WriteReply>>{})) {
             d.messages.push_back(std::move(kind));
@@ -480,14 +480,15 @@ class AtWork final : private Types, public AnyProtocol {
         d.promises.emplace_back("a replaced leader no longer writes");
     }
 
-    View after(void* state, const AtWorkContext& context, EffectsAtWork& effects) const {
+    View after(void* state, const WithWorkloadContext& context,
+               EffectsWithWorkload& effects) const {
         effects.tell_news(effects.has_sends() && !disks.equal(effects.told(), state));
         return view(state, context);
     }
 
     // The context as the election sees it, which knows nothing of the resource.
     template <class Use>
-    void with_election(const AtWorkContext& context, const Use& use) const {
+    void with_election(const WithWorkloadContext& context, const Use& use) const {
         alignas(ValueType::alignment) std::byte at[context_size];
         ContextBase base = context;
         --base.actors;
@@ -496,7 +497,7 @@ class AtWork final : private Types, public AnyProtocol {
 
     // Runs one of the election's handlers on its part of the state, and hands on what it wants.
     template <class Handler>
-    void elect(void* state, const AtWorkContext& context, EffectsAtWork& effects,
+    void elect(void* state, const WithWorkloadContext& context, EffectsWithWorkload& effects,
                const Handler& handler) const {
         effects.election().clear();
         effects.election().set_told(disks.election(effects.told()));
@@ -512,7 +513,7 @@ class AtWork final : private Types, public AnyProtocol {
     template <class Handler>
     View start(void* state, const ContextBase& base, EffectBuffer& buffer,
                const Handler& handler) const {
-        auto& effects = static_cast<EffectsAtWork&>(buffer);
+        auto& effects = static_cast<EffectsWithWorkload&>(buffer);
         if (!is_resource(base)) {
             elect(state, in(base), effects, handler);
         }
@@ -522,7 +523,8 @@ class AtWork final : private Types, public AnyProtocol {
     // --- the worker ---
 
     // Whether this node has begun or ceased to lead.
-    void look(OwnMemory& own, const AtWorkContext& context, EffectsAtWork& effects) const {
+    void look(OwnMemory& own, const WithWorkloadContext& context,
+              EffectsWithWorkload& effects) const {
         Work& work = own.work;
         if (own.view.leads() && (!work.leads || work.token != own.view.epoch)) {
             work = {true, false, own.view.epoch, 0, 0, work.written};
@@ -538,8 +540,8 @@ class AtWork final : private Types, public AnyProtocol {
         }
     }
 
-    void ask_to_take_over(const Work& work, const AtWorkContext& context,
-                          EffectsAtWork& effects) const {
+    void ask_to_take_over(const Work& work, const WithWorkloadContext& context,
+                          EffectsWithWorkload& effects) const {
         effects.send(context.actors, TakeOver{work.token});
         if (context.options.work.jobs == 0) {
             effects.set_timer(next_job_, TimerSpec::fixed(context.options.work.work_interval));
@@ -548,11 +550,12 @@ class AtWork final : private Types, public AnyProtocol {
         }
     }
 
-    static bool has_jobs(const Work& work, const AtWorkContext& context) {
+    static bool has_jobs(const Work& work, const WithWorkloadContext& context) {
         return context.options.work.jobs == 0 || work.written < context.options.work.jobs;
     }
 
-    void begin_job(const Work& work, const AtWorkContext& context, EffectsAtWork& effects) const {
+    void begin_job(const Work& work, const WithWorkloadContext& context,
+                   EffectsWithWorkload& effects) const {
         if (work.takeover == 0) {
             ask_to_take_over(work, context, effects);
         } else {
@@ -560,7 +563,8 @@ class AtWork final : private Types, public AnyProtocol {
         }
     }
 
-    void write_result(Work& work, const AtWorkContext& context, EffectsAtWork& effects) const {
+    void write_result(Work& work, const WithWorkloadContext& context,
+                      EffectsWithWorkload& effects) const {
         effects.send(context.actors, Write{work.token, work.takeover, work.job});
         ++work.written;
         if (has_jobs(work, context)) {
@@ -569,13 +573,13 @@ class AtWork final : private Types, public AnyProtocol {
     }
 
     template <class Reply>
-    static void answer(EffectsAtWork& effects, NodeId to, const Reply& reply) {
+    static void answer(EffectsWithWorkload& effects, NodeId to, const Reply& reply) {
         effects.persist();
         effects.send(to, reply);
     }
 
-    void on_take_over_reply(Work& work, const AtWorkContext& context, const TakeOverReply& reply,
-                            EffectsAtWork& effects) const {
+    void on_take_over_reply(Work& work, const WithWorkloadContext& context,
+                            const TakeOverReply& reply, EffectsWithWorkload& effects) const {
         if (!work.leads || work.fenced || work.takeover != 0 || reply.token != work.token) {
             return;
         }
@@ -590,8 +594,8 @@ class AtWork final : private Types, public AnyProtocol {
         }
     }
 
-    void on_write_reply(Work& work, const AtWorkContext& context, const WriteReply& reply,
-                        EffectsAtWork& effects) const {
+    void on_write_reply(Work& work, const WithWorkloadContext& context, const WriteReply& reply,
+                        EffectsWithWorkload& effects) const {
         const bool works = work.leads || context.options.work.keeps_working;
         if (!works || work.fenced || reply.takeover != work.takeover) {
             return;
@@ -602,7 +606,7 @@ class AtWork final : private Types, public AnyProtocol {
         work.job = std::max(work.job, reply.next_job);
     }
 
-    void fence_off(Work& work, EffectsAtWork& effects) const {
+    void fence_off(Work& work, EffectsWithWorkload& effects) const {
         work.fenced = true;
         effects.note("is fenced off because another node has taken over the resource");
         effects.cancel_timer(next_job_);
@@ -620,8 +624,8 @@ class AtWork final : private Types, public AnyProtocol {
 
 }  // namespace
 
-std::unique_ptr<const AnyProtocol> at_work(const AnyProtocol& election) {
-    return std::make_unique<AtWork>(election);
+std::unique_ptr<const AnyProtocol> with_workload(const AnyProtocol& election) {
+    return std::make_unique<WithWorkload>(election);
 }
 
 }  // namespace electionlab

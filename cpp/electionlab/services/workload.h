@@ -15,7 +15,7 @@
 
 namespace electionlab {
 
-/// `election` must outlive it; it is called NAME_at_work.
-std::unique_ptr<const AnyProtocol> at_work(const AnyProtocol& election);
+/// `election` must outlive it; it is called NAME_with_workload.
+std::unique_ptr<const AnyProtocol> with_workload(const AnyProtocol& election);
 
 }  // namespace electionlab

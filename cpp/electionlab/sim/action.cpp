@@ -179,8 +179,8 @@ void read_message_to_send(Action& action, Reader& in, const ActionScope& scope) 
 void check_state(const Action& action, const ActionScope& scope) {
     std::vector<FieldInfo> all;
     for (const auto* part : {&description_of(scope).disk, &description_of(scope).memory}) {
-        const bool at_work = !part->empty() && part->front().name == "election";
-        for (const FieldInfo& field : at_work ? part->front().fields : *part) {
+        const bool with_workload = !part->empty() && part->front().name == "election";
+        for (const FieldInfo& field : with_workload ? part->front().fields : *part) {
             all.push_back(field);
         }
     }

@@ -149,7 +149,7 @@ class Calendar {
         first = none;
         mark(today_, false);
         ++turns_;
-        most_waiting_ = std::max(most_waiting_, size());
+        max_waiting_ = std::max(max_waiting_, size());
     }
 
     bool remove_later(std::uint32_t slot) {
@@ -202,7 +202,7 @@ class Calendar {
     // and the ring has four days for each key. Found by trying: half or twice as much matters
     // little.
     EL_COLD void look_at_days() {
-        const std::size_t waiting = std::max(most_waiting_, size());
+        const std::size_t waiting = std::max(max_waiting_, size());
         const std::int64_t gap = (near_.top().at - looked_at_) / popped_;
         int bits = day_bits_;
         if (gap > 0) {
@@ -252,7 +252,7 @@ class Calendar {
     void start_looking(std::int64_t now, std::size_t keys) {
         looked_at_ = now;
         popped_ = skipped_ = turns_ = 0;
-        most_waiting_ = 0;
+        max_waiting_ = 0;
         look_after_ = static_cast<std::int64_t>(1024 + 4 * keys);
     }
 
@@ -267,7 +267,7 @@ class Calendar {
     // Since the days' length was last looked at: keys that came out, days that began, words of
     // marks that were passed over.
     std::int64_t looked_at_ = 0, popped_ = 0, turns_ = 0, skipped_ = 0, look_after_ = 0;
-    std::size_t most_waiting_ = 0;
+    std::size_t max_waiting_ = 0;
 };
 
 }  // namespace electionlab

@@ -109,7 +109,7 @@ class Cluster {
     [[nodiscard]] virtual const Trace& trace() const = 0;
     /// Makes the trace of at most so many more steps, for a caller that must not be away for long;
     /// returns whether it is complete.
-    virtual bool write_trace(std::int64_t most_steps) const = 0;
+    virtual bool write_trace(std::int64_t max_steps) const = 0;
     [[nodiscard]] virtual bool records() const = 0;
     [[nodiscard]] virtual std::uint64_t fingerprint() const = 0;
     [[nodiscard]] virtual const Description& description() const = 0;

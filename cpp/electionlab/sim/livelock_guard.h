@@ -8,9 +8,9 @@
 
 namespace electionlab {
 
-class EndlessInstant {
+class LivelockGuard {
  public:
-    explicit EndlessInstant(NodeId actors) : actors_(actors) {}
+    explicit LivelockGuard(NodeId actors) : actors_(actors) {}
 
     /// So many events have happened since the last call, the last of them `now`. Throws
     /// `std::runtime_error` after more at one instant than nodes need that all hear from all.

@@ -250,10 +250,10 @@ Monitor::EpochRecord* Monitor::find_record(Epoch epoch) {
         return nullptr;
     }
     place = epochs_.insert(place, {epoch, false, false});
-    if (epochs_.size() < most_epochs_kept) {
+    if (epochs_.size() < max_epochs_kept) {
         return &*place;
     }
-    const auto half = epochs_.begin() + most_epochs_kept / 2;
+    const auto half = epochs_.begin() + max_epochs_kept / 2;
     forgotten_ = std::prev(half)->epoch;
     epochs_.erase(epochs_.begin(), half);
     return record_of(epoch);

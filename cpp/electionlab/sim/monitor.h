@@ -146,7 +146,7 @@ class Monitor {
 
     /// Of so many of the highest epochs it is known one by one whether they were contested and won;
     /// a node that stands in a lower one, thousands of elections too late, counts in no epoch.
-    static constexpr std::size_t most_epochs_kept = 65536;
+    static constexpr std::size_t max_epochs_kept = 65536;
     [[nodiscard]] std::size_t epochs_kept() const { return epochs_.size(); }
 
  private:

@@ -11,7 +11,7 @@ Opening::Opening(Simulation& simulation, Instant until) {
     }
     simulation.reset(simulation.config_->seed, simulation.config_->trial);
     std::vector<RandomTimer> timers;
-    for (int events = 0; events < most_events && positions_.size() < most_positions; ++events) {
+    for (int events = 0; events < max_events && positions_.size() < max_positions; ++events) {
         // Starts come before all else at their time, whatever is drawn.
         const bool starts = events < static_cast<int>(simulation.actors_);
         const Instant next = simulation.next_time();

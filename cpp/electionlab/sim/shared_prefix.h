@@ -46,8 +46,8 @@ class Opening {
         std::vector<RandomTimer> timers;
         std::vector<RandomMessage> messages;
     };
-    static constexpr int most_events = 1000;
-    static constexpr std::size_t most_positions = 32;
+    static constexpr int max_events = 1000;
+    static constexpr std::size_t max_positions = 32;
 
     static bool is_alike(const Simulation& simulation);
     static bool note_timers(const Simulation& simulation, std::vector<RandomTimer>& timers);

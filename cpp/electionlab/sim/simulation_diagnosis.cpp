@@ -27,7 +27,7 @@ std::string whole_ms(Duration duration) {
 }
 
 // The longest duration that an option stands for: a number of ms, or the second of a pair.
-double most_ms(const Value& option) {
+double max_ms(const Value& option) {
     const auto* pair = option.get_if<Value::List>();
     const Value& last = pair != nullptr && !pair->empty() ? pair->back() : option;
     const auto* number = last.get_if<double>();
@@ -189,7 +189,7 @@ std::string Simulation::what_hinders() const {
     for (const std::string_view word :
          {"timeout", "ttl", "retry"}) {  // what ends a wait for an answer
         for (const auto& [name, value] : named != nullptr ? *named : Value::Dict{}) {
-            const double limit = most_ms(value);
+            const double limit = max_ms(value);
             if (trip && name.ends_with("_ms") && name.find(word) != std::string::npos &&
                 limit > 0 && limit < trip->to_ms()) {
                 std::string words = name.substr(0, name.size() - 3);

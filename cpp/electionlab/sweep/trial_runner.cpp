@@ -66,7 +66,7 @@ std::int64_t TrialRunner::run(std::int64_t first, std::int64_t count, TrialTable
 // As `Simulation::run`; returns false if the work was cancelled meanwhile.
 template <class Stop>
 bool TrialRunner::run_until(Instant until, const Stop& stop, bool& found) {
-    for (EndlessInstant instant(simulation_.actors());;) {
+    for (LivelockGuard instant(simulation_.actors());;) {
         const std::int64_t before = simulation_.steps();
         if constexpr (std::is_null_pointer_v<Stop>) {
             simulation_.run(until, slice);

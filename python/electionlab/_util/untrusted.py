@@ -28,11 +28,11 @@ from electionlab._util.validation import path_of
 T = TypeVar("T")
 
 #: A file is refused if it is larger, packed or unpacked.
-MOST_BYTES = 64_000_000
+MAX_BYTES = 64_000_000
 #: The same for what people write by hand: tasks, sweeps, scenarios, lists.
-MOST_TEXT = 4_000_000
+MAX_TEXT = 4_000_000
 #: Values, lists and dictionaries in one JSON text; more would take much more memory than the file.
-MOST_VALUES = 2_000_000
+MAX_VALUES = 2_000_000
 #: The maximum nesting depth.
 DEEPEST = 50
 #: A replay's limit in CPU seconds, and the number of bytes that earns it an extra second.
@@ -45,22 +45,22 @@ _KINDS = {
     stat.S_IFSOCK: "a socket",
 }  # fmt: skip
 #: Members of a gzip file; each takes some time, even an empty one.
-_MOST_MEMBERS = 10_000
+_MAX_MEMBERS = 10_000
 _BLOCK = 1 << 20
 
 
-class OutsideError(ValueError):
+class UntrustedFileError(ValueError):
     """A file from outside is refused; the message says why, and does not name the file."""
 
 
 # --- reading --------------------------------------------------------------------------------------
 
 
-def read_bytes(path: str | os.PathLike[str], most: int = MOST_BYTES) -> bytes:
+def read_bytes(path: str | os.PathLike[str], most: int = MAX_BYTES) -> bytes:
     """A regular file's content, unpacked if it is a gzip file.
 
     Raises:
-        OutsideError: It is a pipe, a device or a socket, is larger than ``most``, or is a damaged
+        UntrustedFileError: It is a pipe, a device or a socket, is larger than ``most``, or is a damaged
             gzip file.
         OSError: It cannot be read.
     """
@@ -72,25 +72,25 @@ def read_bytes(path: str | os.PathLike[str], most: int = MOST_BYTES) -> bytes:
         refuse_others(found, source)
         data = file.read(most + 1) if found.st_size <= most else b""
     if found.st_size > most or len(data) > most:
-        raise OutsideError(f"larger than {most / 1e6:g} MB")
+        raise UntrustedFileError(f"larger than {most / 1e6:g} MB")
     return _unpacked(data, most) if data[:2] == b"\x1f\x8b" else data
 
 
-def read_input(most: int = MOST_BYTES) -> bytes:
+def read_input(most: int = MAX_BYTES) -> bytes:
     """Like `read_bytes`, for the standard input."""
     data = sys.stdin.buffer.read(most + 1)
     if len(data) > most:
-        raise OutsideError(f"the standard input must have at most {most:,} bytes")
+        raise UntrustedFileError(f"the standard input must have at most {most:,} bytes")
     return _unpacked(data, most) if data[:2] == b"\x1f\x8b" else data
 
 
-def read_text(path: str | os.PathLike[str], most: int = MOST_TEXT) -> bytes:
+def read_text(path: str | os.PathLike[str], most: int = MAX_TEXT) -> bytes:
     r"""A text file in UTF-8, whatever an editor has made of it: every line ends with "\n".
 
     Byte order marks are left out, and UTF-16 with such a mark is converted.
 
     Raises:
-        OutsideError: As for `read_bytes`, or it is not text.
+        UntrustedFileError: As for `read_bytes`, or it is not text.
         OSError: It cannot be read.
     """
     data = read_bytes(path, most)
@@ -105,7 +105,7 @@ def read_text(path: str | os.PathLike[str], most: int = MOST_TEXT) -> bytes:
             decoder.decode(data[start : start + (1 << 20)])
         decoder.decode(b"", True)
     except UnicodeError:
-        raise OutsideError("it is not UTF-8 text") from None
+        raise UntrustedFileError("it is not UTF-8 text") from None
     if b"\r" in data:
         data = data.replace(b"\r\r\n", b"\n").replace(b"\r\n", b"\n").replace(b"\r", b"\n")
     return data
@@ -126,9 +126,9 @@ def new_lines(path: str | os.PathLike[str], read: int) -> tuple[list[bytes], int
         return [], read
     with open(path, "rb") as file:
         file.seek(read)
-        data = file.read(MOST_TEXT)
+        data = file.read(MAX_TEXT)
     end = data.rfind(b"\n") + 1
-    if not end and len(data) == MOST_TEXT:
+    if not end and len(data) == MAX_TEXT:
         end = len(data)
     return data[:end].split(b"\n")[:-1], read + end
 
@@ -140,7 +140,7 @@ def log_blocks(path: str | os.PathLike[str]) -> Iterator[bytes]:
     not, because it may never get a writer. A line of several megabytes is broken into pieces.
 
     Raises:
-        OutsideError: It is not a regular file, or the rest of a gzip file is damaged.
+        UntrustedFileError: It is not a regular file, or the rest of a gzip file is damaged.
         OSError: It cannot be read.
     """
     with contextlib.ExitStack() as stack:
@@ -169,7 +169,7 @@ def log_blocks(path: str | os.PathLike[str]) -> Iterator[bytes]:
                     del pending[:end]
         except (EOFError, gzip.BadGzipFile, zlib.error):
             yield bytes(pending[: pending.rfind(b"\n") + 1])
-            raise OutsideError("the gzip file is truncated or damaged") from None
+            raise UntrustedFileError("the gzip file is truncated or damaged") from None
         yield bytes(pending) + b"\n"
 
 
@@ -188,8 +188,8 @@ def parse_json(text: bytes) -> Any:
         ValueError: It is not JSON, is too large or nested too deeply, has a number that is not
             finite, a key twice, or invalid Unicode.
     """
-    if sum(map(text.count, (b",", b":", b"[", b"{"))) > MOST_VALUES:
-        raise ValueError(f"more than {MOST_VALUES:,} values")
+    if sum(map(text.count, (b",", b":", b"[", b"{"))) > MAX_VALUES:
+        raise ValueError(f"more than {MAX_VALUES:,} values")
     try:
         value = json.loads(text.decode(), parse_constant=_refuse, object_pairs_hook=_once)
     except RecursionError:
@@ -211,28 +211,28 @@ def refuse_others(found: os.stat_result, path: str | os.PathLike[str]) -> None:
     """Refuses all but regular files: a pipe has no end, and a device may do anything.
 
     Raises:
-        OutsideError: It is a pipe, a device or a socket.
+        UntrustedFileError: It is a pipe, a device or a socket.
         IsADirectoryError: It is a folder.
     """
     if stat.S_ISDIR(found.st_mode):
         raise IsADirectoryError(errno.EISDIR, os.strerror(errno.EISDIR), os.fspath(path))
     if not stat.S_ISREG(found.st_mode):
         kind = _KINDS.get(stat.S_IFMT(found.st_mode), "something else")
-        raise OutsideError(f"must be a regular file; this is {kind}")
+        raise UntrustedFileError(f"must be a regular file; this is {kind}")
 
 
 def _unpacked(data: bytes, most: int) -> bytes:
-    if data.count(b"\x1f\x8b\x08") > _MOST_MEMBERS:
-        raise OutsideError(f"a gzip file of more than {_MOST_MEMBERS:,} parts")
+    if data.count(b"\x1f\x8b\x08") > _MAX_MEMBERS:
+        raise UntrustedFileError(f"a gzip file of more than {_MAX_MEMBERS:,} parts")
     try:
         with gzip.GzipFile(fileobj=io.BytesIO(data)) as file:
             unpacked = file.read(most + 1)
     except EOFError:
-        raise OutsideError("truncated: the gzip file ends too early") from None
+        raise UntrustedFileError("truncated: the gzip file ends too early") from None
     except (OSError, zlib.error) as error:
-        raise OutsideError(f"a damaged gzip file ({error})") from None
+        raise UntrustedFileError(f"a damaged gzip file ({error})") from None
     if len(unpacked) > most:
-        raise OutsideError(f"larger than {most / 1e6:g} MB when it is unpacked")
+        raise UntrustedFileError(f"larger than {most / 1e6:g} MB when it is unpacked")
     return unpacked
 
 
@@ -273,8 +273,8 @@ class Budget:
     """
 
     def __init__(self, size: int) -> None:
-        self._most_s = REPLAY_S + size / REPLAY_BYTES_PER_S
-        self._most_bytes = REPLAY_MEMORY + size * REPLAY_MEMORY_PER_BYTE
+        self._max_s = REPLAY_S + size / REPLAY_BYTES_PER_S
+        self._max_bytes = REPLAY_MEMORY + size * REPLAY_MEMORY_PER_BYTE
         self._began, self._before = time.thread_time(), _memory()
 
     def run(self, work: Callable[..., T], *args: Any) -> T:
@@ -285,15 +285,15 @@ class Budget:
         """Ends a replay that takes too much.
 
         Raises:
-            OutsideError: The replay has exceeded its time or memory limit.
+            UntrustedFileError: The replay has exceeded its time or memory limit.
         """
-        if time.thread_time() - self._began > self._most_s:
-            raise OutsideError(
-                f"its run takes more than {self._most_s:.0f} s, too long for a file of this size"
+        if time.thread_time() - self._began > self._max_s:
+            raise UntrustedFileError(
+                f"its run takes more than {self._max_s:.0f} s, too long for a file of this size"
             )
-        if _memory() - self._before > self._most_bytes:
-            raise OutsideError(
-                f"its run takes more than {self._most_bytes / 1e6:.0f} MB, too much for a file of "
+        if _memory() - self._before > self._max_bytes:
+            raise UntrustedFileError(
+                f"its run takes more than {self._max_bytes / 1e6:.0f} MB, too much for a file of "
                 "this size"
             )
 

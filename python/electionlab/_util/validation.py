@@ -13,7 +13,7 @@ from typing import Any, TypeVar
 from electionlab import _core
 
 #: The latest moment of simulated time, as in the engine.
-MOST_MS = 1e9
+MAX_MS = 1e9
 
 T = TypeVar("T")
 
@@ -62,7 +62,7 @@ def whole_number(name: str, value: Any, low: int, high: int | None = None) -> in
 
 def milliseconds(name: str, value: Any) -> float:
     """A finite number of milliseconds of at least 0 as a float."""
-    if type(value) in (float, int) and 0 <= value <= MOST_MS:
+    if type(value) in (float, int) and 0 <= value <= MAX_MS:
         return float(value)
     number = math.nan
     if not isinstance(value, (bool, str, bytes)) and type(value).__name__ != "bool":
@@ -83,13 +83,13 @@ def above_zero(name: str, value: Any) -> float:
 
 
 def end_of_span(name: str, span_ms: Any, now_ms: float) -> float:
-    """When a span that begins now ends; no run reaches beyond `MOST_MS`."""
+    """When a span that begins now ends; no run reaches beyond `MAX_MS`."""
     end = now_ms + milliseconds(name, span_ms)
-    if end > MOST_MS:
+    if end > MAX_MS:
         raise ValueError(
             f"{name}={span_ms!r}: must be a number of milliseconds from 0 to "
-            f"{MOST_MS - now_ms:.16g}; the time is now {now_ms:.16g} ms, and no run goes beyond "
-            f"{MOST_MS:g}"
+            f"{MAX_MS - now_ms:.16g}; the time is now {now_ms:.16g} ms, and no run goes beyond "
+            f"{MAX_MS:g}"
         )
     return end
 

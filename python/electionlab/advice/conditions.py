@@ -17,7 +17,7 @@ from electionlab.model.network import Delay, Link, Network, percentiles, plain
 from electionlab.sweeps.estimates import Array
 from electionlab.sweeps.formulas import survival
 
-MOST_MEMBERS = 9
+MAX_MEMBERS = 9
 #: Linux resends a packet after about this time plus the round trip.
 RETRANSMISSION_MS = 200.0
 _WITHIN_REGION_MS = 1.0
@@ -133,7 +133,7 @@ def place_members(given: Any, members: int | None, regions: Any) -> tuple[int, R
     names = list(dict.fromkeys(name for pair in between for name in pair))
     if regions is None:
         count = max(3, len(names)) if members is None else members
-        count = whole_number("members", count, max(2, len(names)), MOST_MEMBERS)
+        count = whole_number("members", count, max(2, len(names)), MAX_MEMBERS)
         regions = sorted((names[k % len(names)] for k in range(count)), key=names.index)
     elif (
         names == [""]
@@ -144,7 +144,7 @@ def place_members(given: Any, members: int | None, regions: Any) -> tuple[int, R
             f"regions={regions!r}: must list one region for each member, and needs round trips "
             "by region"
         )
-    count = whole_number("members", len(regions), 2, MOST_MEMBERS)
+    count = whole_number("members", len(regions), 2, MAX_MEMBERS)
     for region in regions:
         if region not in names:
             raise no_such("regions", region, names)
@@ -180,7 +180,7 @@ def _between_regions(given: Any) -> dict[tuple[str, str], Time]:
 
 def _name_regions(rows: Sequence[Any]) -> dict[tuple[str, str], Any]:
     """Reads a matrix, or its upper triangle as a flat list, and calls the regions A, B, C, ..."""
-    for size in range(2, MOST_MEMBERS + 1):
+    for size in range(2, MAX_MEMBERS + 1):
         names = "ABCDEFGHI"[:size]
         if len(rows) == size and all(isinstance(r, list) and len(r) == size for r in rows):
             return {
@@ -191,6 +191,6 @@ def _name_regions(rows: Sequence[Any]) -> dict[tuple[str, str], Any]:
         if len(rows) == math.comb(size, 2) and not any(isinstance(r, list) for r in rows):
             return dict(zip(itertools.combinations(names, 2), rows, strict=True))
     raise ValueError(
-        f"round_trip_ms={rows!r}: must be a square matrix for 2 to {MOST_MEMBERS} regions, or one "
+        f"round_trip_ms={rows!r}: must be a square matrix for 2 to {MAX_MEMBERS} regions, or one "
         "time for each pair of regions, such as three times for A/B, A/C and B/C"
     )

@@ -11,10 +11,10 @@ from collections.abc import Iterator
 from typing import Any
 
 from electionlab._util.untrusted import read_text, shown
-from electionlab.advice.conditions import MOST_MEMBERS
+from electionlab.advice.conditions import MAX_MEMBERS
 from electionlab.model.network import histogram, percentiles
 
-MOST_BYTES = 20_000_000
+MAX_BYTES = 20_000_000
 _FSYNC = "etcd_disk_wal_fsync_duration_seconds"
 _ROUND_TRIP = "etcd_network_peer_round_trip_time_seconds"
 _CHANGES = "etcd_server_leader_changes_seen_total"
@@ -40,7 +40,7 @@ class _Page:
             self.name = shown(given, 200)
             if self.name.startswith(("http:", "https:")):
                 raise ValueError("URLs are not fetched; use curl URL | electionlab advise SYSTEM -")
-            text = read_text(given, MOST_BYTES).decode(errors="replace")
+            text = read_text(given, MAX_BYTES).decode(errors="replace")
         else:
             raise ValueError(f"{given!r} must be a path or the text of a /metrics page")
         matches = (_SAMPLE.match(line) for line in text.split("\n"))
@@ -79,8 +79,8 @@ def read_metrics(
         if family not in ("etcd", "hashicorp"):
             raise ValueError("only the pages of etcd, Consul, Nomad and Vault can be read")
         sources = sources if isinstance(sources, (list, tuple)) else [sources]
-        if not 1 <= len(sources) <= MOST_MEMBERS:
-            raise ValueError(f"must be 1 to {MOST_MEMBERS} pages, not {len(sources)}")
+        if not 1 <= len(sources) <= MAX_MEMBERS:
+            raise ValueError(f"must be 1 to {MAX_MEMBERS} pages, not {len(sources)}")
         pages = [_Page(source, number) for number, source in enumerate(sources, 1)]
         found = dict(given)
         if family == "hashicorp":
@@ -210,6 +210,6 @@ def _round_trips(pages: list[_Page]) -> tuple[list[str], dict[frozenset[str], fl
             raise ValueError(f"{a} and {b} come from {source}")
     # A page still lists peers that have been removed, so count only those that every page knows.
     ids = set.intersection(*({member, *peers} for _, member, peers in views))
-    if len(ids) > MOST_MEMBERS:
-        raise ValueError(f"the pages name {len(ids)} members, but the limit is {MOST_MEMBERS}")
+    if len(ids) > MAX_MEMBERS:
+        raise ValueError(f"the pages name {len(ids)} members, but the limit is {MAX_MEMBERS}")
     return sorted(ids), {pair: ms for pair, ms in known.items() if pair <= ids}

@@ -14,7 +14,7 @@ from electionlab.logs.events import Event, Format
 from electionlab.logs.formats import ETCD, HASHICORP, ZOOKEEPER
 from electionlab.logs.scan import Log
 
-MOST_MEMBERS = 50
+MAX_MEMBERS = 50
 #: A server in hashicorp/raft's text or JSON, with its id and its address.
 _SERVER = re.compile(
     r"""(?:\{Voter |\{Nonvoter |\bID[\\"']*: ?[\\"']*)([^ \\"',}]{1,260})"""
@@ -54,8 +54,8 @@ def record_of(logs: Sequence[Log]) -> Record:
     unsigned = Timeline(by_member.pop("", ()))
     mentioned = {event.peer for event in events if event.kind != "follows" or form is ETCD}
     members = sorted((mentioned | known | set(by_member)) - {""})
-    if len(members) > MOST_MEMBERS:
-        raise ValueError(f"the logs mention {len(members)} members: must be at most {MOST_MEMBERS}")
+    if len(members) > MAX_MEMBERS:
+        raise ValueError(f"the logs mention {len(members)} members: must be at most {MAX_MEMBERS}")
     timelines = {member: _timeline(by_member[member]) for member in sorted(by_member)}
     record = Record(
         form, timelines, unsigned, members, names, 0, notes, {log.name: log.began for log in logs}
@@ -130,7 +130,7 @@ def _pieces(events: Piece) -> Iterator[Piece]:
     hosts: dict[str, Piece] = collections.defaultdict(list)
     for event in events:
         hosts[re.sub(r" \S+\[\d+\]?$", "", event.source)].append(event)
-    if len(hosts) > MOST_MEMBERS:  # the prefix changes from line to line, so it names no host
+    if len(hosts) > MAX_MEMBERS:  # the prefix changes from line to line, so it names no host
         hosts = {"": events}
         for event in events:
             event.source = ""
@@ -152,7 +152,7 @@ def _concatenated(events: Piece) -> list[Piece]:
         if event.at < before.at - 1 - event.coarse:
             pieces.append([])
         pieces[-1].append(event)
-    return pieces if len(pieces) <= MOST_MEMBERS else [events]
+    return pieces if len(pieces) <= MAX_MEMBERS else [events]
 
 
 def _sign(piece: Piece) -> None:

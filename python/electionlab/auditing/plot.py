@@ -15,7 +15,7 @@ from electionlab.plot import sizes, style
 from electionlab.traces.observed import ObservedTrace
 
 _RED = "#B3261E"
-_MOST_LABELS = 24
+_MAX_LABELS = 24
 
 
 @sizes.sized
@@ -35,7 +35,7 @@ def plot_changes(
         end = (change.at.timestamp() - began) * 1e3
         start = end - change.without_leader_ms
         ax.axvspan(start, end, color=_RED, alpha=0.13, linewidth=0.8, zorder=0)
-        if len(changes) <= _MOST_LABELS:
+        if len(changes) <= _MAX_LABELS:
             ax.text(
                 (start + end) / 2, -0.65 - 0.35 * (place % rows), change.cause, color=_RED,
                 ha="center", va="center", fontsize=style.FONT_SIZE, fontweight="bold",

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 
 _COLUMNS = ("at", "from", "to", "term", "without_leader_ms", "cause", "sentence", "evidence")
 #: With more changes than this, the picture would be unreadable.
-_MOST_DRAWN = 100
+_MAX_DRAWN = 100
 _SOURCES = {
     "given": "as given", "logged": "read from the logs", "inferred": "inferred from the logs",
     "assumed": "assumed; set it with --election-timeout",
@@ -144,7 +144,7 @@ class Audit:
     def to_html(self, path: str | os.PathLike[str]) -> None:
         """Writes a report as a single page without scripts, to attach to an incident."""
         picture = b""
-        if 0 < len(self.changes) <= _MOST_DRAWN and importlib.util.find_spec("matplotlib"):
+        if 0 < len(self.changes) <= _MAX_DRAWN and importlib.util.find_spec("matplotlib"):
             from electionlab.auditing.plot import png_of
 
             picture = png_of(self.plot, len(self.members))

@@ -17,7 +17,7 @@ from electionlab.auditing.changes import Change, Evidence, Member, iso
 from electionlab.auditing.clocks import Clock, align
 from electionlab.auditing.gaps import gaps_in
 from electionlab.auditing.incident import Incident, Verdict
-from electionlab.auditing.members import MOST_MEMBERS, record_of
+from electionlab.auditing.members import MAX_MEMBERS, record_of
 from electionlab.auditing.mixed_clusters import check_one_history, doubts
 from electionlab.auditing.result import Audit
 from electionlab.auditing.settings import Settings, settings_at, settings_of, yardstick
@@ -71,7 +71,7 @@ def audit(
             ("heartbeat_ms", heartbeat_ms),
         )
     )
-    size = None if members is None else whole_number("members", members, 1, MOST_MEMBERS)
+    size = None if members is None else whole_number("members", members, 1, MAX_MEMBERS)
     files = _files(paths, example)
     logs = [scan(name, log_blocks(path)) for name, path in files.items()]
     record = record_of(logs)

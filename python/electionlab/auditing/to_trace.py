@@ -9,7 +9,7 @@ from electionlab.auditing.incident import Incident, Verdict
 from electionlab.auditing.timeline import Record, time_of
 from electionlab.logs.events import Event
 from electionlab.logs.formats import ETCD, HASHICORP, ZOOKEEPER
-from electionlab.logs.roles import Sight, sight_of
+from electionlab.logs.roles import RoleObservation, observation_of
 from electionlab.traces.observed import ObservedTrace, Recorder
 
 _PROTOCOLS = {ETCD: "raft", HASHICORP: "raft", ZOOKEEPER: "zab"}
@@ -75,7 +75,7 @@ class Views:
     def _add_roles(
         self, recorder: Recorder, nodes: dict[str, int], member: str, start: float
     ) -> None:
-        node, away, view = nodes[member], "", Sight(0, "follower", 0, 0)
+        node, away, view = nodes[member], "", RoleObservation(0, "follower", 0, 0)
         logged = [event for event in self.record.log(member).events if event.kind != "pause"]
         views = {0: (view.role, 0, 0)}
         for event in sorted([*logged, *self._deduced(member)], key=time_of):
@@ -86,8 +86,8 @@ class Views:
                 if at:
                     recorder.add(at, "action", node=node, action=kind.replace("start", "restart"))
             if kind == "start":
-                view = Sight(0, "follower", 0, view.epoch)
-            view = sight_of(event, view, node, nodes.get(event.peer, 0)) or view
+                view = RoleObservation(0, "follower", 0, view.epoch)
+            view = observation_of(event, view, node, nodes.get(event.peer, 0)) or view
             views[at] = (away or view.role, 0 if away else view.leader, view.epoch)
         for at, seen in views.items():
             recorder.view(at, node, *seen)

@@ -292,7 +292,7 @@ class Run(ReplayedRun):
 
 
 #: How many seeds to try in order to reproduce a run's random choices.
-_MOST_SEEDS = 1 << 26
+_MAX_SEEDS = 1 << 26
 
 
 def _seed_that_draws(steps: Sequence[Mapping[str, Any]]) -> int:
@@ -309,9 +309,9 @@ def _seed_that_draws(steps: Sequence[Mapping[str, Any]]) -> int:
             number = drawn.get(node, 0)
             drawn[node] = number + 1
             draws.append((node, lives.get(node, 0), number, step["draw"], step["of"]))
-    seed = seed_that_draws(draws, _MOST_SEEDS) if draws else 0
+    seed = seed_that_draws(draws, _MAX_SEEDS) if draws else 0
     if seed is None:
-        raise ValueError(f"steps: no seed below {_MOST_SEEDS} makes these {len(draws)} draws")
+        raise ValueError(f"steps: no seed below {_MAX_SEEDS} makes these {len(draws)} draws")
     return seed
 
 

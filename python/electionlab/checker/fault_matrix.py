@@ -92,7 +92,7 @@ class _Row:
 
 AT_A_TIME, PER_EPOCH = "one_leader_at_a_time", "one_leader_per_epoch"
 #: Nothing is explored beyond so many states.
-MOST_STATES = 600_000
+MAX_STATES = 600_000
 
 ROWS: dict[str, _Row] = {
     "bully": _Row(
@@ -341,7 +341,7 @@ def matrix(
     rows: Sequence[str] | None = None,
     conditions: Sequence[str] | None = None,
     *,
-    states: int = MOST_STATES,
+    states: int = MAX_STATES,
     threads: int | None = None,
     progress: bool | Told | None = None,
 ) -> Matrix:
@@ -395,7 +395,7 @@ def _cell(
 
 __all__: Sequence[str] = [
     "CONDITIONS",
-    "MOST_STATES",
+    "MAX_STATES",
     "ROWS",
     "Cell",
     "Condition",

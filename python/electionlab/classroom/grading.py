@@ -23,7 +23,7 @@ from electionlab._util.untrusted import shown
 from electionlab._util.validation import Named, meant, no_such, path_of, truth
 from electionlab.classroom.goals import GOALS
 from electionlab.cluster.cluster import Cluster
-from electionlab.model.protocols import AT_WORK, PROTOCOLS, make_protocol
+from electionlab.model.protocols import PROTOCOLS, WITH_WORKLOAD, make_protocol
 
 #: What repairs: these actions are free, all others count as faults.
 REPAIRS = ("restart", "resume", "mend", "heal")
@@ -144,10 +144,10 @@ class Task:
         _one_of("protocol", self.protocol, PROTOCOLS)
         if self.resource is not None:
             _one_of("resource", self.resource, ("none", "token", "takeover"))
-            if self.protocol not in AT_WORK:
+            if self.protocol not in WITH_WORKLOAD:
                 raise ValueError(
                     f"resource={self.resource!r}: with one, protocol must be one of "
-                    f"{', '.join(AT_WORK)}"
+                    f"{', '.join(WITH_WORKLOAD)}"
                 )
         if not isinstance(self.nodes, Sequence) or len(self.nodes) != 2:
             raise ValueError(f"nodes={self.nodes!r}: must be two numbers, such as [3, 9]")
@@ -263,7 +263,7 @@ class Task:
     def _rules_of_protocol(self, recipe: Mapping[str, Any]) -> list[Criterion]:
         asked = recipe["protocol"]
         name, nodes = asked["name"], asked["nodes"]
-        expected = self.protocol + ("_at_work" if self.resource is not None else "")
+        expected = self.protocol + ("_with_workload" if self.resource is not None else "")
         if asked.get("in_python") or name != expected:
             own = " written in Python" if asked.get("in_python") else ""
             said = f"the run uses {_words(name)}{own}, but the task requires {_words(expected)}"
@@ -291,7 +291,7 @@ class Task:
         if self.resource is None:
             about = PROTOCOLS[self.protocol].about
         else:
-            about = AT_WORK[self.protocol].about
+            about = WITH_WORKLOAD[self.protocol].about
         wanted: dict[str, Any] = {o["name"]: o["default"] for o in about["options"]}
         if self.resource is not None:
             wanted["fencing"] = self.resource
@@ -367,7 +367,7 @@ def _names(name: str, value: Any) -> list[str]:
 
 def _words(protocol: str) -> str:
     """A protocol's name in a trace, for people."""
-    plain = protocol.removesuffix("_at_work")
+    plain = protocol.removesuffix("_with_workload")
     return plain if plain == protocol else f"{plain} with a resource"
 
 

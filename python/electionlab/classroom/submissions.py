@@ -20,7 +20,7 @@ from electionlab._util.untrusted import for_spreadsheet, shown
 from electionlab._util.validation import path_of
 from electionlab.classroom.grading import Criterion, Grade, Task, is_count, tasks
 from electionlab.cluster.replay import replayed
-from electionlab.traces.file_format import read_sealed
+from electionlab.traces.file_format import read_trace_file
 from electionlab.traces.trace import Trace, TraceError
 
 if TYPE_CHECKING:
@@ -199,7 +199,7 @@ def _grade(file: _File, task: Task, seeds: _Seeds | None) -> _Judged:
     if seeds is not None and seed is None:
         return judged(Criterion("seed", False, "this name is not in the list of seeds"))
     try:
-        trace = read_sealed(file.path)
+        trace = read_trace_file(file.path)
         rules = task.rules_of_header(trace.header, seed) if _is_recipe(trace.header) else []
         if any(not rule.met for rule in rules):  # nothing else is worth a replay
             return judged(*rules)

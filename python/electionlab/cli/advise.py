@@ -11,7 +11,7 @@ import typer
 from electionlab._util.untrusted import read_input
 from electionlab._util.validation import no_such
 from electionlab.advice import run as advice
-from electionlab.advice.prometheus import MOST_BYTES
+from electionlab.advice.prometheus import MAX_BYTES
 from electionlab.advice.result import Advice
 from electionlab.advice.systems import SYSTEMS
 from electionlab.cli.arguments import distribution, duration_ms, probability
@@ -117,7 +117,7 @@ def _advise(system: str, **given: Any) -> Advice:
 def _page(path: Path) -> Path | str:
     if str(path) != "-":
         return path
-    return read_input(MOST_BYTES).decode(errors="replace") + "\n"
+    return read_input(MAX_BYTES).decode(errors="replace") + "\n"
 
 
 def _round_trips(texts: list[str]) -> Any:

@@ -11,7 +11,7 @@ from typing import Annotated, Any
 import typer
 
 from electionlab._core import run_scenario
-from electionlab._util.untrusted import Budget, OutsideError, read_text, shown
+from electionlab._util.untrusted import Budget, UntrustedFileError, read_text, shown
 from electionlab.cli.arguments import Faults, duration_ms, with_links, with_node_options
 from electionlab.cli.options import (
     AsJson,
@@ -171,7 +171,7 @@ def scenario(
     for file in files:
         try:
             data = read_text(file)
-        except OutsideError as error:
+        except UntrustedFileError as error:
             raise ValueError(f"{file}: not a scenario: {error}") from None
         text = data.decode()
         try:

@@ -11,7 +11,7 @@ from typing import Annotated, Any
 
 import typer
 
-from electionlab._util.untrusted import DEEPEST, OutsideError, check_depth, read_text
+from electionlab._util.untrusted import DEEPEST, UntrustedFileError, check_depth, read_text
 from electionlab._util.validation import meant, no_such, truth
 from electionlab.cli.arguments import links_between
 from electionlab.cli.options import AsJson, Threads
@@ -61,10 +61,10 @@ def read_toml(path: Path) -> dict[str, Any]:
     try:
         text = read_text(path).decode()
         if _LONG_KEY.search(text):
-            raise OutsideError(f"a key has more than {DEEPEST} parts")
+            raise UntrustedFileError(f"a key has more than {DEEPEST} parts")
         document: dict[str, Any] = check_depth(tomllib.loads(text))
         return document
-    except OutsideError as error:
+    except UntrustedFileError as error:
         raise ValueError(f"{path}: not a sweep file: {error}") from None
     except (tomllib.TOMLDecodeError, RecursionError) as error:
         raise ValueError(f"{path}: not valid TOML: {error}") from None

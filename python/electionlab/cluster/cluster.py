@@ -165,7 +165,7 @@ class Cluster(Interventions, _core.Cluster):
             seed=seed,
         )
         if resource is not None and isinstance(protocol, Protocol):
-            protocol = protocol.at_work(resource)
+            protocol = protocol.with_workload(resource)
         elif resource is not None:
             raise ValueError(f"resource={resource!r}: needs one of the engine's protocols")
         self._start(protocol, config, record)

@@ -7,16 +7,16 @@ import os
 from typing import Any
 
 from electionlab import _core
-from electionlab._util.untrusted import Budget, OutsideError, shown
+from electionlab._util.untrusted import Budget, UntrustedFileError, shown
 from electionlab.cluster.cluster import Cluster
-from electionlab.traces.file_format import Sealed, read_sealed
+from electionlab.traces.file_format import TraceFile, read_trace_file
 from electionlab.traces.observed import ObservedTrace
 from electionlab.traces.trace import Trace, TraceError
 
 
 def load_trace(path: str | os.PathLike[str], *, protocol: Any = None) -> Trace:
     """Reads a trace; see `electionlab.Trace.load`."""
-    file = read_sealed(path)
+    file = read_trace_file(path)
     if "observed" in file.header:
         return ObservedTrace.of(file, protocol=protocol)
     return replayed(file, protocol=protocol).trace
@@ -38,11 +38,11 @@ def load_cluster(
     Raises:
         TraceError: As for ``Trace.load``.
     """
-    return replayed(read_sealed(path), protocol=protocol, cluster_type=cluster_type)
+    return replayed(read_trace_file(path), protocol=protocol, cluster_type=cluster_type)
 
 
 def replayed(
-    file: Sealed, *, protocol: Any = None, cluster_type: type[Cluster] = Cluster
+    file: TraceFile, *, protocol: Any = None, cluster_type: type[Cluster] = Cluster
 ) -> Cluster:
     """The cluster in which a file's run has just happened; arguments as for `load_cluster`.
 
@@ -56,7 +56,7 @@ def replayed(
         budget.run(comparison.end, cluster)
     except TraceError:
         raise
-    except OutsideError as error:
+    except UntrustedFileError as error:
         raise TraceError(f"{file.name}: {error}") from None
     except KeyError as error:
         raise TraceError(f"{file.name}: cannot be replayed: {error} is missing") from error
@@ -65,7 +65,7 @@ def replayed(
     return cluster
 
 
-def _recipe(file: Sealed) -> dict[str, Any]:
+def _recipe(file: TraceFile) -> dict[str, Any]:
     """The header's part that a replay needs."""
     header, name = file.header, file.name
     if "observed" in header:
@@ -91,7 +91,7 @@ def _recipe(file: Sealed) -> dict[str, Any]:
 class _Comparison:
     """Compares the rows of a running replay with those of the file."""
 
-    def __init__(self, file: Sealed, budget: Budget) -> None:
+    def __init__(self, file: TraceFile, budget: Budget) -> None:
         self._file = file
         self._rows = io.BytesIO(file.rows)
         self._compared = 0

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from electionlab.conformance.record import FROM_LEADER, NOBODY, Event, Message, Record
-from electionlab.conformance.spec import MOST_SERVERS
+from electionlab.conformance.spec import MAX_SERVERS
 from electionlab.traces.observed import Recorder
 
 #: A server's role, its term, and the leader that it has heard from.
@@ -35,8 +35,8 @@ class Excerpt:
     def __init__(
         self, record: Record, marked: Sequence[int], line: int | None, reason: str, size: int
     ) -> None:
-        if len(record.servers) > MOST_SERVERS:
-            raise ValueError(f"a record with more than {MOST_SERVERS} servers cannot be drawn")
+        if len(record.servers) > MAX_SERVERS:
+            raise ValueError(f"a record with more than {MAX_SERVERS} servers cannot be drawn")
         self.marked, self.line, self.servers = marked, line, record.servers
         self._nodes = {server: node for node, server in enumerate(self.servers, start=1)}
         events = _notable(record, marked)

@@ -21,7 +21,7 @@ from electionlab.conformance.readers import etcd, text
 from electionlab.conformance.readers import native as lab
 from electionlab.conformance.record import Event, Record
 from electionlab.conformance.rules import RULES, BrokenRuleError, Budget, OutOfStepsError, listed
-from electionlab.conformance.spec import MOST_SERVERS
+from electionlab.conformance.spec import MAX_SERVERS
 from electionlab.model.protocols import Protocol
 from electionlab.traces.observed import ObservedTrace
 from electionlab.traces.trace import FORMAT, Trace
@@ -37,7 +37,7 @@ MISSING = {
     "events": "events may be missing, but every restart is recorded",
     "restarts": "any event may be missing, even a restart",
 }
-_MOST_BYTES = 256_000_000
+_MAX_BYTES = 256_000_000
 #: A large gap shows within this many lines.
 _NEAR = 200
 #: The rules that even a small gap can seem to break before it leaves a sign.
@@ -172,7 +172,7 @@ def conform(
     if missing not in (None, *MISSING):
         raise no_such("missing", missing, MISSING)
     if servers is not None:
-        servers = whole_number("servers", servers, 1, MOST_SERVERS)
+        servers = whole_number("servers", servers, 1, MAX_SERVERS)
     elif isinstance(protocol, Protocol):
         servers = protocol.nodes
     phrases = None if pattern is None else text.read_pattern(pattern)
@@ -181,9 +181,9 @@ def conform(
         if isinstance(trace, Trace):
             data = "\n".join(trace.file_lines()).encode()
         elif str(source) == "-":
-            data = _in_utf8(untrusted.read_input(_MOST_BYTES))
+            data = _in_utf8(untrusted.read_input(_MAX_BYTES))
         else:
-            data = _in_utf8(untrusted.read_bytes(source, _MOST_BYTES))
+            data = _in_utf8(untrusted.read_bytes(source, _MAX_BYTES))
         record = _read(data, phrases, servers)
     except ValueError as error:
         raise ValueError(untrusted.shown(f"{source}: {error}")) from None
@@ -203,7 +203,7 @@ def _read(data: bytes, pattern: text.Pattern | None, servers: int | None) -> Rec
         raise ValueError("the file is empty")
     lines = io.BytesIO(data)
     if pattern is None:
-        first = data[: untrusted.MOST_TEXT].partition(b"\n")[0].strip()
+        first = data[: untrusted.MAX_TEXT].partition(b"\n")[0].strip()
         if first.startswith(b"{") and json.dumps(FORMAT).encode() in first:
             return lab.read(untrusted.parse_json(next(lines)), lines)
         if first.startswith(b"{") or re.search(rb'"tag": ?"trace"', data):
@@ -288,8 +288,8 @@ def _find(record: Record, asked: str | None) -> _Finding:
 
 def _obstacle(record: Record) -> str:
     """Says why a record cannot be judged at all, if that is so."""
-    if len(record.servers) > MOST_SERVERS:
-        return f"the record names {len(record.servers)} servers, but the model has {MOST_SERVERS}"
+    if len(record.servers) > MAX_SERVERS:
+        return f"the record names {len(record.servers)} servers, but the model has {MAX_SERVERS}"
     if not any(e.term is not None or e.message or e.detail or e.commit for e in record.events):
         if record.format == "text":
             return "the pattern finds no term, vote or entry in these lines, so adapt its phrases"

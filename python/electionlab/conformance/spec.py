@@ -17,7 +17,7 @@ from electionlab.cluster.cluster import Cluster
 from electionlab.conformance.record import NOBODY, Log, Message, Record, Voters
 from electionlab.model.protocols import RaftLog
 
-MOST_SERVERS: int = RaftLog.about["max_nodes"]
+MAX_SERVERS: int = RaftLog.about["max_nodes"]
 _cached = functools.lru_cache(maxsize=50_000)
 
 

@@ -126,7 +126,7 @@ def _run_block(run: SavedRun) -> str:
 def _engine_blocks() -> str:
     looks = {  # for trace files that the reader opens
         protocol["name"]: look_of([message["name"] for message in protocol["messages"]])
-        for protocol in (*_core.catalog(), *_core.catalog_at_work())
+        for protocol in (*_core.catalog(), *_core.catalog_with_workload())
     }
     engine = _block({"id": "engine"}, ENGINE.read_bytes())
     return engine + _block({"id": "looks"}, _packed(json.dumps(looks)))

@@ -23,7 +23,7 @@ class RealLeader:
 
 
 @dataclasses.dataclass(frozen=True)
-class Sight:
+class RoleObservation:
     """A line of a member's log that tells its role.
 
     Attributes:
@@ -39,7 +39,9 @@ class Sight:
     epoch: int
 
 
-def sight_of(event: Event, before: Sight, node: int, peer: int) -> Sight | None:
+def observation_of(
+    event: Event, before: RoleObservation, node: int, peer: int
+) -> RoleObservation | None:
     """A member's view after an event in its log, or None if the event says nothing about it.
 
     ``node`` is the member's number, and ``peer`` that of the event's peer, or 0.
@@ -53,4 +55,4 @@ def sight_of(event: Event, before: Sight, node: int, peer: int) -> Sight | None:
         leader = peer or leader
     elif event.kind not in ("won", "epoch"):
         return None
-    return Sight(event.wall_ns, role, leader, event.term or before.epoch)
+    return RoleObservation(event.wall_ns, role, leader, event.term or before.epoch)

@@ -14,7 +14,7 @@ import re
 import time
 from collections.abc import Iterable, Iterator
 
-from electionlab._util.untrusted import OutsideError
+from electionlab._util.untrusted import UntrustedFileError
 from electionlab.logs.events import Event, Format
 from electionlab.logs.formats import FORMATS, ZOOKEEPER
 from electionlab.logs.lines import first_time
@@ -23,7 +23,7 @@ from electionlab.logs.lines import first_time
 KEPT = 200
 _TURNING_POINTS = {"follows", "follower", "start"}
 #: How many turning points count under one leader. A member may rejoin or restart without end.
-_MOST_TURNS = 20
+_MAX_TURNS = 20
 _LONGEST_LINE = 8000
 _YEAR = re.compile(rb"(2\d\d\d)[-/]\d\d[-/]\d\d[T ]\d\d:")
 _EXCEPTION = re.compile(r"\bjavax?\.[\w.]{1,80}(?:Exception|Error)[^\"\\]{0,200}")
@@ -59,7 +59,7 @@ def scan(name: str, blocks: Iterable[bytes]) -> Log:
             for scanner in scanners.values():
                 scanner.read(block, lines)
             lines += block.count(b"\n")
-    except OutsideError as error:
+    except UntrustedFileError as error:
         log.damage = str(error)
     log.events = {form: scanner.finish() for form, scanner in scanners.items()}
     log.thinned = any(scanner.thinned for scanner in scanners.values())
@@ -90,7 +90,7 @@ class _Scanner:
         for hit in self._hits(block, first_line):
             word = hit[1]
             new_leader = word in self._winning or (word in self._telling and self._is_news(hit))
-            if new_leader or (word in self._turning and self._turns < _MOST_TURNS):
+            if new_leader or (word in self._turning and self._turns < _MAX_TURNS):
                 self._turns = 0 if new_leader else self._turns + 1
                 if self._parse(*hit):
                     self._release()

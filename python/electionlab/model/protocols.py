@@ -72,7 +72,7 @@ class Protocol:
             return _restored, (self.engine_name, self.library, vars(self))
         return super().__reduce_ex__(version)
 
-    def at_work(self, resource: Resource) -> Protocol:
+    def with_workload(self, resource: Resource) -> Protocol:
         """The same protocol with a resource that its leaders work on.
 
         Raises:
@@ -80,10 +80,10 @@ class Protocol:
         """
         if not isinstance(resource, Resource):
             raise ValueError(f"resource={resource!r}: must be an electionlab.Resource")
-        cls = AT_WORK.get(self.name)
+        cls = WITH_WORKLOAD.get(self.name)
         if cls is None:
             raise ValueError(
-                f"protocol={self!r}: with a resource, must be one of {', '.join(AT_WORK)}"
+                f"protocol={self!r}: with a resource, must be one of {', '.join(WITH_WORKLOAD)}"
             )
         return cls(self.nodes, **self.options, **plain(resource))
 
@@ -254,15 +254,18 @@ PROTOCOLS: dict[str, type[Protocol]] = {
 }
 globals().update({cls.__name__: cls for cls in PROTOCOLS.values()})
 
-#: The same with a resource that leaders work on, by their protocol's name; `Protocol.at_work`
-#: makes them, and they are called NAME_at_work in traces.
-AT_WORK: dict[str, type[Protocol]] = {
-    about["name"].removesuffix("_at_work"): _make_class(about) for about in _core.catalog_at_work()
+#: The same with a resource that leaders work on, by their protocol's name; `Protocol.with_workload`
+#: makes them, and they are called NAME_with_workload in traces.
+WITH_WORKLOAD: dict[str, type[Protocol]] = {
+    about["name"].removesuffix("_with_workload"): _make_class(about)
+    for about in _core.catalog_with_workload()
 }
-globals().update({cls.__name__: cls for cls in AT_WORK.values()})  # where pickle looks for them
+globals().update(
+    {cls.__name__: cls for cls in WITH_WORKLOAD.values()}
+)  # where pickle looks for them
 
 __all__ = [
-    "AT_WORK",
+    "WITH_WORKLOAD",
     "PROTOCOLS",
     "Protocol",
     "load_protocol",
@@ -273,7 +276,7 @@ __all__ = [
 
 def epoch_word(protocol: str) -> str:
     """Returns the protocol's own word for an epoch, such as "term" for Raft."""
-    known = PROTOCOLS.get(protocol.removesuffix("_at_work"))
+    known = PROTOCOLS.get(protocol.removesuffix("_with_workload"))
     return str(known.about["epoch_word"]) if known else "epoch"
 
 
@@ -284,7 +287,11 @@ def make_protocol(name: str, nodes: int, options: dict[str, Any] | None = None) 
         ValueError: There is no such protocol, or an option is invalid.
     """
     text = name if isinstance(name, str) else ""
-    cls = PROTOCOLS.get(text) or _LOADED.get(text) or AT_WORK.get(text.removesuffix("_at_work"))
+    cls = (
+        PROTOCOLS.get(text)
+        or _LOADED.get(text)
+        or WITH_WORKLOAD.get(text.removesuffix("_with_workload"))
+    )
     if cls is None or text not in (cls.name, cls.engine_name):
         raise no_such("protocol", name, PROTOCOLS)
     if not isinstance(options, (dict, type(None))):

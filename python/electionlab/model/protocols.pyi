@@ -7,7 +7,7 @@ from electionlab.model.network import Resource
 from electionlab.model.quorums import Quorum
 
 __all__ = [
-    "AT_WORK",
+    "WITH_WORKLOAD",
     "PROTOCOLS",
     "Protocol",
     "load_protocol",
@@ -39,7 +39,7 @@ __all__ = [
     "ZkRecipe",
 ]
 
-AT_WORK: dict[str, type[Protocol]]
+WITH_WORKLOAD: dict[str, type[Protocol]]
 PROTOCOLS: dict[str, type[Protocol]]
 
 class Protocol:
@@ -54,7 +54,7 @@ class Protocol:
     def __init__(self, nodes: int, **options: Any) -> None: ...
     def __eq__(self, other: object) -> bool: ...
     __hash__: ClassVar[None]  # type: ignore[assignment]
-    def at_work(self, resource: Resource) -> Protocol: ...
+    def with_workload(self, resource: Resource) -> Protocol: ...
 
 OptionsByNode = Mapping[Any, Mapping[str, Any]]
 def given_options(options: Mapping[str, Any]) -> dict[str, Any]: ...

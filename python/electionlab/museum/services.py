@@ -85,7 +85,9 @@ def _recipe(nodes: int, *mutations: str, **options: Any) -> Protocol:
 
 def _worked(protocol: Protocol, fencing: str) -> Protocol:
     """One job each, that takes a tick."""
-    return protocol.at_work(Resource(fencing=fencing, work_ms=100, work_interval_ms=300, jobs=1))
+    return protocol.with_workload(
+        Resource(fencing=fencing, work_ms=100, work_interval_ms=300, jobs=1)
+    )
 
 
 def _two_sites(fencing: str) -> Protocol:
@@ -96,7 +98,7 @@ def _two_sites(fencing: str) -> Protocol:
         heartbeat_interval_ms=30,
         leader_timeout_ms=50,
     )
-    return sites.at_work(Resource(fencing=fencing, work_ms=100, work_interval_ms=100, jobs=2))
+    return sites.with_workload(Resource(fencing=fencing, work_ms=100, work_interval_ms=100, jobs=2))
 
 
 def _ensemble(*mutations: str) -> Protocol:

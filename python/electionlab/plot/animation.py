@@ -17,7 +17,7 @@ from electionlab.traces import timeline as history
 from electionlab.traces.timeline import Flight
 from electionlab.traces.trace import Trace
 
-MOST_NODES = 64
+MAX_NODES = 64
 _WIDTH, _HEIGHT = 960.0, 540.0
 _CENTRE, _RADIUS = (250.0, 290.0), 175.0
 _LEFT, _RIGHT, _TOP, _BOTTOM = 590.0, 935.0, 90.0, 400.0  # of the time line
@@ -93,9 +93,9 @@ def animation_svg(
         raise ValueError(f"seconds={seconds!r}: must be above 0, and at most 3600")
     if max_messages < 0:
         raise ValueError(f"max_messages={max_messages!r}: must be at least 0")
-    if trace.actors > MOST_NODES:
+    if trace.actors > MAX_NODES:
         raise ValueError(
-            f"trace: has {trace.actors} members and services; must be at most {MOST_NODES}"
+            f"trace: has {trace.actors} members and services; must be at most {MAX_NODES}"
         )
     shown = lanes.make_lanes(trace, start_ms, end_ms, None)
     wanted = history.chosen_kinds(trace, kinds)

@@ -29,7 +29,7 @@ Columns = dict[int, tuple[float, float]]
 
 _LARGE, _MEDIUM, _SMALL = 31.0, 24.0, 11.0  # the heights of cells; small ones have no label
 _PANEL = 190.0  # the width of the logs beside a space-time diagram
-_MOST_EVENTS, _MOST_ENTRIES = 400, 200  # beyond these, a diagram shows only the final logs
+_MAX_EVENTS, _MAX_ENTRIES = 400, 200  # beyond these, a diagram shows only the final logs
 _OUTSIDE = "not a member"
 _SNAPSHOT, _WHITE, _NOTE = "#B8B8B8", "#FFFFFF", "#555555"
 
@@ -307,7 +307,7 @@ def _replay(lanes: Lanes) -> tuple[list[Node], list[tuple[int, float, Log]]]:
     )
     cluster.seek(last)
     members = cluster.nodes[: lanes.trace.nodes]
-    if last - first > _MOST_EVENTS or any(len(n.log or []) > _MOST_ENTRIES for n in members):
+    if last - first > _MAX_EVENTS or any(len(n.log or []) > _MAX_ENTRIES for n in members):
         return members, []
     known: dict[int, Log] = {n.node: [] for n in members if n.node in lanes}
     moments = {(first, node): lanes.start_ms for node in known}

@@ -11,10 +11,10 @@ from electionlab.plot.space_time import plot_space_time
 from electionlab.plot.svg import image_html
 from electionlab.traces.trace import Trace
 
-_MOST_LANES = 16
-_MOST_MESSAGES = 250
-_MOST_VIEWS = 800
-_MOST_ON_RING = 64
+_MAX_LANES = 16
+_MAX_MESSAGES = 250
+_MAX_VIEWS = 800
+_MAX_ON_RING = 64
 
 
 def trace_html(trace: Trace) -> str:
@@ -27,18 +27,18 @@ def trace_html(trace: Trace) -> str:
     count = dict(
         zip(trace.row_kinds, np.bincount(kinds, minlength=len(trace.row_kinds)), strict=True)
     )
-    if not len(trace) or trace.actors > _MOST_LANES:
+    if not len(trace) or trace.actors > _MAX_LANES:
         return ""
     alt = f"{trace!r}"
     height = max(0.5 * trace.actors + 0.3, 1.2)
-    if count["send"] <= _MOST_MESSAGES:
+    if count["send"] <= _MAX_MESSAGES:
         return image_html(
             lambda ax: plot_space_time(trace, ax=ax),
             width_in=8.6,
             height_in=1.4 * height,
             alt=f"Space-time diagram of {alt}",
         )
-    if count["view"] <= _MOST_VIEWS:
+    if count["view"] <= _MAX_VIEWS:
         return image_html(
             lambda ax: plot_roles(trace, ax=ax),
             width_in=8.6,
@@ -54,7 +54,7 @@ def cluster_html(cluster: Cluster) -> str:
     Returns:
         An HTML image; empty when there are too many nodes for one.
     """
-    if cluster.actors > _MOST_ON_RING:
+    if cluster.actors > _MAX_ON_RING:
         return ""
     return image_html(
         lambda ax: plot_cluster(cluster, ax=ax), width_in=4.6, height_in=4.45, alt=f"{cluster!r}"

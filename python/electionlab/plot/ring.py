@@ -23,9 +23,9 @@ from electionlab.plot.sizes import Size
 from electionlab.plot.titles import who_leads
 from electionlab.traces.timeline import describe_cut
 
-_MOST_MESSAGES = 400
-_MOST_LINKED = 100  # nodes: beyond that links are not looked at one by one
-_MOST_CROSSED = 60  # cut links: beyond that without crosses
+_MAX_MESSAGES = 400
+_MAX_LINKED = 100  # nodes: beyond that links are not looked at one by one
+_MAX_CROSSED = 60  # cut links: beyond that without crosses
 _VOTE = "#4D4D4D"
 _AREAS = {"h": 1.25, "X": 1.25, "s": 0.8, "D": 0.8}  # so that all shapes look equally large
 
@@ -117,7 +117,7 @@ def _draw_links(ax: Axes, cluster: Cluster, places: npt.NDArray[np.float64]) -> 
     members = cluster.members
     circle = np.linspace(0, 2 * np.pi, 181)
     ax.plot(np.sin(circle), np.cos(circle), color=style.LIGHT, linewidth=0.8, zorder=0)
-    if len(places) > _MOST_LINKED:
+    if len(places) > _MAX_LINKED:
         return []
     actors = range(1, len(places) + 1)
     cut = frozenset((a, b) for a in actors for b in actors if a != b and cluster.is_cut(a, b))
@@ -141,11 +141,11 @@ def _draw_links(ax: Axes, cluster: Cluster, places: npt.NDArray[np.float64]) -> 
         crosses.append(start + (0.5 if both else 0.74) * (end - start))
     dashed = LineCollection(
         lines, colors=style.VERMILLION, linestyles=[(0, (2, 3))], linewidths=1.0, zorder=1,
-        alpha=0.8 if len(lines) <= _MOST_CROSSED else 0.3,
+        alpha=0.8 if len(lines) <= _MAX_CROSSED else 0.3,
     )  # fmt: skip
     dashed.set_gid("cut-links")
     ax.add_collection(dashed)
-    if len(lines) <= _MOST_CROSSED:
+    if len(lines) <= _MAX_CROSSED:
         x, y = zip(*crosses, strict=True)
         ax.scatter(
             x, y, s=30, marker="x", color=style.VERMILLION, linewidths=1.5, zorder=2,
@@ -309,7 +309,7 @@ def _draw_votes(
 
 def _messages(cluster: Cluster) -> tuple[list[PendingEvent], int]:
     flying = [e for e in cluster.pending if e.kind == "message"]
-    return flying[:_MOST_MESSAGES], max(len(flying) - _MOST_MESSAGES, 0)
+    return flying[:_MAX_MESSAGES], max(len(flying) - _MAX_MESSAGES, 0)
 
 
 def _draw_messages(

@@ -23,7 +23,7 @@ from electionlab.traces.trace import Trace
 
 Labels = Literal["auto", "all", "none"]
 
-_MOST_NAMED = 40  # messages whose names fit beside their arrows
+_MAX_NAMED = 40  # messages whose names fit beside their arrows
 
 
 @sizes.sized
@@ -101,7 +101,7 @@ def plot_space_time(
     if len(seen) > max_messages:
         notes.append(f"only the first {max_messages:,} of {len(seen):,} messages are drawn")
         ax.axvline(seen[max_messages].sent_ms, color=style.VERMILLION, linestyle=":", zorder=1)
-    if labels == "all" or (labels == "auto" and len(seen) <= _MOST_NAMED):
+    if labels == "all" or (labels == "auto" and len(seen) <= _MAX_NAMED):
         _write_names(ax, lanes, seen[:max_messages])
     parts.write_headline(ax, lanes, *notes, title=title)
     if legend:

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any
 from electionlab._util.untrusted import last_words, new_lines
 from electionlab._util.validation import milliseconds, whole_number
 from electionlab.logs.events import Event, Format
-from electionlab.logs.roles import RealLeader, Sight
+from electionlab.logs.roles import RealLeader, RoleObservation
 from electionlab.real.harness import discovery as servers
 from electionlab.real.harness import slow_disk as disk
 from electionlab.real.harness.processes import Children, ServerError, free_ports
@@ -86,7 +86,7 @@ class RealCluster(ABC):
         self._down: set[int] = set()
         self._paused: set[int] = set()
         self._happened: list[dict[str, Any]] = []
-        self._read: dict[int, tuple[int, list[Sight]]] = {}
+        self._read: dict[int, tuple[int, list[RoleObservation]]] = {}
         self._began_wall_ns, self._began_mono_ns = wall_and_mono_ns()
 
     # --- what each kind of server fills in --------------------------------------------------------
@@ -108,7 +108,7 @@ class RealCluster(ABC):
         """Whether a member serves clients: it leads, or follows a leader."""
 
     @abstractmethod
-    def _sight(self, node: int, event: Event, before: Sight) -> Sight | None:
+    def _sight(self, node: int, event: Event, before: RoleObservation) -> RoleObservation | None:
         """A member's view after an event in its log, or None if the view is unchanged."""
 
     @abstractmethod
@@ -181,7 +181,7 @@ class RealCluster(ABC):
             with contextlib.suppress(OSError):
                 role, leader, epoch = self.status(node)
             leader = max(0, leader)
-            sight = Sight(time.time_ns(), role, leader, epoch)
+            sight = RoleObservation(time.time_ns(), role, leader, epoch)
             if not sights or dataclasses.astuple(sights[-1])[1:] != (role, leader, epoch):
                 sights.append(sight)
 
@@ -402,7 +402,7 @@ class RealCluster(ABC):
         """Milliseconds since the cluster's start."""
         return (time.monotonic_ns() - self._began_mono_ns) / 1e6
 
-    def _seen(self, node: int) -> list[Sight]:
+    def _seen(self, node: int) -> list[RoleObservation]:
         """What a member's log told so far; each line of it is read once."""
         if self.exists:
             return self._read.get(node, (0, []))[1]
@@ -410,7 +410,7 @@ class RealCluster(ABC):
         lines, read = new_lines(self.children.log(_name(node)), read)
         for line in lines:
             for event in self._format.events(line.decode(errors="replace")):
-                before = sights[-1] if sights else Sight(0, "follower", 0, 0)
+                before = sights[-1] if sights else RoleObservation(0, "follower", 0, 0)
                 if sight := self._sight(node, event, before):
                     sights.append(sight)
         self._read[node] = (read, sights)
@@ -457,12 +457,12 @@ class RealCluster(ABC):
         for node in range(1, self.nodes + 1):
             epoch, away, last = 0, "", ("down", 0)
             happened = [h for h in self._happened if h.get("node") == node]
-            events: list[tuple[int, Sight | dict[str, Any]]] = [
+            events: list[tuple[int, RoleObservation | dict[str, Any]]] = [
                 *((s.wall_ns, s) for s in self._seen(node)), *((h["wall_ns"], h) for h in happened)
             ]  # fmt: skip
             for wall_ns, event in sorted(events, key=lambda pair: pair[0]):
                 at = wall_ns - self._began_wall_ns
-                if isinstance(event, Sight):
+                if isinstance(event, RoleObservation):
                     epoch = event.epoch
                     last = (event.role, event.leader)
                     if not away:

@@ -325,15 +325,15 @@ class Contest:
         self._launch(node)
         self._note("restart", node)
 
-    def pause(self, node: int | str = "leader", *, at_work: bool = True) -> int:
+    def pause(self, node: int | str = "leader", *, before_write: bool = True) -> int:
         """Freezes a contender with SIGSTOP and returns its number.
 
         Args:
             node: Its number, or "leader".
-            at_work: Wait until it has checked that it leads but has not written yet.
+            before_write: Wait until it has checked that it leads but has not written yet.
         """
         node = self._chosen(node)
-        if at_work:
+        if before_write:
             before = sum(s.what == "works" for s in self._said(node))
             self._wait(
                 lambda: sum(s.what == "works" for s in self._said(node)) > before,

@@ -10,7 +10,7 @@ from electionlab._util.untrusted import new_lines
 from electionlab._util.validation import whole_number
 from electionlab.logs.events import Event
 from electionlab.logs.formats import ZOOKEEPER
-from electionlab.logs.roles import Sight, sight_of
+from electionlab.logs.roles import RoleObservation, observation_of
 from electionlab.real.cluster import RealCluster
 from electionlab.real.harness import discovery as servers
 from electionlab.real.harness.zookeeper_auth import connect
@@ -178,8 +178,10 @@ class ZooKeeperEnsemble(RealCluster):
         epoch = int(found.get("Zxid", "0x0"), 16) >> 32
         return role, node if role == "leader" else 0, epoch
 
-    def _sight(self, node: int, event: Event, before: Sight) -> Sight | None:
+    def _sight(self, node: int, event: Event, before: RoleObservation) -> RoleObservation | None:
         if self.nodes == 1:  # standalone: no peers, no elections, no epochs
-            return Sight(event.wall_ns, "leader", 1, 0) if event.kind == "listens" else None
+            return (
+                RoleObservation(event.wall_ns, "leader", 1, 0) if event.kind == "listens" else None
+            )
         port = re.search(r":([0-9]{1,5})$", event.detail)
-        return sight_of(event, before, node, self._quorum.get(int(port[1]), 0) if port else 0)
+        return observation_of(event, before, node, self._quorum.get(int(port[1]), 0) if port else 0)

@@ -31,9 +31,9 @@ FLAGS = ("measured", "censored", "violated")
 SHORT_S, LONG_S = 0.04, 0.4
 #: Trials of the first chunk of a point, and by how much the next may be larger.
 FIRST_TRIALS, GROWTH = 16, 8
-MOST_TRIALS = 1_000_000
+MAX_TRIALS = 1_000_000
 #: How many times a chunk is retried after its worker has died.
-MOST_LOSSES = 8
+MAX_LOSSES = 8
 #: How often Ctrl-C is looked for, and how long it waits for what is nearly done, seconds.
 POLL_S, LAST_S = 0.01, 0.06
 
@@ -142,7 +142,7 @@ class Progress:
         most = max(1 if played else FIRST_TRIALS, self.last_trials * GROWTH)
         if self.seconds_per_trial > 0:
             most = min(most, max(1, int(wanted_s / self.seconds_per_trial)))
-        count = min(left, most, MOST_TRIALS)
+        count = min(left, most, MAX_TRIALS)
         if left - count < count // 4:
             count = left
         if count < left:
@@ -193,7 +193,7 @@ class Runner:
             self._pool: Executor = _Threads(self.slots, thread_name_prefix="sweep")
         elif _is_dask(executor):
             self.slots = 2 * _workers(executor)
-            self._pool = executor.get_executor(pure=False, retries=MOST_LOSSES)
+            self._pool = executor.get_executor(pure=False, retries=MAX_LOSSES)
         elif isinstance(executor, Executor) or callable(getattr(executor, "submit", None)):
             self.slots = 2 * _workers(executor)
             self._pool = executor
@@ -234,7 +234,7 @@ class Runner:
             return None
         progress, first, count, losses = entry
         error = future.exception()
-        if error is not None and type(error).__name__ == "KilledWorker" and losses < MOST_LOSSES:
+        if error is not None and type(error).__name__ == "KilledWorker" and losses < MAX_LOSSES:
             self.submit(progress, first, count, losses + 1)  # Dask gave up too soon
             return None
         progress.under_way -= 1

@@ -20,7 +20,13 @@ from typing import Any
 import numpy as np
 import numpy.typing as npt
 
-from electionlab._util.untrusted import MOST_BYTES, OutsideError, parse_json, refuse_others, shown
+from electionlab._util.untrusted import (
+    MAX_BYTES,
+    UntrustedFileError,
+    parse_json,
+    refuse_others,
+    shown,
+)
 
 Columns = dict[str, npt.NDArray[Any]]
 
@@ -28,7 +34,7 @@ _MAGIC = b"ELSWEEP1"
 _HEAD = struct.Struct("<8sIQ")  # magic, bytes of JSON, bytes of columns
 _SUM_BYTES = 16
 #: No description is longer: a longer one is damage.
-_MOST_JSON = 1 << 26
+_MAX_JSON = 1 << 26
 
 
 class JournalError(ValueError):
@@ -57,7 +63,7 @@ def _record_at(data: memoryview, at: int) -> tuple[dict[str, Any], memoryview, i
         return None
     magic, json_bytes, payload_bytes = _HEAD.unpack_from(data, at)
     end = at + _HEAD.size + json_bytes + payload_bytes + _SUM_BYTES
-    if magic != _MAGIC or json_bytes > _MOST_JSON or end > len(data):
+    if magic != _MAGIC or json_bytes > _MAX_JSON or end > len(data):
         return None
     body = data[at : end - _SUM_BYTES]
     if _sum(body) != data[end - _SUM_BYTES : end]:
@@ -105,7 +111,7 @@ class Journal:
         if path.exists():
             try:
                 refuse_others(path.stat(), path)
-            except OutsideError as error:
+            except UntrustedFileError as error:
                 raise self._refuse(str(error)) from None
         self._file = os.open(path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o644)
         try:
@@ -132,7 +138,7 @@ class Journal:
         if not _MAGIC.startswith(os.pread(self._file, len(_MAGIC), 0)):
             raise self._refuse("is not a sweep journal")
         status = os.fstat(self._file)
-        if status.st_size > MOST_BYTES + 1000 * 512 * status.st_blocks:
+        if status.st_size > MAX_BYTES + 1000 * 512 * status.st_blocks:
             raise self._refuse("was altered: it is a sparse file that holds almost no data")
         data = memoryview(self.path.read_bytes())
         first = _record_at(data, 0)

@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 _COLOURS = ("#0072B2", "#D55E00", "#009E73", "#CC79A7", "#000000", "#E69F00", "#56B4E9")
 _MARKS = ("o", "s", "^", "D", "v", "P", "X")
 #: More curves than this nobody tells apart.
-_MOST_CURVES = len(_COLOURS)
+_MAX_CURVES = len(_COLOURS)
 _CLOSED_FORM = (0, (4, 2))
 
 Formula = str | Callable[[Mapping[str, Any]], float]
@@ -133,9 +133,9 @@ def plot_sweep_ecdf(
         ValueError: There is no such measure, or there are too many points.
     """
     _check_measure(result, measure)
-    if len(result.points) > _MOST_CURVES:
+    if len(result.points) > _MAX_CURVES:
         raise ValueError(
-            f"points={len(result.points)}: must be at most {_MOST_CURVES} curves; at() picks some"
+            f"points={len(result.points)}: must be at most {_MAX_CURVES} curves; at() picks some"
         )
     name, unit = split_unit(measure)
     curves = [result.column(measure, point=k, measured=True) for k in range(len(result.points))]
@@ -219,10 +219,10 @@ def plot_sweep_lines(
         names[key] = _setting(others)
         order.setdefault(at, point.values[x])
         curves.setdefault(key, {}).setdefault(at, []).append(number)
-    if len(curves) > _MOST_CURVES:
+    if len(curves) > _MAX_CURVES:
         raise ValueError(
             f"x={x!r}: the other swept values make {len(curves)} curves; must be at most "
-            f"{_MOST_CURVES}: at() picks some, pool= combines some"
+            f"{_MAX_CURVES}: at() picks some, pool= combines some"
         )
     places, labels = _places(list(order.values()))
     place = dict(zip(order, places, strict=True))

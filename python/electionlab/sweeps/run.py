@@ -35,7 +35,7 @@ if TYPE_CHECKING:
     import os
 
 #: By default, `Precision` doubles ``trials`` at most this many times.
-MOST_DOUBLINGS = 10
+MAX_DOUBLINGS = 10
 
 
 @dataclasses.dataclass(frozen=True)
@@ -288,7 +288,7 @@ class _Run:
         self._until = until
         self._cap = trials
         if until is not None:
-            self._cap = until.max_trials or trials * 2**MOST_DOUBLINGS
+            self._cap = until.max_trials or trials * 2**MAX_DOUBLINGS
             if self._cap < trials:
                 raise ValueError(f"max_trials={self._cap}: must be at least trials={trials}")
         self._finished = 0

@@ -29,7 +29,7 @@ EXPERIMENTS: tuple[Any, ...] = (
 )  # fmt: skip
 
 #: More points than this are taken for a mistake.
-MOST_POINTS = 1_000_000
+MAX_POINTS = 1_000_000
 
 
 def _lists(over: Any) -> dict[str, list[Any]]:
@@ -79,8 +79,8 @@ def grid(over: Mapping[str, Iterable[Any]]) -> list[dict[str, Any]]:
     """
     lists = _lists(over)
     count = math.prod(len(values) for values in lists.values())
-    if count > MOST_POINTS:
-        raise ValueError(f"over: {count:,} points; must be at most {MOST_POINTS:,}")
+    if count > MAX_POINTS:
+        raise ValueError(f"over: {count:,} points; must be at most {MAX_POINTS:,}")
     return [dict(zip(lists, each, strict=True)) for each in itertools.product(*lists.values())]
 
 
@@ -119,7 +119,7 @@ def latin_hypercube(
 
     if not isinstance(ranges, Mapping) or not ranges:
         raise ValueError(f"ranges={ranges!r}: must be a dict of names and (low, high)")
-    points = whole_number("points", points, 1, MOST_POINTS)
+    points = whole_number("points", points, 1, MAX_POINTS)
     rng = np.random.default_rng(whole_number("seed", seed, 0))
     columns: dict[str, list[Any]] = {}
     unit = qmc.LatinHypercube(len(ranges), rng=rng).random(points)
@@ -160,8 +160,8 @@ def points_of(over: Any) -> list[dict[str, Any]]:
                 f"over[{number}]={each!r}: must have the same names as the first point: "
                 f"{', '.join(found[0]) or 'none'}"
             )
-    if len(found) > MOST_POINTS:
-        raise ValueError(f"over: {len(found):,} points; must be at most {MOST_POINTS:,}")
+    if len(found) > MAX_POINTS:
+        raise ValueError(f"over: {len(found):,} points; must be at most {MAX_POINTS:,}")
     return [{name: each[name] for name in found[0]} for each in found]
 
 

@@ -48,8 +48,10 @@ def acknowledged(trace: Trace, *, within_ms: float = 300.0) -> pd.DataFrame:
     """
     import pandas as pd
 
-    if trace.protocol not in ("raft", "raft_at_work"):
-        raise ValueError(f"trace.protocol={trace.protocol!r}: must be 'raft' or 'raft_at_work'")
+    if trace.protocol not in ("raft", "raft_with_workload"):
+        raise ValueError(
+            f"trace.protocol={trace.protocol!r}: must be 'raft' or 'raft_with_workload'"
+        )
     if not within_ms > 0:
         raise ValueError(f"within_ms={within_ms!r}: must be above 0")
     options = trace.recipe["protocol"]["options"]

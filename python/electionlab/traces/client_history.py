@@ -63,7 +63,7 @@ def answers(trace: Trace) -> pd.DataFrame:
     """
     import pandas as pd
 
-    if trace.protocol.removesuffix("_at_work") != "raft_log":
+    if trace.protocol.removesuffix("_with_workload") != "raft_log":
         raise ValueError(f"trace.protocol={trace.protocol!r}: must be 'raft_log'")
     columns, kinds = trace.columns, trace.row_kinds
     crash = (columns["kind"] == kinds.index("view")) & (

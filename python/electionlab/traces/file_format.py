@@ -10,7 +10,7 @@ from electionlab._util import untrusted
 from electionlab.traces.trace import FORMAT, VERSION, TraceError
 
 
-class Sealed(NamedTuple):
+class TraceFile(NamedTuple):
     """A trace file whose checksum is right; whoever wrote it may have made the checksum too.
 
     Attributes:
@@ -24,7 +24,7 @@ class Sealed(NamedTuple):
     rows: bytes
 
 
-def read_sealed(path: str | os.PathLike[str]) -> Sealed:
+def read_trace_file(path: str | os.PathLike[str]) -> TraceFile:
     """Reads a trace file.
 
     Raises:
@@ -33,8 +33,8 @@ def read_sealed(path: str | os.PathLike[str]) -> Sealed:
     """
     name = untrusted.shown(path)
     try:
-        data = untrusted.read_text(path, untrusted.MOST_BYTES)
-    except untrusted.OutsideError as error:
+        data = untrusted.read_text(path, untrusted.MAX_BYTES)
+    except untrusted.UntrustedFileError as error:
         raise TraceError(f"{name}: not a trace: {error}") from None
     # Editors add a last line end, or take it away.
     data = data.strip() + b"\n"
@@ -63,4 +63,4 @@ def read_sealed(path: str | os.PathLike[str]) -> Sealed:
         raise TraceError(f"{name}: truncated: the checksum at the end is missing")
     if last["checksum"] != "sha256:" + hashlib.sha256(memoryview(data)[:end]).hexdigest():
         raise TraceError(f"{name}: altered: the checksum does not match")
-    return Sealed(name, header, data[rows:end])
+    return TraceFile(name, header, data[rows:end])

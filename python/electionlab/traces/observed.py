@@ -21,7 +21,7 @@ from electionlab import _core
 from electionlab._util import untrusted
 from electionlab._util.untrusted import check_words, shown
 from electionlab._util.validation import whole_number
-from electionlab.traces.file_format import Sealed, read_sealed
+from electionlab.traces.file_format import TraceFile, read_trace_file
 from electionlab.traces.trace import Trace, TraceError
 
 _TYPES: dict[str, Any] = {
@@ -220,10 +220,10 @@ class ObservedTrace(Trace):
             TraceError: The file is truncated, altered, not a trace, or from a simulated run.
             OSError: The file cannot be read.
         """
-        return ObservedTrace.of(read_sealed(path), protocol=protocol)
+        return ObservedTrace.of(read_trace_file(path), protocol=protocol)
 
     @staticmethod
-    def of(file: Sealed, *, protocol: Any = None) -> ObservedTrace:
+    def of(file: TraceFile, *, protocol: Any = None) -> ObservedTrace:
         """Like `load`, but for a file that has already been read."""
         if protocol is not None:
             raise ValueError(f"protocol={protocol!r}: a trace of a real system is not replayed")

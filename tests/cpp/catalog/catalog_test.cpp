@@ -36,7 +36,7 @@ TEST_CASE("catalog: a cluster's size is checked", "[catalog][errors]") {
     const CatalogEntry& entry = catalog()[index];
     CAPTURE(entry.describe().about.name);
     CHECK_THROWS_WITH(entry.make_cluster(Dict{}, 0, Dict{}, true), contains("nodes=0"));
-    const NodeId most = entry.describe().about.most_nodes;
+    const NodeId most = entry.describe().about.max_nodes;
     const std::string refused = "nodes=" + std::to_string(most + 1) +
                                 ": must be a whole number from 1 to " + std::to_string(most);
     CHECK_THROWS_WITH(entry.make_cluster(Dict{}, most + 1, Dict{}, true), contains(refused));

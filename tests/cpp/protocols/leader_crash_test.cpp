@@ -52,24 +52,24 @@ double ring_bound(const Crash& crash) {
 
 // Raft's other side: how many crashes of each kind took longer than k terms.
 struct LateTerms {
-    static constexpr int most_terms = 5;
+    static constexpr int max_terms = 5;
     void add(const Crash& crash, double took_ms) {
         const double p = raft_lost_term(crash.nodes - crash.dead);
-        for (int k = 1; k <= most_terms; ++k) {
+        for (int k = 1; k <= max_terms; ++k) {
             late[k - 1] += took_ms > raft_terms(k + (crash.moment != Moment::any ? 1 : 0)) ? 1 : 0;
             allowed[k - 1] += std::pow(p, k);
         }
         ++count;
     }
     void check() const {
-        for (int k = 1; k <= most_terms; ++k) {
+        for (int k = 1; k <= max_terms; ++k) {
             CAPTURE(k, count);
             CHECK(late[k - 1] <= allowed[k - 1]);
         }
         // The bounds are generous; in truth two terms do nearly always.
         CHECK(late[1] <= 0.02 * count + 3);
     }
-    std::array<double, most_terms> late{}, allowed{};
+    std::array<double, max_terms> late{}, allowed{};
     double count = 0;
 };
 

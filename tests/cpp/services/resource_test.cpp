@@ -47,7 +47,7 @@ void check_that_work_is_done_once(const Story& s) {
 
 // The coordination service and the leader cannot reach each other, everybody else can.
 Story cut_off_from_the_service(const Value& options, const char* fencing, std::int64_t seed) {
-    Story s("zk_lock_at_work", 5, merged(work(fencing), options), Dict{{"seed", seed}});
+    Story s("zk_lock_with_workload", 5, merged(work(fencing), options), Dict{{"seed", seed}});
     REQUIRE(s.until_agreement(20'000));
     s.for_ms(100);
     s.cut(nodes({static_cast<int>(s.leader())}), nodes({6}), true);
@@ -113,11 +113,11 @@ TEST_CASE("fencing: a paused leader's late write gets through without tokens and
     std::int64_t stale = 0;
     for (std::int64_t seed = 0; seed < seeds(60); ++seed) {
         CAPTURE(seed);
-        const Story open = sleeper("raft_at_work", "none", seed);
+        const Story open = sleeper("raft_with_workload", "none", seed);
         stale += at_resource(open, "stale");
         CHECK(open.violations() == 0);
         for (const char* fencing : {"token", "takeover"}) {
-            check_that_work_is_done_once(sleeper("raft_at_work", fencing, seed));
+            check_that_work_is_done_once(sleeper("raft_with_workload", fencing, seed));
         }
     }
     if (seeds(60) == 60) {
@@ -126,8 +126,9 @@ TEST_CASE("fencing: a paused leader's late write gets through without tokens and
 }
 
 TEST_CASE("fencing: views, epochs and lock numbers serve as tokens", "[resource][fencing]") {
-    const char* protocol = GENERATE("zk_lock_at_work", "zab_at_work", "viewstamped_at_work",
-                                    "zk_recipe_at_work", "multi_paxos_at_work", "lease_at_work");
+    const char* protocol =
+        GENERATE("zk_lock_with_workload", "zab_with_workload", "viewstamped_with_workload",
+                 "zk_recipe_with_workload", "multi_paxos_with_workload", "lease_with_workload");
     std::int64_t stale = 0;
     for (std::int64_t seed = 0; seed < seeds(25); ++seed) {
         CAPTURE(protocol, seed);
@@ -158,9 +159,9 @@ TEST_CASE("fencing: YARN's breadcrumb fences whom it reaches, without the resour
         check_that_work_is_done_once(reached);
         CHECK(at_resource(reached, "takeovers") >= 2);
         // A sleeper does not answer: somebody has to give in, or the resource to compare tokens.
-        asleep_stale += at_resource(sleeper("zk_lock_at_work", "none", seed, yarn), "stale");
-        check_that_work_is_done_once(sleeper("zk_lock_at_work", "none", seed, careful));
-        check_that_work_is_done_once(sleeper("zk_lock_at_work", "token", seed, yarn));
+        asleep_stale += at_resource(sleeper("zk_lock_with_workload", "none", seed, yarn), "stale");
+        check_that_work_is_done_once(sleeper("zk_lock_with_workload", "none", seed, careful));
+        check_that_work_is_done_once(sleeper("zk_lock_with_workload", "token", seed, yarn));
     }
     CHECK(kafka_stale > 0);
     if (seeds(25) == 25) {
@@ -171,7 +172,7 @@ TEST_CASE("fencing: YARN's breadcrumb fences whom it reaches, without the resour
 TEST_CASE(
     "fencing: Bully and Ring have no epoch that could be a token; the resource's own number is",
     "[resource][fencing]") {
-    const char* protocol = GENERATE("bully_at_work", "ring_at_work");
+    const char* protocol = GENERATE("bully_with_workload", "ring_with_workload");
     std::int64_t stale = 0;
     for (std::int64_t seed = 0; seed < seeds(60); ++seed) {
         CAPTURE(protocol, seed);
@@ -192,8 +193,8 @@ TEST_CASE(
 TEST_CASE("fencing: under loss, copies and reordering fenced jobs are done once each",
           "[resource][fencing]") {
     const auto [protocol, many] =
-        GENERATE(std::pair("raft_at_work", 100), std::pair("zk_lock_at_work", 20),
-                 std::pair("zab_at_work", 20), std::pair("viewstamped_at_work", 20));
+        GENERATE(std::pair("raft_with_workload", 100), std::pair("zk_lock_with_workload", 20),
+                 std::pair("zab_with_workload", 20), std::pair("viewstamped_with_workload", 20));
     for (std::int64_t seed = 0; seed < seeds(many); ++seed) {
         CAPTURE(protocol, seed);
         Story s(protocol, 5, Dict{{"work_interval_ms", 15}},
@@ -211,7 +212,7 @@ TEST_CASE("fencing: under loss, copies and reordering fenced jobs are done once 
 }
 
 TEST_CASE("fencing: each member does as many jobs as it may, and rests", "[resource]") {
-    Story s("raft_at_work", 3, Dict{{"jobs", 2}}, Dict{{"seed", 2}, {"network", network(3)}},
+    Story s("raft_with_workload", 3, Dict{{"jobs", 2}}, Dict{{"seed", 2}, {"network", network(3)}},
             false);
     s.until(2'000);
     const NodeId first = s.leader();
@@ -231,12 +232,12 @@ TEST_CASE("fencing: the election is the same with a resource and without", "[res
             const double led = s.now_ms();
             return std::pair(s.leader(), led);
         };
-        CHECK(elect(protocol) == elect(protocol + std::string("_at_work")));
+        CHECK(elect(protocol) == elect(protocol + std::string("_with_workload")));
     }
 }
 
 TEST_CASE("fencing: options are checked", "[resource][errors]") {
-    const auto make = [](const Value& options) { return Story("raft_at_work", 3, options); };
+    const auto make = [](const Value& options) { return Story("raft_with_workload", 3, options); };
     CHECK_THROWS_WITH(make(Dict{{"work_ms", 0}}), contains("work_ms=0") && contains("above 0"));
     CHECK_THROWS_WITH(make(Dict{{"work_interval_ms", -1}}), contains("work_interval_ms=-1"));
     CHECK_THROWS_WITH(make(Dict{{"jobs", -1}}), contains("jobs=-1"));
@@ -256,8 +257,9 @@ TEST_CASE("fencing: golden runs", "[resource][golden]") {
                                 {"actions", List{golden::plan(golden::random_node("pause"), 400)}}},
                            4000};
     };
-    golden::check_runs("at_work",
-                       {run("raft_at_work", "token"), run("bully_at_work", "none"),
-                        run("ring_at_work", "takeover"), run("zk_lock_at_work", "token"),
-                        run("zab_at_work", "none"), run("viewstamped_at_work", "takeover")});
+    golden::check_runs(
+        "with_workload",
+        {run("raft_with_workload", "token"), run("bully_with_workload", "none"),
+         run("ring_with_workload", "takeover"), run("zk_lock_with_workload", "token"),
+         run("zab_with_workload", "none"), run("viewstamped_with_workload", "takeover")});
 }

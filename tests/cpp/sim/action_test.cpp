@@ -112,7 +112,7 @@ TEST_CASE("action: no condition waits for an epoch of a protocol without epochs"
     CHECK_THROWS_WITH(ring.act(when(2)),
                       contains("when.epoch=2") && contains("ring has no epochs"));
     ring.act(when(0));
-    Story working("ring_at_work", 3);
+    Story working("ring_with_workload", 3);
     CHECK_THROWS_WITH(working.act(when(1)), contains("when.epoch=1"));
     Story("raft", 3).act(when(1));
     Story("invitation", 3).act(when(1));  // that fence nothing, but epochs

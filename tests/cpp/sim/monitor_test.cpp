@@ -294,7 +294,7 @@ TEST_CASE("measures: hundreds of thousands of epochs are counted, in bounded mem
     CHECK(t.monitor.measures().epochs_stood == last);
     CHECK(t.monitor.measures().epochs_won == last / 3);
     CHECK(t.monitor.measures().split_votes == last - last / 3);
-    CHECK(t.monitor.epochs_kept() <= Monitor::most_epochs_kept);
+    CHECK(t.monitor.epochs_kept() <= Monitor::max_epochs_kept);
     t.say(last, 2, Role::candidate, no_node, last - 1);  // not long ago: known as stood in
     CHECK(t.monitor.measures().epochs_stood == last);
     t.say(last, 2, Role::leader, 2, last);

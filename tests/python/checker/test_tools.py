@@ -565,7 +565,7 @@ def test_every_row_of_the_matrix_is_a_protocol_and_what_it_can_be_asked() -> Non
 
 
 @pytest.mark.parametrize("where", ["progress", "predicate"])
-def test_ctrl_c_may_come_while_python_is_at_work(where: str) -> None:
+def test_ctrl_c_may_come_while_python_code_runs(where: str) -> None:
     def pressed(*_: object) -> bool:
         raise KeyboardInterrupt
 

@@ -31,7 +31,7 @@ FEW = el.Bounds(depth=3, copies=1)
 HELD: dict[str, Callable[[], Any]] = {
     "cluster": led,
     "cluster with a resource": lambda: led(resource=el.Resource()),
-    "protocol at work": lambda: el.Bully(3).at_work(el.Resource(fencing="none")),
+    "protocol at work": lambda: el.Bully(3).with_workload(el.Resource(fencing="none")),
     "trace": lambda: led(resource=el.Resource()).trace,
     "leader": lambda: led().run_until_leader(),
     "no leader": lambda: el.NoLeader("why", 1.0),
@@ -44,7 +44,7 @@ HELD: dict[str, Callable[[], Any]] = {
     "cases": lambda: dict(el.cases),
     "case result": lambda: el.cases["herd"].run(runs=1),
     "sweep": lambda: el.sweep(el.Raft(3), trials=3),
-    "sweep at work": lambda: el.sweep(el.Raft(3).at_work(el.Resource()), trials=3),
+    "sweep at work": lambda: el.sweep(el.Raft(3).with_workload(el.Resource()), trials=3),
     "check": lambda: el.check(el.Raft(3), bounds=FEW),
     "eventual": lambda: el.check_eventually(el.Raft(3), lambda state: True, bounds=FEW),
     "state graph": lambda: el.state_graph(el.LeLann(2)),

@@ -135,7 +135,7 @@ def test_stepping_down_on_disconnect_prevents_a_second_leader(name: str, steps_d
         one_leader_at_a_time=True,
         faults=2000,
         seed=1,
-        most_failures=0,
+        max_failures=0,
     )
     assert bool(found.broken) is not steps_down, found
 

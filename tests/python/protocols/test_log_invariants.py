@@ -26,7 +26,7 @@ def protocol(name: str, nodes: int = 3, work: bool = False) -> Any:
     # By default, a Raft node that has lost its disk stays out of the cluster.
     options = {"mutations": ["lost_disk_votes"]} if name == "raft_log" else {}
     made = el.make_protocol(name, nodes, options)
-    return made.at_work(el.Resource(fencing="none", jobs=1)) if work else made
+    return made.with_workload(el.Resource(fencing="none", jobs=1)) if work else made
 
 
 def proposal(name: str, node: Any, value: int) -> el.Action:

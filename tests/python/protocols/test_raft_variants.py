@@ -165,9 +165,9 @@ def test_who_is_down_or_paused_is_not_acknowledged() -> None:
         ]
 
 
-def test_leaders_at_work_are_acknowledged_as_without_work() -> None:
+def test_a_workload_does_not_change_when_leaders_are_acknowledged() -> None:
     shares = []
-    for protocol in (el.Raft(nodes=3), el.Raft(nodes=3).at_work(el.Resource())):
+    for protocol in (el.Raft(nodes=3), el.Raft(nodes=3).with_workload(el.Resource())):
         cluster = el.Cluster(protocol, seed=1, initial_leader=1)
         cluster.run(until=300)
         cluster.partition([1], [2, 3])

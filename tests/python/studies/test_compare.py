@@ -91,7 +91,7 @@ def test_every_fault_really_happens() -> None:
 def test_partitions_put_services_on_a_side_too_and_come_out_again() -> None:
     protocol = el.ZkRecipe(4)
     assert (actors_of(protocol), actors_of(el.Raft(4))) == (5, 4)
-    assert actors_of(el.Lease(4).at_work(el.Resource(fencing="token"))) == 5
+    assert actors_of(el.Lease(4).with_workload(el.Resource(fencing="token"))) == 5
     given = FaultContext(100, 10_000, 4, 5, 7)
     plan = cuts(given)
     assert plan == cuts(given)

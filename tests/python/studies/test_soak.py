@@ -30,14 +30,14 @@ def test_all_agree_after_every_storm(line: str) -> None:
 
 
 def test_every_kind_of_fault_is_injected() -> None:
-    found = el.soak(el.Swim(5), faults=10_000, kinds=list(KINDS), seed=SEED, most_failures=0)
+    found = el.soak(el.Swim(5), faults=10_000, kinds=list(KINDS), seed=SEED, max_failures=0)
     assert all(count for name, count in found.faults.items() if name != "commands"), found
     assert el.soak(el.Raft(5), faults=3000, kinds=["command"]).faults["commands"] >= 3000
 
 
 def test_a_broken_promise_becomes_a_short_scenario(tmp_path: Path) -> None:
     forgetful = el.Raft(3, mutations=["vote_not_persisted"])
-    found = el.soak(forgetful, faults=50_000, seed=SEED, save=tmp_path, most_failures=1)
+    found = el.soak(forgetful, faults=50_000, seed=SEED, save=tmp_path, max_failures=1)
     assert found.broken
     (failure,) = found.failures
     assert failure.broken == failure.cluster.violations[0]["invariant"]

@@ -6,10 +6,10 @@
 #include <vector>
 
 #include "electionlab/check/search/collector.h"
-#include "electionlab/check/storage/thread_pool.h"
 #include "electionlab/check/search/frontier.h"
 #include "electionlab/check/search/search.h"
 #include "electionlab/check/search/visited.h"
+#include "electionlab/check/storage/thread_pool.h"
 #include "electionlab/core/errors.h"
 
 namespace electionlab::check {
@@ -379,7 +379,7 @@ class BreadthFirst {
     }
 
     Space& space_;
-    Crew crew_;
+    ThreadPool crew_;
     Collector all_;
     SearchResult& result_;
     std::vector<Looking> looking_;

@@ -6,8 +6,8 @@
 #include <span>
 #include <vector>
 
-#include "electionlab/check/space/space.h"
 #include "electionlab/check/search/visited.h"
+#include "electionlab/check/space/space.h"
 
 namespace electionlab::check {
 
@@ -17,7 +17,7 @@ class Frontier {
 
     /// `world` as `pack` wrote it.
     void add(StateId id, std::span<const std::uint8_t> world) {
-        std::uint8_t number[most_bytes];
+        std::uint8_t number[max_bytes];
         std::vector<std::uint8_t>& out = last_chunk();
         out.insert(out.end(), number, put(id, number));
         out.insert(out.end(), world.begin(), world.end());
@@ -33,7 +33,7 @@ class Frontier {
     template <class... Numbers>
     static std::span<const std::uint8_t> pack(World world, std::vector<std::uint8_t>& out,
                                               Numbers... numbers) {
-        if (const std::size_t most = (world.size() + 2) * most_bytes; out.size() < most) {
+        if (const std::size_t most = (world.size() + 2) * max_bytes; out.size() < most) {
             out.resize(most);
         }
         std::uint8_t* end = out.data();
@@ -85,7 +85,7 @@ class Frontier {
     }
 
     // Seven bits a byte, the low ones first; the highest bit says that more follow.
-    static constexpr std::size_t most_bytes = 5;
+    static constexpr std::size_t max_bytes = 5;
     static std::uint8_t* put(std::uint32_t word, std::uint8_t* at) {
         for (; word >= 0x80; word >>= 7) {
             *at++ = static_cast<std::uint8_t>(word | 0x80);

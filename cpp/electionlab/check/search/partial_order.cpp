@@ -11,8 +11,8 @@ namespace {
 // Quiet steps may produce new messages forever. Stopping early is safe, because the search still
 // tries the remaining ones as ordinary steps.
 constexpr std::size_t longest_chain = 3;
-constexpr int most_quiet_rounds = 4;
-constexpr std::int64_t most_quiet_copies = 8;
+constexpr int max_quiet_rounds = 4;
+constexpr std::int64_t max_quiet_copies = 8;
 
 }  // namespace
 
@@ -21,8 +21,8 @@ QuietSteps::QuietSteps(Space& space, Space::Worker& worker, const SearchSettings
       worker_(worker),
       settings_(settings),
       keeps_(space.settings().network == NetworkKind::duplicating),
-      copies_(keeps_ ? 1
-                     : std::min(space.settings().bounds.copies.value_or(1), most_quiet_copies)) {}
+      copies_(keeps_ ? 1 : std::min(space.settings().bounds.copies.value_or(1), max_quiet_copies)) {
+}
 
 void QuietSteps::take(std::vector<std::uint32_t>& world, std::vector<Step>* taken) {
     // Nodes start in order, and nothing else can happen until the last one has started.
@@ -31,7 +31,7 @@ void QuietSteps::take(std::vector<std::uint32_t>& world, std::vector<Step>* take
     }
     world_ = world;
     taken_.clear();
-    for (int round = 0; round < (keeps_ ? most_quiet_rounds : 1); ++round) {
+    for (int round = 0; round < (keeps_ ? max_quiet_rounds : 1); ++round) {
         const std::size_t before = taken_.size();
         take_one_round();
         if (taken_.size() == before) {

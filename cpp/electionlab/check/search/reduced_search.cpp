@@ -7,11 +7,11 @@
 #include <vector>
 
 #include "electionlab/check/search/collector.h"
-#include "electionlab/check/search/subsumption.h"
-#include "electionlab/check/storage/thread_pool.h"
 #include "electionlab/check/search/partial_order.h"
 #include "electionlab/check/search/search.h"
+#include "electionlab/check/search/subsumption.h"
 #include "electionlab/check/search/visited.h"
+#include "electionlab/check/storage/thread_pool.h"
 
 namespace electionlab::check {
 namespace {
@@ -252,7 +252,7 @@ class ReducedSearch {
     }
 
     Space& space_;
-    Crew crew_;
+    ThreadPool crew_;
     Collector all_;
     SearchResult& result_;
     std::deque<Thread> threads_;

@@ -7,8 +7,8 @@
 #include <utility>
 
 #include "electionlab/check/search/collector.h"
-#include "electionlab/check/storage/thread_pool.h"
 #include "electionlab/check/search/visited.h"
+#include "electionlab/check/storage/thread_pool.h"
 #include "electionlab/core/random.h"
 
 namespace electionlab::check {
@@ -260,7 +260,7 @@ SearchResult search_depth_first(Space& space, const SearchSettings& settings) {
 
 SearchResult search_walks(Space& space, const SearchSettings& settings) {
     Collector all(space, settings);
-    Crew crew(settings.threads);
+    ThreadPool crew(settings.threads);
     std::vector<Space::Worker> workers(static_cast<std::size_t>(settings.threads));
     constexpr std::int64_t batch = 64;
     std::vector<Walk> walks(static_cast<std::size_t>(batch));
@@ -306,7 +306,7 @@ SearchResult search_walks(Space& space, const SearchSettings& settings) {
 // steps; each generation goes twice as deep and looks at twice as many states.
 SearchResult search_swarm(Space& space, const SearchSettings& settings) {
     Collector all(space, settings);
-    Crew crew(settings.threads);
+    ThreadPool crew(settings.threads);
     constexpr std::int64_t generation = 16;
     constexpr std::int64_t first_depth = 16, first_states = 1000;
     struct Member {

@@ -18,8 +18,8 @@ class Used {
     Used() = default;
     explicit constexpr Used(std::uint64_t bits) : bits_(bits) {}
 
-    static constexpr std::size_t most_commands = 12;
-    static constexpr std::size_t most_partitions = (1U << 10) - 1;
+    static constexpr std::size_t max_commands = 12;
+    static constexpr std::size_t max_partitions = (1U << 10) - 1;
 
     [[nodiscard]] std::uint64_t bits() const { return bits_; }
     [[nodiscard]] std::uint64_t hash() const {
@@ -64,7 +64,7 @@ class Used {
     /// Elections share the bits of commands. Each one sets a bit, from the highest downwards.
     [[nodiscard]] bool allows_election(std::int64_t most) const { return elections() < most; }
     [[nodiscard]] Used after_election() const {
-        const std::uint64_t highest = std::uint64_t{1} << (most_commands - 1);
+        const std::uint64_t highest = std::uint64_t{1} << (max_commands - 1);
         return with(commands, get(commands) | highest >> elections());
     }
 
@@ -89,7 +89,7 @@ class Used {
     };
     static constexpr Place crashes{0, 5}, restarts{5, 5}, reboots{10, 5}, lost_disks{15, 5},
         losses{20, 6}, duplicates{26, 6}, pauses{32, 5}, partitions{37, 5},
-        commands{42, most_commands}, cut{54, 10};
+        commands{42, max_commands}, cut{54, 10};
 
     static Count count_of(StepKind fault, const Budget& budget) {
         switch (fault) {
@@ -115,7 +115,7 @@ class Used {
     }
     // May count too many once the bound is reached, because the bits of commands can follow.
     [[nodiscard]] int elections() const {
-        return std::countl_one(get(commands) << (64 - most_commands));
+        return std::countl_one(get(commands) << (64 - max_commands));
     }
     static constexpr std::uint64_t mask(Place place) {
         return (std::uint64_t{1} << place.bits) - 1;

@@ -35,9 +35,9 @@ Partitions::Partitions(const Budget& budget, NodeId actors) : actors_(actors) {
             add({groups[1], groups[0]}, true);
         }
     }
-    if (all_.size() > Used::most_partitions) {
+    if (all_.size() > Used::max_partitions) {
         invalid("partitions", std::to_string(all_.size()) + " of them",
-                "must be at most " + std::to_string(Used::most_partitions) + "; give fewer");
+                "must be at most " + std::to_string(Used::max_partitions) + "; give fewer");
     }
 }
 

@@ -51,7 +51,7 @@ std::uint32_t Reactions::work_out(LocalId local, Input input) {
             k.broken |= std::uint64_t{1} << asked_.promise_bits[i];
         }
     }
-    k.too_far = asked_.most_epoch && rules_.local(r.after).view.epoch > *asked_.most_epoch;
+    k.too_far = asked_.max_epoch && rules_.local(r.after).view.epoch > *asked_.max_epoch;
     const LocalInfo& before = rules_.local(local);
     const View& after = rules_.local(r.after).view;
     k.is_election = asked_.elections && before.up && after.epoch > before.view.epoch &&

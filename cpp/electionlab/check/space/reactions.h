@@ -11,8 +11,8 @@
 #include <vector>
 
 #include "electionlab/check/space/hashes.h"
-#include "electionlab/check/transitions/rules.h"
 #include "electionlab/check/storage/stable_array.h"
+#include "electionlab/check/transitions/rules.h"
 #include "electionlab/core/inlining.h"
 #include "electionlab/core/random.h"
 
@@ -24,7 +24,7 @@ class Reactions {
     struct Asked {
         std::vector<std::uint32_t> promise_bits;  ///< invariant of each promise; `not_asked`
         bool per_epoch = false;                   ///< who claims to lead
-        std::optional<Epoch> most_epoch{};        ///< nodes go no further
+        std::optional<Epoch> max_epoch{};         ///< nodes go no further
         bool elections = false;                   ///< which reactions start one
     };
     static constexpr std::uint32_t not_asked = ~std::uint32_t{0};

@@ -49,7 +49,7 @@ Reactions::Asked Space::name_invariants(const Description& protocol, const Space
                                         std::vector<std::string>& names) {
     Reactions::Asked asked;
     asked.per_epoch = settings.per_epoch;
-    asked.most_epoch = settings.bounds.epoch;
+    asked.max_epoch = settings.bounds.epoch;
     asked.elections = settings.bounds.elections.has_value();
     for (std::size_t i = 0; i < protocol.promises.size(); ++i) {
         const bool is_asked = (settings.promises >> i & 1) != 0;
@@ -79,15 +79,15 @@ Reactions::Asked Space::name_invariants(const Description& protocol, const Space
     if (names.size() > 64) {
         invalid("invariants", std::to_string(names.size()), "must be at most 64");
     }
-    if (settings.commands.size() > Used::most_commands) {
+    if (settings.commands.size() > Used::max_commands) {
         invalid("commands", std::to_string(settings.commands.size()),
-                "must be at most " + std::to_string(Used::most_commands));
+                "must be at most " + std::to_string(Used::max_commands));
     }
-    const auto left = static_cast<std::int64_t>(Used::most_commands - settings.commands.size());
+    const auto left = static_cast<std::int64_t>(Used::max_commands - settings.commands.size());
     if (settings.bounds.elections > left) {
         invalid(
             "bounds.elections", std::to_string(*settings.bounds.elections),
-            "plus the number of commands must be at most " + std::to_string(Used::most_commands));
+            "plus the number of commands must be at most " + std::to_string(Used::max_commands));
     }
     return asked;
 }

@@ -14,16 +14,16 @@
 namespace electionlab::check {
 
 /// A few threads that do numbered pieces of work; the caller is one of them.
-class Crew {
+class ThreadPool {
  public:
-    explicit Crew(int threads) {
+    explicit ThreadPool(int threads) {
         for (int i = 1; i < threads; ++i) {
             threads_.emplace_back([this, i] { live(i); });
         }
     }
-    Crew(const Crew&) = delete;
-    Crew& operator=(const Crew&) = delete;
-    ~Crew() {
+    ThreadPool(const ThreadPool&) = delete;
+    ThreadPool& operator=(const ThreadPool&) = delete;
+    ~ThreadPool() {
         {
             const std::scoped_lock lock(mutex_);
             ends_ = true;

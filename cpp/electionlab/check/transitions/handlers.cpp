@@ -13,10 +13,10 @@ Handlers::Handlers(const Subject& subject, std::vector<GivenCommand> commands)
       protocol_(subject.protocol),
       commands_(std::move(commands)),
       effects_(protocol_.make_effects()) {
-    constexpr std::int64_t most_choices = 16;
+    constexpr std::int64_t max_choices = 16;
     if (protocol_.has().counted_lots) {
         const std::int64_t range = protocol_.lot_range(subject.options.get(), subject.members);
-        choices_ = range >= 1 && range <= most_choices ? static_cast<std::uint32_t>(range) : 0;
+        choices_ = range >= 1 && range <= max_choices ? static_cast<std::uint32_t>(range) : 0;
     }
 }
 

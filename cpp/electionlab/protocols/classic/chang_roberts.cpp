@@ -16,7 +16,7 @@ About ChangRoberts::about() {
                 "nobody is elected if the greatest id is lost; a leader's crash goes unnoticed; no "
                 "epoch",
             .fails_over = false,
-            .most_nodes = 1'000'000};
+            .max_nodes = 1'000'000};
 }
 
 View ChangRoberts::view(const State& s, const Context& ctx) {

@@ -30,6 +30,6 @@ struct Ballot {
 };
 
 /// The largest cluster whose ballots can be told apart in a view's epoch.
-inline constexpr NodeId most_ballot_nodes = 999;
+inline constexpr NodeId max_ballot_nodes = 999;
 
 }  // namespace electionlab

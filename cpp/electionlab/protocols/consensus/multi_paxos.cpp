@@ -58,7 +58,7 @@ About MultiPaxos::about() {
             .weaknesses = "needs a majority; a node that cannot hear the leader unseats it",
             .epochs = true,
             .majority = true,
-            .most_nodes = most_ballot_nodes,
+            .max_nodes = max_ballot_nodes,
             .epoch_word = "ballot"};
 }
 

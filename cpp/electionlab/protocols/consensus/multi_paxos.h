@@ -74,7 +74,7 @@ struct MultiPaxosOptions {
 
 struct MultiPaxos {
     using Options = MultiPaxosOptions;
-    using Nodes = NodeSet<most_ballot_nodes>;
+    using Nodes = NodeSet<max_ballot_nodes>;
     using Value = std::optional<std::int64_t>;  ///< what a slot holds; none: a no-op
 
     /// A slot as an acceptor knows it: the highest ballot it accepted there; of round 0: none.

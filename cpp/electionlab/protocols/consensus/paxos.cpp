@@ -9,7 +9,7 @@ namespace electionlab {
 
 void PaxosOptions::validate(NodeId nodes) const {
     const auto among = [&](NodeId node) { return node >= 1 && node <= nodes; };
-    NodeSet<most_ballot_nodes> listed;
+    NodeSet<max_ballot_nodes> listed;
     for (const NodeId node : proposers) {
         if (!among(node) || listed.contains(node)) {
             invalid("proposers", show(detail::option_value(proposers)),
@@ -54,7 +54,7 @@ About Paxos::about() {
                 "replaces the node that was chosen",
             .epochs = true,
             .fails_over = false,
-            .most_nodes = most_ballot_nodes,
+            .max_nodes = max_ballot_nodes,
             .epoch_word = "ballot"};
 }
 
@@ -222,7 +222,7 @@ void Paxos::accept(State& s, const Context& ctx, const Proposal& proposal, Effec
     if (s.disk.accepted != proposal) {
         s.disk.promised = proposal.ballot;
         s.disk.accepted = proposal;
-        if (s.disk.history.size() == most_remembered) {
+        if (s.disk.history.size() == max_remembered) {
             s.disk.history.erase(s.disk.history.begin());
         }
         s.disk.history.push_back(proposal);
@@ -339,7 +339,7 @@ bool is_chosen(const Everybody& nodes, const Paxos::Proposal& proposal, bool per
     for (NodeId node = 1; node <= nodes.members(); ++node) {
         const Paxos::Disk& disk = nodes.state(node).disk;
         const bool unstarted = nodes.view(node).role == Role::down && !disk.promised.used();
-        const bool forgot = disk.history.size() == Paxos::most_remembered &&
+        const bool forgot = disk.history.size() == Paxos::max_remembered &&
                             disk.history.front().ballot > proposal.ballot;
         if (contains(disk.history, proposal) || (perhaps && (unstarted || forgot))) {
             acceptors.insert(node);

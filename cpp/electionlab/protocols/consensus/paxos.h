@@ -79,7 +79,8 @@ struct PaxosOptions {
                "Which nodes must accept a proposal for its value to be chosen. Every accept quorum "
                "must share a node with every prepare quorum, unless one of the two is marked "
                "'unsafe'.");
-        option("mutations", self.mutations, "Names of the bugs to inject; see docs/teaching/museum.md.");
+        option("mutations", self.mutations,
+               "Names of the bugs to inject; see docs/teaching/museum.md.");
     }
     /// Throws `InvalidArgument` naming the option.
     void validate(NodeId nodes) const;
@@ -92,7 +93,7 @@ struct PaxosOptions {
 
 struct Paxos {
     using Options = PaxosOptions;
-    using Nodes = NodeSet<most_ballot_nodes>;
+    using Nodes = NodeSet<max_ballot_nodes>;
 
     /// A value under a ballot.
     struct Proposal {
@@ -144,7 +145,7 @@ struct Paxos {
         EL_FIELDS(Disk, promised, accepted, chosen, history)
     };
     enum class Phase : std::uint8_t { idle, preparing, accepting, backing_off };
-    static constexpr std::size_t most_remembered = 16;  ///< of `history`
+    static constexpr std::size_t max_remembered = 16;  ///< of `history`
     struct Memory {
         Phase phase = Phase::idle;    ///< proposer
         Ballot ballot;                ///< proposer: its own, of this or its last attempt

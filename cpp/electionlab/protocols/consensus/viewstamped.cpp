@@ -35,7 +35,7 @@ About Viewstamped::about() {
                 "view-change message may undo committed operations",
             .epochs = true,
             .majority = true,
-            .most_nodes = Viewstamped::Nodes::capacity,
+            .max_nodes = Viewstamped::Nodes::capacity,
             .epoch_word = "view"};
 }
 

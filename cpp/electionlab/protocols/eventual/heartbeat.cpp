@@ -30,7 +30,7 @@ About HeartbeatElection::about() {
                 "two leaders in a partition and after every false alarm; no epoch to use as a "
                 "fencing token",
             .clock = "monotonic; wall with detector nfd_s",
-            .most_nodes = 1000};
+            .max_nodes = 1000};
 }
 
 void HeartbeatElection::on_start(State& s, const Context& ctx, Effects& effects) {

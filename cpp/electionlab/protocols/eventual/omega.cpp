@@ -26,7 +26,7 @@ About Omega::about() {
                 "one live node whose messages become timely, fair lossy links, durable counts",
             .cost = "n-1 ALIVE per interval once stable, all from the leader",
             .weaknesses = "two leaders in a partition and while it settles; no epoch",
-            .most_nodes = 1000};
+            .max_nodes = 1000};
 }
 
 void Omega::on_start(State& s, const Context& ctx, Effects& effects) {

@@ -37,7 +37,7 @@ About Swim::about() {
             .cost = "2 messages per node and period, regardless of n; no message for an election",
             .weaknesses = "views differ for a while; two leaders in a partition; no epoch",
             .clock = "monotonic",
-            .most_nodes = 1000};
+            .max_nodes = 1000};
 }
 
 std::uint32_t Swim::times_told(const Options& options, NodeId members) {

@@ -88,7 +88,7 @@ About ZkRecipe::about() {
                 "no leader while the service is down; an isolated or paused leader may act after "
                 "its session has expired",
             .epochs = true,
-            .most_nodes = 1000};
+            .max_nodes = 1000};
 }
 
 View ZkRecipe::view(const State& s, const Context& ctx) {

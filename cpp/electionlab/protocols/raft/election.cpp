@@ -103,7 +103,7 @@ auto Raft<MaxNodes>::initial_disk(const Options& options, NodeId node) -> Disk {
 // Who leads from the start is one that could have been elected.
 template <std::size_t MaxNodes>
 static void check_first_leader(const RaftOptions& options, NodeId leader) {
-    if (!options.variants.may_stand(leader)) {
+    if (!options.variants.may_campaign(leader)) {
         invalid("initial_leader", std::to_string(leader),
                 "must be a node that may run for election: not in non_voters or witnesses, and not "
                 "of priority 0");
@@ -150,7 +150,7 @@ std::string Raft<MaxNodes>::why_no_leader(const Options& options, std::span<cons
         const Role role = views[node - 1].role;
         if (role != Role::down && role != Role::paused) {
             ++live;
-            somebody = somebody || options.variants.may_stand(node);
+            somebody = somebody || options.variants.may_campaign(node);
             if (options.variants.may_vote(node)) {
                 voters.insert(node);
             }

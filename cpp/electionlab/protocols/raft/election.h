@@ -103,7 +103,8 @@ struct RaftOptions {
                "Each node's initial term, starting with node 1. It must be at least the last term "
                "in the node's log, which is also the default.");
         RaftVariants::describe(self.variants, option);
-        option("mutations", self.mutations, "Names of the bugs to inject; see docs/teaching/museum.md.");
+        option("mutations", self.mutations,
+               "Names of the bugs to inject; see docs/teaching/museum.md.");
     }
     /// Throws `InvalidArgument` naming the option.
     void validate(NodeId nodes) const;
@@ -249,8 +250,7 @@ struct RaftElection : RaftMessages {
     static bool grants_vote(State& s, const Context& ctx, NodeId from, const VoteRequest& m,
                             Effects& effects);
     /// `told`: by its leader, which hands over (thesis, 3.10).
-    static void stand_for_election(State& s, const Context& ctx, Effects& effects,
-                                   bool told = false);
+    static void become_candidate(State& s, const Context& ctx, Effects& effects, bool told = false);
     static void become_leader(State& s, const Context& ctx, Effects& effects);
     static void adopt_term(State& s, const Context& ctx, Term term, Effects& effects);
     static void send_heartbeats(State& s, const Context& ctx, Effects& effects);
@@ -271,7 +271,7 @@ struct RaftElection : RaftMessages {
     /// With priorities, even a node that may not run has a timeout. Its target priority must fall,
     /// or it would vote for nobody.
     EL_HOT static bool times_out(const State& s, const Context& ctx) {
-        return P::may_stand(s, ctx, ctx.self) ||
+        return P::may_campaign(s, ctx, ctx.self) ||
                (!ctx.options.variants.priorities.empty() && P::gives_votes(ctx)) ||
                ctx.options.has(RaftMutation::removed_server_campaigns);
     }
@@ -286,13 +286,13 @@ struct RaftElection : RaftMessages {
         if (s.memory.role != Role::follower) {  // a candidate gives way to the winner of its term
             end_heartbeats(ctx, effects);
             end_retries(ctx, effects);
-            leave_office(s, effects);
+            on_step_down(s, effects);
         }
         s.memory.role = Role::follower;
         s.memory.leader = leader;
         s.memory.more.timeouts = 0;
         await_leader(s, ctx, effects);
-        if (ctx.options.variants.minds_leader()) {
+        if (ctx.options.variants.tracks_leader()) {
             heard_leader(s, ctx, effects);
         }
     }
@@ -337,11 +337,11 @@ struct RaftElection : RaftMessages {
     EL_COLD static void heard_reply(State& s, const Context& ctx, NodeId from, Term term, Effects&);
     EL_COLD static bool waits_for_better(State& s, const Context& ctx, Effects& effects);
     static std::int64_t target_priority(const State& s, const Context& ctx);
-    EL_COLD static void ask_who_would_vote(State& s, const Context& ctx, Effects& effects);
+    EL_COLD static void start_pre_vote(State& s, const Context& ctx, Effects& effects);
     EL_COLD static void stop_asking(State& s, Effects& effects);
     static void ask_voters(const State& s, const Context& ctx, bool all, Effects& effects);
-    EL_COLD static void begin_office(State& s, const Context& ctx, Effects& effects);
-    EL_COLD static void leave_office(State& s, Effects& effects);
+    EL_COLD static void on_become_leader(State& s, const Context& ctx, Effects& effects);
+    EL_COLD static void on_step_down(State& s, Effects& effects);
     static void step_down(State& s, const Context& ctx, Effects& effects);
     EL_COLD static void review_office(State& s, const Context& ctx, Effects& effects);
     static void confirm(State& s, const Context& ctx, Effects& effects);
@@ -459,15 +459,15 @@ struct Raft : RaftMessages {
     }
     /// Whether this node votes when it is asked to.
     static bool gives_votes(const Context& ctx) { return ctx.options.variants.may_vote(ctx.self); }
-    EL_HOT static bool may_stand(const State&, const Context& ctx, NodeId node) {
-        return ctx.options.variants.all_alike() || ctx.options.variants.may_stand(node);
+    EL_HOT static bool may_campaign(const State&, const Context& ctx, NodeId node) {
+        return ctx.options.variants.all_alike() || ctx.options.variants.may_campaign(node);
     }
     /// Whether the leader knows all that is committed.
     static bool may_read(const State&, const Context&) { return true; }
     /// The answer to a heartbeat, and whether one of the current term can still matter.
     using FollowerReply = HeartbeatReply;
     static bool needs_replies(const State&, const Context& ctx) {
-        return ctx.options.variants.minds_replies();
+        return ctx.options.variants.uses_replies();
     }
     /// Whether a follower's log is complete enough for a handover.
     static bool has_caught_up(const State& s, const Context& ctx, NodeId follower);

@@ -6,8 +6,8 @@
 #include <variant>
 
 #include "electionlab/protocols/raft/election.h"
-#include "electionlab/protocols/raft/vendor_rules.h"
 #include "electionlab/protocols/raft/extension_rules.h"
+#include "electionlab/protocols/raft/vendor_rules.h"
 
 namespace electionlab {
 
@@ -23,10 +23,10 @@ void RaftElection<P>::on_start(State& s, const Context& ctx, Effects& effects) {
     if (ctx.initial_leader == ctx.self) {
         s.memory.role = Role::leader;
         effects.set_timer(Timer::heartbeat, TimerSpec::fixed(ctx.options.heartbeat_interval));
-        begin_office(s, ctx, effects);
+        on_become_leader(s, ctx, effects);
     } else {
         await_leader(s, ctx, effects);
-        if (ctx.initial_leader != no_node && ctx.options.variants.minds_leader()) {
+        if (ctx.initial_leader != no_node && ctx.options.variants.tracks_leader()) {
             heard_leader(s, ctx, effects);
         }
     }
@@ -61,10 +61,10 @@ void RaftElection<P>::on_timer(State& s, const Context& ctx, Timer timer, Effect
                 count_timeout(s, ctx);
             }
             if (ctx.options.variants.pre_vote) {
-                return ask_who_would_vote(s, ctx, effects);
+                return start_pre_vote(s, ctx, effects);
             }
             effects.note("has not heard from a leader in time, so it runs for election");
-            return stand_for_election(s, ctx, effects);
+            return become_candidate(s, ctx, effects);
         case Timer::heartbeat:
             if (ctx.options.variants.failure_detector) {
                 return show_alive(s, ctx, effects);
@@ -208,15 +208,14 @@ bool RaftElection<P>::accepts_leader(State& s, const Context& ctx, NodeId from, 
 template <class P>
 void RaftElection<P>::on(State& s, const Context& ctx, NodeId from, const HeartbeatReply& m,
                          Effects& effects) {
-    if (ctx.options.variants.minds_replies()) {
+    if (ctx.options.variants.uses_replies()) {
         heard_reply(s, ctx, from, m.term, effects);
     }
 }
 
 // Candidates (5.2): new term, vote for oneself, new timeout, ask everybody.
 template <class P>
-void RaftElection<P>::stand_for_election(State& s, const Context& ctx, Effects& effects,
-                                         bool told) {
+void RaftElection<P>::become_candidate(State& s, const Context& ctx, Effects& effects, bool told) {
     ++s.disk.current_term;
     s.disk.voted_for = ctx.self;
     if (!ctx.options.has(RaftMutation::candidacy_not_persisted)) {
@@ -248,7 +247,7 @@ void RaftElection<P>::become_leader(State& s, const Context& ctx, Effects& effec
     effects.cancel_timer(Timer::election);
     end_retries(ctx, effects);
     effects.note("leads term {}", s.disk.current_term);
-    begin_office(s, ctx, effects);
+    on_become_leader(s, ctx, effects);
     P::on_elected(s, ctx, effects);
     send_heartbeats(s, ctx, effects);
 }
@@ -259,7 +258,7 @@ void RaftElection<P>::adopt_term(State& s, const Context& ctx, Term term, Effect
     if (s.memory.role == Role::leader) {  // leaders have no election timer running
         end_heartbeats(ctx, effects);
         await_leader(s, ctx, effects);
-        leave_office(s, effects);
+        on_step_down(s, effects);
     } else if (s.memory.role == Role::candidate) {
         end_retries(ctx, effects);
     } else if (s.memory.more.polling) {

@@ -89,7 +89,7 @@ bool RaftElection<P>::waits_for_better(State& s, const Context& ctx, Effects& ef
         target = std::max<std::int64_t>(1, target - std::max<std::int64_t>(10, target / 5));
     }
     const std::int64_t own = ctx.options.variants.priority(ctx.self);
-    if (own >= target && P::may_stand(s, ctx, ctx.self)) {
+    if (own >= target && P::may_campaign(s, ctx, ctx.self)) {
         return false;
     }
     if (own < target) {
@@ -104,7 +104,7 @@ bool RaftElection<P>::waits_for_better(State& s, const Context& ctx, Effects& ef
 // ------------------------------------------------------------------------
 
 template <class P>
-void RaftElection<P>::ask_who_would_vote(State& s, const Context& ctx, Effects& effects) {
+void RaftElection<P>::start_pre_vote(State& s, const Context& ctx, Effects& effects) {
     effects.note("has not heard from a leader in time, so it asks who would vote for it");
     if (s.memory.role == Role::candidate) {
         effects.cancel_timer(Timer::retry);
@@ -121,7 +121,7 @@ void RaftElection<P>::ask_who_would_vote(State& s, const Context& ctx, Effects& 
     s.memory.answered.clear();
     s.memory.answered.insert(ctx.self);
     if (P::is_quorum(s, ctx, s.memory.votes)) {
-        return stand_for_election(s, ctx, effects);
+        return become_candidate(s, ctx, effects);
     }
     await_leader(s, ctx, effects);
     ask_voters(s, ctx, true, effects);
@@ -182,7 +182,7 @@ void RaftElection<P>::on(State& s, const Context& ctx, NodeId from, const PreVot
     if (P::is_quorum(s, ctx, s.memory.votes)) {
         effects.note("learns that {} of {} would vote for it, so it runs for election",
                      static_cast<std::int64_t>(s.memory.votes.size()), P::electorate(s, ctx));
-        stand_for_election(s, ctx, effects);
+        become_candidate(s, ctx, effects);
     }
 }
 
@@ -218,7 +218,7 @@ void RaftElection<P>::ask_voters(const State& s, const Context& ctx, bool all, E
 // ---------------
 
 template <class P>
-void RaftElection<P>::begin_office(State& s, const Context& ctx, Effects& effects) {
+void RaftElection<P>::on_become_leader(State& s, const Context& ctx, Effects& effects) {
     auto& more = s.memory.more;
     more.rounds = {};
     more.leased = more.lease_given_up = false;
@@ -231,7 +231,7 @@ void RaftElection<P>::begin_office(State& s, const Context& ctx, Effects& effect
 }
 
 template <class P>
-void RaftElection<P>::leave_office(State& s, Effects& effects) {
+void RaftElection<P>::on_step_down(State& s, Effects& effects) {
     auto& more = s.memory.more;
     P::on_deposed(s, effects);
     end_transfer(s, effects);
@@ -273,7 +273,7 @@ void RaftElection<P>::heard_reply(State& s, const Context& ctx, NodeId from, Ter
 template <class P>
 void RaftElection<P>::step_down(State& s, const Context& ctx, Effects& effects) {
     end_heartbeats(ctx, effects);
-    leave_office(s, effects);
+    on_step_down(s, effects);
     s.memory.role = Role::follower;
     s.memory.leader = no_node;
     await_leader(s, ctx, effects);
@@ -301,7 +301,7 @@ void RaftElection<P>::on(State& s, const Context& ctx, const TransferLeadership&
     if (asked.to == ctx.self) {  // as in etcd
         return on(s, ctx, CancelTransfer{}, effects);
     }
-    if (asked.to < 1 || asked.to > ctx.members || !P::may_stand(s, ctx, asked.to)) {
+    if (asked.to < 1 || asked.to > ctx.members || !P::may_campaign(s, ctx, asked.to)) {
         return effects.note("cannot hand over to node {}", asked.to);
     }
     if (more.transfer_to == asked.to) {
@@ -340,14 +340,14 @@ template <class P>
 void RaftElection<P>::on(State& s, const Context& ctx, NodeId from, const TimeoutNow& m,
                          Effects& effects) {
     if (m.term < s.disk.current_term || s.memory.role == Role::leader ||
-        !P::may_stand(s, ctx, ctx.self)) {
+        !P::may_campaign(s, ctx, ctx.self)) {
         return effects.note("does not take over from node {}", from);
     }
     effects.note("runs for election to take over from node {}", from);
     if (s.memory.more.polling) {
         stop_asking(s, effects);
     }
-    stand_for_election(s, ctx, effects, true);
+    become_candidate(s, ctx, effects, true);
 }
 
 // Neither a leader that is heard nor a priority stands against it: the leader wants it so.

@@ -45,7 +45,7 @@ void RaftVariants::validate(NodeId nodes, Duration least_timeout) const {
     }
     bool somebody = false;
     for (NodeId node = 1; node <= nodes; ++node) {
-        somebody = somebody || may_stand(node);
+        somebody = somebody || may_campaign(node);
     }
     if (!somebody) {
         const std::string_view name = !non_voters.empty()  ? "non_voters"

@@ -121,10 +121,10 @@ struct RaftVariants {
     static void check_nodes(const std::vector<NodeId>& ids, NodeId nodes, std::string_view name);
     /// Finds out whether they are `plain`, which handlers ask at every event.
     void prepare() {
-        plain = all_alike() && !minds_leader() && backoff_limit.ns == 0;
-        ignores_replies = !minds_replies();
+        plain = all_alike() && !tracks_leader() && backoff_limit.ns == 0;
+        ignores_replies = !uses_replies();
     }
-    [[nodiscard]] bool minds_replies() const {
+    [[nodiscard]] bool uses_replies() const {
         return !ignores_replies && (check_quorum || priority_takeover || failure_detector);
     }
 
@@ -138,7 +138,7 @@ struct RaftVariants {
     [[nodiscard]] bool all_alike() const {
         return plain || (non_voters.empty() && witnesses.empty() && priorities.empty());
     }
-    [[nodiscard]] EL_COLD bool may_stand(NodeId node) const {
+    [[nodiscard]] EL_COLD bool may_campaign(NodeId node) const {
         return all_alike() || (may_vote(node) && may_lead(node));
     }
     /// Whether the node may run for election, provided that it is a voter.
@@ -161,7 +161,7 @@ struct RaftVariants {
         return !plain && (leader_stickiness || reads == ReadPolicy::lease);
     }
     /// Whether anything depends on when the leader was last heard.
-    [[nodiscard]] bool minds_leader() const {
+    [[nodiscard]] bool tracks_leader() const {
         return !plain && (pre_vote || withholds_votes() || !priorities.empty());
     }
     /// How long a leader's lease lasts on its own clock, from the sending of the round. Who

@@ -49,7 +49,7 @@ bool RaftLog::may_vote(const State& s, const Context& ctx, NodeId node) {
 }
 
 // Until its removal is committed, a node may be the only one whose log can win (thesis, 4.2.2).
-bool RaftLog::may_stand(const State& s, const Context& ctx, NodeId node) {
+bool RaftLog::may_campaign(const State& s, const Context& ctx, NodeId node) {
     const bool is_leaving = latest(s).index > s.memory.commit_index &&
                             membership_at(s, latest(s).index - 1).members.has_voter(node);
     return (in_force(s, ctx).has_voter(node) || is_leaving) && ctx.options.variants.may_lead(node);
@@ -252,7 +252,7 @@ void RaftLog::on(State& s, const Context& ctx, const Resign&, Effects& effects) 
         return s.memory.progress[a - 1].match_index > s.memory.progress[b - 1].match_index;
     };
     followers(s, ctx).for_each([&](NodeId node) {
-        if (may_vote(s, ctx, node) && may_stand(s, ctx, node)) {
+        if (may_vote(s, ctx, node) && may_campaign(s, ctx, node)) {
             const auto place =
                 std::upper_bound(successors.begin(), successors.end(), node, is_ahead);
             successors.insert(place, node);
@@ -278,7 +278,7 @@ void RaftLog::on(State& s, const Context& ctx, NodeId from, const Resignation& m
     const Duration limit = ctx.options.election_timeout.min;
     Duration wait{};
     for (std::size_t i = 0; i < m.successors.size() && wait < limit; ++i) {
-        if (m.successors[i] == ctx.self && may_stand(s, ctx, ctx.self)) {
+        if (m.successors[i] == ctx.self && may_campaign(s, ctx, ctx.self)) {
             effects.note("is successor number {} of node {}", static_cast<Index>(i + 1), from);
             effects.set_timer(RaftTimer::election, TimerSpec::fixed(wait));
         }

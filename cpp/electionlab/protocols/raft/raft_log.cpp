@@ -6,9 +6,9 @@
 #include <utility>
 
 #include "electionlab/node/protocol_of.h"
+#include "electionlab/protocols/raft/election_rules.h"
 #include "electionlab/protocols/raft/membership_rules.h"
 #include "electionlab/protocols/raft/replication_rules.h"
-#include "electionlab/protocols/raft/election_rules.h"
 
 namespace electionlab {
 
@@ -19,7 +19,7 @@ About RaftLog::about() {
     about.source = "Ongaro and Ousterhout 2014, sections 5 to 8; Ongaro's thesis, chapters 3 and 4";
     about.assumptions = "crash faults, durable votes and entries; timing matters only for liveness";
     about.cost = "2(n-1) messages per attempt, and 2(n-1) per entry";
-    about.most_nodes = Nodes::capacity;
+    about.max_nodes = Nodes::capacity;
     return about;
 }
 

@@ -21,8 +21,8 @@
 #include <variant>
 #include <vector>
 
-#include "electionlab/protocols/replication/log_invariants.h"
 #include "electionlab/protocols/raft/raft_log_options.h"
+#include "electionlab/protocols/replication/log_invariants.h"
 
 namespace electionlab {
 
@@ -216,7 +216,7 @@ struct RaftLog : RaftMessages {
     static bool may_vote(const State& s, const Context& ctx, NodeId node);
     /// Even a learner votes when asked, because it may not have heard of its promotion yet.
     static bool gives_votes(const Context&) { return true; }
-    static bool may_stand(const State& s, const Context& ctx, NodeId node);
+    static bool may_campaign(const State& s, const Context& ctx, NodeId node);
     static bool may_read(const State& s, const Context& ctx) {
         return has_committed_in_term(s) || ctx.options.has(Bug::read_before_noop);
     }

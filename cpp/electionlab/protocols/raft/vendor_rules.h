@@ -38,7 +38,7 @@ void RaftElection<P>::yield_to_better(State& s, const Context& ctx, NodeId follo
     const RaftVariants& variants = ctx.options.variants;
     if (s.memory.role == Role::leader && s.memory.more.transfer_to == no_node &&
         variants.priority(follower) > variants.priority(ctx.self) &&
-        P::may_stand(s, ctx, follower) && P::has_caught_up(s, ctx, follower)) {
+        P::may_campaign(s, ctx, follower) && P::has_caught_up(s, ctx, follower)) {
         effects.note("sees that node {} has a higher priority", follower);
         on(s, ctx, TransferLeadership{follower}, effects);
     }

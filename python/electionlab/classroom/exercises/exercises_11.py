@@ -9,7 +9,7 @@ from electionlab.cluster.cluster import Cluster
 from electionlab.model.protocols import PROTOCOLS
 from electionlab.studies.detectors.curve import detector_curve
 
-_MOST_MISTAKES_PER_S, _LATEST_MS = 0.1, 200.0
+_MAX_MISTAKES_PER_S, _LATEST_MS = 0.1, 200.0
 
 
 @exercise("""
@@ -27,7 +27,7 @@ def _judge_timeout(answer: float) -> Judgement:
     point = detector_curve({"fixed": [answer]}, trials=60).figures.iloc[0]
     wrong_per_s, late_ms = float(point["mistakes_per_s"]), float(point["detection_ms"])
     seen = f"you get {wrong_per_s:.3f} false alarms a second, and detection takes {late_ms:.0f} ms"
-    if wrong_per_s > _MOST_MISTAKES_PER_S:
+    if wrong_per_s > _MAX_MISTAKES_PER_S:
         return wrong(f"{seen}. That is too many false alarms.")
     if late_ms > _LATEST_MS:
         return wrong(f"{seen}. That is too slow.")

@@ -9,7 +9,7 @@ from electionlab.classroom.exercises import Judgement, chosen, exercise, right, 
 from electionlab.cluster.cluster import Cluster
 from electionlab.model.network import Resource
 from electionlab.model.presets import presets
-from electionlab.model.protocols import AT_WORK, PROTOCOLS, Protocol
+from electionlab.model.protocols import PROTOCOLS, WITH_WORKLOAD, Protocol
 
 _SYSTEMS = ("raft_paper", "etcd", "curator_latch", "kubernetes")
 _STORES = ("raft", "bully", "ring", "zab", "lease", "etcd")
@@ -79,7 +79,7 @@ def _judge_elector(answer: Mapping[str, float]) -> Judgement:
 
 
 def _has_tokens(name: str) -> bool:
-    assert name in AT_WORK
+    assert name in WITH_WORKLOAD
     cluster = Cluster(
         PROTOCOLS[name](nodes=_NODES), seed=1, resource=Resource(fencing="token"), record=False
     )

@@ -7,7 +7,7 @@ import json
 from collections.abc import Iterable
 from typing import Any
 
-from electionlab._util.untrusted import MOST_TEXT, shown
+from electionlab._util.untrusted import MAX_TEXT, shown
 from electionlab.conformance.record import (
     FROM_LEADER,
     NOBODY,
@@ -48,7 +48,7 @@ def read(lines: Iterable[bytes]) -> Record:
     """
     reader = _Reader()
     for line, text in enumerate(lines, start=1):
-        if b'"trace"' not in text or len(text) > MOST_TEXT:
+        if b'"trace"' not in text or len(text) > MAX_TEXT:
             continue
         start = max(0, text.find(b"{"))  # a log collector or "go test" may put text in front
         try:

@@ -80,7 +80,7 @@ def _beginning(header: dict[str, Any]) -> Record:
     """The cluster before its first event."""
     if header.get("version") != VERSION:
         raise ValueError(f"version={header.get('version')!r}: must be {VERSION}")
-    name = header["protocol"]["name"].removesuffix("_at_work")
+    name = header["protocol"]["name"].removesuffix("_with_workload")
     nodes = whole_number("nodes", header["protocol"]["nodes"], 1, 10_240)
     record = Record("electionlab", [], [str(node) for node in range(1, nodes + 1)])
     observed = header.get("observed")

@@ -1,6 +1,6 @@
 // Replicated logs as rows of coloured cells, with the controls that add to them. Both views use it.
 
-const NEWEST_CELLS = 8, MOST_CELLS = 40;
+const NEWEST_CELLS = 8, MAX_CELLS = 40;
 // The command that gives a node each standing.
 const STANDINGS = { voter: "AddVoter", learner: "AddLearner", "not a member": "RemoveMember" };
 
@@ -41,7 +41,7 @@ function shownIndexes(logs) {
     const last = Math.max(...logs.map((log) => log.length)), kept = [];
     const look = (i) => String(logs.map(({ [i - 1]: e }) =>
         e && [e.term, e.committed, e.snapshot, isConfiguration(e)]));
-    for (let i = last; i > 0 && kept.length < MOST_CELLS; i--) {
+    for (let i = last; i > 0 && kept.length < MAX_CELLS; i--) {
         const isEdge = look(i) !== look(i - 1) || look(i) !== look(i + 1);
         if (i > last - NEWEST_CELLS || isEdge) kept.unshift(i);
     }

@@ -131,4 +131,4 @@ function saying({ message_kind: kind, fields, node }) {
     return SAYING.get(kind) || "ask";
 }
 
-const family = (about) => about.protocol.replace(/_at_work$/, "");
+const family = (about) => about.protocol.replace(/_with_workload$/, "");

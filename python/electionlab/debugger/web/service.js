@@ -1,6 +1,6 @@
 // What a service holds: znodes and sessions, keys and leases, a record.
 
-const MOST_HELD = 120;
+const MAX_HELD = 120;
 const saidBy = ({ name, owner, notes }) => JSON.stringify([name, owner, notes]);
 
 // What a service holds, as parts with rows: {key, name, depth, owner, notes, left, share}. It
@@ -14,7 +14,7 @@ function holdings(node, now) {
         now));
     if (disk.token !== undefined && disk.holder !== undefined) parts.push(grantedLease(disk, memory,
         now));
-    return parts.map((part) => ({ ...part, rows: part.rows.slice(0, MOST_HELD) }));
+    return parts.map((part) => ({ ...part, rows: part.rows.slice(0, MAX_HELD) }));
 }
 
 function znodesAndSessions({ znodes, sessions }, desk) {

@@ -1,8 +1,8 @@
 // The space-time diagram: bars are roles, arrows messages.
 
 const LANE_LABEL = 34;
-const MOST_ARROWS = 1500;
-const MOST_CHUNKS = 24;
+const MAX_ARROWS = 1500;
+const MAX_CHUNKS = 24;
 
 class Diagram extends Pane {
     constructor(page) {
@@ -161,11 +161,11 @@ class Diagram extends Pane {
         const { starts, rows: total } = this.state.timeline, size = this.about.chunk;
         const from = Math.max(bisect(starts.length, (i) => starts[i][1] >= t0) - 1, 0);
         const to = bisect(starts.length, (i) => starts[i][1] > t1 + 0.25 * this.windowMs);
-        if (to - from > MOST_CHUNKS) return "zoom in (+) to see the messages";
+        if (to - from > MAX_CHUNKS) return "zoom in (+) to see the messages";
         const rows = this.page.log.rowsIn(from * size, Math.min(to * size, total));
         let count = 0;
         const line = (sent, sender, at, receiver, kind, lost, dashed, yes) => {
-            if (at < t0 || sent > t1 || count++ >= MOST_ARROWS) return;
+            if (at < t0 || sent > t1 || count++ >= MAX_ARROWS) return;
             const colour = this.page.signs.colour(kind);
             const a = { x: x(sent), y: y(sender) }, b = { x: x(at), y: y(receiver) };
             group.append(draw("line", { x1: a.x, y1: a.y, x2: b.x, y2: b.y, stroke: colour,
@@ -196,7 +196,7 @@ class Diagram extends Pane {
             line(p.sent ?? this.page.shown, p.peer, at, p.node, p.message_kind, false, true,
                 { yes: true, no: false }[saying(p)]);
         }
-        return count > MOST_ARROWS ? `${count - MOST_ARROWS} messages are not drawn: zoom in (+)`
+        return count > MAX_ARROWS ? `${count - MAX_ARROWS} messages are not drawn: zoom in (+)`
             : "";
     }
 

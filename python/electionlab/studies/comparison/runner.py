@@ -11,7 +11,7 @@ import numpy as np
 
 from electionlab.cluster.cluster import Cluster
 from electionlab.model.network import Resource
-from electionlab.model.protocols import AT_WORK
+from electionlab.model.protocols import WITH_WORKLOAD
 from electionlab.model.user_protocol import UserProtocol
 from electionlab.studies.comparison.costs import (
     Growth,
@@ -78,7 +78,7 @@ class Bench:
         if fails_over:
             for fault in FAULTS:
                 self._trouble(fault, FAULTS[fault].during, 60 * plan.timeout_ms, plan.runs)
-            if subject.name in AT_WORK and not isinstance(subject.given, UserProtocol):
+            if subject.name in WITH_WORKLOAD and not isinstance(subject.given, UserProtocol):
                 self._fencing()
             self._trouble("hour", hour, _HOUR_MS, plan.hours)
         else:

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 
 from electionlab._util.progress import counted
-from electionlab._util.validation import MOST_MS, above_zero, no_such, whole_number
+from electionlab._util.validation import MAX_MS, above_zero, no_such, whole_number
 from electionlab.cluster.cluster import Cluster
 from electionlab.model.network import Machine, Network
 from electionlab.model.protocols import Protocol
@@ -269,8 +269,8 @@ def requirements(
     patience_ms = 1000 * above_zero("patience_s", patience_s)
     spans = {"timeout_ms": timeout_ms, "seconds": end_ms, "patience_s": patience_ms}
     for name, span_ms in spans.items():
-        if span_ms > MOST_MS / 3:
-            raise ValueError(f"{name}: {span_ms:g} ms; must be at most {MOST_MS / 3:.0f} ms")
+        if span_ms > MAX_MS / 3:
+            raise ValueError(f"{name}: {span_ms:g} ms; must be at most {MAX_MS / 3:.0f} ms")
     epochs = protocol.epochs if isinstance(protocol, UserProtocol) else protocol.about["epochs"]
     links = network or Network(one_way_delay_ms=DELAY_MS)
     own = {} if machine is None else {"machine": machine}

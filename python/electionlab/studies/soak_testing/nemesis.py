@@ -40,9 +40,9 @@ class _Draw:
         #: The longest gap between two faults of this storm [ms].
         self.pace_ms = self.random.choice((60, 200, 600, 2000))
 
-    def span(self, least_ms: float, most_ms: float) -> float:
+    def span(self, least_ms: float, max_ms: float) -> float:
         """Draws a duration from a log-uniform distribution."""
-        return float(round(least_ms * (most_ms / least_ms) ** self.random.random(), 3))
+        return float(round(least_ms * (max_ms / least_ms) ** self.random.random(), 3))
 
     def lasting(self) -> float:
         """Draws the duration of a fault. Most are short, so that few overlap."""

@@ -307,7 +307,7 @@ def _storms(
 
 
 def _play(
-    storms: Iterator[_Storm], wanted: int, most_failures: int, threads: int, tell: Counted
+    storms: Iterator[_Storm], wanted: int, max_failures: int, threads: int, tell: Counted
 ) -> Soak:
     """Plays storms until the wanted number of faults has been injected."""
     each = max(1, min(RUNS, wanted // _FAULTS_PER_RUN))
@@ -333,7 +333,7 @@ def _play(
                     limited += outcome.limited
                     if not outcome.broken:
                         agreed_ms = max(agreed_ms, outcome.agreed_ms)
-                    elif len(failures) < most_failures:
+                    elif len(failures) < max_failures:
                         failures.append(played.shrunk(trial, outcome.broken))
     return Soak(runs, hours, dict(faults), broken, agreed_ms, bound_ms, tuple(failures), limited)
 
@@ -348,7 +348,7 @@ def soak(
     seed: int = 0,
     threads: int = 0,
     save: str | os.PathLike[str] | None = None,
-    most_failures: int = 3,
+    max_failures: int = 3,
     progress: bool | Counted | None = None,
 ) -> Soak:
     """Runs storms of random faults and checks that all nodes agree on a leader after each one.
@@ -367,7 +367,7 @@ def soak(
         seed: The seed of all storms, 0 or more.
         threads: The number of threads, or 0 for one per core.
         save: A folder in which to save each failure as a file for `electionlab scenario`.
-        most_failures: How many failures to shrink. The others are only counted.
+        max_failures: How many failures to shrink. The others are only counted.
         progress: Whether to show a progress bar, or a function to call with the injected and the
             requested number of faults. By default, a bar appears after a few seconds.
 
@@ -381,7 +381,7 @@ def soak(
     if kinds is not None and (not kinds or not set(kinds) <= set(KINDS)):
         raise ValueError(f"kinds={kinds!r}: must be some of {', '.join(KINDS)}")
     wanted = whole_number("faults", faults, 1)
-    most_failures = whole_number("most_failures", most_failures, 0)
+    max_failures = whole_number("max_failures", max_failures, 0)
     threads = whole_number("threads", threads, 0, 1024) or os.cpu_count() or 1
     if isinstance(protocols[0], UserProtocol):
         threads = 1
@@ -394,7 +394,7 @@ def soak(
         truth("one_leader_at_a_time", one_leader_at_a_time),
     )
     with counted(progress, "fault") as tell:
-        found = _play(storms, wanted, most_failures, threads, tell)
+        found = _play(storms, wanted, max_failures, threads, tell)
     if folder is not None:
         for failure in found.failures:
             folder.mkdir(parents=True, exist_ok=True)

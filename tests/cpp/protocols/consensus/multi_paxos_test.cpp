@@ -285,7 +285,7 @@ TEST_CASE("multi_paxos: a chosen value outlives its leader, and a gap becomes a 
 
 TEST_CASE("multi_paxos: one value per slot and one order, whatever is lost",
           "[multi_paxos][safety][fault]") {
-    std::int64_t most_chosen = 0;
+    std::int64_t max_chosen = 0;
     for (std::int64_t seed = 0; seed < seeds(150); ++seed) {
         const auto n = static_cast<NodeId>(3 + seed % 4);
         Story s("multi_paxos", n, Dict{},
@@ -308,10 +308,10 @@ TEST_CASE("multi_paxos: one value per slot and one order, whatever is lost",
         }
         REQUIRE(s.violations() == 0);
         for (NodeId node = 1; node <= n; ++node) {
-            most_chosen = std::max(most_chosen, s.whole(node, "memory.chosen"));
+            max_chosen = std::max(max_chosen, s.whole(node, "memory.chosen"));
         }
     }
-    CHECK(most_chosen >= (seeds(150) == 150 ? 30 : 20));
+    CHECK(max_chosen >= (seeds(150) == 150 ? 30 : 20));
 }
 
 TEST_CASE("multi_paxos: an acceptor that loses its disk lets a slot have two values",

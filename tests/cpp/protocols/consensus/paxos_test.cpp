@@ -339,7 +339,7 @@ TEST_CASE("paxos: with equal delays and no back-off, duelling proposers never fi
     CHECK(s.measures().split_votes == s.measures().epochs_stood - 1);
     CHECK(s.delivered("Accepted") == 0);
     const Value kept = s.field(1, "disk.history");
-    CHECK(kept.get_if<List>()->size() <= Paxos::most_remembered);
+    CHECK(kept.get_if<List>()->size() <= Paxos::max_remembered);
     CHECK(s.violations() == 0);
 }
 

@@ -162,7 +162,7 @@ TEST_CASE("etcd: a watch that starts before the history is refused as compacted"
     for (int i = 0; i < 1000; ++i) {
         store.commit(put("a", i, kv::no_lease, 2));
     }
-    CHECK(store.history.size() == kv::Store::most_history);
+    CHECK(store.history.size() == kv::Store::max_history);
     CHECK(store.compacted == store.revision - 128);
     kv::Service service;
     Effects<Etcd::Message> effects;

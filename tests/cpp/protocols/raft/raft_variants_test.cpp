@@ -1,12 +1,11 @@
 // Raft's options beyond Figure 2: one handler at a time, and whole clusters.
-#include "electionlab/protocols/raft/extensions.h"
-
 #include <array>
 #include <cmath>
 #include <vector>
 
 #include "electionlab/core/random.h"
 #include "electionlab/protocols/raft/election.h"
+#include "electionlab/protocols/raft/extensions.h"
 
 #include "catch_shim.h"
 #include "golden.h"
@@ -848,8 +847,8 @@ TEST_CASE(
     const auto lost = [](const leader_crash::Crash& crash) {
         return 1 - std::pow(1 - 6 * d / (b - a), static_cast<double>(crash.nodes - crash.dead));
     };
-    constexpr int most_terms = 4;
-    std::array<double, most_terms> late{}, allowed{};
+    constexpr int max_terms = 4;
+    std::array<double, max_terms> late{}, allowed{};
     leader_crash::survives(
         {.protocol = "raft",
          .options = Dict{{"pre_vote", true}, {"check_quorum", true}, {"leader_stickiness", true}},
@@ -863,13 +862,13 @@ TEST_CASE(
          .seen =
              [&](const leader_crash::Crash& crash, double took_ms) {
                  const int more = crash.moment == leader_crash::Moment::any ? 0 : 1;
-                 for (int k = 1; k <= most_terms; ++k) {
+                 for (int k = 1; k <= max_terms; ++k) {
                      late[k - 1] += took_ms > (k + more) * b + 6 * d ? 1 : 0;
                      allowed[k - 1] += std::pow(lost(crash), k);
                  }
              }},
         GENERATE(3u, 4u, 5u, 6u, 7u, 8u, 9u));
-    for (int k = 1; k <= most_terms; ++k) {
+    for (int k = 1; k <= max_terms; ++k) {
         CAPTURE(k);
         CHECK(late[k - 1] <= allowed[k - 1]);
     }
