@@ -62,8 +62,8 @@ LARGE = 300
 FAMILIES = {
     "majorities": ("raft", "raft_log", "viewstamped", "multi_paxos", "zab", "paxos"),
     "numbers": ("bully", "garcia_molina", "invitation", "ring"),
-    "leases and services": ("lease", "etcd", "kubernetes", "zk_recipe", "zk_lock"),
-    "detectors": ("heartbeat", "swim", "omega"),
+    "leases and services": ("lease", "etcd_recipe", "kubernetes_lease", "zk_recipe", "zk_lock"),
+    "detectors": ("heartbeat_election", "swim", "omega"),
     "rings and graphs": (
         "le_lann", "chang_roberts", "franklin", "peterson", "hirschberg_sinclair", "itai_rodeh",
         "flood_max",

@@ -215,7 +215,7 @@ def _set_outage(cluster: el.Cluster, fault: str, timeout_ms: float, begins: bool
 
 
 def replay_lease(run: Run, length_ms: int, seed: int) -> float | None:
-    """Repeats one trial of bench/accuracy/client_go/main.go with `el.Kubernetes`."""
+    """Repeats one trial of bench/accuracy/client_go/main.go with `el.KubernetesLease`."""
     lease, deadline, retry = run["setting"].values()
     cluster = _cluster(SYSTEMS["kubernetes"].model(3, lease, deadline, retry).protocol, seed)
     began_ms = retry * random.Random(seed).uniform(5, 7)

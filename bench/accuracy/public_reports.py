@@ -189,14 +189,14 @@ CASES = {
         },
         [at(60_000, SHORT_OUTAGE), at(120_000, SHORT_OUTAGE)],
         run_ms=600_000,
-        cluster={"protocol": el.Kubernetes(2)},
+        cluster={"protocol": el.KubernetesLease(2)},
     ),
     "kubernetes#77585": Case(
         "a leader {recovery_ms} after the restart",
         {
-            "": {"protocol": el.Kubernetes(2), "actions": [at(605_000, el.restart(2))]},
+            "": {"protocol": el.KubernetesLease(2), "actions": [at(605_000, el.restart(2))]},
             "if the old leader starts under its old name": {
-                "protocol": el.Kubernetes(2, stable_identity=True),
+                "protocol": el.KubernetesLease(2, stable_identity=True),
                 "actions": [at(605_000, el.restart(1))],
             },
         },
@@ -292,15 +292,15 @@ CASES = {
     ),
     "library-go#1104": Case(
         "no leader for {no_leader_ms}",
-        {"": el.Kubernetes(3), "with OpenShift's times": el.Kubernetes(3, **OPENSHIFT)},
+        {"": el.KubernetesLease(3), "with OpenShift's times": el.KubernetesLease(3, **OPENSHIFT)},
         [at(60_000, el.crash(4, restart_after_ms=60_000))],
         run_ms=300_000,
     ),
     "microk8s#2203": Case(
         "no leader for {no_leader_ms}",
         {
-            "": el.Kubernetes(2, lease_duration_ms=60_000),
-            "renew deadline of 50 s, too": el.Kubernetes(
+            "": el.KubernetesLease(2, lease_duration_ms=60_000),
+            "renew deadline of 50 s, too": el.KubernetesLease(
                 2, lease_duration_ms=60_000, renew_deadline_ms=50_000
             ),
         },
@@ -384,11 +384,11 @@ CASES = {
             "if it is shut down": {"actions": [at(20_000, el.command(1, "Close"))]},
         },
         run_ms=60_000,
-        cluster={"protocol": el.Etcd(2, session_ttl_ms=15_000)},
+        cluster={"protocol": el.EtcdRecipe(2, session_ttl_ms=15_000)},
     ),
     "kubernetes-client#4318": Case(
         "no leader for {no_leader_ms}",
-        {"": el.Kubernetes(2), "`release_on_cancel`": el.Kubernetes(2, release_on_cancel=True)},
+        {"": el.KubernetesLease(2), "`release_on_cancel`": el.KubernetesLease(2, release_on_cancel=True)},
         [at(20_000, el.command(1, "Cancel"))],
         run_ms=60_000,
     ),
@@ -418,7 +418,7 @@ CASES = {
             "with a fencing token": {"resource": el.Resource(fencing="token")},
         },
         [at(6000, el.cut(1, 3, both_ways=True))],
-        cluster={"protocol": el.Etcd(2, session_ttl_ms=5000)},
+        cluster={"protocol": el.EtcdRecipe(2, session_ttl_ms=5000)},
     ),
     "kthena#1793": Case(
         "writes of the old holder that were accepted: {stale}",
@@ -429,11 +429,11 @@ CASES = {
         },
         [at(1000, el.cut(1, 3, both_ways=True))],
         run_ms=30_000,
-        cluster={"protocol": el.Kubernetes(2)},
+        cluster={"protocol": el.KubernetesLease(2)},
     ),
     "etcd#22387": Case(
         "two leaders for at most {max_split_brain_ms}",
-        {"": el.Etcd(3, session_ttl_ms=5000)},
+        {"": el.EtcdRecipe(3, session_ttl_ms=5000)},
         [
             at(3000, el.cut(2, 4, both_ways=True)),
             at(7600, el.heal()),
@@ -443,8 +443,8 @@ CASES = {
     "pinniped#800": Case(
         "two leaders for {split_brain_ms}",
         {
-            "": el.Kubernetes(3, retry_period_ms=500, release_on_cancel=True),
-            "if it does not release": el.Kubernetes(3, retry_period_ms=500),
+            "": el.KubernetesLease(3, retry_period_ms=500, release_on_cancel=True),
+            "if it does not release": el.KubernetesLease(3, retry_period_ms=500),
         },
         [
             at(3000, el.cut(1, 4, both_ways=True)),
@@ -455,7 +455,7 @@ CASES = {
     ),
     "rabbitmq-server#1161": Case(
         "two leaders for {split_brain_ms} of 10 s",
-        {"": el.Heartbeat(3, **PAUSE), "Raft": el.Raft(3, **CHECKED)},
+        {"": el.HeartbeatElection(3, **PAUSE), "Raft": el.Raft(3, **CHECKED)},
         [at(1000, el.cut(1, 2, both_ways=True))],
         run_ms=11_000,
     ),
@@ -466,7 +466,7 @@ CASES = {
             "if all are equally fast": {},
         },
         [at(1000, el.partition([1, 2, 3, 4], [5, 6, 7]))],
-        cluster={"protocol": el.Heartbeat(7, prefers="highest", **PAUSE), "initial_leader": 7},
+        cluster={"protocol": el.HeartbeatElection(7, prefers="highest", **PAUSE), "initial_leader": 7},
     ),
     "metallb#740": Case(
         "two leaders for {split_brain_ms} of 10 s",
@@ -481,13 +481,13 @@ CASES = {
     ),
     "keepalived#166": Case(
         "changes of leader: {leader_changes}, then {leader} leads",
-        {"": el.Heartbeat(2, prefers="highest", heartbeat_interval_ms=1000, timeout_ms=3500)},
+        {"": el.HeartbeatElection(2, prefers="highest", heartbeat_interval_ms=1000, timeout_ms=3500)},
         [at(10_500, el.pause(2, resume_after_ms=5000))],
         cluster={"initial_leader": 2},
     ),
     "nats-server#6999": Case(
         "two leaders for {split_brain_ms} of 30 s",
-        {"": el.Heartbeat(3, detector="nfd_s"), "monotonic clock": el.Heartbeat(3)},
+        {"": el.HeartbeatElection(3, detector="nfd_s"), "monotonic clock": el.HeartbeatElection(3)},
         [at(1000, el.set_clock(2, offset_ms=60_000))],
         run_ms=31_000,
     ),

@@ -10,7 +10,7 @@ import electionlab as el
 from electionlab import at
 
 #: The leader does not contact node 3 until four seconds after node 3 crashes.
-LATE_HEARTBEATS = [at(1000, el.cut(1, 3)), at(5000, el.mend(1, 3))]
+LATE_HEARTBEATS = [at(1000, el.cut(1, 3)), at(5000, el.heal(1, 3))]
 
 
 @dataclasses.dataclass(frozen=True)

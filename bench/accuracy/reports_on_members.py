@@ -123,6 +123,6 @@ MEMBER_CASES = {
         },
         [at(5000, el.isolate(1))],
         run_ms=60_000,
-        cluster={"protocol": el.Kubernetes(2, lease_duration_ms=30_000, renew_deadline_ms=20_000)},
+        cluster={"protocol": el.KubernetesLease(2, lease_duration_ms=30_000, renew_deadline_ms=20_000)},
     ),
 }

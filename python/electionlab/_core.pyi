@@ -549,10 +549,10 @@ def watch_detector(protocol: str, nodes: typing.SupportsInt | typing.SupportsInd
         One read-only array per measure, with one entry per trial: mistakes and suspected_ms during the observation, and detection_ms after the crash (NaN if the node is still trusted at the horizon).
     """
 __version__: str = '0.1.0'
-action_kinds: list[typing.Any] = ['crash', 'restart', 'pause', 'resume', 'partition', 'cut', 'mend', 'heal', 'set_link', 'set_clock', 'slow', 'set_disk', 'deliver', 'drop', 'duplicate', 'delay', 'fire', 'at', 'when', 'at_random', 'command', 'send', 'tick', 'set_timer', 'set_state', 'start', 'set_options']
+action_kinds: list[typing.Any] = ['crash', 'restart', 'pause', 'resume', 'partition', 'cut', 'heal', 'set_link', 'set_clock', 'slow', 'set_disk', 'deliver', 'drop', 'duplicate', 'delay', 'fire', 'at', 'when', 'at_random', 'command', 'send', 'tick', 'set_timer', 'set_state', 'start', 'set_options']
 drop_reasons: list[typing.Any] = ['', 'loss', 'cut', 'receiver_down', 'sender_crashed', 'by_hand']
 max_nodes: int = 10000
 roles: list[typing.Any] = ['follower', 'candidate', 'leader', 'down', 'paused', 'service']
 row_kinds: list[typing.Any] = ['start', 'deliver', 'drop', 'timer', 'send', 'view', 'write', 'note', 'violation', 'action', 'leader', 'wait', 'lapse']
-session_actions: list[typing.Any] = ['command', 'crash', 'cut', 'delay', 'deliver', 'drop', 'duplicate', 'fire', 'heal', 'isolate', 'mend', 'partition', 'pause', 'restart', 'resume', 'send', 'set_clock', 'set_disk', 'set_link', 'set_options', 'set_state', 'set_timer', 'slow', 'start', 'tick']
+session_actions: list[typing.Any] = ['command', 'crash', 'cut', 'delay', 'deliver', 'drop', 'duplicate', 'fire', 'heal', 'isolate', 'heal', 'partition', 'pause', 'restart', 'resume', 'send', 'set_clock', 'set_disk', 'set_link', 'set_options', 'set_state', 'set_timer', 'slow', 'start', 'tick']
 trial_measures: list[typing.Any] = ['from_ms', 'detection_ms', 'elected_ms', 'followed_ms', 'agreed_ms', 'ended_ms', 'no_leader_ms', 'no_majority_leader_ms', 'no_agreed_leader_ms', 'no_connected_leader_ms', 'split_brain_ms', 'candidacies', 'rounds', 'split_votes', 'leaderships', 'leader_changes', 'false_elections', 'messages', 'events', 'measured', 'censored', 'violated']

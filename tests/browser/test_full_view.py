@@ -263,7 +263,7 @@ def test_a_line_across_links_parts_the_network_and_branches_stand_side_by_side(
         page.wait_for_selector("[data-since=there] >> text=nothing yet")
         watched.picture("side-by-side")
 
-        page.click("[data-key='cut 1 4']", force=True)  # mends one
+        page.click("[data-key='cut 1 4']", force=True)  # heals one
         wait_for_event(page, session.cluster.events)
         page.wait_for_selector("[data-key='cut 1 4']", state="detached")
         assert (1, 4) not in cuts()
@@ -331,8 +331,8 @@ def test_clicks_count_while_it_plays_and_the_slider_goes_back(browser: Any) -> N
 SERVICES = {
     "zk_recipe": ("znodes", "ephemeral, session"),
     "zk_lock": ("znodes", "/controller"),
-    "etcd": ("leases", "left"),
-    "kubernetes": ("Lease object", "left of 15.00 s"),
+    "etcd_recipe": ("leases", "left"),
+    "kubernetes_lease": ("Lease object", "left of 15.00 s"),
     "lease": ("lease", "token 1"),
 }
 

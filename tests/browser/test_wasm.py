@@ -249,7 +249,7 @@ def test_a_page_offers_the_stepping_calls_of_python(browser: Any, saved: Path) -
 
 
 def test_a_page_opens_a_trace_from_python_unless_it_was_altered(browser: Any, saved: Path) -> None:
-    cluster = el.Cluster(el.Etcd(nodes=3), seed=2**63 - 25)
+    cluster = el.Cluster(el.EtcdRecipe(nodes=3), seed=2**63 - 25)
     cluster.run_until_leader()
     cluster.crash("leader")
     file = saved.with_name("etcd.jsonl")

@@ -78,7 +78,8 @@ class Story {
         return act(Dict{{"action", "partition"}, {"groups", groups}});
     }
     const Event& cut(const Value& from, const Value& to, bool both_ways) {
-        return act(Dict{{"action", "cut"}, {"from", from}, {"to", to}, {"both_ways", both_ways}});
+        return act(
+            Dict{{"action", "cut"}, {"sender", from}, {"receiver", to}, {"both_ways", both_ways}});
     }
     /// By hand, a message in flight: deliver, drop, duplicate.
     const Event& touch(const char* what, std::int64_t message) {

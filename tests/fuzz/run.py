@@ -7,7 +7,7 @@
 
 The readers written in Python are in tests/fuzz/readers.py. "scenario" is the one in C++; it needs
 clang, and builds the engine first. An input that does harm is left in build/fuzz: put it into
-tests/fuzz/found, where the normal tests try it, and mend the reader.
+tests/fuzz/found, where the normal tests try it, and repair the reader.
 """
 
 from __future__ import annotations

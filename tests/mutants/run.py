@@ -30,7 +30,7 @@ ROOT = Path(__file__).resolve().parents[2]
 LISTS = ROOT / "tests" / "mutants"
 SOURCES = ROOT / "cpp" / "electionlab" / "protocols"
 SHORT = {"bully": 4, "lease": 4, "multi_paxos": 4}  # how many of each
-OTHERS = {"lease": "~[etcd]~[kubernetes]"}  # they hold leases as well, and have its tag
+OTHERS = {"lease": "~[etcd_recipe]~[kubernetes_lease]"}  # they hold leases as well, and have its tag
 MAX_SECONDS, MAX_MEMORY = 30, 4 << 30  # of one run: a mutant may send messages without end
 
 

@@ -95,10 +95,10 @@ std::string label_in(const Value& mark, std::int64_t event) {
 }  // namespace
 
 std::vector<std::string> allowed_actions() {
-    return {"command",   "crash", "cut",       "delay",    "deliver",   "drop",        "duplicate",
-            "fire",      "heal",  "isolate",   "mend",     "partition", "pause",       "restart",
-            "resume",    "send",  "set_clock", "set_disk", "set_link",  "set_options", "set_state",
-            "set_timer", "slow",  "start",     "tick"};
+    return {"command",     "crash",     "cut",       "delay",     "deliver",   "drop",
+            "duplicate",   "fire",      "heal",      "isolate",   "partition", "pause",
+            "restart",     "resume",    "send",      "set_clock", "set_disk",  "set_link",
+            "set_options", "set_state", "set_timer", "slow",      "start",     "tick"};
 }
 
 // --- branches ------------------------------------------------------------------------------------

@@ -14,10 +14,10 @@
 //              after a restart sessions get their whole timeout again, as from a new leader of the
 //              ensemble); passwords, access lists, several requests in flight at once.
 // Deviations:  a connection is a number, as messages here can be lost, copied and overtaken, which
-//              TCP would mend: who sees that something is missing counts the connection as silent.
-//              A client sets its watches again in Connect itself (ZooKeeper: SetWatches, next). The
-//              number of a client's starts stands for its port: no message of an earlier life is
-//              taken for one of this.
+//              TCP would repair: who sees that something is missing counts the connection as
+//              silent. A client sets its watches again in Connect itself (ZooKeeper: SetWatches,
+//              next). The number of a client's starts stands for its port: no message of an earlier
+//              life is taken for one of this.
 //
 // Used by a protocol that has `Database` on its disk, `Desk` and `Client` in its memory, the
 // messages below in its variant, and the timers `tick`, `ping` and `silence`. Nothing here sends

@@ -12,7 +12,7 @@
 //              replication by Raft: the service is one actor that may be down.
 // Deviations:  the network here may copy and overtake; a connection does not: a request that may
 //              write is dropped unless it is the newest of its client, and so is one for a watch.
-// Scenarios:   tests/scenarios/etcd/
+// Scenarios:   tests/scenarios/etcd_recipe/
 #pragma once
 
 #include <cstdint>

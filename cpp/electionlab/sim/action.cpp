@@ -284,13 +284,13 @@ bool has_stand_in(const std::vector<std::vector<NodeId>>& groups) {
 }
 
 bool has_links(ActionKind kind) {
-    return kind == ActionKind::cut || kind == ActionKind::mend || kind == ActionKind::set_link;
+    return kind == ActionKind::cut || kind == ActionKind::heal || kind == ActionKind::set_link;
 }
 
 // Senders and receivers, or neither; of a message in flight either may be left open.
 void read_ends(Action& action, Reader& in, const ActionScope& scope, Targets targets) {
-    const Value& sender = in.take(in.has("from") ? "from" : "sender");
-    const Value& receiver = in.take(in.has("to") ? "to" : "receiver");
+    const Value& sender = in.take("sender");
+    const Value& receiver = in.take("receiver");
     if (sender.is_null() && receiver.is_null() && action.kind != ActionKind::send) {
         return;
     }
@@ -536,7 +536,7 @@ Value Action::to_value() const {
             }
         }
     }
-    if (has_links(kind)) {
+    if (has_links(kind) && (kind != ActionKind::heal || !groups.empty())) {
         add("both_ways", both_ways);
     }
     switch (kind) {

@@ -32,8 +32,7 @@ enum class ActionKind : std::uint8_t {
     resume,
     partition,  ///< cuts every link between nodes of different groups
     cut,        ///< cuts the links from some nodes to some others, one way or both
-    mend,       ///< undoes `cut`
-    heal,       ///< mends every link
+    heal,       ///< restores the cut links from some nodes to others, or all cut links
     set_link,   ///< gives links another delay, loss, duplication, ...
     set_clock,  ///< sets a node's clock: its offset, its rate, or both
     slow,       ///< every message takes a node this long to handle; timers and starts take no time
@@ -92,7 +91,7 @@ struct FaultPlan {
     std::shared_ptr<const Action> action{};
     Distribution interval = Distribution::exponential(seconds(10));  ///< between two of them
     Distribution repair_after = Distribution::exponential(seconds(1));
-    bool repair = true;  ///< restart, resume, mend after `repair_after`
+    bool repair = true;  ///< restart, resume, heal after `repair_after`
     Instant from{};
     Instant until = Instant::never();
     NodeId keep_up = 0;  ///< crash or pause nobody when no more than so many members are up
@@ -105,10 +104,10 @@ struct Action {
     NodeId node = no_node;
     bool lose_disk = false;                  ///< restart
     std::optional<Duration> repair_after{};  ///< crash: restart, pause: resume, after so long
-    /// partition: the groups, a single one against all others; cut, mend, set_link, send and
+    /// partition: the groups, a single one against all others; cut, heal, set_link, send and
     /// messages in flight: senders and receivers
     std::vector<std::vector<NodeId>> groups{};
-    bool both_ways = false;              ///< cut, mend, set_link; unless told, set_link only
+    bool both_ways = false;              ///< cut, heal, set_link; unless told, set_link only
     std::int64_t message = 0;            ///< deliver, drop, duplicate, delay: its number; 0:
                                          ///< the first of `message_kind` between `groups`
     std::optional<std::uint8_t> copy{};  ///< which of those that share the number

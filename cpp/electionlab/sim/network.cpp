@@ -162,11 +162,11 @@ bool Network::set_cut(NodeId from, NodeId to, bool cut, NodeId actors) {
 }
 
 std::size_t Network::heal() {
-    const std::size_t mended = cuts_;
+    const std::size_t healed = cuts_;
     std::fill(cut_.begin(), cut_.end(), 0);
     cuts_ = 0;
     judge_calm();
-    return mended;
+    return healed;
 }
 
 Value Network::to_value() const {

@@ -184,14 +184,14 @@ bool Simulation::carry_out(const Action& asked, NodeId trigger, const std::uint6
             case ActionKind::cut:
                 effective = cut_links(action, true);
                 break;
-            case ActionKind::mend:
-                doom_departed();
-                effective = cut_links(action, false);
-                break;
             case ActionKind::heal:
                 doom_departed();
-                effective = network_.heal() > 0;
-                cut_since_.reset(0);
+                if (action.groups.empty()) {
+                    effective = network_.heal() > 0;
+                    cut_since_.reset(0);
+                } else {
+                    effective = cut_links(action, false);
+                }
                 break;
             case ActionKind::set_link:
                 effective = change_links(action);

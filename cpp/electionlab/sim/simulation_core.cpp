@@ -360,7 +360,7 @@ void SimulationCore::repair_later(const Action& action, NodeId node, Duration af
             break;
         case ActionKind::partition:
         case ActionKind::cut:
-            repair.kind = ActionKind::mend;
+            repair.kind = ActionKind::heal;
             repair.groups = action.groups;
             repair.both_ways = action.both_ways || action.kind == ActionKind::partition;
             break;

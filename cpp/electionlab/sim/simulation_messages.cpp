@@ -279,7 +279,7 @@ bool Simulation::touch_message(const Action& action) {
     return true;
 }
 
-// Before links are mended: messages that left into a cut one will be lost all the same. A message
+// Before links are healed: messages that left into a cut one will be lost all the same. A message
 // leaves when the write before it is done, at the beginning of that instant.
 void Simulation::doom_departed() {
     if (network_.cuts() == 0) {

@@ -130,7 +130,7 @@ class Costs:
 
     def lease_writes(self) -> Estimate:
         """Writes a minute. Only the leader writes, and each write takes two messages."""
-        alone = make_protocol("kubernetes", 1, self.model.protocol.options)
+        alone = make_protocol("kubernetes_lease", 1, self.model.protocol.options)
         sent, _, _ = self.idle(50, protocol=alone)
         return Estimate(sent.value / 2, sent.low / 2, sent.high / 2, sent.trials, 0)
 

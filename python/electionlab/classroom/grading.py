@@ -26,7 +26,7 @@ from electionlab.cluster.cluster import Cluster
 from electionlab.model.protocols import PROTOCOLS, WITH_WORKLOAD, make_protocol
 
 #: What repairs: these actions are free, all others count as faults.
-REPAIRS = ("restart", "resume", "mend", "heal")
+REPAIRS = ("restart", "resume", "heal")
 _WAITING = ("at", "when", "at_random")  # the action inside counts, when it happens
 #: Always forbidden, because they can produce any outcome.
 _FORGERIES = ("set_state", "send", "set_options")
@@ -109,7 +109,7 @@ class Task:
             must keep their defaults.
         free_options: Options that may have any value.
         faults_at_most: The maximum number of faults, or None. Every action counts except restart,
-            resume, mend and heal. So does every lost disk, and every message that is lost or
+            resume and heal. So does every lost disk, and every message that is lost or
             duplicated at random.
         forbidden: Actions that must not be used at all, by name.
         delay_at_most_ms: The maximum message delay, or None.

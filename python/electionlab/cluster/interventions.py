@@ -48,7 +48,6 @@ class Interventions:
     fire = _done(actions.fire)
     heal = _done(actions.heal)
     isolate = _done(actions.isolate)
-    mend = _done(actions.mend)
     pause = _done(actions.pause)
     restart = _done(actions.restart)
     resume = _done(actions.resume)

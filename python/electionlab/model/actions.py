@@ -64,7 +64,7 @@ def _shown_fields(fields: Mapping[str, Any]) -> list[str]:
 def _shown_action(action: Mapping[str, Any]) -> str:
     kind = action.get("action")
     given = {k: v for k, v in action.items() if k != "action"}
-    if kind in ("cut", "mend"):
+    if kind in ("cut", "heal"):
         parts = _shown_ends(action, both_ways=False)
     elif kind == "set_link":
         fields = ", ".join(f"{k}={_shown_delay(v)}" for k, v in given["link"].items())
@@ -220,14 +220,21 @@ def cut(
     return Action({"action": "cut", **ends, "both_ways": both_ways})
 
 
-def mend(sender: NodesLike, receiver: NodesLike, *, both_ways: bool = False) -> Action:
-    """Restores cut links, in one direction unless ``both_ways`` is true."""
-    return Action({"action": "mend", **_ends("mend", sender, receiver), "both_ways": both_ways})
+def heal(
+    sender: NodesLike | None = None,
+    receiver: NodesLike | None = None,
+    *,
+    both_ways: bool = False,
+) -> Action:
+    """Restores the cut links from the senders to the receivers, by default all cut links.
 
-
-def heal() -> Action:
-    """Restores every link that is cut."""
-    return _action("heal")
+    Args:
+        sender: One or more nodes. Omit both ends to restore every link.
+        receiver: One or more nodes.
+        both_ways: Also restore the opposite direction.
+    """
+    ends = _ends("heal", sender, receiver)
+    return Action({"action": "heal", **ends, "both_ways": both_ways}) if ends else _action("heal")
 
 
 def set_link(
@@ -525,7 +532,7 @@ def at_random(
         action: What to do. New nodes are chosen each time if its node is ``"random"``, or if it is
             a partition without groups or a cut without nodes.
         every_ms: The time between repetitions.
-        repair_after_ms: Undo the action (restart, resume, mend) after this time. If False, it is
+        repair_after_ms: Undo the action (restart, resume, heal) after this time. If False, it is
             never undone.
         from_ms: The earliest time for the action.
         until_ms: The latest time for the action.

@@ -230,7 +230,7 @@ presets: Mapping[str, Preset] = _Presets(
         ),
         "kubernetes": Preset(
             system="Kubernetes client-go leader election (controller manager, scheduler)",
-            protocol="kubernetes",
+            protocol="kubernetes_lease",
             options={
                 "lease_duration_ms": 15_000,
                 "renew_deadline_ms": 10_000,

@@ -8,7 +8,7 @@ from electionlab.checker.counterexample import CheckedState
 from electionlab.checker.search import Bounds, Budget, Timing
 from electionlab.model.actions import command
 from electionlab.model.network import Resource
-from electionlab.model.protocols import Bully, Kubernetes, Lease, Protocol, Zab, ZkLock, ZkRecipe
+from electionlab.model.protocols import Bully, KubernetesLease, Lease, Protocol, Zab, ZkLock, ZkRecipe
 from electionlab.museum.exhibit import Exhibit, exhibit
 
 #: Sessions whose pings never meet their timeouts, as long as messages take 100 ms.
@@ -120,7 +120,7 @@ def _lease(**options: Any) -> Protocol:
 
 
 def _electors(*mutations: str, renew_deadline_ms: float = 1500) -> Protocol:
-    return Kubernetes(
+    return KubernetesLease(
         2,
         lease_duration_ms=2000,
         renew_deadline_ms=renew_deadline_ms,

@@ -94,7 +94,7 @@ kazoo: exists(path, watch=True).
 
 etcd: a node leads if its put(key, me, lease) succeeds.
 => A put succeeds even if the key exists. Create the key in a transaction that checks for it.
--- etcd, package concurrency [protocols/etcd.md]
+-- etcd, package concurrency [protocols/etcd_recipe.md]
 
 The lease expires, so there is one leader.
 => That holds only if clocks run at nearly the same rate and the holder counts from its request.

@@ -372,7 +372,7 @@ class Contest:
     def heal(self) -> None:
         """Restores every link that is cut."""
         if self._links is None:
-            raise ValueError("partitions=False: there is nothing to mend")
+            raise ValueError("partitions=False: there is nothing to heal")
         self._links.set_cut(())
         self._note("heal")
 

@@ -185,7 +185,7 @@ def _between(senders: Sequence[int], receivers: Sequence[int], both_ways: bool) 
 
 
 def _cut_by(action: Mapping[str, Any], cut: CutLinks) -> CutLinks:
-    if action["action"] == "heal":
+    if action["action"] == "heal" and "sender" not in action:
         return frozenset()
     if action["action"] == "partition":
         groups = action["groups"]
@@ -199,7 +199,7 @@ def _cut_by(action: Mapping[str, Any], cut: CutLinks) -> CutLinks:
 
 def cut_spans(trace: Trace) -> list[CutSpan]:
     """The times during which links were cut, each with the links that were."""
-    cutting = ("partition", "cut", "mend", "heal")
+    cutting = ("partition", "cut", "heal")
     cut: CutLinks = frozenset()
     for action in trace.recipe["config"].get("actions", []):  # before the first event: no rows
         if action.get("action") in cutting:

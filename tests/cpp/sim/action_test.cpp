@@ -130,7 +130,7 @@ TEST_CASE("action: to_value and action_from_value are inverse", "[sim][format]")
              {"sender", nodes({1})},
              {"receiver", nodes({2, 3})},
              {"both_ways", false}},
-        Dict{{"action", "mend"},
+        Dict{{"action", "heal"},
              {"sender", nodes({1})},
              {"receiver", nodes({2})},
              {"both_ways", true}},

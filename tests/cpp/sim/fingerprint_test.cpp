@@ -271,8 +271,8 @@ TEST_CASE("fingerprint: knows since when a link is cut", "[sim][fingerprint][net
     late.act("heal");
     early.until(3);
     late.until(3);
-    CHECK(early->fingerprint() == late->fingerprint());  // mended: no matter any more
-    const Value nothing = action("mend", Dict{{"from", nodes({2})}, {"to", nodes({1})}});
+    CHECK(early->fingerprint() == late->fingerprint());  // healed: no matter any more
+    const Value nothing = action("heal", Dict{{"sender", nodes({2})}, {"receiver", nodes({1})}});
     early.cut(nodes({1}), nodes({2}), false);
     late.act(nothing);
     early.until(4);

@@ -144,11 +144,14 @@ TEST_CASE("network: a one-way cut stops one direction only", "[sim][network][fau
     CHECK(s.delivered("HeartbeatReply") == answers);  // even those that were under way
     CHECK(s.dropped("cut") == s.faults().cut);
     CHECK(s.faults().cut > 90);
-    s.act(Dict{{"action", "mend"}, {"from", nodes({2})}, {"to", nodes({1})}, {"both_ways", false}});
+    s.act(Dict{{"action", "heal"},
+               {"sender", nodes({2})},
+               {"receiver", nodes({1})},
+               {"both_ways", false}});
     CHECK_FALSE((*s).is_cut(2, 1));
-    const auto mended_at = s.delivered("HeartbeatReply");
+    const auto healed_at = s.delivered("HeartbeatReply");
     s.for_ms(100);
-    CHECK(s.delivered("HeartbeatReply") > mended_at + 80);
+    CHECK(s.delivered("HeartbeatReply") > healed_at + 80);
 }
 
 TEST_CASE("network: a partition cuts exactly the links between its groups",
@@ -197,7 +200,7 @@ TEST_CASE("network: a partition cuts exactly the links between its groups",
     CHECK(cut_links(s).empty());
     CHECK(s.effective(ActionKind::heal) == 1);
     s.act("heal");
-    CHECK(s.effective(ActionKind::heal) == 1);  // nothing was left to mend
+    CHECK(s.effective(ActionKind::heal) == 1);  // nothing was left to heal
 }
 
 TEST_CASE("network: one direction of one link may differ from all others", "[sim][network]") {
@@ -255,7 +258,7 @@ TEST_CASE("network: a cut link is judged when a message leaves, not when its han
         s.until(5);
         return s;
     };
-    SECTION("cut when the handler ran, mended when they left: they arrive") {
+    SECTION("cut when the handler ran, healed when they left: they arrive") {
         Story s = stands();
         s.cut(nodes({1}), nodes({2, 3}), true);
         s.until(10);
@@ -265,14 +268,14 @@ TEST_CASE("network: a cut link is judged when a message leaves, not when its han
         s.until(23);
         CHECK(s.delivered("VoteRequest") == 2);
     }
-    SECTION("cut when they left, mended when they arrive: they are lost") {
+    SECTION("cut when they left, healed when they arrive: they are lost") {
         Story s = stands();
         s.until(10);
         s.fire(1, "election");
         s.until(15);
         s.cut(nodes({1}), nodes({2, 3}), false);
         s.until(20);
-        s.act(Dict{{"action", "mend"}, {"from", nodes({1})}, {"to", nodes({2})}});
+        s.act(Dict{{"action", "heal"}, {"sender", nodes({1})}, {"receiver", nodes({2})}});
         s.until(22);
         s.act("heal");
         s.until(23);

@@ -184,7 +184,7 @@ def test_read_leases_of_raft_hold_as_far_as_their_bound_on_clocks_does() -> None
 @pytest.mark.parametrize(
     ("protocol", "timing", "bounds_hit"),
     [
-        (el.Kubernetes(2, lease_duration_ms=4000, renew_deadline_ms=3000, retry_period_ms=1000,
+        (el.KubernetesLease(2, lease_duration_ms=4000, renew_deadline_ms=3000, retry_period_ms=1000,
                        request_timeout_ms=1000, jitter_percent=100),
          el.Timing(tick_ms=500, one_way_delay_ms=500), {"states"}),
         (el.Raft(3, pre_vote=True, check_quorum=True, election_timeout_ms=(40, 60),
@@ -211,7 +211,7 @@ def test_protocols_that_read_their_clocks_are_followed(
 
 def heartbeats(**timing: Any) -> el.CheckResult:
     return el.check(
-        el.Heartbeat(2, heartbeat_interval_ms=50, timeout_ms=150),
+        el.HeartbeatElection(2, heartbeat_interval_ms=50, timeout_ms=150),
         "one_leader_at_a_time",
         timing=el.Timing(tick_ms=50, one_way_delay_ms=(0, 50), **timing),
         faults=el.Budget(partitions=1 if timing.get("rates") else 0),

@@ -23,10 +23,10 @@ READERS: dict[str, list[el.Protocol]] = {
     "raft_log": [el.RaftLog(3, reads="lease", leader_stickiness=True)],
     "raft": [el.Raft(3, reads="lease", leader_stickiness=True)],
     "lease": [el.Lease(3)],
-    "heartbeat": [el.Heartbeat(3, detector="nfd_e")],
+    "heartbeat_election": [el.HeartbeatElection(3, detector="nfd_e")],
     "swim": [el.Swim(3)],
-    "kubernetes": [el.Kubernetes(3)],
-    "etcd": [el.Etcd(3, session_ttl_ms=2000)],
+    "kubernetes_lease": [el.KubernetesLease(3)],
+    "etcd_recipe": [el.EtcdRecipe(3, session_ttl_ms=2000)],
 }
 
 
@@ -68,7 +68,7 @@ def test_rules_that_read_times_of_day_are_fooled_by_a_step() -> None:
     """What client-go and others knew before Go had a monotonic clock: two leaders."""
     for monotonic in (True, False):
         machine = el.Machine(monotonic_clock=monotonic)
-        cluster = el.Cluster(el.Kubernetes(2), seed=1, initial_leader=1, machine=machine)
+        cluster = el.Cluster(el.KubernetesLease(2), seed=1, initial_leader=1, machine=machine)
         cluster.run(until=30_000)
         cluster.cut("leader", "API server", both_ways=True)
         cluster.run_for(4000)

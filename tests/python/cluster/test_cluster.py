@@ -407,7 +407,7 @@ ACTIONS = [
     el.partition([1, 2], [3]),
     el.cut(1, 2),
     el.cut([1, 2], 3, both_ways=True),
-    el.mend(1, [2, 3]),
+    el.heal(1, [2, 3]),
     el.heal(),
     el.set_link(el.Link(loss_probability=0.5, one_way_delay_ms=(1, 2), fifo=True)),
     el.set_link(el.Link(one_way_delay_ms=el.lognormal(6, 0.5)), 1, 2, both_ways=False),

@@ -195,7 +195,7 @@ CALLS: list[tuple[str, Callable[[Any], Any], str]] = [
     ("cut self", lambda c: c.cut(1, 1), "two different nodes"),
     ("cut half", lambda c: c.cut(1, None), "give both or neither"),
     ("cut way", lambda c: c.cut(1, 2, both_ways="yes"), "cut.both_ways='yes'"),
-    ("mend", lambda c: c.mend([], [1]), "two different nodes"),
+    ("heal", lambda c: c.heal([], [1]), "two different nodes"),
     ("link", lambda c: c.set_link(3), "link=3: must be an electionlab.Link"),
     ("link half", lambda c: c.set_link(el.Link(fifo=True), 1), "give both or neither"),
     ("link bad", lambda c: c.set_link(el.Link(loss_probability=5)), "loss_probability=5"),

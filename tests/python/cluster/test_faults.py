@@ -112,9 +112,9 @@ def test_cut_and_mend_are_one_way_unless_told() -> None:
         assert (cluster.is_cut(1, 2), cluster.is_cut(2, 1)) == (True, False)
         make(cluster, [3], (1, 4), both_ways=True)
         assert all(cluster.is_cut(*ends) for ends in [(3, 1), (1, 3), (3, 4), (4, 3)])
-        cluster.mend(3, 1)
+        cluster.heal(3, 1)
         assert (cluster.is_cut(3, 1), cluster.is_cut(1, 3)) == (False, True)
-        cluster.act(el.mend(3, {1, 4}, both_ways=True))
+        cluster.act(el.heal(3, {1, 4}, both_ways=True))
         assert not cluster.is_cut(1, 3)
         assert cluster.is_cut(1, 2)
 
@@ -274,12 +274,12 @@ def test_faults_before_the_start() -> None:
 
 
 def test_one_default_for_the_ways_of_a_cut() -> None:
-    ends = {"from": [1], "to": [2]}
+    ends = {"sender": [1], "receiver": [2]}
     cluster = settled(el.Raft(3))
     cluster.act({"action": "cut", **ends})
     assert (cluster.is_cut(1, 2), cluster.is_cut(2, 1)) == (True, False)
     cluster.cut(2, 1)
-    cluster.act({"action": "mend", **ends})
+    cluster.act({"action": "heal", **ends})
     assert (cluster.is_cut(1, 2), cluster.is_cut(2, 1)) == (False, True)
 
 
@@ -365,8 +365,8 @@ def test_conditions_of_each_kind() -> None:
 RANDOM: dict[str, tuple[Any, str]] = {
     "crash": (lambda: el.crash("random"), "restart"),
     "pause": (lambda: el.pause("random"), "resume"),
-    "partition": (el.partition, "mend"),
-    "cut": (el.cut, "mend"),
+    "partition": (el.partition, "heal"),
+    "cut": (el.cut, "heal"),
     "set_clock": (lambda: el.set_clock("random", drift_ppm=1e5), "set_clock"),
     "slow": (lambda: el.slow("random", 3), "slow"),
     "set_link": (lambda: el.set_link(el.Link(loss_probability=0.5)), "set_link"),

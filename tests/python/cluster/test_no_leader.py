@@ -27,7 +27,7 @@ def reason(cluster: el.Cluster, within_ms: float = 5_000.0) -> str:
         (el.ZkLock(3), "session timeout"),
         (el.ZkRecipe(3), "session timeout"),
         (el.Lease(3), "lease ttl"),
-        (el.Etcd(3), "retry interval"),
+        (el.EtcdRecipe(3), "retry interval"),
     ],
     ids=lambda value: getattr(value, "name", None),
 )
@@ -55,7 +55,7 @@ def test_two_near_nodes_of_three_are_enough_for_an_election() -> None:
 
 
 @pytest.mark.parametrize(
-    "protocol", [el.ZkLock(3), el.ZkRecipe(3), el.Lease(3), el.Kubernetes(3), el.Etcd(3)], ids=repr
+    "protocol", [el.ZkLock(3), el.ZkRecipe(3), el.Lease(3), el.KubernetesLease(3), el.EtcdRecipe(3)], ids=repr
 )
 def test_a_service_that_nobody_can_use(protocol: Any) -> None:
     down = el.Cluster(protocol, seed=1)

@@ -302,7 +302,7 @@ def test_names_stand_for_nodes_wherever_numbers_do() -> None:
     cluster.heal()
     cluster.partition("leader", [1, 2, 3, 4, 5])
     assert cluster.is_cut(leader % 5 + 1, "leader")
-    cluster.mend("leader", range(1, 6), both_ways=True)
+    cluster.heal("leader", range(1, 6), both_ways=True)
     cluster.isolate(["leader", leader % 5 + 1])
     assert not cluster.is_cut(leader, leader % 5 + 1)
     cluster.crash("leader")

@@ -50,7 +50,7 @@ def some_action(cluster: el.Cluster, rng: random.Random) -> el.Action:
         lambda: el.resume(node),
         lambda: el.partition([node], [other]),
         lambda: el.cut(node, other),
-        lambda: el.mend(node, other),
+        lambda: el.heal(node, other),
         el.heal,
         lambda: el.set_link(el.Link(loss_probability=0.5, duplicate_probability=0.2)),
         lambda: el.set_link(el.Link(one_way_delay_ms=(1, 60)), node, other),
@@ -206,7 +206,7 @@ def test_ten_thousand_random_programs() -> None:
         for name, count in {**report, **took}.items():
             done[name] = done.get(name, 0) + count
     kinds = [
-        "crash", "restart", "pause", "resume", "partition", "cut", "mend", "heal", "set_link",
+        "crash", "restart", "pause", "resume", "partition", "cut", "heal", "set_link",
         "set_clock", "slow", "set_disk", "deliver", "drop", "duplicate", "delay", "fire", "at",
         "when", "at_random", "messages_lost", "messages_duplicated", "messages_held_up",
         "messages_overtaken",

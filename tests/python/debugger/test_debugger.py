@@ -98,7 +98,7 @@ def test_two_branches_are_told_apart_since_they_parted() -> None:
     ask(s, "run_to", what="leader")
     parted = s.cluster.events
     ask(s, "fork")
-    ask(s, "act", actions=[{"action": "cut", "from": [1], "to": [2], "both_ways": True}])
+    ask(s, "act", actions=[{"action": "cut", "sender": [1], "receiver": [2], "both_ways": True}])
     s.branches[0].run(max_events=3)
     ask(s, "advance", to_ms=s.branches[0].now)
     since = ask(s, "compare", branch=0)["since"]
@@ -331,7 +331,7 @@ def patched(before: dict[str, Any], change: dict[str, Any]) -> dict[str, Any]:
     return after | {k: patched(before[k], v) for k, v in change.get("~", {}).items()}
 
 
-@pytest.mark.parametrize("protocol", [*ENGINE, el.ZkRecipe, el.Etcd])
+@pytest.mark.parametrize("protocol", [*ENGINE, el.ZkRecipe, el.EtcdRecipe])
 def test_the_file_has_every_state_and_the_trace_itself(protocol: Any, tmp_path: Path) -> None:
     cluster = el.Cluster(protocol(nodes=3), seed=3)
     cluster.run(max_events=150)

@@ -184,7 +184,7 @@ def test_every_fault_works_on_it() -> None:
     cluster.run_for(8000)
     report = dict(cluster.fault_report)
     actions = report.pop("actions")
-    for kind in ("crash", "restart", "pause", "resume", "partition", "mend", "set_clock"):
+    for kind in ("crash", "restart", "pause", "resume", "partition", "heal", "set_clock"):
         assert actions[kind]["effective"] > 0, kind
     quiet = [name for name, count in report.items() if count == 0]
     assert quiet == []

@@ -104,7 +104,7 @@ def test_no_more_followers_can_be_asked_for_than_there_are(minimum_nodes: int) -
 @pytest.mark.parametrize("handling", ["ignore", "pause_minority"])
 def test_the_smaller_side_of_a_partition_goes_on_or_pauses(handling: str) -> None:
     cluster = el.Cluster(
-        el.Heartbeat(3, partition_handling=handling),
+        el.HeartbeatElection(3, partition_handling=handling),
         network=el.Network(one_way_delay_ms=5),
         initial_leader=1,
     )

@@ -48,7 +48,7 @@ def failover(seed: int = 7) -> el.Cluster:
 
 
 def two_leaders() -> el.Cluster:
-    """Bully in a partition: each side has its leader until the links are mended."""
+    """Bully in a partition: each side has its leader until the links are healed."""
     cluster = el.Cluster(el.Bully(nodes=5), seed=3)
     cluster.run(60.0)
     cluster.partition({1, 2, 3}, {4, 5})
@@ -696,9 +696,9 @@ def test_svg_is_well_formed_and_the_same_each_time() -> None:
     [
         (el.ZkLock(2), None, ["coordination\nservice"]),
         (el.Lease(2), el.Resource(), ["lease\nmanager", "resource"]),
-        (el.Etcd(2), el.Resource(), ["key-value\nservice", "resource"]),
-        (el.Kubernetes(2), None, ["API server"]),
-        (el.Kubernetes(16), None, ["API server"]),
+        (el.EtcdRecipe(2), el.Resource(), ["key-value\nservice", "resource"]),
+        (el.KubernetesLease(2), None, ["API server"]),
+        (el.KubernetesLease(16), None, ["API server"]),
         (el.ZkLock(16), None, ["coordinatio…"]),
     ],
     ids=repr,

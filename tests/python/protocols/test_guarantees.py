@@ -83,7 +83,7 @@ def test_each_promise_is_on_its_page_and_none_is_missing(page: object) -> None:
     [
         (el.Lease(2, retry_interval_ms=60), "Resign", 3),
         (
-            el.Kubernetes(2, retry_period_ms=60, jitter_percent=0, release_on_cancel=True),
+            el.KubernetesLease(2, retry_period_ms=60, jitter_percent=0, release_on_cancel=True),
             "Cancel",
             6,
         ),
@@ -119,7 +119,7 @@ def test_a_release_that_overtakes_a_renewal_costs_a_ttl() -> None:
 
 
 def test_a_release_during_a_renewal_is_refused_in_kubernetes() -> None:
-    cluster = el.Cluster(el.Kubernetes(2, release_on_cancel=True), seed=1, initial_leader=1)
+    cluster = el.Cluster(el.KubernetesLease(2, release_on_cancel=True), seed=1, initial_leader=1)
     cluster.run(until=2000)
     cluster.deliver("Update")
     cluster.command(1, "Cancel")
@@ -141,7 +141,7 @@ def test_stepping_down_on_disconnect_prevents_a_second_leader(name: str, steps_d
 
 
 def test_a_paused_etcd_leader_wakes_up_as_a_second_leader() -> None:
-    cluster = el.Cluster(el.Etcd(2), seed=1, initial_leader=1, one_leader_at_a_time=True)
+    cluster = el.Cluster(el.EtcdRecipe(2), seed=1, initial_leader=1, one_leader_at_a_time=True)
     cluster.run(until=1000)
     cluster.pause(1)
     cluster.run_for(70_000)

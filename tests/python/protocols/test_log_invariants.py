@@ -167,7 +167,7 @@ def test_multi_paxos_repeats_lost_replies() -> None:
     cluster.cut(2, 1)
     cluster.command(1, "Propose", value=72)
     cluster.run_for(25)
-    cluster.mend(2, 1)
+    cluster.heal(2, 1)
     assert committed(cluster, 1) == [71]
     cluster.run_for(70)
     assert committed(cluster, 1) == [71, 72]

@@ -228,7 +228,7 @@ def test_the_golden_run_has_every_kind_of_fault(name: str) -> None:
     cluster = run_with_every_fault(name)
     report = cluster.fault_report
     wanted = {
-        "crash", "restart", "pause", "resume", "partition", "heal", "cut", "mend", "set_link",
+        "crash", "restart", "pause", "resume", "partition", "heal", "cut", "set_link",
         "set_clock", "slow", "set_disk", "duplicate", "delay", "deliver", "drop",
     }  # fmt: skip
     wanted |= set() if name in WITHOUT_TIMERS else {"fire"}
@@ -322,7 +322,7 @@ def test_catalogue_says_what_the_fields_and_limits_are() -> None:
 LATE = {
     "bully": {"heartbeat_interval_ms": 200},
     "garcia_molina": {"check_interval_ms": 200},
-    "heartbeat": {"heartbeat_interval_ms": 200},
+    "heartbeat_election": {"heartbeat_interval_ms": 200},
     "invitation": {"check_interval_ms": 200},
     "multi_paxos": {"heartbeat_interval_ms": 150},
     "omega": {"heartbeat_interval_ms": 150},

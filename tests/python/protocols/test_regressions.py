@@ -242,7 +242,7 @@ def test_who_gave_its_lease_back_leads_again_only_with_a_new_one() -> None:
 
 
 def test_an_elector_that_is_run_while_it_releases_its_lease_runs() -> None:
-    cluster = el.Cluster(el.Kubernetes(2, release_on_cancel=True), seed=1, initial_leader=1)
+    cluster = el.Cluster(el.KubernetesLease(2, release_on_cancel=True), seed=1, initial_leader=1)
     cluster.run(until=5000)
     cluster.cut(1, 3, both_ways=True)  # the release is lost
     cluster.command(1, "Cancel")
@@ -253,7 +253,7 @@ def test_an_elector_that_is_run_while_it_releases_its_lease_runs() -> None:
 
 
 def test_an_elector_that_is_cancelled_while_it_releases_its_lease_stops() -> None:
-    cluster = el.Cluster(el.Kubernetes(2, release_on_cancel=True), seed=1, initial_leader=1)
+    cluster = el.Cluster(el.KubernetesLease(2, release_on_cancel=True), seed=1, initial_leader=1)
     cluster.cut(1, 3, both_ways=True)  # it misses its deadline
     assert cluster.run(until=lambda c: c.node(1)["phase"] == "releasing", max_events=10_000)
     cluster.command(1, "Cancel")
@@ -262,7 +262,7 @@ def test_an_elector_that_is_cancelled_while_it_releases_its_lease_stops() -> Non
 
 
 def test_who_campaigns_in_etcd_while_it_resigns_campaigns_after_it() -> None:
-    cluster = el.Cluster(el.Etcd(1, session_ttl_ms=2000), seed=1, initial_leader=1)
+    cluster = el.Cluster(el.EtcdRecipe(1, session_ttl_ms=2000), seed=1, initial_leader=1)
     cluster.run(until=1000)
     epoch = cluster.node(1).epoch
     cluster.crash(2, restart_after_ms=300)  # nobody answers the resignation
@@ -303,7 +303,7 @@ def test_a_ring_of_which_few_are_left_elects(nodes: int) -> None:
 
 
 def test_a_step_of_the_wall_clock_makes_no_second_leader_in_kubernetes() -> None:
-    cluster = el.Cluster(el.Kubernetes(2), seed=1, initial_leader=1)
+    cluster = el.Cluster(el.KubernetesLease(2), seed=1, initial_leader=1)
     cluster.run(until=30_000)
     cluster.cut(1, 3, both_ways=True)
     cluster.run_for(4000)
@@ -314,7 +314,7 @@ def test_a_step_of_the_wall_clock_makes_no_second_leader_in_kubernetes() -> None
 
 
 def test_a_step_of_the_wall_clock_ends_no_session_in_etcd() -> None:
-    cluster = el.Cluster(el.Etcd(3, session_ttl_ms=10_000), seed=1, initial_leader=1)
+    cluster = el.Cluster(el.EtcdRecipe(3, session_ttl_ms=10_000), seed=1, initial_leader=1)
     cluster.run(until=30_000)
     cluster.set_clock(4, offset_ms=20_000)
     cluster.run_for(5000)
@@ -328,16 +328,16 @@ def test_a_step_of_the_wall_clock_ends_no_session_in_etcd() -> None:
         el.Lease(3),
         el.Raft(3, reads="lease", leader_stickiness=True),
         el.Raft(3, timeout_policy="quantised", tick_ms=10),
-        el.Heartbeat(3),
-        el.Heartbeat(3, detector="nfd_e"),
-        el.Heartbeat(3, detector="phi"),
+        el.HeartbeatElection(3),
+        el.HeartbeatElection(3, detector="nfd_e"),
+        el.HeartbeatElection(3, detector="phi"),
         el.Swim(3),
-        el.Etcd(3, session_ttl_ms=2000),
+        el.EtcdRecipe(3, session_ttl_ms=2000),
     ],
     ids=repr,
 )
 def test_a_step_of_a_wall_clock_changes_no_leader(protocol: el.Protocol, step_ms: float) -> None:
-    for node in range(1, 5 if protocol.name in ("lease", "etcd") else 4):
+    for node in range(1, 5 if protocol.name in ("lease", "etcd_recipe") else 4):
         cluster = el.Cluster(protocol, seed=1, initial_leader=1)
         cluster.run(until=1000)
         cluster.set_clock(node, offset_ms=step_ms)
@@ -478,7 +478,7 @@ def test_two_worse_votes_cannot_take_turns_to_silence_the_best_one(shortest_ms: 
 
 @pytest.mark.parametrize("detector", ["fixed", "phi"])
 def test_early_heartbeats_are_not_followed_by_silence(detector: str) -> None:
-    cluster = el.Cluster(el.Heartbeat(3, detector=detector), seed=1, initial_leader=1)
+    cluster = el.Cluster(el.HeartbeatElection(3, detector=detector), seed=1, initial_leader=1)
     cluster.run(until=1000)
     for _ in range(20):
         cluster.fire(1, "beat")
@@ -487,7 +487,7 @@ def test_early_heartbeats_are_not_followed_by_silence(detector: str) -> None:
 
 @pytest.mark.parametrize("between", ["pause", "crash", "nothing"])
 def test_a_busy_node_takes_commands_in_the_order_in_which_they_came(between: str) -> None:
-    cluster = el.Cluster(el.Kubernetes(1), seed=1, machines={1: el.Machine(processing_ms=100)})
+    cluster = el.Cluster(el.KubernetesLease(1), seed=1, machines={1: el.Machine(processing_ms=100)})
     cluster.run(until=50)  # the node is busy with the API server's first reply
     (free_ms,) = (event.at_ms for event in cluster.pending if event.kind == "waiting")
     cluster.act(el.at(free_ms if between == "nothing" else 60, el.command(1, "Run")))

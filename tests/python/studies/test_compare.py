@@ -145,7 +145,7 @@ def test_kubernetes_at_the_tables_timeouts_is_not_an_artefact_of_whole_seconds()
         tail = el.hyperexponential(3, 2 * T, 0.03, min_ms=5)
         return {"network": el.Network(one_way_delay_ms=tail)}
 
-    found = requirements(comparable("kubernetes"), {"late": late}, runs=20, seconds=300,
+    found = requirements(comparable("kubernetes_lease"), {"late": late}, runs=20, seconds=300,
                          patience_s=1)  # fmt: skip
     value = found.to_frame().set_index("measure").value
     assert value["time_with_two_leaders"] == 0
@@ -169,7 +169,7 @@ def test_kubernetes_at_the_tables_timeouts_is_not_an_artefact_of_whole_seconds()
         # the dead one answers, and the highest tells the n-2 others.
         ("bully", lambda n: sum(range(1, n)) + sum(range(n - 1)) + n - 2),
         ("lease", lambda n: 0),
-        ("heartbeat", lambda n: 0),
+        ("heartbeat_election", lambda n: 0),
         ("garcia_molina", lambda n: 9 * n - 16),
         ("viewstamped", lambda n: (n - 1) * n + (n - 2)),
     ],

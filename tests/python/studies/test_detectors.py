@@ -269,9 +269,9 @@ def test_engine_refuses_nodes_that_are_not_there() -> None:
     }  # fmt: skip
     for name in ("watched", "watcher"):
         with pytest.raises(ValueError, match=f"{name}=3: must be a node, from 1 to 2"):
-            _core.watch_detector("heartbeat", 2, {}, {}, **given, **{name: 3})
+            _core.watch_detector("heartbeat_election", 2, {}, {}, **given, **{name: 3})
     with pytest.raises(ValueError, match="nodes=1"):
-        _core.watch_detector("heartbeat", 1, {}, {}, **given)
+        _core.watch_detector("heartbeat_election", 1, {}, {}, **given)
 
 
 @pytest.mark.parametrize("protocol", ["swim", "omega", "bully"])

@@ -82,7 +82,7 @@ def test_measured_curves_are_those_of_the_closed_forms(result: el.Sweep) -> None
     crash = el.experiments.leader_crash(after_heartbeats=20)
     for detector in ("nfd_s", "phi"):
         watched = el.sweep(
-            el.Heartbeat(nodes=2, detector=detector),
+            el.HeartbeatElection(nodes=2, detector=detector),
             {"heartbeat_interval_ms": [30, 50]},
             experiment=crash, network=five, trials=500, seed=1,
         )  # fmt: skip

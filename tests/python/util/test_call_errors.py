@@ -105,7 +105,6 @@ CALLS: dict[str, tuple[Callable[..., Any], tuple[Any, ...], dict[str, Any]]] = {
     "pause": (done(el.pause), (1,), {}),
     "resume": (done(el.resume), (1,), {}),
     "cut": (done(el.cut), (1, 2), {}),
-    "mend": (done(el.mend), (1, 2), {}),
     "heal": (done(el.heal), (), {}),
     "set_link": (done(el.set_link), (el.Link(),), {}),
     "set_clock": (done(el.set_clock), (1,), {}),

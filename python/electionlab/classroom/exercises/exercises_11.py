@@ -60,7 +60,7 @@ def _judge_phi(answer: float) -> Judgement:
     - n nodes send n(n - 1) messages in each interval.
 """)
 def _judge_messages(answer: float) -> Judgement:
-    cluster = Cluster(PROTOCOLS["heartbeat"](nodes=100), seed=1, record=False)
+    cluster = Cluster(PROTOCOLS["heartbeat_election"](nodes=100), seed=1, record=False)
     cluster.run(until=1000)
     sent = int(cluster.metrics["messages"]["sent"])
     return compared(answer, sent, "each of the 100 nodes sends 99 heartbeats, 20 times per second.")

@@ -12,7 +12,7 @@ from electionlab.model.presets import presets
 from electionlab.model.protocols import PROTOCOLS, WITH_WORKLOAD, Protocol
 
 _SYSTEMS = ("raft_paper", "etcd", "curator_latch", "kubernetes")
-_STORES = ("raft", "bully", "ring", "zab", "lease", "etcd")
+_STORES = ("raft", "bully", "ring", "zab", "lease", "etcd_recipe")
 _NODES = 5
 _BACK_S, _SLEEP_MS = 8.0, 2000.0
 
@@ -69,7 +69,7 @@ def _stays(protocol: Protocol, seed: int) -> bool:
     - a lease of about 4 to 7 s meets both goals. Kubernetes counts it in whole seconds.
 """)
 def _judge_elector(answer: Mapping[str, float]) -> Judgement:
-    elector = PROTOCOLS["kubernetes"](nodes=_NODES, **dict(answer))
+    elector = PROTOCOLS["kubernetes_lease"](nodes=_NODES, **dict(answer))
     back = statistics.median(_back_s(elector, seed) for seed in range(20))
     if back > _BACK_S:
         return wrong(f"recovery takes {back:.1f} s, which is too long.")
@@ -93,7 +93,7 @@ def _has_tokens(name: str) -> bool:
     14.3: a list of names, such as ["raft"]
 
     A database's storage checks fencing tokens. Which of these protocols can supply a token:
-    `"raft"`, `"bully"`, `"ring"`, `"zab"`, `"lease"`, `"etcd"`?
+    `"raft"`, `"bully"`, `"ring"`, `"zab"`, `"lease"`, `"etcd_recipe"`?
 
     - a token is a number that increases from one leader to the next.
     - which protocols number their terms, epochs, leases or changes to the data?

@@ -71,7 +71,7 @@ class Ring extends Pane {
         if (what === "message") return this.page.menus.ofMessage(rest, anchor);
         const [from, to] = rest.split(" ").map(Number);
         const both = this.state.snapshot.cuts.includes(`${to} ${from}`);
-        return this.page.act({ action: "mend", from: [from], to: [to], both_ways: both });
+        return this.page.act({ action: "heal", sender: [from], receiver: [to], both_ways: both });
     }
 
     cutAcross(a, b) {
@@ -94,8 +94,8 @@ class Ring extends Pane {
         if (crossed.length === left.length * right.length) {
             return this.page.act({ action: "partition", groups: [left, right] });
         }
-        return this.page.act(...crossed.map(([from, to]) => ({ action: "cut", from: [from],
-            to: [to], both_ways: true })));
+        return this.page.act(...crossed.map(([from, to]) => ({ action: "cut", sender: [from],
+            receiver: [to], both_ways: true })));
     }
 
     radius() {

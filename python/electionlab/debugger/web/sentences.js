@@ -213,7 +213,11 @@ function deed(run, row, film) {
         `to its disk.`;
     if (action === "pause") return `${who} freezes. From outside, that looks like a crash.`;
     if (action === "resume") return `${who} wakes up. It does not know how long it slept.`;
-    if (action === "heal") return "The network heals, so every node can reach every other again.";
+    if (action === "heal") {
+        return film.states[row.step - film.states[0].event]?.cuts?.length
+            ? "Some links work again, but others are still cut."
+            : "The network heals, so every node can reach every other again.";
+    }
     if (action === "partition" || action === "cut") {
         const sides = sidesOf(film.states[row.step - film.states[0].event]?.cuts ?? [], run.n);
         if (!sides) return "Some links are cut. The messages on them are lost.";

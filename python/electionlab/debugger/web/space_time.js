@@ -230,8 +230,8 @@ class Diagram extends Pane {
             else if (action === "resume") add(
                 `M${-s} ${-s}V${s}M${-s * 0.3} ${-s}L${s} 0L${-s * 0.3} ${s}Z`, theme.ink,
                 theme.ink, action);
-            else if (["partition", "cut", "mend", "heal"].includes(action)) {
-                const healed = action === "mend" || action === "heal";
+            else if (["partition", "cut", "heal"].includes(action)) {
+                const healed = action === "heal";
                 group.append(draw("line",
                     { x1: px, x2: px, y1: 0, y2: y(this.about.actors) + lane / 2,
                     stroke: healed ? theme.grey : theme.alarm, "stroke-dasharray": healed ? "1 3"

@@ -2,7 +2,7 @@
 
 Started as a script. It reads from a file who may be reached where, listens on loopback, and takes
 commands, one JSON line each, on a Unix socket. A cut link is silent, as a cable that is pulled out:
-bytes wait, connections neither close nor open. When the link is mended, the connections that had to
+bytes wait, connections neither close nor open. When the link is healed, the connections that had to
 wait are reset, so that both ends begin anew. Imports the standard library only.
 """
 
@@ -179,10 +179,10 @@ class Proxy:
         if "cut" not in command:
             return
         before, self.cut = self.cut, {(a, b) for a, b in command["cut"]}
-        if mended := before - self.cut:
+        if healed := before - self.cut:
             for link in list(self.connections):
                 ends = {(link.dialler, link.target), (link.target, link.dialler)}
-                if link.waited and ends & mended and not ends & self.cut:
+                if link.waited and ends & healed and not ends & self.cut:
                     link.reset()
         self.changed.set()
         self.changed = asyncio.Event()

@@ -18,7 +18,7 @@ Way = tuple[int, int]
 
 
 class ProxiedLinks:
-    """Links between actors, each through a proxy, that can be cut and mended.
+    """Links between actors, each through a proxy, that can be cut and healed.
 
     Args:
         children: Who starts the proxy.

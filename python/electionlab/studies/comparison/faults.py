@@ -65,7 +65,7 @@ def sides(draw: random.Random, actors: int) -> tuple[list[int], list[int]]:
 
 
 def cuts(given: FaultContext, every: float = 8, lasts: float = 4) -> list[Action]:
-    """Partitions at random times, one after the other, each drawn anew and mended.
+    """Partitions at random times, one after the other, each drawn anew and healed.
 
     Args:
         given: For whom.
@@ -142,8 +142,8 @@ def _cut_once(given: FaultContext) -> dict[str, Any]:
     if given.actors == 1:
         return {}
     split = actions.partition(*sides(draw, given.actors))
-    mended = actions.at(at_ms + 2 * given.timeout_ms, actions.heal())
-    return {"actions": [actions.at(at_ms, split), mended]}
+    healed = actions.at(at_ms + 2 * given.timeout_ms, actions.heal())
+    return {"actions": [actions.at(at_ms, split), healed]}
 
 
 #: The faults of the table, in its order.

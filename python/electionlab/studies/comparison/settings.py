@@ -39,7 +39,7 @@ _COMPARABLE: dict[str, Callable[[float], dict[str, Any]]] = {
         "retry_interval_ms": (t / 5, 2 * t / 5),
     },
     # etcd's and Kubernetes' own proportions; both count whole seconds, so never below one.
-    "etcd": lambda t: {
+    "etcd_recipe": lambda t: {
         "session_ttl_ms": 1000 * math.ceil(t / 1000),
         "keep_alive_poll_ms": t / 10,
         "deadline_poll_ms": t / 5,
@@ -48,7 +48,7 @@ _COMPARABLE: dict[str, Callable[[float], dict[str, Any]]] = {
         "retry_interval_ms": t / 10,
         "watch_check_ms": 2 * t / 5,
     },
-    "kubernetes": lambda t: {
+    "kubernetes_lease": lambda t: {
         "lease_duration_ms": max(t, 1000),
         "renew_deadline_ms": 2 * max(t, 1000) / 3,
         "retry_period_ms": 2 * t / 15,
@@ -60,7 +60,7 @@ _COMPARABLE: dict[str, Callable[[float], dict[str, Any]]] = {
         "look_interval_ms": t / 5,
     },
     "zk_lock": lambda t: {"session_timeout_ms": t, "tick_ms": t / 20},
-    "heartbeat": lambda t: {"timeout_ms": t, "heartbeat_interval_ms": t / 3},
+    "heartbeat_election": lambda t: {"timeout_ms": t, "heartbeat_interval_ms": t / 3},
     "swim": lambda t: {"period_ms": t / 3, "suspicion_timeout_ms": t},
     "omega": lambda t: {"timeout_ms": t, "heartbeat_interval_ms": t / 3},
 }

@@ -257,7 +257,7 @@ def detector_curve(
             continue
         parameter, tried = PARAMETERS[name], list(dict.fromkeys(chosen))
         given = {**(options or {}), "detector": name, parameter: tried[0]}
-        heartbeat = make_protocol("heartbeat", 2, {**given, "heartbeat_interval_ms": interval})
+        heartbeat = make_protocol("heartbeat_election", 2, {**given, "heartbeat_interval_ms": interval})
         found = sweep(
             heartbeat, {parameter: tried}, experiment=experiment, network=link, machine=nodes,
             trials=trials, seed=seed, threads=threads, progress=progress,

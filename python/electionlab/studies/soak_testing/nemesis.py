@@ -31,7 +31,7 @@ class _Draw:
         self.random = random.Random(f"storm {seed}")
         self.actors = list(range(1, actors + 1))
         about = protocol.about if isinstance(protocol, Protocol) else {}
-        # Deleting the lease resets its count of transitions; see docs/protocols/kubernetes.md.
+        # Deleting the lease resets its count of transitions; see docs/protocols/kubernetes_lease.md.
         self.commands = [c for c in about.get("commands", ()) if c["name"] != "DeleteLease"]
         timers = about.get("timers", getattr(protocol, "timers", ()))
         # If Raft's timer "written" fired early, the disk would be lying about a write.
@@ -77,13 +77,13 @@ def _pause(draw: _Draw) -> Made:
 
 def _partition(draw: _Draw) -> Made:
     left, right = sides(draw.random, len(draw.actors))
-    return actions.partition(left, right), actions.mend(left, right, both_ways=True)
+    return actions.partition(left, right), actions.heal(left, right, both_ways=True)
 
 
 def _cut(draw: _Draw) -> Made:
     one, other = draw.two()
     both = draw.random.random() < 0.3
-    return actions.cut(one, other, both_ways=both), actions.mend(one, other, both_ways=both)
+    return actions.cut(one, other, both_ways=both), actions.heal(one, other, both_ways=both)
 
 
 def _isolate(draw: _Draw) -> Made:
@@ -91,7 +91,7 @@ def _isolate(draw: _Draw) -> Made:
     ends = [[alone], [node for node in draw.actors if node != alone]]
     draw.random.shuffle(ends)  # cut either its outgoing or its incoming links
     both = draw.random.random() < 0.5
-    return actions.cut(*ends, both_ways=both), actions.mend(*ends, both_ways=both)
+    return actions.cut(*ends, both_ways=both), actions.heal(*ends, both_ways=both)
 
 
 def _link(draw: _Draw, **settings: Any) -> Made:

@@ -295,7 +295,7 @@ TEST_CASE("garcia_molina: whatever crashes and recovers, nobody works for two co
     }
 }
 
-TEST_CASE("garcia_molina: a partition breaks the promise, and its heal does not mend it",
+TEST_CASE("garcia_molina: a partition breaks the promise, and its heal does not repair it",
           "[garcia_molina][split_brain]") {
     Story s("garcia_molina", 5, Dict{}, Dict{{"network", network(d)}, {"initial_leader", 5}});
     s.until(100.5);

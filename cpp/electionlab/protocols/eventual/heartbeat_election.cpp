@@ -1,4 +1,4 @@
-#include "electionlab/protocols/eventual/heartbeat.h"
+#include "electionlab/protocols/eventual/heartbeat_election.h"
 
 #include <algorithm>
 #include <cstddef>
@@ -17,7 +17,7 @@ Instant clock_of(const HeartbeatElection::Context& ctx) {
 }  // namespace
 
 About HeartbeatElection::about() {
-    return {.name = "heartbeat",
+    return {.name = "heartbeat_election",
             .title = "Heartbeat election",
             .source =
                 "lowest trusted id on a failure detector: Chandra and Toueg, JACM 43(2), 1996; "
@@ -137,6 +137,6 @@ std::vector<Property<HeartbeatElection>> HeartbeatElection::properties() {
              }}};
 }
 
-EL_PROTOCOL(heartbeat, HeartbeatElection)
+EL_PROTOCOL(heartbeat_election, HeartbeatElection)
 
 }  // namespace electionlab

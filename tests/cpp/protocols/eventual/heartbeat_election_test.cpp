@@ -1,4 +1,4 @@
-#include "electionlab/protocols/eventual/heartbeat.h"
+#include "electionlab/protocols/eventual/heartbeat_election.h"
 
 #include <limits>
 #include <string>
@@ -28,8 +28,8 @@ NodeId lowest_live(const Story& s) {
 
 }  // namespace
 
-TEST_CASE("heartbeat: the lowest trusted node leads, each as its own detector says",
-          "[heartbeat]") {
+TEST_CASE("heartbeat_election: the lowest trusted node leads, each as its own detector says",
+          "[heartbeat_election]") {
     HeartbeatNode node(3, 4);
     node.start();
     CHECK(node.view() == View{Role::follower, 1, 0});
@@ -45,7 +45,7 @@ TEST_CASE("heartbeat: the lowest trusted node leads, each as its own detector sa
     CHECK(node.view().leader == 1);
 }
 
-TEST_CASE("heartbeat: the highest leads if that is preferred", "[heartbeat]") {
+TEST_CASE("heartbeat_election: the highest leads if that is preferred", "[heartbeat_election]") {
     HeartbeatOptions options;
     options.prefers = Preference::highest;
     HeartbeatNode node(3, 4, options);
@@ -55,10 +55,10 @@ TEST_CASE("heartbeat: the highest leads if that is preferred", "[heartbeat]") {
     CHECK(node.view() == View{Role::leader, 3, 0});
 }
 
-TEST_CASE("heartbeat: n(n-1) messages in each interval, numbered by the sender's clock",
-          "[heartbeat][cost]") {
+TEST_CASE("heartbeat_election: n(n-1) messages in each interval, numbered by the sender's clock",
+          "[heartbeat_election][cost]") {
     const NodeId n = GENERATE(2u, 3u, 5u, 9u);
-    Story s("heartbeat", n);
+    Story s("heartbeat_election", n);
     s.until(951);
     CHECK(s.sent("Heartbeat") == 19 * std::int64_t{n} * (n - 1));  // at 50, 100, ..., 950
     CHECK(s.measures().leaderships == 1);
@@ -69,41 +69,42 @@ TEST_CASE("heartbeat: n(n-1) messages in each interval, numbered by the sender's
     }
 }
 
-TEST_CASE("heartbeat: NFD-S detects a crash within delta + eta, and no sooner than due",
-          "[heartbeat][nfd]") {
+TEST_CASE("heartbeat_election: NFD-S detects a crash within delta + eta, and no sooner than due",
+          "[heartbeat_election][nfd]") {
     // eta 50, delta 150. The last heartbeat leaves at 500; number 11 is due at 550 + 150.
-    Story s("heartbeat", 3, detector("nfd_s"), Dict{{"network", network(7)}});
+    Story s("heartbeat_election", 3, detector("nfd_s"), Dict{{"network", network(7)}});
     s.until(500.001);
     s.crash(1);
     CHECK(s.until_agreement(1000));
     CHECK(s.now_ms() == 700);
-    Story late("heartbeat", 3, detector("nfd_s"), Dict{{"network", network(7)}});
+    Story late("heartbeat_election", 3, detector("nfd_s"), Dict{{"network", network(7)}});
     late.until(549.999);
     late.crash(1);
     CHECK(late.until_agreement(1000));
     CHECK(late.now_ms() == 700);
 }
 
-TEST_CASE("heartbeat: with a fixed time-out, the last heartbeat's delay counts on top",
-          "[heartbeat][fixed]") {
-    Story s("heartbeat", 3, detector("fixed"), Dict{{"network", network(7)}});
+TEST_CASE("heartbeat_election: with a fixed time-out, the last heartbeat's delay counts on top",
+          "[heartbeat_election][fixed]") {
+    Story s("heartbeat_election", 3, detector("fixed"), Dict{{"network", network(7)}});
     s.until(500.001);
     s.crash(1);
     CHECK(s.until_agreement(1000));
     CHECK(s.now_ms() == 500 + 7 + 200);
 }
 
-TEST_CASE("heartbeat: with NFD-E, the expected arrival and the margin", "[heartbeat][nfd]") {
-    Story s("heartbeat", 3, detector("nfd_e"), Dict{{"network", network(7)}});
+TEST_CASE("heartbeat_election: with NFD-E, the expected arrival and the margin",
+          "[heartbeat_election][nfd]") {
+    Story s("heartbeat_election", 3, detector("nfd_e"), Dict{{"network", network(7)}});
     s.until(500.001);
     s.crash(1);
     CHECK(s.until_agreement(1000));
     CHECK(s.now_ms() == 550 + 7 + 150);
 }
 
-TEST_CASE("heartbeat: with phi, constant gaps leave the guess and the minimum deviation",
-          "[heartbeat][phi]") {
-    Story s("heartbeat", 3, Dict{{"detector", "phi"}, {"phi_window", 4}},
+TEST_CASE("heartbeat_election: with phi, constant gaps leave the guess and the minimum deviation",
+          "[heartbeat_election][phi]") {
+    Story s("heartbeat_election", 3, Dict{{"detector", "phi"}, {"phi_window", 4}},
             Dict{{"network", network(7)}});
     s.until(500.001);
     s.crash(1);
@@ -113,10 +114,11 @@ TEST_CASE("heartbeat: with phi, constant gaps leave the guess and the minimum de
     CHECK(s.now_ms() < 507 + 50 + 56.12001345);  // rounded up to a nanosecond
 }
 
-TEST_CASE("heartbeat: NFD-S needs clocks that agree, the others do not", "[heartbeat][clock]") {
+TEST_CASE("heartbeat_election: NFD-S needs clocks that agree, the others do not",
+          "[heartbeat_election][clock]") {
     const std::string name = GENERATE("fixed", "nfd_s", "nfd_e", "phi");
     // Node 1's clock is 400 ms behind: its heartbeats look 400 ms older than they are.
-    Story s("heartbeat", 2, Dict{{"detector", name}},
+    Story s("heartbeat_election", 2, Dict{{"detector", name}},
             Dict{{"nodes", List{Dict{{"node", 2}, {"config", Dict{{"clock_offset_ms", 400}}}}}}});
     s.until(3000);
     CAPTURE(name);
@@ -125,10 +127,10 @@ TEST_CASE("heartbeat: NFD-S needs clocks that agree, the others do not", "[heart
     CHECK((s.measures().leaderships == 2) == (name == "nfd_s"));
 }
 
-TEST_CASE("heartbeat: a leader known from the start leads until its betters are heard",
-          "[heartbeat]") {
+TEST_CASE("heartbeat_election: a leader known from the start leads until its betters are heard",
+          "[heartbeat_election]") {
     for (const NodeId n : {2u, 4u}) {
-        Story s("heartbeat", n, Dict{}, Dict{{"initial_leader", n}});
+        Story s("heartbeat_election", n, Dict{}, Dict{{"initial_leader", n}});
         s.until(1);
         CHECK(s.all_follow(n));
         s.until(100);
@@ -137,9 +139,9 @@ TEST_CASE("heartbeat: a leader known from the start leads until its betters are 
     }
 }
 
-TEST_CASE("heartbeat: in a partition each side has a leader, and one when it heals",
-          "[heartbeat][split_brain]") {
-    Story s("heartbeat", 5);
+TEST_CASE("heartbeat_election: in a partition each side has a leader, and one when it heals",
+          "[heartbeat_election][split_brain]") {
+    Story s("heartbeat_election", 5);
     s.until(300);
     s.partition(groups({{1, 2}, {3, 4, 5}}));
     s.for_ms(300);
@@ -150,7 +152,8 @@ TEST_CASE("heartbeat: in a partition each side has a leader, and one when it hea
     CHECK(s.all_follow(1));
 }
 
-TEST_CASE("heartbeat: a minority that pauses has no leader", "[heartbeat][split_brain]") {
+TEST_CASE("heartbeat_election: a minority that pauses has no leader",
+          "[heartbeat_election][split_brain]") {
     HeartbeatOptions options;
     options.partition_handling = PartitionHandling::pause_minority;
     HeartbeatNode node(3, 5, options);
@@ -164,8 +167,9 @@ TEST_CASE("heartbeat: a minority that pauses has no leader", "[heartbeat][split_
     CHECK(node.view().leads());
 }
 
-TEST_CASE("heartbeat: a restarted node trusts everybody for a first while", "[heartbeat][fault]") {
-    Story s("heartbeat", 3);
+TEST_CASE("heartbeat_election: a restarted node trusts everybody for a first while",
+          "[heartbeat_election][fault]") {
+    Story s("heartbeat_election", 3);
     s.until(100);
     s.crash(1);
     s.crash(3);
@@ -179,10 +183,10 @@ TEST_CASE("heartbeat: a restarted node trusts everybody for a first while", "[he
     CHECK(s.all_follow(1));
 }
 
-TEST_CASE("heartbeat: bad options are refused by name", "[heartbeat][errors]") {
+TEST_CASE("heartbeat_election: bad options are refused by name", "[heartbeat_election][errors]") {
     const auto refused = [](const char* name, const Value& value, const char* why) {
         CAPTURE(name);
-        CHECK_THROWS_WITH(Story("heartbeat", 3, Dict{{name, value}}),
+        CHECK_THROWS_WITH(Story("heartbeat_election", 3, Dict{{name, value}}),
                           contains(name) && contains(why));
     };
     refused("heartbeat_interval_ms", 0, "above 0");
@@ -199,9 +203,9 @@ TEST_CASE("heartbeat: bad options are refused by name", "[heartbeat][errors]") {
     refused("prefers", "best", "'lowest'");
 }
 
-// The bounds are derived in docs/protocols/heartbeat.md, "How long after a crash".
+// The bounds are derived in docs/protocols/heartbeat_election.md, "How long after a crash".
 TEST_CASE("leader crash: heartbeat election of 2 to 9 keeps the bound of its detector",
-          "[heartbeat][liveness][acceptance]") {
+          "[heartbeat_election][liveness][acceptance]") {
     struct Bound {
         const char* name;
         double ms;
@@ -210,7 +214,7 @@ TEST_CASE("leader crash: heartbeat election of 2 to 9 keeps the bound of its det
     const Bound bound = GENERATE(Bound{"fixed", 200 + 10, 0.97}, Bound{"nfd_s", 50 + 150, 0.97},
                                  Bound{"nfd_e", 50 + 10 + 150, 0.9}, Bound{"phi", 134, 0.7});
     const NodeId nodes = GENERATE(2u, 3u, 4u, 5u, 6u, 7u, 8u, 9u);
-    leader_crash::survives({.protocol = "heartbeat",
+    leader_crash::survives({.protocol = "heartbeat_election",
                             .options = detector(bound.name),
                             .bound_ms = [=](const leader_crash::Crash&) { return bound.ms; },
                             .heir = lowest_live,
@@ -220,7 +224,7 @@ TEST_CASE("leader crash: heartbeat election of 2 to 9 keeps the bound of its det
                            nodes);
 }
 
-TEST_CASE("heartbeat: golden runs", "[heartbeat][golden]") {
+TEST_CASE("heartbeat_election: golden runs", "[heartbeat_election][golden]") {
     const auto crashes = [](int seed) {
         return Dict{{"seed", seed},
                     {"network", golden::bad_links()},
@@ -229,12 +233,12 @@ TEST_CASE("heartbeat: golden runs", "[heartbeat][golden]") {
                                      golden::plan(golden::random_node("pause"), 700)}}};
     };
     golden::check_runs(
-        "heartbeat",
-        {{"heartbeat_fixed", "heartbeat", 4, detector("fixed"), crashes(41), 4000},
-         {"heartbeat_nfd_s", "heartbeat", 4, detector("nfd_s"), crashes(42), 4000},
-         {"heartbeat_nfd_e", "heartbeat", 4, detector("nfd_e"), crashes(43), 4000},
-         {"heartbeat_phi", "heartbeat", 4, detector("phi"), crashes(44), 4000},
-         {"heartbeat_partitions", "heartbeat", 5, Dict{{"prefers", "highest"}},
+        "heartbeat_election",
+        {{"heartbeat_fixed", "heartbeat_election", 4, detector("fixed"), crashes(41), 4000},
+         {"heartbeat_nfd_s", "heartbeat_election", 4, detector("nfd_s"), crashes(42), 4000},
+         {"heartbeat_nfd_e", "heartbeat_election", 4, detector("nfd_e"), crashes(43), 4000},
+         {"heartbeat_phi", "heartbeat_election", 4, detector("phi"), crashes(44), 4000},
+         {"heartbeat_partitions", "heartbeat_election", 5, Dict{{"prefers", "highest"}},
           Dict{{"seed", 45}, {"actions", List{golden::plan(Dict{{"action", "partition"}}, 700)}}},
           4000}});
 }

@@ -1,4 +1,4 @@
-#include "electionlab/protocols/leases/kubernetes.h"
+#include "electionlab/protocols/leases/kubernetes_lease.h"
 
 #include <algorithm>
 #include <string>
@@ -9,7 +9,7 @@ namespace electionlab {
 
 namespace {
 
-using K = Kubernetes;
+using K = KubernetesLease;
 
 NodeId server(const K::Context& ctx) { return ctx.members + 1; }
 bool is_server(const K::Context& ctx) { return ctx.self == server(ctx); }
@@ -77,9 +77,9 @@ void KubernetesOptions::validate(NodeId) const {
           "retry_period_ms times jitter_percent, " + show(tries.to_ms()));
 }
 
-About Kubernetes::about() {
+About KubernetesLease::about() {
     return {
-        .name = "kubernetes",
+        .name = "kubernetes_lease",
         .title = "Kubernetes' leader election (client-go)",
         .source = "kubernetes/client-go, tools/leaderelection, as of Kubernetes 1.31",
         .assumptions = "the API server keeps the lease; clock rates and latency bounded; no pauses",
@@ -91,7 +91,7 @@ About Kubernetes::about() {
         .epochs = true};
 }
 
-View Kubernetes::view(const State& s, const Context& ctx) {
+View KubernetesLease::view(const State& s, const Context& ctx) {
     if (is_server(ctx)) {
         return {Role::service, s.disk.record.holder, s.disk.record.leader_transitions};
     }
@@ -103,16 +103,16 @@ View Kubernetes::view(const State& s, const Context& ctx) {
     return {Role::follower, other ? known.holder : no_node, known.leader_transitions};
 }
 
-constexpr std::array<Promise<Kubernetes>, 1> Kubernetes::invariants() {
+constexpr std::array<Promise<KubernetesLease>, 1> KubernetesLease::invariants() {
     return {{{"resource_version_rises",
-              [](const Known<Kubernetes>& before, const Known<Kubernetes>& after) {
+              [](const Known<KubernetesLease>& before, const Known<KubernetesLease>& after) {
                   return after.disk.resource_version >= before.disk.resource_version &&
                          (after.disk.resource_version != before.disk.resource_version ||
                           after.disk.record == before.disk.record);
               }}}};
 }
 
-void Kubernetes::on_start(State& s, const Context& ctx, Effects& effects) {
+void KubernetesLease::on_start(State& s, const Context& ctx, Effects& effects) {
     const NodeId first = ctx.initial_leader;
     if (is_server(ctx)) {
         if (first != no_node) {
@@ -137,7 +137,7 @@ void Kubernetes::on_start(State& s, const Context& ctx, Effects& effects) {
     }
 }
 
-void Kubernetes::on_restart(State& s, const Context& ctx, Effects& effects) {
+void KubernetesLease::on_restart(State& s, const Context& ctx, Effects& effects) {
     if (!is_server(ctx)) {
         // Stands for a new random identity; the clock helps out where the disk was lost.
         s.disk.process = std::max(s.disk.process + 1, ctx.clock.ns / ms(1).ns);
@@ -147,7 +147,7 @@ void Kubernetes::on_restart(State& s, const Context& ctx, Effects& effects) {
     }
 }
 
-void Kubernetes::on_timer(State& s, const Context& ctx, Timer timer, Effects& effects) {
+void KubernetesLease::on_timer(State& s, const Context& ctx, Timer timer, Effects& effects) {
     Memory& m = s.memory;
     switch (timer) {
         case Timer::retry:
@@ -181,13 +181,13 @@ void Kubernetes::on_timer(State& s, const Context& ctx, Timer timer, Effects& ef
     }
 }
 
-void Kubernetes::on_message(State& s, const Context& ctx, NodeId from, const Message& message,
-                            Effects& effects) {
+void KubernetesLease::on_message(State& s, const Context& ctx, NodeId from, const Message& message,
+                                 Effects& effects) {
     std::visit([&](const auto& m) { on(s, ctx, from, m, effects); }, message);
 }
 
-void Kubernetes::on_command(State& s, const Context& ctx, const Command& command,
-                            Effects& effects) {
+void KubernetesLease::on_command(State& s, const Context& ctx, const Command& command,
+                                 Effects& effects) {
     if (std::holds_alternative<DeleteLease>(command)) {
         if (is_server(ctx) && s.disk.exists) {
             effects.note("deletes the lease, including its count of transitions");
@@ -214,21 +214,21 @@ void Kubernetes::on_command(State& s, const Context& ctx, const Command& command
 
 // --- the API server -----------------------------------------------------------------------------
 
-void Kubernetes::on(State& s, const Context&, NodeId from, const Get& m, Effects& effects) {
+void KubernetesLease::on(State& s, const Context&, NodeId from, const Get& m, Effects& effects) {
     effects.send(from, GetReply{m.request, s.disk.exists, s.disk.resource_version, s.disk.record});
 }
 
-void Kubernetes::on(State& s, const Context&, NodeId from, const Create& m, Effects& effects) {
+void KubernetesLease::on(State& s, const Context&, NodeId from, const Create& m, Effects& effects) {
     store(s, from, m.request, !s.disk.exists, m.record, effects);
 }
 
-void Kubernetes::on(State& s, const Context&, NodeId from, const Update& m, Effects& effects) {
+void KubernetesLease::on(State& s, const Context&, NodeId from, const Update& m, Effects& effects) {
     store(s, from, m.request, s.disk.exists && m.resource_version == s.disk.resource_version,
           m.record, effects);
 }
 
-void Kubernetes::store(State& s, NodeId from, std::int64_t request, bool allowed,
-                       const Record& record, Effects& effects) {
+void KubernetesLease::store(State& s, NodeId from, std::int64_t request, bool allowed,
+                            const Record& record, Effects& effects) {
     if (allowed) {
         s.disk.exists = true;
         s.disk.record = record;
@@ -244,7 +244,7 @@ void Kubernetes::store(State& s, NodeId from, std::int64_t request, bool allowed
 
 // --- an elector: tryAcquireOrRenew --------------------------------------------------------------
 
-void Kubernetes::try_acquire_or_renew(State& s, const Context& ctx, Effects& effects) {
+void KubernetesLease::try_acquire_or_renew(State& s, const Context& ctx, Effects& effects) {
     s.memory.tried_at = ctx.clock;
     if (is_leader(s, ctx) && is_lease_valid(s, ctx)) {  // 1. the fast path
         Record record = own_record(ctx, s.disk.process, ctx.wall_clock());
@@ -255,14 +255,14 @@ void Kubernetes::try_acquire_or_renew(State& s, const Context& ctx, Effects& eff
     get(s, ctx, effects);
 }
 
-void Kubernetes::get(State& s, const Context& ctx, Effects& effects) {  // 2.
+void KubernetesLease::get(State& s, const Context& ctx, Effects& effects) {  // 2.
     s.memory.step = Step::get;
     effects.send(server(ctx), Get{++s.memory.request});
     effects.set_timer(Timer::request, TimerSpec::fixed(ctx.options.request_timeout));
 }
 
-void Kubernetes::update(State& s, const Context& ctx, Step step, const Record& record,
-                        Effects& effects) {
+void KubernetesLease::update(State& s, const Context& ctx, Step step, const Record& record,
+                             Effects& effects) {
     s.memory.step = step;
     s.memory.written = record;
     const std::int64_t request = ++s.memory.request;
@@ -274,7 +274,8 @@ void Kubernetes::update(State& s, const Context& ctx, Step step, const Record& r
     effects.set_timer(Timer::request, TimerSpec::fixed(ctx.options.request_timeout));
 }
 
-void Kubernetes::on(State& s, const Context& ctx, NodeId, const GetReply& m, Effects& effects) {
+void KubernetesLease::on(State& s, const Context& ctx, NodeId, const GetReply& m,
+                         Effects& effects) {
     if (s.memory.step != Step::get || m.request != s.memory.request) {
         return;  // its request was given up
     }
@@ -303,7 +304,8 @@ void Kubernetes::on(State& s, const Context& ctx, NodeId, const GetReply& m, Eff
     update(s, ctx, Step::update, record, effects);
 }
 
-void Kubernetes::on(State& s, const Context& ctx, NodeId, const WriteReply& m, Effects& effects) {
+void KubernetesLease::on(State& s, const Context& ctx, NodeId, const WriteReply& m,
+                         Effects& effects) {
     const Step step = s.memory.step;
     if (step == Step::none || step == Step::get || m.request != s.memory.request) {
         return;
@@ -324,12 +326,12 @@ void Kubernetes::on(State& s, const Context& ctx, NodeId, const WriteReply& m, E
 
 // --- an elector: Run, acquire, renew, release ---------------------------------------------------
 
-void Kubernetes::run(State& s, const Context& ctx, Effects& effects) {
+void KubernetesLease::run(State& s, const Context& ctx, Effects& effects) {
     s.memory.phase = Phase::acquiring;
     try_acquire_or_renew(s, ctx, effects);
 }
 
-void Kubernetes::try_ends(State& s, const Context& ctx, bool succeeded, Effects& effects) {
+void KubernetesLease::try_ends(State& s, const Context& ctx, bool succeeded, Effects& effects) {
     Memory& m = s.memory;
     m.step = Step::none;
     effects.cancel_timer(Timer::request);
@@ -352,7 +354,7 @@ void Kubernetes::try_ends(State& s, const Context& ctx, bool succeeded, Effects&
 }
 
 // One round: tries at once and at each tick until one succeeds or the deadline has come.
-void Kubernetes::renew(State& s, const Context& ctx, Effects& effects) {
+void KubernetesLease::renew(State& s, const Context& ctx, Effects& effects) {
     s.memory.in_loop = true;
     effects.set_timer(Timer::deadline, TimerSpec::fixed(ctx.options.renew_deadline));
     effects.set_timer(Timer::retry, TimerSpec::fixed(ctx.options.retry_period));
@@ -361,7 +363,7 @@ void Kubernetes::renew(State& s, const Context& ctx, Effects& effects) {
 
 // A program that cancels has done its work before; one that missed its deadline works on until
 // `release` has returned.
-void Kubernetes::stop(State& s, const Context& ctx, bool cancelled, Effects& effects) {
+void KubernetesLease::stop(State& s, const Context& ctx, bool cancelled, Effects& effects) {
     Memory& m = s.memory;
     m.in_loop = false;
     m.step = Step::none;
@@ -384,7 +386,7 @@ void Kubernetes::stop(State& s, const Context& ctx, bool cancelled, Effects& eff
            effects);
 }
 
-void Kubernetes::stopped(State& s, const Context& ctx, bool cancelled, Effects& effects) {
+void KubernetesLease::stopped(State& s, const Context& ctx, bool cancelled, Effects& effects) {
     s.memory.acts = false;
     s.memory.step = Step::none;
     effects.cancel_timer(Timer::request);
@@ -395,6 +397,6 @@ void Kubernetes::stopped(State& s, const Context& ctx, bool cancelled, Effects& 
     }
 }
 
-EL_PROTOCOL(kubernetes, Kubernetes)
+EL_PROTOCOL(kubernetes_lease, KubernetesLease)
 
 }  // namespace electionlab

@@ -21,7 +21,7 @@
 //              of RetryPeriod to RetryPeriod (1 + JitterFactor). An election costs 4.
 // Weaknesses:  It does not fence, as its own documentation says. A leader that finds another node's
 //              record keeps acting until its RenewDeadline.
-// Scenarios:   tests/scenarios/kubernetes/
+// Scenarios:   tests/scenarios/kubernetes_lease/
 #pragma once
 
 #include <array>
@@ -72,7 +72,8 @@ struct KubernetesOptions {
         option("stable_identity", self.stable_identity,
                "Whether a restarted process keeps its identity, as it does if the identity is just "
                "the pod's name.");
-        option("mutations", self.mutations, "Names of the bugs to inject; see docs/teaching/museum.md.");
+        option("mutations", self.mutations,
+               "Names of the bugs to inject; see docs/teaching/museum.md.");
     }
     void validate(NodeId nodes) const;
 
@@ -82,7 +83,7 @@ struct KubernetesOptions {
     }
 };
 
-struct Kubernetes {
+struct KubernetesLease {
     using Options = KubernetesOptions;
 
     /// What lies on the API server. The identity is the host and, in `process`, the rest.
@@ -172,7 +173,7 @@ struct Kubernetes {
         EL_FIELDS(Memory, phase, acts, epoch, in_loop, step, request, tried_at, observed,
                   observed_at, got, written, resource_version)
     };
-    using State = electionlab::State<Kubernetes>;
+    using State = electionlab::State<KubernetesLease>;
     using Context = electionlab::Context<Options>;
     using Effects = electionlab::Effects<Message>;
 
@@ -190,7 +191,7 @@ struct Kubernetes {
 
     static View view(const State& s, const Context& ctx);
     static About about();
-    static constexpr std::array<Promise<Kubernetes>, 1> invariants();
+    static constexpr std::array<Promise<KubernetesLease>, 1> invariants();
 
  private:
     // the API server

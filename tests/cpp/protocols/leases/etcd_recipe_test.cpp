@@ -1,4 +1,4 @@
-#include "electionlab/protocols/leases/etcd.h"
+#include "electionlab/protocols/leases/etcd_recipe.h"
 
 #include <algorithm>
 #include <string>
@@ -12,7 +12,7 @@
 #include "story.h"
 
 using namespace story;
-using EtcdNode = Machine<Etcd>;
+using EtcdNode = Machine<EtcdRecipe>;
 
 namespace {
 
@@ -45,7 +45,8 @@ Value plain(const Value& more = Dict{}) {
 
 // --- the service --------------------------------------------------------------------------------
 
-TEST_CASE("etcd: a key's revisions are those of the store as it was written", "[etcd][lease]") {
+TEST_CASE("etcd_recipe: a key's revisions are those of the store as it was written",
+          "[etcd_recipe][lease]") {
     kv::Store store;
     CHECK(store.revision == 1);
     CHECK(store.commit(put("a", 10)).revision == 2);
@@ -61,7 +62,8 @@ TEST_CASE("etcd: a key's revisions are those of the store as it was written", "[
     CHECK(*store.find("a") == kv::KeyValue{"a", 12, 6, 6, 1, kv::no_lease});
 }
 
-TEST_CASE("etcd: a transaction whose comparison fails gets, and writes nothing", "[etcd][lease]") {
+TEST_CASE("etcd_recipe: a transaction whose comparison fails gets, and writes nothing",
+          "[etcd_recipe][lease]") {
     kv::Store store;
     store.commit(put("a", 10));
     const kv::Store before = store;
@@ -78,7 +80,7 @@ TEST_CASE("etcd: a transaction whose comparison fails gets, and writes nothing",
     CHECK(store == before);
 }
 
-TEST_CASE("etcd: a range is by prefix, in the order of creation", "[etcd][lease]") {
+TEST_CASE("etcd_recipe: a range is by prefix, in the order of creation", "[etcd_recipe][lease]") {
     kv::Store store;
     store.commit(put("leader/9", 1));
     store.commit(put("leader/1", 2));
@@ -96,7 +98,7 @@ TEST_CASE("etcd: a range is by prefix, in the order of creation", "[etcd][lease]
     CHECK(store.range({1, "leader/", Order::last_created, 1, 1}).empty());
 }
 
-TEST_CASE("etcd: a lease takes its keys with it, in one revision", "[etcd][lease]") {
+TEST_CASE("etcd_recipe: a lease takes its keys with it, in one revision", "[etcd_recipe][lease]") {
     kv::Store store;
     const kv::LeaseId a = store.grant(seconds(1)), b = store.grant(seconds(1));
     CHECK(store.revision == 1);  // a grant is no write of a key
@@ -117,8 +119,8 @@ TEST_CASE("etcd: a lease takes its keys with it, in one revision", "[etcd][lease
     CHECK(store.grant(seconds(1)) == 3);  // no number twice
 }
 
-TEST_CASE("etcd: a watch tells what happened from its revision on, also before it was made",
-          "[etcd][lease]") {
+TEST_CASE("etcd_recipe: a watch tells what happened from its revision on, also before it was made",
+          "[etcd_recipe][lease]") {
     EtcdNode service(4, 3);
     service.self = 4;
     service.start();
@@ -156,7 +158,8 @@ TEST_CASE("etcd: a watch tells what happened from its revision on, also before i
     CHECK(told(2).empty());
 }
 
-TEST_CASE("etcd: a watch that starts before the history is refused as compacted", "[etcd][lease]") {
+TEST_CASE("etcd_recipe: a watch that starts before the history is refused as compacted",
+          "[etcd_recipe][lease]") {
     kv::Store store;
     store.commit(put("a", 0));
     for (int i = 0; i < 1000; ++i) {
@@ -165,7 +168,7 @@ TEST_CASE("etcd: a watch that starts before the history is refused as compacted"
     CHECK(store.history.size() == kv::Store::max_history);
     CHECK(store.compacted == store.revision - 128);
     kv::Service service;
-    Effects<Etcd::Message> effects;
+    Effects<EtcdRecipe::Message> effects;
     service.watch(store, 1, {1, 9, "a", false, store.compacted}, effects);
     REQUIRE(effects.sends().size() == 1);
     CHECK(std::get<kv::WatchReply>(effects.sends()[0].message).compacted);
@@ -175,8 +178,8 @@ TEST_CASE("etcd: a watch that starts before the history is refused as compacted"
     CHECK(std::get<kv::WatchReply>(effects.sends()[0].message).events.size() == 128);
 }
 
-TEST_CASE("etcd: a lease that is over is not renewed, also before the look that deletes it",
-          "[etcd][lease][safety]") {
+TEST_CASE("etcd_recipe: a lease that is over is not renewed, also before the look that deletes it",
+          "[etcd_recipe][lease][safety]") {
     EtcdNode service(3, 2);
     service.start();
     service.receive(1, kv::LeaseGrant{1, seconds(9)});
@@ -196,12 +199,13 @@ TEST_CASE("etcd: a lease that is over is not renewed, also before the look that 
     CHECK(renewed(over) == Duration{});
     CHECK(service.state.disk.store.leases.size() == 1);  // looked at next at 27 s
     service.clock = Instant{} + seconds(27);
-    service.expire(Etcd::Timer::expiry);
+    service.expire(EtcdRecipe::Timer::expiry);
     CHECK(service.state.disk.store.leases.empty());
     CHECK(renewed(service.clock) == Duration{});
 }
 
-TEST_CASE("etcd: what the network copies or lets overtake, a connection drops", "[etcd][lease]") {
+TEST_CASE("etcd_recipe: what the network copies or lets overtake, a connection drops",
+          "[etcd_recipe][lease]") {
     EtcdNode service(4, 3);
     service.start();
     service.receive(1, kv::LeaseGrant{5, seconds(9)});
@@ -225,7 +229,7 @@ TEST_CASE("etcd: what the network copies or lets overtake, a connection drops", 
     CHECK(service.state.memory.service.watches[0].key == "a");
 }
 
-TEST_CASE("etcd: polls are multiples of the interval, not before", "[etcd][lease]") {
+TEST_CASE("etcd_recipe: polls are multiples of the interval, not before", "[etcd_recipe][lease]") {
     const Instant first{7};
     const auto poll = [&](std::int64_t at) {
         return kv::poll_at_or_after(first, nanoseconds(10), Instant{at}).ns;
@@ -240,15 +244,15 @@ TEST_CASE("etcd: polls are multiples of the interval, not before", "[etcd][lease
 
 // --- the election -------------------------------------------------------------------------------
 
-TEST_CASE("etcd: keys are named by their lease in hexadecimal", "[etcd][lease]") {
-    CHECK(Etcd::key_of(1) == "leader/1");
-    CHECK(Etcd::key_of(0x694d) == "leader/694d");
+TEST_CASE("etcd_recipe: keys are named by their lease in hexadecimal", "[etcd_recipe][lease]") {
+    CHECK(EtcdRecipe::key_of(1) == "leader/1");
+    CHECK(EtcdRecipe::key_of(0x694d) == "leader/694d");
 }
 
-TEST_CASE("etcd: the line is the order of the create revisions, whoever asks when",
-          "[etcd][lease]") {
+TEST_CASE("etcd_recipe: the line is the order of the create revisions, whoever asks when",
+          "[etcd_recipe][lease]") {
     // Each death or resignation makes the next in line leader: first come, first served.
-    Story s("etcd", 5, plain(), Dict{{"seed", 5}, {"one_leader_at_a_time", true}});
+    Story s("etcd_recipe", 5, plain(), Dict{{"seed", 5}, {"one_leader_at_a_time", true}});
     s.until(1000);
     std::vector<std::pair<Epoch, NodeId>> line;
     for (NodeId node = 1; node <= 5; ++node) {
@@ -274,29 +278,29 @@ TEST_CASE("etcd: the line is the order of the create revisions, whoever asks whe
 }
 
 TEST_CASE(
-    "etcd: only the answer to its last request, or word of the key before its own, takes a "
+    "etcd_recipe: only the answer to its last request, or word of the key before its own, takes a "
     "member on",
-    "[etcd][lease][safety]") {
+    "[etcd_recipe][lease][safety]") {
     EtcdOptions options;
     options.count_from = CountFrom::sending;
     EtcdNode node(1, 3, options);
     node.start();
-    const Etcd::Member& m = node.state.memory.member;
+    const EtcdRecipe::Member& m = node.state.memory.member;
     node.receive(4, kv::LeaseGrantReply{m.campaign - 1, 8, seconds(60)});
-    CHECK(m.step == Etcd::Step::granting);
+    CHECK(m.step == EtcdRecipe::Step::granting);
     node.receive(4, kv::LeaseGrantReply{m.campaign, 9, seconds(60)});
     node.receive(4, kv::TxnReply{m.campaign - 1, 7, true, false, {}});
-    CHECK(m.step == Etcd::Step::putting);
+    CHECK(m.step == EtcdRecipe::Step::putting);
     node.receive(4, kv::TxnReply{m.campaign, 7, true, false, {}});
-    CHECK(m.step == Etcd::Step::looking);
+    CHECK(m.step == EtcdRecipe::Step::looking);
     node.receive(4, kv::RangeReply{m.campaign, 8, {{"leader/3", 2, 5, 5, 1, 3}}});
     REQUIRE(node.sent<kv::WatchCreate>().size() == 1);
     CHECK(node.sent<kv::WatchCreate>()[0].second.start_revision <= 9);  // the next to be written
     for (const char* key : {"leader/2", "leader/3"}) {
-        CHECK(m.step == Etcd::Step::waiting);
+        CHECK(m.step == EtcdRecipe::Step::waiting);
         node.receive(4, kv::WatchReply{1, key, false, {{true, {key, 2, 0, 9, 0, 0}}}});
     }
-    CHECK(m.step == Etcd::Step::looking);
+    CHECK(m.step == EtcdRecipe::Step::looking);
 
     node.clock = Instant{} + seconds(30);
     node.receive(4, kv::LeaseKeepAliveReply{9, Instant{} + seconds(29), seconds(60)});
@@ -304,28 +308,30 @@ TEST_CASE(
     CHECK(m.deadline == Instant{} + seconds(89));
 }
 
-TEST_CASE("etcd: a leader steps down if Proclaim finds its key gone", "[etcd][lease][safety]") {
+TEST_CASE("etcd_recipe: a leader steps down if Proclaim finds its key gone",
+          "[etcd_recipe][lease][safety]") {
     const bool found = GENERATE(true, false);
     EtcdNode node(1, 3);
     node.initial_leader = 1;
     node.start();
-    node.command(Etcd::Proclaim{});
+    node.command(EtcdRecipe::Proclaim{});
     node.receive(4, kv::TxnReply{node.state.memory.member.campaign, 7, found, false, {}});
     CHECK(node.view().leads() == found);
 }
 
-TEST_CASE("etcd: a reply to a request from before a restart is ignored", "[etcd][lease][safety]") {
+TEST_CASE("etcd_recipe: a reply to a request from before a restart is ignored",
+          "[etcd_recipe][lease][safety]") {
     EtcdNode node(1, 3);
     node.start();
     const std::int64_t request = node.state.memory.member.campaign;
     node.restart();
     node.receive(4, kv::LeaseGrantReply{request, 8, seconds(60)});
-    CHECK(node.state.memory.member.step == Etcd::Step::granting);
+    CHECK(node.state.memory.member.step == EtcdRecipe::Step::granting);
 }
 
-TEST_CASE("etcd: a death wakes the next in line alone", "[etcd][lease][cost]") {
+TEST_CASE("etcd_recipe: a death wakes the next in line alone", "[etcd_recipe][lease][cost]") {
     const NodeId n = GENERATE(3u, 5u, 9u);
-    Story s("etcd", n, plain(), Dict{{"network", network(5)}, {"initial_leader", 1}});
+    Story s("etcd_recipe", n, plain(), Dict{{"network", network(5)}, {"initial_leader", 1}});
     s.until(500);
     s.crash(1);
     s.until(9'990);
@@ -342,10 +348,10 @@ TEST_CASE("etcd: a death wakes the next in line alone", "[etcd][lease][cost]") {
 }
 
 TEST_CASE(
-    "etcd: a key in the middle of the line may go; who waited for it waits for the one "
+    "etcd_recipe: a key in the middle of the line may go; who waited for it waits for the one "
     "before",
-    "[etcd][lease]") {
-    Story s("etcd", 3, plain(), Dict{{"network", network(5)}, {"initial_leader", 1}});
+    "[etcd_recipe][lease]") {
+    Story s("etcd_recipe", 3, plain(), Dict{{"network", network(5)}, {"initial_leader", 1}});
     s.until(500);
     const NodeId second = s.field(2, "memory.member.waits_for") == Value("leader/1") ? 2 : 3;
     const NodeId third = 5 - second;
@@ -361,8 +367,8 @@ TEST_CASE(
     CHECK(s.all_follow(third));  // who campaigned again stands behind
 }
 
-TEST_CASE("etcd: closing a session hands over at once", "[etcd][lease]") {
-    Story s("etcd", 3, plain(),
+TEST_CASE("etcd_recipe: closing a session hands over at once", "[etcd_recipe][lease]") {
+    Story s("etcd_recipe", 3, plain(),
             Dict{{"network", network(5)}, {"initial_leader", 1}, {"one_leader_at_a_time", true}});
     s.until(500);
     s.act(command(1, "Close"));
@@ -372,8 +378,9 @@ TEST_CASE("etcd: closing a session hands over at once", "[etcd][lease]") {
     CHECK(s.violations() == 0);
 }
 
-TEST_CASE("etcd: a lost answer to the put makes no second key", "[etcd][lease][fault]") {
-    Story s("etcd", 2, plain(), Dict{{"network", network(5)}, {"initial_leader", 2}});
+TEST_CASE("etcd_recipe: a lost answer to the put makes no second key",
+          "[etcd_recipe][lease][fault]") {
+    Story s("etcd_recipe", 2, plain(), Dict{{"network", network(5)}, {"initial_leader", 2}});
     while (s.in_flight("TxnReply").empty()) {
         s->step();
     }
@@ -385,9 +392,9 @@ TEST_CASE("etcd: a lost answer to the put makes no second key", "[etcd][lease][f
     CHECK(s.whole(1, "memory.member.revision") == 3);
 }
 
-TEST_CASE("etcd: a lost answer to the grant leaves a lease without keys, until it is over",
-          "[etcd][lease][fault]") {
-    Story s("etcd", 2, plain(), Dict{{"network", network(5)}, {"initial_leader", 2}});
+TEST_CASE("etcd_recipe: a lost answer to the grant leaves a lease without keys, until it is over",
+          "[etcd_recipe][lease][fault]") {
+    Story s("etcd_recipe", 2, plain(), Dict{{"network", network(5)}, {"initial_leader", 2}});
     while (s.in_flight("LeaseGrantReply").empty()) {
         s->step();
     }
@@ -399,8 +406,9 @@ TEST_CASE("etcd: a lost answer to the grant leaves a lease without keys, until i
     CHECK(s.all_follow(2));
 }
 
-TEST_CASE("etcd: a lost event is told again when the watch is made again", "[etcd][lease][fault]") {
-    Story s("etcd", 2, plain(), Dict{{"network", network(5)}, {"initial_leader", 2}});
+TEST_CASE("etcd_recipe: a lost event is told again when the watch is made again",
+          "[etcd_recipe][lease][fault]") {
+    Story s("etcd_recipe", 2, plain(), Dict{{"network", network(5)}, {"initial_leader", 2}});
     s.until(500);
     s.act(command(2, "Resign"));
     s.until(506);
@@ -413,8 +421,9 @@ TEST_CASE("etcd: a lost event is told again when the watch is made again", "[etc
     CHECK(s.all_follow(1));
 }
 
-TEST_CASE("etcd: proclaiming puts the key again, and finds out when it is gone", "[etcd][lease]") {
-    Story s("etcd", 2, plain(), Dict{{"network", network(5)}, {"initial_leader", 1}});
+TEST_CASE("etcd_recipe: proclaiming puts the key again, and finds out when it is gone",
+          "[etcd_recipe][lease]") {
+    Story s("etcd_recipe", 2, plain(), Dict{{"network", network(5)}, {"initial_leader", 1}});
     s.until(500);
     s.act(command(1, "Proclaim"));
     s.until(520);
@@ -435,9 +444,10 @@ TEST_CASE("etcd: proclaiming puts the key again, and finds out when it is gone",
 
 // --- sessions -----------------------------------------------------------------------------------
 
-TEST_CASE("etcd: keep-alives leave each third of the TTL after an answer, and until answered",
-          "[etcd][lease][cost]") {
-    Story s("etcd", 1, Dict{}, Dict{{"network", network(5)}, {"initial_leader", 1}});
+TEST_CASE(
+    "etcd_recipe: keep-alives leave each third of the TTL after an answer, and until answered",
+    "[etcd_recipe][lease][cost]") {
+    Story s("etcd_recipe", 1, Dict{}, Dict{{"network", network(5)}, {"initial_leader", 1}});
     s.until(19'999);
     CHECK(s.sent("LeaseKeepAlive") == 1);  // at once
     // Answered at 10 ms: due at 20.010 s, and looked for at 20.5 s.
@@ -450,10 +460,10 @@ TEST_CASE("etcd: keep-alives leave each third of the TTL after an answer, and un
     CHECK(s.sent("LeaseKeepAlive") == 6);
 }
 
-TEST_CASE("etcd: a session ends at the first look after a TTL without an answer",
-          "[etcd][lease][safety]") {
+TEST_CASE("etcd_recipe: a session ends at the first look after a TTL without an answer",
+          "[etcd_recipe][lease][safety]") {
     const bool sending = GENERATE(false, true);
-    Story s("etcd", 1, Dict{{"count_from", sending ? "sending" : "receiving"}},
+    Story s("etcd_recipe", 1, Dict{{"count_from", sending ? "sending" : "receiving"}},
             Dict{{"network", network(5)}, {"initial_leader", 1}});
     s.until(30'000);  // the second keep-alive left at 20.5 s and was answered at 20.51 s
     s.cut(nodes({1}), nodes({2}), true);
@@ -466,14 +476,14 @@ TEST_CASE("etcd: a session ends at the first look after a TTL without an answer"
 }
 
 TEST_CASE(
-    "etcd: with perfect clocks two lead for the poll and the delay that a session lasts "
+    "etcd_recipe: with perfect clocks two lead for the poll and the delay that a session lasts "
     "beyond its lease",
-    "[etcd][lease][safety]") {
+    "[etcd_recipe][lease][safety]") {
     // The service's polls and the client's fall together. The last keep-alive arrives at 20.505 s:
     // the lease is over at 80.505 and found so at 81; the client's deadline is 80.51, seen at 81.
     const auto two_lead = [](const Value& options, std::int64_t* stopped, std::int64_t* acts) {
         Story s(
-            "etcd", 2, options,
+            "etcd_recipe", 2, options,
             Dict{{"network", network(5)}, {"initial_leader", 1}, {"one_leader_at_a_time", true}});
         s.until(30'000);
         s.cut(nodes({1}), nodes({3}), true);
@@ -503,12 +513,12 @@ TEST_CASE(
     CHECK(stopped == ms(80'500).ns);
 }
 
-TEST_CASE("etcd: a candidate whose own key has gone wins, and finds out later",
-          "[etcd][lease][safety]") {
+TEST_CASE("etcd_recipe: a candidate whose own key has gone wins, and finds out later",
+          "[etcd_recipe][lease][safety]") {
     // waitDeletes looks at earlier keys only. What node 2 sends is lost for a while, and its lease
     // runs out; its slow clock has not told it when the leader resigns.
     Story s(
-        "etcd", 3, plain(),
+        "etcd_recipe", 3, plain(),
         Dict{{"network", network(5)},
              {"initial_leader", 1},
              {"nodes", List{Dict{{"node", 2}, {"config", Dict{{"clock_drift_ppm", -300'000}}}}}}});
@@ -530,8 +540,10 @@ TEST_CASE("etcd: a candidate whose own key has gone wins, and finds out later",
     CHECK(s.all_follow(3));
 }
 
-TEST_CASE("etcd: after a crash of the service all leases begin anew", "[etcd][lease][fault]") {
-    Story s("etcd", 3, plain(), Dict{{"network", network(5)}, {"one_leader_at_a_time", true}});
+TEST_CASE("etcd_recipe: after a crash of the service all leases begin anew",
+          "[etcd_recipe][lease][fault]") {
+    Story s("etcd_recipe", 3, plain(),
+            Dict{{"network", network(5)}, {"one_leader_at_a_time", true}});
     s.until(5'000);
     const NodeId leader = s.leader();
     const Epoch revision = s.epoch(leader);
@@ -548,9 +560,10 @@ TEST_CASE("etcd: after a crash of the service all leases begin anew", "[etcd][le
     CHECK(s.violations() == 0);
 }
 
-TEST_CASE("etcd: bad options are refused", "[etcd][lease][format]") {
+TEST_CASE("etcd_recipe: bad options are refused", "[etcd_recipe][lease][format]") {
     const auto refused = [](const char* name, const Value& value, const std::string& must) {
-        CHECK_THROWS_WITH(Story("etcd", 3, Dict{{name, value}}), contains(name) && contains(must));
+        CHECK_THROWS_WITH(Story("etcd_recipe", 3, Dict{{name, value}}),
+                          contains(name) && contains(must));
     };
     refused("session_ttl_ms", 999, "must be a whole number of seconds, at least 1000");
     refused("session_ttl_ms", 1500, "must be a whole number of seconds, at least 1000");
@@ -560,13 +573,13 @@ TEST_CASE("etcd: bad options are refused", "[etcd][lease][format]") {
 }
 
 TEST_CASE(
-    "etcd: with sessions counted from the sending and looked at at once, loss, copies, cuts "
+    "etcd_recipe: with sessions counted from the sending and looked at at once, loss, copies, cuts "
     "and crashes make no two leaders",
-    "[etcd][lease][safety][fault]") {
+    "[etcd_recipe][lease][safety][fault]") {
     std::int64_t leaderships = 0;
     for (std::int64_t seed = 0; seed < seeds(150); ++seed) {
         Story s(
-            "etcd", 4,
+            "etcd_recipe", 4,
             plain(Dict{
                 {"count_from", "sending"}, {"session_ttl_ms", 3'000}, {"keep_alive_poll_ms", 100}}),
             Dict{{"seed", seed},
@@ -616,11 +629,11 @@ TEST_CASE(
 
 // --- the leader crashes -------------------------------------------------------------------------
 
-TEST_CASE("etcd: whenever the leader crashes, 2 to 9 members have a new one in time",
-          "[etcd][lease][liveness][acceptance]") {
-    // TTL + server_poll + 4 d; docs/protocols/etcd.md.
+TEST_CASE("etcd_recipe: whenever the leader crashes, 2 to 9 members have a new one in time",
+          "[etcd_recipe][lease][liveness][acceptance]") {
+    // TTL + server_poll + 4 d; docs/protocols/etcd_recipe.md.
     leader_crash::survives(
-        {.protocol = "etcd",
+        {.protocol = "etcd_recipe",
          .bound_ms = [](const leader_crash::Crash&) { return 60'000 + 500 + 4 * 10; },
          .stays_ms = 30'000,
          .patience_ms = 70'000,
@@ -630,16 +643,16 @@ TEST_CASE("etcd: whenever the leader crashes, 2 to 9 members have a new one in t
         GENERATE(2u, 3u, 4u, 5u, 6u, 7u, 8u, 9u));
 }
 
-TEST_CASE("etcd: golden runs", "[etcd][lease][golden]") {
+TEST_CASE("etcd_recipe: golden runs", "[etcd_recipe][lease][golden]") {
     golden::check_runs(
-        "etcd",
+        "etcd_recipe",
         {
-            {"etcd_plain", "etcd", 3, Dict{}, Dict{{"seed", 1}}, 300'000},
-            {"etcd_crashes", "etcd", 5, Dict{{"session_ttl_ms", 5'000}},
+            {"etcd_plain", "etcd_recipe", 3, Dict{}, Dict{{"seed", 1}}, 300'000},
+            {"etcd_crashes", "etcd_recipe", 5, Dict{{"session_ttl_ms", 5'000}},
              Dict{{"seed", 2},
                   {"actions", List{golden::plan(golden::random_node("crash"), 10'000)}}},
              100'000},
-            {"etcd_bad_world", "etcd", 5,
+            {"etcd_bad_world", "etcd_recipe", 5,
              Dict{{"session_ttl_ms", 3'000}, {"count_from", "sending"}},
              Dict{
                  {"seed", 3}, {"network", golden::bad_links()}, {"every_node", golden::machines()}},

@@ -1,4 +1,4 @@
-#include "electionlab/protocols/leases/etcd.h"
+#include "electionlab/protocols/leases/etcd_recipe.h"
 
 #include <algorithm>
 #include <string>
@@ -12,14 +12,16 @@ namespace {
 
 constexpr std::string_view prefix = "leader/";
 constexpr std::int64_t line_watch = 1, leader_watch = 2;  // the watches of a member
-using Step = Etcd::Step;
+using Step = EtcdRecipe::Step;
 
-NodeId service(const Etcd::Context& ctx) { return ctx.members + 1; }
-bool is_service(const Etcd::Context& ctx) { return ctx.self == service(ctx); }
-bool leads(const Etcd::Member& m) { return m.step == Step::leading || m.step == Step::proclaiming; }
+NodeId service(const EtcdRecipe::Context& ctx) { return ctx.members + 1; }
+bool is_service(const EtcdRecipe::Context& ctx) { return ctx.self == service(ctx); }
+bool leads(const EtcdRecipe::Member& m) {
+    return m.step == Step::leading || m.step == Step::proclaiming;
+}
 
 // A number that no other request of this node has, whatever it went through.
-std::int64_t next_request(Etcd::State& s) {
+std::int64_t next_request(EtcdRecipe::State& s) {
     return s.disk.process * (std::int64_t{1} << 32) + ++s.memory.member.requests;
 }
 
@@ -48,9 +50,9 @@ void EtcdOptions::validate(NodeId) const {
     not_negative("promote_extend_ms", promote_extend);
 }
 
-About Etcd::about() {
+About EtcdRecipe::about() {
     return {
-        .name = "etcd",
+        .name = "etcd_recipe",
         .title = "etcd's election (clientv3/concurrency)",
         .source = "etcd 3.5, client/v3/concurrency: election.go, key.go, session.go",
         .assumptions = "the service keeps its disk; no assumption guarantees one leader at a time",
@@ -62,7 +64,7 @@ About Etcd::about() {
         .epochs = true};
 }
 
-View Etcd::view(const State& s, const Context& ctx) {
+View EtcdRecipe::view(const State& s, const Context& ctx) {
     if (is_service(ctx)) {
         return {Role::service, no_node, s.disk.store.revision};
     }
@@ -73,15 +75,16 @@ View Etcd::view(const State& s, const Context& ctx) {
     return {Role::follower, m.leader == ctx.self ? no_node : m.leader, m.leader_revision};
 }
 
-constexpr std::array<Promise<Etcd>, 1> Etcd::invariants() {
-    return {{{"revision_never_falls", [](const Known<Etcd>& before, const Known<Etcd>& after) {
+constexpr std::array<Promise<EtcdRecipe>, 1> EtcdRecipe::invariants() {
+    return {{{"revision_never_falls",
+              [](const Known<EtcdRecipe>& before, const Known<EtcdRecipe>& after) {
                   return after.disk.store.revision >= before.disk.store.revision;
               }}}};
 }
 
-std::vector<Property<Etcd>> Etcd::properties() {
+std::vector<Property<EtcdRecipe>> EtcdRecipe::properties() {
     return {
-        {"keys_are_tied_to_leases", [](const AllNodes<Etcd>& nodes) {
+        {"keys_are_tied_to_leases", [](const AllNodes<EtcdRecipe>& nodes) {
              if (!nodes.known_changed(nodes.actors())) {
                  return true;
              }
@@ -93,7 +96,7 @@ std::vector<Property<Etcd>> Etcd::properties() {
          }}};
 }
 
-std::string Etcd::key_of(kv::LeaseId lease) {
+std::string EtcdRecipe::key_of(kv::LeaseId lease) {
     constexpr char digits[] = "0123456789abcdef";
     std::string hex;
     for (kv::LeaseId left = lease; left > 0; left /= 16) {
@@ -102,7 +105,7 @@ std::string Etcd::key_of(kv::LeaseId lease) {
     return std::string(prefix) + hex;
 }
 
-void Etcd::on_start(State& s, const Context& ctx, Effects& effects) {
+void EtcdRecipe::on_start(State& s, const Context& ctx, Effects& effects) {
     if (is_service(ctx)) {
         s.memory.service.started = ctx.clock;
         if (ctx.initial_leader != no_node) {  // its session has begun, and it has won, just now
@@ -128,7 +131,7 @@ void Etcd::on_start(State& s, const Context& ctx, Effects& effects) {
     observe(s, ctx, effects);
 }
 
-void Etcd::on_restart(State& s, const Context& ctx, Effects& effects) {
+void EtcdRecipe::on_restart(State& s, const Context& ctx, Effects& effects) {
     if (is_service(ctx)) {
         effects.note("has restarted, so it renews all leases");
         s.memory.service.started = ctx.clock;
@@ -143,7 +146,7 @@ void Etcd::on_restart(State& s, const Context& ctx, Effects& effects) {
     observe(s, ctx, effects);
 }
 
-void Etcd::on_timer(State& s, const Context& ctx, Timer timer, Effects& effects) {
+void EtcdRecipe::on_timer(State& s, const Context& ctx, Timer timer, Effects& effects) {
     Member& m = s.memory.member;
     switch (timer) {
         case Timer::expiry:
@@ -162,8 +165,8 @@ void Etcd::on_timer(State& s, const Context& ctx, Timer timer, Effects& effects)
     }
 }
 
-void Etcd::on_message(State& s, const Context& ctx, NodeId from, const Message& message,
-                      Effects& effects) {
+void EtcdRecipe::on_message(State& s, const Context& ctx, NodeId from, const Message& message,
+                            Effects& effects) {
     std::visit(
         [&]<class M>(const M& m) {
             constexpr bool asks = std::same_as<M, kv::LeaseGrant> ||
@@ -178,7 +181,8 @@ void Etcd::on_message(State& s, const Context& ctx, NodeId from, const Message& 
         message);
 }
 
-void Etcd::on_command(State& s, const Context& ctx, const Command& command, Effects& effects) {
+void EtcdRecipe::on_command(State& s, const Context& ctx, const Command& command,
+                            Effects& effects) {
     Member& m = s.memory.member;
     if (is_service(ctx)) {
         effects.note("does not take part in elections");
@@ -211,7 +215,8 @@ void Etcd::on_command(State& s, const Context& ctx, const Command& command, Effe
 
 // --- the service --------------------------------------------------------------------------------
 
-void Etcd::on(State& s, const Context& ctx, NodeId from, const kv::LeaseGrant& m, Effects& fx) {
+void EtcdRecipe::on(State& s, const Context& ctx, NodeId from, const kv::LeaseGrant& m,
+                    Effects& fx) {
     if (!s.memory.service.takes(from, m.request)) {
         return;
     }
@@ -225,7 +230,8 @@ void Etcd::on(State& s, const Context& ctx, NodeId from, const kv::LeaseGrant& m
 
 // A lease that is over but not yet deleted cannot be renewed: etcd lets the request wait for the
 // deletion, and then says that there is none.
-void Etcd::on(State& s, const Context& ctx, NodeId from, const kv::LeaseKeepAlive& m, Effects& fx) {
+void EtcdRecipe::on(State& s, const Context& ctx, NodeId from, const kv::LeaseKeepAlive& m,
+                    Effects& fx) {
     const kv::GrantedLease* lease = s.disk.store.find_lease(m.lease);
     const auto over = s.memory.service.expired(ctx.clock);
     if (lease == nullptr || std::find(over.begin(), over.end(), m.lease) != over.end()) {
@@ -237,7 +243,8 @@ void Etcd::on(State& s, const Context& ctx, NodeId from, const kv::LeaseKeepAliv
     fx.send(from, kv::LeaseKeepAliveReply{m.lease, m.sent_at, lease->ttl});
 }
 
-void Etcd::on(State& s, const Context& ctx, NodeId from, const kv::LeaseRevoke& m, Effects& fx) {
+void EtcdRecipe::on(State& s, const Context& ctx, NodeId from, const kv::LeaseRevoke& m,
+                    Effects& fx) {
     if (s.memory.service.takes(from, m.request) && s.disk.store.revoke(m.lease)) {
         s.memory.service.drop(m.lease);
         set_expiry(s, ctx, fx);
@@ -245,11 +252,11 @@ void Etcd::on(State& s, const Context& ctx, NodeId from, const kv::LeaseRevoke& 
     }
 }
 
-void Etcd::on(State& s, const Context&, NodeId from, const kv::Range& m, Effects& fx) {
+void EtcdRecipe::on(State& s, const Context&, NodeId from, const kv::Range& m, Effects& fx) {
     fx.send(from, kv::RangeReply{m.request, s.disk.store.revision, s.disk.store.range(m)});
 }
 
-void Etcd::on(State& s, const Context&, NodeId from, const kv::Txn& m, Effects& fx) {
+void EtcdRecipe::on(State& s, const Context&, NodeId from, const kv::Txn& m, Effects& fx) {
     if (!s.memory.service.takes(from, m.request)) {
         return;
     }
@@ -260,15 +267,15 @@ void Etcd::on(State& s, const Context&, NodeId from, const kv::Txn& m, Effects& 
     fx.send(from, reply);
 }
 
-void Etcd::on(State& s, const Context&, NodeId from, const kv::WatchCreate& m, Effects& fx) {
+void EtcdRecipe::on(State& s, const Context&, NodeId from, const kv::WatchCreate& m, Effects& fx) {
     s.memory.service.watch(s.disk.store, from, m, fx);
 }
 
-void Etcd::on(State& s, const Context&, NodeId from, const kv::WatchCancel& m, Effects&) {
+void EtcdRecipe::on(State& s, const Context&, NodeId from, const kv::WatchCancel& m, Effects&) {
     s.memory.service.cancel(from, m.watch);
 }
 
-void Etcd::expire_leases(State& s, const Context& ctx, Effects& effects) {
+void EtcdRecipe::expire_leases(State& s, const Context& ctx, Effects& effects) {
     for (const kv::LeaseId lease : s.memory.service.expired(ctx.clock)) {
         effects.note("finds that lease {} has expired, so it deletes the lease's keys", lease);
         s.disk.store.revoke(lease);
@@ -278,7 +285,7 @@ void Etcd::expire_leases(State& s, const Context& ctx, Effects& effects) {
     written(s, effects);
 }
 
-void Etcd::set_expiry(const State& s, const Context& ctx, Effects& effects) {
+void EtcdRecipe::set_expiry(const State& s, const Context& ctx, Effects& effects) {
     const Instant at = s.memory.service.next_poll(ctx.options.server_poll);
     if (at == Instant::never()) {
         effects.cancel_timer(Timer::expiry);
@@ -287,14 +294,15 @@ void Etcd::set_expiry(const State& s, const Context& ctx, Effects& effects) {
     }
 }
 
-void Etcd::written(State& s, Effects& effects) {
+void EtcdRecipe::written(State& s, Effects& effects) {
     effects.persist();
     s.memory.service.tell(s.disk.store, effects);
 }
 
 // --- a member: its session ----------------------------------------------------------------------
 
-void Etcd::on(State& s, const Context& ctx, NodeId, const kv::LeaseGrantReply& m, Effects& fx) {
+void EtcdRecipe::on(State& s, const Context& ctx, NodeId, const kv::LeaseGrantReply& m,
+                    Effects& fx) {
     if (s.memory.member.step != Step::granting || m.request != s.memory.member.campaign) {
         return;  // the lease runs out by itself
     }
@@ -302,7 +310,8 @@ void Etcd::on(State& s, const Context& ctx, NodeId, const kv::LeaseGrantReply& m
     campaign(s, ctx, Step::putting, fx);
 }
 
-void Etcd::on(State& s, const Context& ctx, NodeId, const kv::LeaseKeepAliveReply& m, Effects& fx) {
+void EtcdRecipe::on(State& s, const Context& ctx, NodeId, const kv::LeaseKeepAliveReply& m,
+                    Effects& fx) {
     Member& member = s.memory.member;
     if (m.lease != member.lease || m.lease == kv::no_lease) {
         return;
@@ -317,8 +326,8 @@ void Etcd::on(State& s, const Context& ctx, NodeId, const kv::LeaseKeepAliveRepl
     set_session_timers(s, ctx, fx);
 }
 
-void Etcd::begin_session(State& s, const Context& ctx, kv::LeaseId lease, Instant from,
-                         Effects& effects) {
+void EtcdRecipe::begin_session(State& s, const Context& ctx, kv::LeaseId lease, Instant from,
+                               Effects& effects) {
     Member& m = s.memory.member;
     m.lease = lease;
     m.session_from = ctx.clock;
@@ -328,7 +337,7 @@ void Etcd::begin_session(State& s, const Context& ctx, kv::LeaseId lease, Instan
 }
 
 // Both loops look now and then. The deadline must have passed, not just come.
-void Etcd::set_session_timers(State& s, const Context& ctx, Effects& effects) {
+void EtcdRecipe::set_session_timers(State& s, const Context& ctx, Effects& effects) {
     const Member& m = s.memory.member;
     const auto wait = [&](Duration poll, Instant at) {
         return TimerSpec::fixed(
@@ -340,7 +349,7 @@ void Etcd::set_session_timers(State& s, const Context& ctx, Effects& effects) {
                            m.deadline + nanoseconds(ctx.options.deadline_poll.ns > 0 ? 1 : 0)));
 }
 
-void Etcd::lose_session(State& s, const Context& ctx, Effects& effects) {
+void EtcdRecipe::lose_session(State& s, const Context& ctx, Effects& effects) {
     leave(s, effects);
     s.memory.member.lease = kv::no_lease;
     effects.cancel_timer(Timer::keep_alive);
@@ -355,7 +364,7 @@ void Etcd::lose_session(State& s, const Context& ctx, Effects& effects) {
 // --- a member: its campaign ---------------------------------------------------------------------
 
 // Asks for what a step needs; again, when no answer comes.
-void Etcd::campaign(State& s, const Context& ctx, Step step, Effects& effects) {
+void EtcdRecipe::campaign(State& s, const Context& ctx, Step step, Effects& effects) {
     Member& m = s.memory.member;
     m.step = step;
     m.campaign = next_request(s);
@@ -394,7 +403,7 @@ void Etcd::campaign(State& s, const Context& ctx, Step step, Effects& effects) {
     }
 }
 
-void Etcd::on(State& s, const Context& ctx, NodeId, const kv::TxnReply& m, Effects& fx) {
+void EtcdRecipe::on(State& s, const Context& ctx, NodeId, const kv::TxnReply& m, Effects& fx) {
     Member& member = s.memory.member;
     if (m.request != member.campaign) {
         return;
@@ -417,7 +426,7 @@ void Etcd::on(State& s, const Context& ctx, NodeId, const kv::TxnReply& m, Effec
     }
 }
 
-void Etcd::on(State& s, const Context& ctx, NodeId, const kv::RangeReply& m, Effects& fx) {
+void EtcdRecipe::on(State& s, const Context& ctx, NodeId, const kv::RangeReply& m, Effects& fx) {
     Member& member = s.memory.member;
     if (m.request == member.observe) {
         member.observe = 0;
@@ -446,7 +455,7 @@ void Etcd::on(State& s, const Context& ctx, NodeId, const kv::RangeReply& m, Eff
     }
 }
 
-void Etcd::on(State& s, const Context& ctx, NodeId, const kv::WatchReply& m, Effects& fx) {
+void EtcdRecipe::on(State& s, const Context& ctx, NodeId, const kv::WatchReply& m, Effects& fx) {
     Member& member = s.memory.member;
     const auto has = [&](bool deleted) {
         return std::any_of(m.events.begin(), m.events.end(),
@@ -463,7 +472,7 @@ void Etcd::on(State& s, const Context& ctx, NodeId, const kv::WatchReply& m, Eff
     }
 }
 
-void Etcd::leave(State& s, Effects& effects) {
+void EtcdRecipe::leave(State& s, Effects& effects) {
     effects.cancel_timer(Timer::campaign);
     s.memory.member.campaign = 0;
     s.memory.member.waits_for.clear();
@@ -472,7 +481,7 @@ void Etcd::leave(State& s, Effects& effects) {
 // --- a member: who leads ------------------------------------------------------------------------
 
 // Asks for the first key, or, while it has one, makes sure of the watch.
-void Etcd::observe(State& s, const Context& ctx, Effects& effects) {
+void EtcdRecipe::observe(State& s, const Context& ctx, Effects& effects) {
     Member& m = s.memory.member;
     if (m.observed.empty()) {
         m.observe = next_request(s);
@@ -486,6 +495,6 @@ void Etcd::observe(State& s, const Context& ctx, Effects& effects) {
     }
 }
 
-EL_PROTOCOL(etcd, Etcd)
+EL_PROTOCOL(etcd_recipe, EtcdRecipe)
 
 }  // namespace electionlab

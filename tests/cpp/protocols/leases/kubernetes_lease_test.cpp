@@ -1,4 +1,4 @@
-#include "electionlab/protocols/leases/kubernetes.h"
+#include "electionlab/protocols/leases/kubernetes_lease.h"
 
 #include <algorithm>
 #include <string>
@@ -12,7 +12,7 @@
 #include "story.h"
 
 using namespace story;
-using K = Kubernetes;
+using K = KubernetesLease;
 using Record = K::Record;
 
 namespace {
@@ -75,8 +75,8 @@ Record record_of(NodeId holder, Epoch transitions, std::int64_t renewed_ms = 0) 
 
 }  // namespace
 
-TEST_CASE("kubernetes: creates the record where there is none, with no transitions",
-          "[kubernetes][lease]") {
+TEST_CASE("kubernetes_lease: creates the record where there is none, with no transitions",
+          "[kubernetes_lease][lease]") {
     Elector elector;
     CHECK(elector.sent<K::Get>().size() == 1);
     elector.receives(5, K::GetReply{});
@@ -91,8 +91,8 @@ TEST_CASE("kubernetes: creates the record where there is none, with no transitio
     CHECK(elector.sets(K::Timer::deadline));
 }
 
-TEST_CASE("kubernetes: an elector that loses the race waits and looks again",
-          "[kubernetes][lease]") {
+TEST_CASE("kubernetes_lease: an elector that loses the race waits and looks again",
+          "[kubernetes_lease][lease]") {
     Elector elector;
     elector.receives(5, K::GetReply{});
     elector.wrote(10, false, 1);
@@ -106,8 +106,8 @@ TEST_CASE("kubernetes: an elector that loses the race waits and looks again",
     }
 }
 
-TEST_CASE("kubernetes: a lease is over when the record has not changed for its duration",
-          "[kubernetes][lease][safety]") {
+TEST_CASE("kubernetes_lease: a lease is over when the record has not changed for its duration",
+          "[kubernetes_lease][lease][safety]") {
     Elector elector;
     // The times in the record may say anything: it counts from when it saw them.
     elector.got(1'000, 7, record_of(2, 3, 999'999'999));
@@ -129,14 +129,16 @@ TEST_CASE("kubernetes: a lease is over when the record has not changed for its d
     CHECK(elector.view().epoch == 4);
 }
 
-TEST_CASE("kubernetes: a record whose holder is gone is free at once", "[kubernetes][lease]") {
+TEST_CASE("kubernetes_lease: a record whose holder is gone is free at once",
+          "[kubernetes_lease][lease]") {
     Elector elector;
     elector.got(5, 7, record_of(no_node, 3));
     CHECK(elector.updates(7).leader_transitions == 4);
 }
 
-TEST_CASE("kubernetes: a process that restarts waits like any other, unless its identity is stable",
-          "[kubernetes][lease][fault]") {
+TEST_CASE(
+    "kubernetes_lease: a process that restarts waits like any other, unless its identity is stable",
+    "[kubernetes_lease][lease][fault]") {
     KubernetesOptions options;
     options.stable_identity = GENERATE(false, true);
     Elector elector(options);
@@ -155,8 +157,8 @@ TEST_CASE("kubernetes: a process that restarts waits like any other, unless its 
     }
 }
 
-TEST_CASE("kubernetes: a leader updates without looking, and looks when that fails",
-          "[kubernetes][lease]") {
+TEST_CASE("kubernetes_lease: a leader updates without looking, and looks when that fails",
+          "[kubernetes_lease][lease]") {
     Elector elector;
     elector.receives(5, K::GetReply{});
     elector.wrote(10, true, 1);
@@ -177,8 +179,8 @@ TEST_CASE("kubernetes: a leader updates without looking, and looks when that fai
     CHECK(elector.cancels(K::Timer::deadline));
 }
 
-TEST_CASE("kubernetes: who cancels releases its own lease, and not another's",
-          "[kubernetes][lease][safety]") {
+TEST_CASE("kubernetes_lease: who cancels releases its own lease, and not another's",
+          "[kubernetes_lease][lease][safety]") {
     KubernetesOptions options;
     options.release_on_cancel = true;
     const bool lost = GENERATE(false, true);
@@ -195,7 +197,8 @@ TEST_CASE("kubernetes: who cancels releases its own lease, and not another's",
     CHECK(elector.sent<K::Update>().size() == (lost ? 0 : 1));
 }
 
-TEST_CASE("kubernetes: answers to requests given up do not count", "[kubernetes][lease]") {
+TEST_CASE("kubernetes_lease: answers to requests given up do not count",
+          "[kubernetes_lease][lease]") {
     Elector elector;
     elector.fires(5'000, K::Timer::request);
     CHECK(elector.sets(K::Timer::retry));
@@ -212,8 +215,8 @@ TEST_CASE("kubernetes: answers to requests given up do not count", "[kubernetes]
     CHECK(elector.sent<K::Create>().size() == 1);
 }
 
-TEST_CASE("kubernetes: an answer to a request of an earlier life of the node does not count",
-          "[kubernetes][lease][safety]") {
+TEST_CASE("kubernetes_lease: an answer to a request of an earlier life of the node does not count",
+          "[kubernetes_lease][lease][safety]") {
     Elector elector;
     elector.receives(5, K::GetReply{});
     const std::int64_t earlier = elector.sent<K::Create>().at(0).second.request;
@@ -224,7 +227,8 @@ TEST_CASE("kubernetes: an answer to a request of an earlier life of the node doe
     CHECK_FALSE(elector.leads());
 }
 
-TEST_CASE("kubernetes: a tick that finds a try under way is dropped", "[kubernetes][lease]") {
+TEST_CASE("kubernetes_lease: a tick that finds a try under way is dropped",
+          "[kubernetes_lease][lease]") {
     Elector elector;
     elector.receives(5, K::GetReply{});
     elector.wrote(10, true, 1);  // the first renewal is under way
@@ -240,8 +244,9 @@ TEST_CASE("kubernetes: a tick that finds a try under way is dropped", "[kubernet
     CHECK(elector.sent<K::Update>().size() == 1);  // and runs again, at once
 }
 
-TEST_CASE("kubernetes: the API server takes an update of the version that it has, and no other",
-          "[kubernetes][lease][safety]") {
+TEST_CASE(
+    "kubernetes_lease: the API server takes an update of the version that it has, and no other",
+    "[kubernetes_lease][lease][safety]") {
     Machine<K> server(3, 2);
     server.start();
     const auto written = [&] {
@@ -264,10 +269,10 @@ TEST_CASE("kubernetes: the API server takes an update of the version that it has
     CHECK(server.sent<K::GetReply>()[0].second == K::GetReply{6, true, 2, record_of(2, 1)});
 }
 
-TEST_CASE("kubernetes: bad options are refused, as client-go refuses them",
-          "[kubernetes][lease][format]") {
+TEST_CASE("kubernetes_lease: bad options are refused, as client-go refuses them",
+          "[kubernetes_lease][lease][format]") {
     const auto refused = [](const Value& options, const std::string& why) {
-        CHECK_THROWS_WITH(Story("kubernetes", 3, options), why);
+        CHECK_THROWS_WITH(Story("kubernetes_lease", 3, options), why);
     };
     refused(Dict{{"retry_period_ms", 0}}, "retry_period_ms=0.0: must be above 0");
     refused(Dict{{"request_timeout_ms", 0}}, "request_timeout_ms=0.0: must be above 0");
@@ -297,7 +302,7 @@ constexpr std::int64_t delay_ns = 5'000'000;
 
 Takeover takeover(std::int64_t slow, std::int64_t fast, const Value& options = Dict{},
                   double answer_ms = 5) {
-    Story s("kubernetes", 2, options,
+    Story s("kubernetes_lease", 2, options,
             Dict{{"network", network(5)},
                  {"initial_leader", 1},
                  {"one_leader_at_a_time", true},
@@ -350,9 +355,9 @@ std::int64_t stops(const Takeover& t, std::int64_t slow, Duration retry, Duratio
 }  // namespace
 
 TEST_CASE(
-    "kubernetes: a leader acts for RetryPeriod + RenewDeadline after its last answer, and "
+    "kubernetes_lease: a leader acts for RetryPeriod + RenewDeadline after its last answer, and "
     "that is what LeaseDuration must cover",
-    "[kubernetes][lease][drift][safety]") {
+    "[kubernetes_lease][lease][drift][safety]") {
     // Fastest clock to slowest: 1.105, 1.222, then 1.286, 1.4 and 1.5.
     const auto [rho, overlaps] =
         GENERATE(std::pair{50'000, false}, std::pair{100'000, false}, std::pair{125'000, true},
@@ -368,8 +373,8 @@ TEST_CASE(
     CHECK(ratio < 1.5);
 }
 
-TEST_CASE("kubernetes: a slow answer makes two leaders with perfect clocks",
-          "[kubernetes][lease][safety]") {
+TEST_CASE("kubernetes_lease: a slow answer makes two leaders with perfect clocks",
+          "[kubernetes_lease][lease][safety]") {
     // An answer may take as long as its request is waited for, 5 s: more than 15 - 10 - 2.
     CHECK(takeover(0, 0).two_lead == 0);
     CHECK(takeover(0, 0, Dict{}, 3'000).two_lead == 0);
@@ -379,8 +384,8 @@ TEST_CASE("kubernetes: a slow answer makes two leaders with perfect clocks",
     CHECK(t.two_lead == ms(1'900).ns - 5 * delay_ns - 1);
 }
 
-TEST_CASE("kubernetes: what the configuration is checked for is not enough",
-          "[kubernetes][lease][safety]") {
+TEST_CASE("kubernetes_lease: what the configuration is checked for is not enough",
+          "[kubernetes_lease][lease][safety]") {
     // LeaseDuration > RenewDeadline is asked for; RenewDeadline + RetryPeriod is what is needed.
     const Takeover t = takeover(0, 0, Dict{{"renew_deadline_ms", 14'900}});
     CHECK(t.two_lead == ms(1'900).ns + delay_ns - 1 - 5 * delay_ns);
@@ -390,10 +395,11 @@ TEST_CASE("kubernetes: what the configuration is checked for is not enough",
 }
 
 TEST_CASE(
-    "kubernetes: a renewal tried twice writes the same bytes twice, and one lost answer makes "
+    "kubernetes_lease: a renewal tried twice writes the same bytes twice, and one lost answer "
+    "makes "
     "two leaders with perfect clocks",
-    "[kubernetes][lease][safety]") {
-    Story s("kubernetes", 2, Dict{},
+    "[kubernetes_lease][lease][safety]") {
+    Story s("kubernetes_lease", 2, Dict{},
             Dict{{"network", network(5)}, {"initial_leader", 1}, {"one_leader_at_a_time", true}});
     s.until(2'000.000'001);
     s.fire(2, "retry");  // it sees the renewal of 2 s at 2.01
@@ -416,7 +422,8 @@ TEST_CASE(
     CHECK(s.violations() == 1);
 }
 
-TEST_CASE("kubernetes: renewals within one second look the same", "[kubernetes][lease]") {
+TEST_CASE("kubernetes_lease: renewals within one second look the same",
+          "[kubernetes_lease][lease]") {
     Elector elector;
     elector.got(100, 7, record_of(2, 3, 1'000));
     elector.fires(5'000, K::Timer::retry);
@@ -427,8 +434,8 @@ TEST_CASE("kubernetes: renewals within one second look the same", "[kubernetes][
     CHECK(elector.state.memory.observed_at == Instant{} + ms(6'005));
 }
 
-TEST_CASE("kubernetes: clock offsets do not matter", "[kubernetes][lease]") {
-    Story s("kubernetes", 3, Dict{},
+TEST_CASE("kubernetes_lease: clock offsets do not matter", "[kubernetes_lease][lease]") {
+    Story s("kubernetes_lease", 3, Dict{},
             Dict{{"network", network(5)},
                  {"one_leader_at_a_time", true},
                  {"nodes", List{Dict{{"node", 1}, {"config", Dict{{"clock_offset_ms", -9e6}}}},
@@ -439,8 +446,8 @@ TEST_CASE("kubernetes: clock offsets do not matter", "[kubernetes][lease]") {
     CHECK(s.violations() == 0);
 }
 
-TEST_CASE("kubernetes: within the true bound nothing makes two leaders",
-          "[kubernetes][lease][safety][fault]") {
+TEST_CASE("kubernetes_lease: within the true bound nothing makes two leaders",
+          "[kubernetes_lease][lease][safety][fault]") {
     std::int64_t leaderships = 0;
     for (std::int64_t seed = 0; seed < seeds(200); ++seed) {
         List clocks;
@@ -448,7 +455,8 @@ TEST_CASE("kubernetes: within the true bound nothing makes two leaders",
             clocks.push_back(Dict{{"node", node},
                                   {"config", Dict{{"clock_drift_ppm", List{-100'000, 100'000}}}}});
         }
-        Story s("kubernetes", 4, Dict{{"lease_duration_ms", 18'000}, {"request_timeout_ms", 300}},
+        Story s("kubernetes_lease", 4,
+                Dict{{"lease_duration_ms", 18'000}, {"request_timeout_ms", 300}},
                 Dict{{"seed", seed},
                      {"network", Dict{{"one_way_delay_ms", List{0.1, 90}},
                                       {"loss_probability", 0.1},
@@ -490,10 +498,10 @@ TEST_CASE("kubernetes: within the true bound nothing makes two leaders",
 // --- what else goes wrong -----------------------------------------------------------------------
 
 TEST_CASE(
-    "kubernetes: a leader that wakes late finds the other's record and acts on for its "
+    "kubernetes_lease: a leader that wakes late finds the other's record and acts on for its "
     "whole RenewDeadline",
-    "[kubernetes][lease][fault]") {
-    Story s("kubernetes", 2, Dict{},
+    "[kubernetes_lease][lease][fault]") {
+    Story s("kubernetes_lease", 2, Dict{},
             Dict{{"network", network(5)}, {"initial_leader", 1}, {"one_leader_at_a_time", true}});
     s.until(3'000);
     s.pause(1);
@@ -511,9 +519,9 @@ TEST_CASE(
     CHECK(s.epoch(2) == 1);  // the transitions tell them apart, for a resource that checks them
 }
 
-TEST_CASE("kubernetes: whoever deletes the lease makes two leaders and the same token twice",
-          "[kubernetes][lease][fault]") {
-    Story s("kubernetes", 2, Dict{}, Dict{{"network", network(5)}, {"initial_leader", 1}});
+TEST_CASE("kubernetes_lease: whoever deletes the lease makes two leaders and the same token twice",
+          "[kubernetes_lease][lease][fault]") {
+    Story s("kubernetes_lease", 2, Dict{}, Dict{{"network", network(5)}, {"initial_leader", 1}});
     s.until(2'100);
     s.act(Dict{{"action", "command"}, {"node", 3}, {"command", "DeleteLease"}});
     s.fire(2, "retry");  // it happens to look first
@@ -528,10 +536,10 @@ TEST_CASE("kubernetes: whoever deletes the lease makes two leaders and the same 
     CHECK(s.all_follow(2));
 }
 
-TEST_CASE("kubernetes: with ReleaseOnCancel the next leader need not wait for the lease",
-          "[kubernetes][lease]") {
+TEST_CASE("kubernetes_lease: with ReleaseOnCancel the next leader need not wait for the lease",
+          "[kubernetes_lease][lease]") {
     const bool release = GENERATE(true, false);
-    Story s("kubernetes", 3, Dict{{"release_on_cancel", release}},
+    Story s("kubernetes_lease", 3, Dict{{"release_on_cancel", release}},
             Dict{{"network", network(5)}, {"initial_leader", 1}, {"one_leader_at_a_time", true}});
     s.until(30'500);
     s.act(Dict{{"action", "command"}, {"node", 1}, {"command", "Cancel"}});
@@ -549,10 +557,11 @@ TEST_CASE("kubernetes: with ReleaseOnCancel the next leader need not wait for th
 }
 
 TEST_CASE(
-    "kubernetes: with ReleaseOnCancel a leader that misses its deadline acts until the release "
+    "kubernetes_lease: with ReleaseOnCancel a leader that misses its deadline acts until the "
+    "release "
     "is answered",
-    "[kubernetes][lease][safety]") {
-    Story s("kubernetes", 2, Dict{{"release_on_cancel", true}},
+    "[kubernetes_lease][lease][safety]") {
+    Story s("kubernetes_lease", 2, Dict{{"release_on_cancel", true}},
             Dict{{"network", network(5)}, {"initial_leader", 1}, {"one_leader_at_a_time", true}});
     s.until(3'000);
     s.cut(nodes({1}), nodes({3}), true);
@@ -578,8 +587,9 @@ TEST_CASE(
     CHECK(s.violations() == 1);
 }
 
-TEST_CASE("kubernetes: a leader costs two messages a RetryPeriod", "[kubernetes][lease][cost]") {
-    Story s("kubernetes", 1, Dict{}, Dict{{"network", network(5)}, {"initial_leader", 1}});
+TEST_CASE("kubernetes_lease: a leader costs two messages a RetryPeriod",
+          "[kubernetes_lease][lease][cost]") {
+    Story s("kubernetes_lease", 1, Dict{}, Dict{{"network", network(5)}, {"initial_leader", 1}});
     s.until(20'100);  // one round: 2 s and two delays
     CHECK(s.sent("Update") == 10);
     CHECK(s.sent("WriteReply") == 10);
@@ -588,12 +598,12 @@ TEST_CASE("kubernetes: a leader costs two messages a RetryPeriod", "[kubernetes]
 
 // --- the leader crashes -------------------------------------------------------------------------
 
-TEST_CASE("kubernetes: whenever the leader crashes, 2 to 9 electors have a new one in time",
-          "[kubernetes][lease][liveness][acceptance]") {
+TEST_CASE("kubernetes_lease: whenever the leader crashes, 2 to 9 electors have a new one in time",
+          "[kubernetes_lease][lease][liveness][acceptance]") {
     // LeaseDuration + 3 W + 12 d, with W = RetryPeriod (1 + JitterFactor);
-    // docs/protocols/kubernetes.md.
+    // docs/protocols/kubernetes_lease.md.
     leader_crash::survives(
-        {.protocol = "kubernetes",
+        {.protocol = "kubernetes_lease",
          .config = Dict{{"one_leader_at_a_time", true}},
          .bound_ms = [](const leader_crash::Crash&) { return 15'000 + 3 * 4'400 + 12 * 10; },
          .stays_ms = 30'000,
@@ -604,16 +614,16 @@ TEST_CASE("kubernetes: whenever the leader crashes, 2 to 9 electors have a new o
         GENERATE(2u, 3u, 4u, 5u, 6u, 7u, 8u, 9u));
 }
 
-TEST_CASE("kubernetes: golden runs", "[kubernetes][lease][golden]") {
+TEST_CASE("kubernetes_lease: golden runs", "[kubernetes_lease][lease][golden]") {
     golden::check_runs(
-        "kubernetes",
+        "kubernetes_lease",
         {
-            {"kubernetes_plain", "kubernetes", 3, Dict{}, Dict{{"seed", 1}}, 400'000},
-            {"kubernetes_crashes", "kubernetes", 5, Dict{},
+            {"kubernetes_plain", "kubernetes_lease", 3, Dict{}, Dict{{"seed", 1}}, 400'000},
+            {"kubernetes_crashes", "kubernetes_lease", 5, Dict{},
              Dict{{"seed", 2},
                   {"actions", List{golden::plan(golden::random_node("crash"), 20'000)}}},
              300'000},
-            {"kubernetes_bad_world", "kubernetes", 5,
+            {"kubernetes_bad_world", "kubernetes_lease", 5,
              Dict{{"release_on_cancel", true}, {"stable_identity", true}},
              Dict{
                  {"seed", 3}, {"network", golden::bad_links()}, {"every_node", golden::machines()}},

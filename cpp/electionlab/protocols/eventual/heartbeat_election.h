@@ -14,7 +14,7 @@
 //              crash and restart. In a partition, each side has its own leader.
 // Cost:        n(n-1) messages in each heartbeat interval, whoever leads; none for an election.
 // Weaknesses:  No epoch, hence no fencing token; split brain in partitions and on false alarms.
-// Scenarios:   tests/scenarios/heartbeat/
+// Scenarios:   tests/scenarios/heartbeat_election/
 #pragma once
 
 #include <variant>

@@ -20,7 +20,7 @@
 // Weaknesses:  The client times its session from the arrival of a reply and checks it once a
 //              second. Even with perfect clocks, two nodes may therefore lead for up to a second
 //              plus one delay. The create revision is the fencing token that tells them apart.
-// Scenarios:   tests/scenarios/etcd/
+// Scenarios:   tests/scenarios/etcd_recipe/
 #pragma once
 
 #include <array>
@@ -69,7 +69,7 @@ struct EtcdOptions {
     void validate(NodeId nodes) const;
 };
 
-struct Etcd {
+struct EtcdRecipe {
     using Options = EtcdOptions;
     using Message =
         std::variant<kv::LeaseGrant, kv::LeaseGrantReply, kv::LeaseKeepAlive,
@@ -138,7 +138,7 @@ struct Etcd {
         Member member;
         EL_FIELDS(Memory, service, member)
     };
-    using State = electionlab::State<Etcd>;
+    using State = electionlab::State<EtcdRecipe>;
     using Context = electionlab::Context<Options>;
     using Effects = electionlab::Effects<Message>;
 
@@ -160,8 +160,8 @@ struct Etcd {
 
     static View view(const State& s, const Context& ctx);
     static About about();
-    static constexpr std::array<Promise<Etcd>, 1> invariants();
-    static std::vector<Property<Etcd>> properties();
+    static constexpr std::array<Promise<EtcdRecipe>, 1> invariants();
+    static std::vector<Property<EtcdRecipe>> properties();
 
  private:
     // the service
