@@ -554,5 +554,5 @@ drop_reasons: list[typing.Any] = ['', 'loss', 'cut', 'receiver_down', 'sender_cr
 max_nodes: int = 10000
 roles: list[typing.Any] = ['follower', 'candidate', 'leader', 'down', 'paused', 'service']
 row_kinds: list[typing.Any] = ['start', 'deliver', 'drop', 'timer', 'send', 'view', 'write', 'note', 'violation', 'action', 'leader', 'wait', 'lapse']
-session_actions: list[typing.Any] = ['command', 'crash', 'cut', 'delay', 'deliver', 'drop', 'duplicate', 'fire', 'heal', 'isolate', 'heal', 'partition', 'pause', 'restart', 'resume', 'send', 'set_clock', 'set_disk', 'set_link', 'set_options', 'set_state', 'set_timer', 'slow', 'start', 'tick']
+session_actions: list[typing.Any] = ['command', 'crash', 'cut', 'delay', 'deliver', 'drop', 'duplicate', 'fire', 'heal', 'isolate', 'partition', 'pause', 'restart', 'resume', 'send', 'set_clock', 'set_disk', 'set_link', 'set_options', 'set_state', 'set_timer', 'slow', 'start', 'tick']
 trial_measures: list[typing.Any] = ['from_ms', 'detection_ms', 'elected_ms', 'followed_ms', 'agreed_ms', 'ended_ms', 'no_leader_ms', 'no_majority_leader_ms', 'no_agreed_leader_ms', 'no_connected_leader_ms', 'split_brain_ms', 'candidacies', 'rounds', 'split_votes', 'leaderships', 'leader_changes', 'false_elections', 'messages', 'events', 'measured', 'censored', 'violated']
