@@ -76,8 +76,8 @@ def measured() -> None:
     keep("advice_accuracy", advice_accuracy.plot())
     keep("split_votes", example("sweeps.md", "split_votes.png")["ax"])
     keep("advice", example("operators.md", "el.advise(")["advice"].plot())
-    command("detectors --plot docs/images/detectors.png")
-    command("fig16 --plot docs/images/fig16.png")
+    command("study detectors --plot docs/images/detectors.png")
+    command("study fig16 --plot docs/images/fig16.png")
 
 
 def reproductions() -> None:

@@ -23,8 +23,8 @@ finds the shortest run in which the bug does harm. It also shows that the repair
 within the same bounds. You can inspect, draw and replay every step of the run.
 
 ```sh
-electionlab museum                                 # lists them
-electionlab museum double-vote --plot double_vote.png --save double_vote.jsonl
+electionlab show museum                            # lists them
+electionlab show double-vote --plot double_vote.png --save double_vote.jsonl
 ```
 
 ```python
@@ -128,7 +128,7 @@ def _section(exhibit: Exhibit) -> str:
         ("search settings", ", ".join(_asked(exhibit)) or "any order of events, no faults"),
         ("where it is harmless", exhibit.hides),
         ("sources", "; ".join(_link(source) for source in exhibit.sources)),
-        ("command", f"`electionlab museum {exhibit.name}`"),
+        ("command", f"`electionlab show {exhibit.name}`"),
     ]
     lines = [
         f'<a id="{exhibit.name}"></a>',

@@ -75,7 +75,7 @@ def test_plots_and_command(tmp_path: Path) -> None:
     with pytest.raises(ValueError, match="has no rule"):
         plot_formula(el.real.calibrate(MEASURED / "etcd_3.json", trials=2))
     picture = tmp_path / "lease.png"
-    asked = ["calibrate", "etcd-lease", "--measured", str(MEASURED / "etcd_lease.json")]
+    asked = ["study", "calibrate", "etcd-lease", "--measured", str(MEASURED / "etcd_lease.json")]
     run = CliRunner().invoke(app, [*asked, "--trials", "100", "--plot", str(picture)])
     assert run.exit_code == 0, run.output
     assert "KS distance of formula" in run.output
@@ -103,7 +103,7 @@ def test_what_is_refused(tmp_path: Path) -> None:
     with pytest.raises(ValueError, match="kills: cannot be changed"):
         el.real.calibrate(MEASURED / "etcd_3.json", kills=5)
     run = CliRunner().invoke(
-        app, ["calibrate", "etcd", "--measured", str(MEASURED / "etcd_lease.json")]
+        app, ["study", "calibrate", "etcd", "--measured", str(MEASURED / "etcd_lease.json")]
     )
     assert run.exit_code == 2
     assert "has measurements of 'etcd-lease'" in run.output

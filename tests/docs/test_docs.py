@@ -17,10 +17,9 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from typer.main import get_command
 
 import electionlab as el
-from electionlab.cli import app
+from electionlab.cli.commands import COMMANDS
 from electionlab.model import user_protocol
 from electionlab.model.protocols import PROTOCOLS
 from tests.support import ROOT
@@ -129,7 +128,7 @@ def test_overview_names_every_command_in_the_order_of_the_help() -> None:
     text = (ROOT / "docs/reference/overview.md").read_text(encoding="utf-8")
     named = re.search(r"\*\*A command line\*\*: `electionlab (.*?);", text, re.S)
     assert named is not None
-    assert re.findall(r"\w+", named[1]) == list(get_command(app).commands)
+    assert re.findall(r"\w+", named[1]) == [name for group in COMMANDS.values() for name in group]
 
 
 def test_links_of_notebooks_work_where_the_readme_starts_jupyter() -> None:

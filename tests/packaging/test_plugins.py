@@ -121,10 +121,10 @@ def test_object_reaches_a_process_that_knows_nothing(
 
 def test_trace_asks_for_its_library_and_never_loads_it_unasked(lowest: Any, tmp_path: Path) -> None:
     settled(lowest(3)).trace.save(tmp_path / "run.jsonl")
-    done = electionlab("replay", tmp_path / "run.jsonl")
+    done = electionlab("run", tmp_path / "run.jsonl")
     assert done.returncode == 2
     assert "protocol 'lowest' from 'lowest.so': load that library first" in done.stderr
-    done = electionlab("--load", lowest.library, "replay", tmp_path / "run.jsonl", "-q")
+    done = electionlab("--load", lowest.library, "run", tmp_path / "run.jsonl", "-q")
     assert (done.returncode, done.stderr) == (0, "")
 
 

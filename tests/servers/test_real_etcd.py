@@ -285,7 +285,17 @@ def test_children_end_with_their_keeper() -> None:
 
 
 def test_calibrate_counts() -> None:
-    arguments = ["calibrate", "etcd", "--heartbeat", "20ms", "--election", "200ms", "--kills", "2"]
+    arguments = [
+        "study",
+        "calibrate",
+        "etcd",
+        "--heartbeat",
+        "20ms",
+        "--election",
+        "200ms",
+        "--kills",
+        "2",
+    ]
     result = CliRunner().invoke(app, [*arguments, "--trials", "50", "--json", "--quiet"])
     assert result.exit_code == 0, result.output
     found = json.loads(result.output)
@@ -316,7 +326,7 @@ def test_what_is_refused() -> None:
         el.real.Contest(endpoints=["127.0.0.1:1"], recipe="etcd", ttl_s=1.5)
     with pytest.raises(el.real.ServerError, match="not running"):
         small().crash(1)
-    result = CliRunner().invoke(app, ["calibrate", "consul"])
+    result = CliRunner().invoke(app, ["study", "calibrate", "consul"])
     assert result.exit_code == 2
     assert "consul" in result.output
 

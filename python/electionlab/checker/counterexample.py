@@ -166,7 +166,7 @@ class ReplayedRun:
         return self.trace.plot(ax=ax, **options)
 
     def save(self, path: str | os.PathLike[str]) -> None:
-        """Writes the run as a trace file, which `electionlab replay` repeats."""
+        """Writes the run as a trace file, which `electionlab run` repeats."""
         self.trace.save(path)
 
 

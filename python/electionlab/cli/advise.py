@@ -24,8 +24,6 @@ from electionlab.cli.output import (
     write_table,
 )
 
-EXITS = "Exit codes: 0 success; 1 no setting can be recommended; 2 usage error."
-
 #: Options, and the parameters that they stand for.
 _OPTIONS = {
     "members": "members", "fsync": "fsync_ms", "writes_per_second": "writes_per_second",

@@ -13,9 +13,6 @@ import typer
 
 from electionlab import _core
 
-#: The exit codes of `build`.
-EXITS = "Exit codes: 0 success; 1 compilation failed; 2 usage error."
-
 #: Where the wheel keeps headers, library and CMake package: beside the compiled engine.
 _FOLDER = Path(_core.__file__).parent
 

@@ -1,4 +1,4 @@
-"""The commands of the checker: check, matrix."""
+"""The command that runs the model checker: check."""
 
 from __future__ import annotations
 
@@ -6,14 +6,11 @@ from typing import Annotated, Any
 
 import typer
 
-from electionlab.checker.fault_matrix import CONDITIONS, ROWS
-from electionlab.checker.fault_matrix import matrix as fill
 from electionlab.checker.search import Bounds, Budget, CheckResult, Run, Timing
 from electionlab.checker.search import check as explore
 from electionlab.cli.arguments import command_of, with_node_options
 from electionlab.cli.options import (
     AsJson,
-    CsvFile,
     NodeOptions,
     Nodes,
     PlotFile,
@@ -22,20 +19,14 @@ from electionlab.cli.options import (
     SaveFile,
     Threads,
     taken,
-)  # fmt: skip
+)
 from electionlab.cli.output import (
     check_targets,
     print_json,
     save_picture,
     write_file,
-    write_table,
-)  # fmt: skip
-
-#: The exit codes of `check`.
-EXITS = (
-    "Exit codes: 0 no violation within the reported bounds; 1 violation found; 2 usage error; 130 "
-    "stopped by Ctrl-C before anything was found."
 )
+
 _FAULTS = "crashes restarts reboots lost_disks losses duplicates pauses partitions one_way"
 _BOUNDS = "epoch elections depth messages copies states seconds"
 _HOW = "network initial_leader symmetry drop_stale reduction search exact runs seed"
@@ -156,53 +147,3 @@ def _document(result: CheckResult) -> dict[str, Any]:
         **{name: getattr(result, name) for name in fields},
         "counterexamples": [told(run) for run in result.counterexamples],
     }
-
-
-def matrix(
-    how: Annotated[dict[str, Any], taken(fill, "states")],
-    rows: Annotated[
-        list[str] | None,
-        typer.Argument(metavar="ROW", help=f"Any of {', '.join(ROWS)}. Default: all."),
-    ] = None,
-    under: Annotated[
-        list[str] | None,
-        typer.Option(
-            "--under",
-            "-u",
-            metavar="CONDITION",
-            help=f"Check only under this condition: {', '.join(CONDITIONS)}.",
-        ),
-    ] = None,
-    threads: Threads = 0,
-    markdown: Annotated[bool, typer.Option("--markdown", help="Print a Markdown table.")] = False,
-    as_json: AsJson = False,
-    csv: CsvFile = None,
-    quiet: Quiet = False,
-) -> None:
-    """Check which protocols keep a single leader under which faults.
-
-    Each cell is one run of the checker. The invariant either holds within the reported bounds,
-    breaks after the given number of steps, or stays open because there are too many states.
-
-    \b
-    Examples:
-      electionlab matrix
-      electionlab matrix bully raft --under pause --under partition
-      electionlab matrix --markdown --csv cells.csv
-    """  # noqa: D301
-    check_targets(csv=csv)
-    found = fill(
-        rows or None,
-        under or None,
-        threads=threads or None,
-        progress=False if quiet else None,
-        **how,
-    )
-    write_table(csv, found.to_frame)
-    if as_json:
-        print_json({"cells": found.to_frame().to_dict("records")})
-    else:
-        typer.echo(found.to_markdown().rstrip() if markdown else str(found))
-    if any(cell.result.by_signal for cell in found):
-        typer.echo("interrupted: showing only the finished cells", err=True)
-        raise typer.Exit(130)

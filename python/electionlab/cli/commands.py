@@ -1,34 +1,147 @@
-"""The command line: which commands there are, in the order in which the help lists them."""
+"""The command line: its commands, their exit codes, and the layout of the help."""
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from pathlib import Path
-from typing import Annotated
+from typing import Annotated, Any
 
 import typer
+from typer.core import TyperCommand, TyperGroup
 
 from electionlab._core import __version__
 from electionlab.cli import (
     advise,
     audit,
     build,
-    calibrate,
     check,
+    compare,
     conform,
     grade,
-    lessons,
-    measure,
-    runs,
+    show,
+    soak,
+    start,
+    study,
     sweep,
 )
 from electionlab.cli.options import command
 from electionlab.model.protocols import load_protocol
 
-#: The exit codes of most commands.
-EXITS = "Exit codes: 0 success; 2 usage error."
+_USUAL = "0 success; 2 usage error"
+_INTERRUPTIBLE = f"{_USUAL}; 130 stopped by Ctrl-C"
+
+#: A command's function and its exit codes, or the subcommands of a group.
+_Entry = tuple[Callable[..., None], str] | typer.Typer
+
+
+def _write_sections(formatter: Any, rows: list[tuple[str, tuple[str, str]]]) -> None:
+    """Writes rows of a name and a text, each under its heading."""
+    width = min(30, max(len(name) for _, (name, _) in rows))
+    for heading in dict.fromkeys(heading for heading, _ in rows):
+        with formatter.section(heading):
+            # Padding aligns the sections. A name of more than 30 characters gets its own line.
+            formatter.write_dl(
+                [(name.ljust(width), text) for at, (name, text) in rows if at == heading]
+            )
+
+
+class _Command(TyperCommand):
+    """Lists options under their headings, which typer does only with rich's boxes."""
+
+    def format_options(self, ctx: Any, formatter: Any) -> None:
+        rows = [
+            (
+                getattr(each, "rich_help_panel", None) or f"{each.param_type_name.capitalize()}s",
+                record,
+            )
+            for each in self.get_params(ctx)
+            if (record := each.get_help_record(ctx))
+        ]
+        general_first = sorted(rows, key=lambda row: row[0] not in ("Arguments", "Options"))
+        _write_sections(formatter, general_first)
+
+
+class _Commands(TyperGroup):
+    """Lists the commands under the headings of `COMMANDS`, and before the options."""
+
+    def list_commands(self, ctx: Any) -> list[str]:
+        return [name for commands in COMMANDS.values() for name in commands]
+
+    def format_options(self, ctx: Any, formatter: Any) -> None:
+        rows = [
+            (heading, (name, self.commands[name].get_short_help_str(100)))
+            for heading, commands in COMMANDS.items()
+            for name in commands
+        ]
+        _write_sections(formatter, rows)
+        records = [each.get_help_record(ctx) for each in self.get_params(ctx)]
+        _write_sections(formatter, [("Options", record) for record in records if record])
+
+
+def _add(group: typer.Typer, commands: dict[str, _Entry]) -> typer.Typer:
+    for name, entry in commands.items():
+        if isinstance(entry, typer.Typer):
+            group.add_typer(entry, name=name)
+        else:
+            function, exit_codes = entry
+            add = group.command(name, cls=_Command, epilog=f"Exit codes: {exit_codes}.")
+            add(command(function))
+    return group
+
+
+_STUDY = _add(
+    typer.Typer(
+        help="Run a prepared experiment: fig16, detectors, matrix or calibrate.",
+        no_args_is_help=True,
+        rich_markup_mode=None,
+    ),
+    {
+        "fig16": (study.fig16, _INTERRUPTIBLE),
+        "detectors": (study.detectors, _USUAL),
+        "matrix": (study.matrix, _INTERRUPTIBLE),
+        "calibrate": (study.calibrate, "0 success; 2 usage or server error"),
+    },
+)
+
+#: The commands under their headings, in the order of the help.
+COMMANDS: dict[str, dict[str, _Entry]] = {
+    "Start": {
+        "demo": (start.demo, "0 success; 1 an unexpected outcome; 2 usage error"),
+        "run": (
+            start.run,
+            "0 success; 1 the run ended without a leader or broke an invariant, or a scenario's "
+            "output differs; 2 usage error",
+        ),
+        "list": (start.list_protocols, _USUAL),
+    },
+    "Learn": {
+        "show": (show.show, _USUAL),
+        "grade": (grade.grade, "0 all passed; 1 some failed; 2 usage error"),
+    },
+    "Measure": {
+        "sweep": (sweep.sweep_command, f"{_USUAL}; 130 interrupted (continue with --resume)"),
+        "compare": (compare.compare, _USUAL),
+        "study": _STUDY,
+    },
+    "Find bugs": {
+        "check": (
+            check.check,
+            "0 no violation within the reported bounds; 1 violation found; 2 usage error; 130 "
+            "stopped by Ctrl-C before anything was found",
+        ),
+        "soak": (soak.soak, "0 success; 1 a run failed; 2 usage error"),
+        "build": (build.build, "0 success; 1 compilation failed; 2 usage error"),
+    },
+    "Your own system": {
+        "audit": (audit.audit, "0 success; 2 usage error or unreadable logs"),
+        "advise": (advise.advise, "0 success; 1 no setting can be recommended; 2 usage error"),
+        "conform": (conform.conform, "0 valid; 1 invalid; 2 usage error; 3 unknown"),
+    },
+}
 
 app = typer.Typer(
     name="electionlab",
+    cls=_Commands,
     no_args_is_help=True,
     pretty_exceptions_enable=False,
     rich_markup_mode=None,
@@ -47,7 +160,7 @@ def _version(asked: bool) -> None:
         raise typer.Exit(0)
 
 
-def start(
+def _global_options(
     version: Annotated[
         bool, typer.Option("--version", callback=_version, is_eager=True, help="Show the version.")
     ] = False,
@@ -58,47 +171,18 @@ def start(
 ) -> None:
     """A leader-election laboratory: simulate, break and measure election protocols.
 
-    Start with `run` or `story`. Use `electionlab COMMAND --help` for options and examples.
+    Start with `demo`. Use `electionlab COMMAND --help` for options and examples.
 
     \b
     Examples:
+      electionlab demo
       electionlab run raft --nodes 5 --crash leader@500ms --seed 7
-      electionlab fig16 --plot fig16.png
-      electionlab demo --out out/
       electionlab --load lowest.so run lowest --crash leader@500ms
     """  # noqa: D301
     for library in load or []:
         load_protocol(library)
 
 
-app.callback(epilog=runs.EXITS)(command(start))
-for _name, _function, _exits in (
-    ("run", runs.run, runs.EXITS),
-    ("replay", runs.replay, runs.EXITS),
-    ("scenario", runs.scenario, "Exit codes: 0 all match; 1 some differ; 2 usage error."),
-    ("list", runs.list_protocols, EXITS),
-    ("fig16", measure.fig16, "Exit codes: 0 success; 2 usage error; 130 stopped by Ctrl-C."),
-    ("detectors", measure.detectors, EXITS),
-    ("sweep", sweep.sweep_command, sweep.EXITS),
-    ("plot", sweep.plot_command, EXITS),
-    ("compare", measure.compare, EXITS),
-    ("soak", measure.soak, "Exit codes: 0 success; 1 a promise was broken; 2 usage error."),
-    ("report", measure.report, EXITS),
-    ("case", lessons.case, EXITS),
-    ("build", build.build, build.EXITS),
-    ("audit", audit.audit, "Exit codes: 0 success; 2 usage error or unreadable logs."),
-    ("calibrate", calibrate.calibrate, "Exit codes: 0 success; 2 usage or server error."),
-    ("conform", conform.conform, conform.EXITS),
-    ("advise", advise.advise, advise.EXITS),
-    ("grade", grade.grade, "Exit codes: 0 all passed; 1 some failed; 2 usage error."),
-    ("check", check.check, check.EXITS),
-    ("matrix", check.matrix, "Exit codes: 0 success; 2 usage error; 130 stopped by Ctrl-C."),
-    ("museum", lessons.museum, EXITS),
-    ("story", lessons.story, EXITS),
-    (
-        "demo",
-        lessons.demo,
-        "Exit codes: 0 success; 1 an unexpected outcome; 2 usage error.",
-    ),
-):
-    app.command(name=_name, epilog=_exits)(command(_function))
+app.callback()(command(_global_options))
+for _commands in COMMANDS.values():
+    _add(app, _commands)

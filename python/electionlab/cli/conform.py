@@ -10,8 +10,6 @@ import typer
 from electionlab.cli.options import AsJson, PlotFile
 from electionlab.cli.output import check_targets, print_json, print_lines, save_picture, write_file
 
-EXITS = "Exit codes: 0 valid; 1 invalid; 2 usage error; 3 unknown."
-
 
 def conform(
     trace: Annotated[

@@ -308,9 +308,9 @@ def run_fig16(trials: int, threads: int) -> fig16.Fig16:
     print(result)
     print()
     _say(
-        "The model of the servers and links was fitted to these curves; docs/validation/fig16.md explains "
-        "each choice and its limits. Identical timeouts (150-150) cause repeated split votes, but "
-        "a few milliseconds of randomness break the tie."
+        "The model of the servers and links was fitted to these curves; docs/validation/fig16.md "
+        "explains each choice and its limits. Identical timeouts (150-150) cause repeated split "
+        "votes, but a few milliseconds of randomness break the tie."
     )
     return result
 

@@ -5,19 +5,23 @@ A parameter of a command stands for several options if its annotation says so:
     faults: Annotated[Budget, taken(Budget, "crashes losses")]
 
 gives the command the options --crashes and --losses, and the function gets a `Budget`.
+
+A `Heading` in the annotation puts the options into a section of their own in the help.
 """
 
 from __future__ import annotations
 
+import copy
 import dataclasses
 import functools
 import inspect
 import re
 from collections.abc import Callable
 from pathlib import Path
-from typing import Annotated, Any
+from typing import Annotated, Any, get_args
 
 import typer
+from typer.models import OptionInfo
 
 from electionlab.cli.arguments import byte_count, count, delay_like, distribution, duration_ms
 from electionlab.cli.output import reports_errors
@@ -55,7 +59,7 @@ PlotFile = Annotated[
     Path | None, typer.Option("--plot", metavar="FILE", help="Save a picture (.png, .svg or .pdf).")
 ]
 SaveFile = Annotated[
-    Path | None, typer.Option("--save", metavar="FILE", help="Save the run for `replay`.")
+    Path | None, typer.Option("--save", metavar="FILE", help="Save the run as a trace file.")
 ]
 CsvFile = Annotated[
     Path | None, typer.Option("--csv", metavar="FILE", help="Save the results as a CSV table.")
@@ -167,6 +171,44 @@ def taken(source: Callable[..., Any], names: str = "", **others: str) -> Taken:
     return Taken(source, {**{name: name for name in names.split()}, **others})
 
 
+@dataclasses.dataclass(frozen=True)
+class Heading:
+    """The title of the help section that lists an option."""
+
+    text: str
+
+
+def _under(heading: Heading, parameter: inspect.Parameter) -> inspect.Parameter:
+    kind, *metadata = get_args(parameter.annotation)
+    # Several commands share one annotation, so change a copy.
+    option = copy.copy(next(each for each in metadata if isinstance(each, OptionInfo)))
+    option.rich_help_panel = heading.text
+    return parameter.replace(annotation=Annotated[kind, option])
+
+
+def refuse_options(context: typer.Context, target: str, *refused: str | Heading) -> None:
+    """Raises a ValueError if the user gave an option that does not apply to the target.
+
+    Args:
+        context: The context of the running command.
+        target: What the command works on, such as "a trace file".
+        refused: The options that do not apply, as flags such as "--seed" or by their heading.
+    """
+    allowed, given = [], []
+    for option in context.command.params:
+        if option.param_type_name != "option":
+            continue
+        flag = option.opts[0]
+        source = context.get_parameter_source(option.name or "")
+        if flag not in refused and Heading(getattr(option, "rich_help_panel", "")) not in refused:
+            allowed.append(flag)
+        elif source is not None and source.name == "COMMANDLINE":
+            given.append(flag)
+    if given:
+        takes = f"only {', '.join(allowed)}" if allowed else "no options"
+        raise ValueError(f"{given[0]}: does not apply to {target}, which takes {takes}")
+
+
 def command(function: Callable[..., None]) -> Callable[..., None]:
     """Wraps a function for typer, expanding each `taken` parameter into its options."""
     groups: dict[str, Taken] = {}
@@ -177,9 +219,11 @@ def command(function: Callable[..., None]) -> Callable[..., None]:
         group = next((each for each in more if isinstance(each, Taken)), None)
         if group is not None:
             groups[parameter.name] = group
-            parameters += group.options
+            options = group.options
         else:
-            parameters.append(parameter.replace(kind=inspect.Parameter.KEYWORD_ONLY))
+            options = [parameter.replace(kind=inspect.Parameter.KEYWORD_ONLY)]
+        heading = next((each for each in more if isinstance(each, Heading)), None)
+        parameters += [_under(heading, option) if heading else option for option in options]
 
     @functools.wraps(function)
     def called(**given: Any) -> None:

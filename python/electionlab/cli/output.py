@@ -10,7 +10,7 @@ import sys
 from collections.abc import Callable, Mapping
 from dataclasses import asdict
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, ParamSpec
+from typing import TYPE_CHECKING, Any, NoReturn, ParamSpec
 
 import typer
 
@@ -125,7 +125,7 @@ def save_picture(draw: Callable[[], Any], path: Path) -> None:
 
 def report_run(
     cluster: Cluster, *, as_json: bool, quiet: bool, everything: bool, plot: Path | None
-) -> None:
+) -> NoReturn:
     """Tells a run that is over, draws it if asked to, and ends the command."""
     trace = cluster.trace
     outcome = outcome_of(cluster)

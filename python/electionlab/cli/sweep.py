@@ -1,7 +1,8 @@
-"""The commands `sweep` and `plot`: a sweep described in a file, and a picture of its result."""
+"""The command `sweep`, and the reader of the TOML files that describe sweeps."""
 
 from __future__ import annotations
 
+import dataclasses
 import inspect
 import re
 import sys
@@ -14,11 +15,11 @@ import typer
 from electionlab._util.untrusted import DEEPEST, UntrustedFileError, check_depth, read_text
 from electionlab._util.validation import meant, no_such, truth
 from electionlab.cli.arguments import links_between
-from electionlab.cli.options import AsJson, Threads
+from electionlab.cli.options import AsJson, Heading, PlotFile, Threads, refuse_options, taken
 from electionlab.cli.output import (
-    PICTURES,
     check_targets,
     print_json,
+    print_lines,
     save_picture,
     write_file,
 )
@@ -29,8 +30,6 @@ from electionlab.sweeps import experiments, samplers
 from electionlab.sweeps.formulas import FORMULAS
 from electionlab.sweeps.result import Sweep
 from electionlab.sweeps.run import Precision, sweep
-
-EXITS = "Exit codes: 0 success; 2 usage error; 130 interrupted (continue with --resume)."
 
 #: Entries of a sweep's file, and of its tables.
 _ENTRIES = (
@@ -219,43 +218,142 @@ def sweep_arguments(document: Mapping[str, Any]) -> dict[str, Any]:
     return arguments
 
 
-# --- the commands ---------------------------------------------------------------------------------
+# --- the command ----------------------------------------------------------------------------------
+
+_RUNNING = Heading("Options for a TOML file")
+_PLOTTING = Heading("Options with --plot")
+
+
+@dataclasses.dataclass(frozen=True)
+class _Plot:
+    """The options that say how to plot the results."""
+
+    measure: Annotated[
+        str, typer.Option("--measure", "-m", help="The measure to plot, such as split_votes.")
+    ] = "agreed_ms"
+    x: Annotated[
+        str, typer.Option("--x", metavar="NAME", help="Swept parameter for the x axis.")
+    ] = ""
+    y: Annotated[
+        str, typer.Option("--y", metavar="NAME", help="Swept parameter for the y axis.")
+    ] = ""
+    statistic: Annotated[
+        str,
+        typer.Option(help="mean, median, a percentile such as p99, or share (of trials above 0)."),
+    ] = "median"
+    formula: Annotated[
+        str, typer.Option(help=f"Also draw a formula's prediction: {', '.join(FORMULAS)}.")
+    ] = ""
+    pool: Annotated[
+        list[str] | None,
+        typer.Option(metavar="NAME", help="Combine the trials for all values of this parameter."),
+    ] = None
+    log: Annotated[
+        bool, typer.Option("--log", help="Draw distributions on a logarithmic axis.")
+    ] = False
+
+    def check(self, context: typer.Context) -> None:
+        """Refuses the options that this kind of plot does not use."""
+        if self.y and not self.x:
+            raise ValueError("--y: needs --x as well")
+        if (self.formula or self.pool) and (self.y or not self.x):
+            raise ValueError("--formula, --pool: apply only to curves, with --x and without --y")
+        if self.x:
+            refuse_options(context, "a plot with --x", "--log")
+        else:
+            refuse_options(context, "a plot without --x", "--statistic", "--formula", "--pool")
+
+    def draw(self, result: Sweep) -> Any:
+        """Draws distributions, a heat map or curves."""
+        if not self.x:
+            return result.plot_ecdf(self.measure, log=self.log)
+        if self.y:
+            return result.plot_heatmap(self.x, self.y, self.measure, self.statistic)
+        return result.plot_lines(
+            self.x, self.measure, self.statistic, formula=self.formula or None, pool=self.pool or ()
+        )
 
 
 def sweep_command(
-    file: Annotated[Path, typer.Argument(help="The sweep's TOML file; see docs/guides/sweeps.md.")],
-    out: Annotated[
-        Path, typer.Option("--out", metavar="FILE", help="The .parquet file for the results.")
+    context: typer.Context,
+    file: Annotated[
+        Path,
+        typer.Argument(
+            metavar="FILE",
+            help="A TOML file that describes a sweep (see docs/guides/sweeps.md), or the .parquet "
+            "file with the results of an earlier sweep.",
+        ),
     ],
-    resume: Annotated[
-        bool, typer.Option("--resume", help="Continue an interrupted sweep.")
-    ] = False,
-    threads: Threads = 0,
-    trials: Annotated[
-        int | None, typer.Option(help="Trials per point. Overrides the file.")
-    ] = None,
-    seed: Annotated[int | None, typer.Option(help="Random seed. Overrides the file.")] = None,
+    *,
     as_json: AsJson = False,
     quiet: Annotated[
         bool, typer.Option("--quiet", "-q", help="Hide the progress bar and the table.")
     ] = False,
+    plot: PlotFile = None,
+    out: Annotated[
+        Path | None,
+        typer.Option("--out", metavar="FILE", help="The .parquet file for the results (required)."),
+        _RUNNING,
+    ] = None,
+    resume: Annotated[
+        bool, typer.Option("--resume", help="Continue an interrupted sweep."), _RUNNING
+    ] = False,
+    threads: Annotated[Threads, _RUNNING] = 0,
+    trials: Annotated[
+        int | None, typer.Option(help="Trials per point. Overrides the file."), _RUNNING
+    ] = None,
+    seed: Annotated[
+        int | None, typer.Option(help="Random seed. Overrides the file."), _RUNNING
+    ] = None,
+    style: Annotated[_Plot, taken(_Plot, "measure x y statistic formula pool log"), _PLOTTING],
 ) -> None:
-    """Run a parameter sweep that is described in a TOML file.
+    """Run a parameter sweep, or print and plot the results of one.
 
     During the sweep, finished trials are saved in a .journal file next to the output. If the sweep
     is interrupted for any reason, --resume continues it and gives exactly the same result.
 
+    By default, --plot draws the distribution of the measure at every point. With --x, it draws
+    curves over that parameter. With both --x and --y, it draws a heat map.
+
     \b
     Examples:
-      electionlab sweep timeouts.toml --out timeouts.parquet
+      electionlab sweep timeouts.toml --out timeouts.parquet --plot timeouts.png
       electionlab sweep timeouts.toml --out timeouts.parquet --resume --trials 1000000
+      electionlab sweep timeouts.parquet --plot p.png --x nodes -m split_votes --statistic share
+      electionlab sweep timeouts.parquet --plot p.png --x nodes --y election_timeout_ms
     """  # noqa: D301
-    check_targets(out=out)
+    check_targets(plot=plot, out=out)
+    if plot is None:
+        refuse_options(context, "a sweep without --plot", _PLOTTING)
+    style.check(context)
+    if file.suffix == ".parquet":
+        refuse_options(context, "saved results", _RUNNING)
+        if not file.is_file():
+            raise ValueError(f"{file}: there is no such file")
+        result = Sweep.read_parquet(file)
+    else:
+        overrides = {"trials": trials, "seed": seed}
+        result = _run_sweep(file, out, overrides, resume=resume, threads=threads, quiet=quiet)
+    if plot is not None:
+        save_picture(lambda: style.draw(result), plot)
+    if as_json:
+        points = result.to_frame("all").to_dict("records")
+        print_json({"seed": result.seed, "version": result.version, "points": points})
+    elif not quiet:
+        print_lines(table_of(result))
+
+
+def _run_sweep(
+    file: Path, out: Path | None, overrides: Mapping[str, int | None], *, resume: bool,
+    threads: int, quiet: bool,
+) -> Sweep:  # fmt: skip
+    """Runs the sweep that a TOML file describes, and saves the results in `out`."""
+    if out is None:
+        raise ValueError("--out: must name the .parquet file for the results")
     if out.suffix != ".parquet":
         raise ValueError(f"--out {str(out)!r}: must end in .parquet")
     arguments = sweep_arguments(read_toml(file))
-    given = {"trials": trials, "seed": seed}
-    arguments.update({name: value for name, value in given.items() if value is not None})
+    arguments.update({name: value for name, value in overrides.items() if value is not None})
     journal = out.with_name(out.name + ".journal")
     if journal.exists() and not resume:
         raise ValueError(
@@ -277,12 +375,7 @@ def sweep_command(
         raise typer.Exit(130)
     write_file("out", out, result.to_parquet)
     journal.unlink()
-    if as_json:
-        frame = result.to_frame("all")
-        print_json({"seed": result.seed, "version": result.version,
-                    "points": frame.to_dict("records")})  # fmt: skip
-    elif not quiet:
-        typer.echo(table_of(result))
+    return result
 
 
 def table_of(result: Sweep) -> str:
@@ -305,73 +398,3 @@ def table_of(result: Sweep) -> str:
     wide = [max(len(row[column]) for row in rows) for column in range(len(head))]
     lines = ["  ".join(cell.ljust(w) for cell, w in zip(row, wide, strict=True)) for row in rows]
     return "\n".join(line.rstrip() for line in lines)
-
-
-def plot_command(
-    file: Annotated[Path, typer.Argument(help="A .parquet file written by `sweep`.")],
-    measure: Annotated[
-        str, typer.Option("--measure", "-m", help="The measure to plot, such as split_votes.")
-    ] = "agreed_ms",
-    x: Annotated[
-        str, typer.Option("--x", metavar="NAME", help="Swept parameter for the x axis.")
-    ] = "",
-    y: Annotated[
-        str, typer.Option("--y", metavar="NAME", help="Swept parameter for the y axis.")
-    ] = "",
-    statistic: Annotated[
-        str,
-        typer.Option(help="mean, median, a percentile such as p99, or share (of trials above 0)."),
-    ] = "median",
-    formula: Annotated[
-        str, typer.Option(help=f"Also draw a formula's prediction: {', '.join(FORMULAS)}.")
-    ] = "",
-    pool: Annotated[
-        list[str] | None,
-        typer.Option(metavar="NAME", help="Combine the trials for all values of this parameter."),
-    ] = None,
-    out: Annotated[
-        Path | None,
-        typer.Option(
-            "--out", metavar="FILE", help="The picture to write. Default: the input name with .png."
-        ),
-    ] = None,
-    log: Annotated[
-        bool, typer.Option("--log", help="Draw distributions on a logarithmic axis.")
-    ] = False,
-) -> None:
-    """Plot the results of a sweep.
-
-    By default, draws the distribution of the measure at every point. With --x, draws curves over
-    that parameter. With both --x and --y, draws a heat map.
-
-    \b
-    Examples:
-      electionlab plot timeouts.parquet --measure agreed_ms
-      electionlab plot timeouts.parquet --x nodes --measure split_votes --statistic share
-      electionlab plot timeouts.parquet --x nodes --y election_timeout_ms --statistic p99
-    """  # noqa: D301
-    target = file.with_suffix(".png") if out is None else out
-    if target.suffix.lower() not in PICTURES:
-        raise ValueError(f"--out {str(target)!r}: must end in one of {', '.join(PICTURES)}")
-    check_targets(out=target)
-    if not file.is_file():
-        raise ValueError(f"{file}: there is no such file")
-    if y and not x:
-        raise ValueError("--y: needs --x as well")
-    if (formula or pool) and (y or not x):
-        raise ValueError("--formula, --pool: apply only to curves, with --x and without --y")
-    result = Sweep.read_parquet(file)
-    if not x:
-        save_picture(lambda: result.plot_ecdf(measure, log=log), target)
-    elif y:
-        save_picture(lambda: result.plot_heatmap(x, y, measure, statistic), target)
-    else:
-        save_picture(
-            lambda: result.plot_lines(
-                x, measure, statistic, formula=formula or None, pool=pool or ()
-            ),
-            target,
-        )
-
-
-__all__ = ["EXITS", "plot_command", "sweep_arguments", "sweep_command"]

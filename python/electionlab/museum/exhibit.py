@@ -272,7 +272,7 @@ class Shown:
         return plot_shown(self, ax=ax, size=size)
 
     def save(self, path: str | os.PathLike[str]) -> None:
-        """Writes the run as a trace file, which `electionlab replay` repeats."""
+        """Writes the run as a trace file, which `electionlab run` repeats."""
         self.run.save(path)
 
     def __str__(self) -> str:

@@ -48,7 +48,7 @@ def test_check_tells_the_shortest_run_draws_and_saves_it() -> None:
     assert "one_leader_at_a_time, 6 steps:" in result.stdout
     assert "leads term 2" in result.stdout
     assert Path("run.png").read_bytes().startswith(PNG)
-    assert "one_leader_at_a_time" in call("replay", "run.jsonl", "--quiet", code=1).stdout
+    assert "one_leader_at_a_time" in call("run", "run.jsonl", "--quiet", code=1).stdout
 
 
 def test_check_in_json() -> None:
@@ -549,13 +549,15 @@ def test_the_matrix_refuses_by_name() -> None:
 
 
 def test_the_matrix_as_a_command() -> None:
-    told = call("matrix", "bully", "--under", "pause", "--csv", "m.csv").stdout
+    told = call("study", "matrix", "bully", "--under", "pause", "--csv", "m.csv").stdout
     assert "breaks: 14" in told
     assert Path("m.csv").read_text().startswith("row,protocol,invariant,condition,verdict")
-    cells = document("matrix", "bully", "--under", "pause")["cells"]
+    cells = document("study", "matrix", "bully", "--under", "pause")["cells"]
     assert [cell["steps"] for cell in cells] == [14]
-    assert call("matrix", "bully", "--under", "pause", "--markdown").stdout.startswith("| ")
-    assert "rows='ravt'" in refused("matrix", "ravt")
+    assert call("study", "matrix", "bully", "--under", "pause", "--markdown").stdout.startswith(
+        "| "
+    )
+    assert "rows='ravt'" in refused("study", "matrix", "ravt")
 
 
 def test_every_row_of_the_matrix_is_a_protocol_and_what_it_can_be_asked() -> None:

@@ -409,17 +409,17 @@ def test_wrong_use_is_refused() -> None:
 
 
 def call(*arguments: str, code: int = 0) -> Result:
-    found = CliRunner().invoke(app, ["case", *arguments])
+    found = CliRunner().invoke(app, ["show", *arguments])
     assert found.exit_code == code, (arguments, found.output, found.exception)
     return found
 
 
 def test_the_command_lists() -> None:
-    text = call().output
+    text = call("cases").output
     for name, case in el.cases.items():
         assert f"  {name} " in text
         assert case.title in text
-    listed = json.loads(call("--json").output)
+    listed = json.loads(call("cases", "--json").output)
     assert [one["name"] for one in listed] == list(el.cases)
 
 
@@ -435,15 +435,15 @@ def test_the_command_runs_a_case(tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 
 
 def test_the_command_refuses() -> None:
-    assert "ust be one of database" in call("herds", code=2).output
+    assert "did you mean 'herd'" in call("herds", code=2).output
     assert "--plot" in call("herd", "--plot", "herd.txt", code=2).output
-    assert "needs the name of a case" in call("--plot", "herd.png", code=2).output
+    assert "does not apply to a list" in call("cases", "--plot", "herd.png", code=2).output
     assert "runs=0" in call("herd", "--runs", "0", code=2).output
 
 
 def test_the_page_says_what_the_cases_say() -> None:
     page = " ".join((ROOT / "docs/teaching/cases.md").read_text(encoding="utf-8").split())
     for name, case in el.cases.items():
-        assert f"electionlab case {name}" in page
+        assert f"electionlab show {name}" in page
         for text in (case.title, case.question, case.story):
             assert text in page, (name, text)

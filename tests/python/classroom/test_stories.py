@@ -152,16 +152,16 @@ def reads(cluster: el.Cluster, node: int) -> dict[str, int]:
 
 
 def test_one_command_lists_tells_and_writes_them(tmp_path: Path) -> None:
-    listed = CliRunner().invoke(app, ["story"]).stdout.splitlines()
+    listed = CliRunner().invoke(app, ["show", "stories"]).stdout.splitlines()[1:]
     assert [line.split()[0] for line in listed] == list(STORIES)
-    told = CliRunner().invoke(app, ["story", "bully"]).stdout
+    told = CliRunner().invoke(app, ["show", "bully"]).stdout
     assert told == f"{story_named('bully')}\n"
     assert "263 ms  Node 2 misses the leader" in told
     page = tmp_path / "stories.html"
-    result = CliRunner().invoke(app, ["story", "--out", str(page)])
+    result = CliRunner().invoke(app, ["show", "stories", "--html", str(page)])
     assert result.exit_code == 0, result.output
     assert page.read_text(encoding="utf-8").count("data-title=") == len(STORIES)
     assert page.stat().st_size - ENGINE.stat().st_size * 4 / 3 < 600_000  # one engine, as base64
-    assert CliRunner().invoke(app, ["story", "ringg"]).exit_code == 2
+    assert CliRunner().invoke(app, ["show", "ringg"]).exit_code == 2
     with pytest.raises(ValueError, match="story 'ringg': did you mean 'ring'"):
         write_stories(page, ["ringg"])

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import csv
 import json
+import re
 import signal
 import subprocess
 import sys
@@ -17,6 +18,7 @@ from typer.testing import CliRunner, Result
 
 import electionlab as el
 from electionlab.cli import app
+from electionlab.cli.commands import COMMANDS
 from electionlab.model import actions
 from electionlab.model.protocols import PROTOCOLS
 from electionlab.studies import fig16
@@ -189,10 +191,10 @@ def test_run_plots(suffix: str, starts: bytes) -> None:
 
 def test_replay_tells_the_same() -> None:
     told = call("run", "ring", "--crash", "leader@500ms", "--trace", "ring.jsonl").stdout
-    assert call("replay", "ring.jsonl").stdout == told
+    assert call("run", "ring.jsonl").stdout == told
     run = document("run", "ring", "--crash", "leader@500ms")
-    assert document("replay", "ring.jsonl") == run
-    call("replay", "ring.jsonl", "-q", "--plot", "ring.png")
+    assert document("run", "ring.jsonl") == run
+    call("run", "ring.jsonl", "-q", "--plot", "ring.png")
     assert Path("ring.png").read_bytes().startswith(PNG)
     assert el.Trace.load("ring.jsonl").hash == run["trace_hash"]
 
@@ -200,7 +202,7 @@ def test_replay_tells_the_same() -> None:
 def test_replay_of_a_run_without_leader_exits_1() -> None:
     lost = ["run", "raft", "-n", "2", "--crash", "leader@500ms", "--until", "1s"]
     call(*lost, "--trace", "lost.jsonl", code=1)
-    call("replay", "lost.jsonl", code=1)
+    call("run", "lost.jsonl", code=1)
 
 
 def test_bad_trace_files_are_refused() -> None:
@@ -218,31 +220,31 @@ def test_bad_trace_files_are_refused() -> None:
     assert bad["altered"] != good
     for name, data in bad.items():
         Path(name).write_bytes(data)
-        assert name in refused("replay", name)
-    assert refused("replay", "missing") == "missing: No such file or directory"
-    assert "directory" in refused("replay", ".")
+        assert name in refused("run", name)
+    assert refused("run", "missing.jsonl") == "missing.jsonl: No such file or directory"
+    assert "directory" in refused("run", ".")
 
 
 def test_scenario_holds_differs_and_is_rewritten() -> None:
     text = SCENARIO.read_text(encoding="utf-8")
-    result = call("scenario", str(SCENARIO))
+    result = call("run", str(SCENARIO))
     assert result.stdout == text
     assert result.stderr == f"{SCENARIO}: holds\n"
     changed = Path("changed.scenario")
     changed.write_text(text.replace("Coordinator: 1 sent", "Coordinator: 2 sent"), "utf-8")
-    result = call("scenario", "-q", str(changed), code=1)
+    result = call("run", "-q", str(changed), code=1)
     assert result.stdout == ""
     assert "-Coordinator: 2 sent, 1 delivered" in result.stderr
-    call("scenario", "-q", "--rewrite", str(changed))
+    call("run", "-q", "--rewrite", str(changed))
     assert changed.read_text(encoding="utf-8") == text
 
 
 def test_bad_scenarios_are_refused() -> None:
-    Path("bad").write_text("cluster raft nodes=3\ncrash 9\n----\n", encoding="utf-8")
-    assert refused("scenario", "bad").startswith("bad: line 2: ")
-    Path("binary").write_bytes(b"\xff\xfe\xff")
-    assert refused("scenario", "binary") == "binary: not a scenario: it is not UTF-8 text"
-    assert refused("scenario", "missing") == "missing: No such file or directory"
+    Path("bad.scenario").write_text("cluster raft nodes=3\ncrash 9\n----\n", encoding="utf-8")
+    assert refused("run", "bad.scenario").startswith("bad.scenario: line 2: ")
+    Path("a.scenario").write_bytes(b"\xff\xfe\xff")
+    assert refused("run", "a.scenario") == "a.scenario: not a scenario: it is not UTF-8 text"
+    assert refused("run", "missing.scenario") == "missing.scenario: No such file or directory"
 
 
 # --- list and fig16 -------------------------------------------------------------------------------
@@ -256,11 +258,13 @@ def test_list_names_every_protocol_and_option() -> None:
             assert f"    {option['name']}=" in out
     listed = json.loads(call("list", "--json").stdout)
     assert listed == json.loads(json.dumps([cls.about for cls in PROTOCOLS.values()]))
+    assert document("list", "raft") == listed[0]
+    assert call("list", "raft").stdout == out[: out.index("\nbully: ") + 1]
 
 
 def test_fig16_json_table_csv_and_picture_equal_the_library() -> None:
     arguments = [
-        "fig16", "--trials", "40", "--curves", "150-300, 12-24", "--seed", "5", "--threads", "1",
+        "study", "fig16", "--trials", "40", "--curves", "150-300, 12-24", "--seed", "5", "--threads", "1",
     ]  # fmt: skip
     result = call(*arguments, "-q", "--csv", "trials.csv", "--plot", "fig.png")
     same = fig16.run(40, 5, ["150-300", "12-24"], 1)
@@ -278,7 +282,7 @@ def test_fig16_json_table_csv_and_picture_equal_the_library() -> None:
 
 
 def test_fig16_model_is_used() -> None:
-    arguments = ["fig16", "--trials", "20", "--curves", "150-300"]
+    arguments = ["study", "fig16", "--trials", "20", "--curves", "150-300"]
     got = document(*arguments, "--model", "constant")
     same = fig16.run(20, 16, "150-300", model=fig16.CONSTANT)
     assert got["curves"][0]["mean_ms"] == same.summary()["mean_ms"][0]
@@ -321,13 +325,37 @@ def test_fig16_model_is_used() -> None:
         ("run raft --plot no/x.png", "--plot 'no/x.png': there is no folder 'no'"),
         ("run raft --trace no/x", "--trace 'no/x': there is no folder 'no'"),
         ("run raft --trace .", "--trace '.': must be a file, not a folder"),
-        ("fig16 --model x", "--model='x': must be one of fitted, constant, constant_whole_ms"),
-        ("fig16 --curves 5", "curves='5': must be ranges"),
-        ("fig16 --curves 300-150", "curves='300-150': must be ranges"),
-        ("fig16 --trials 0", "trials=0"),
-        ("fig16 --threads -1", "threads=-1"),
-        ("fig16 --seed -1", "seed=-1"),
-        ("fig16 --csv no/x", "--csv 'no/x': there is no folder 'no'"),
+        (
+            "study fig16 --model x",
+            "--model='x': must be one of fitted, constant, constant_whole_ms",
+        ),
+        ("study fig16 --curves 5", "curves='5': must be ranges"),
+        ("study fig16 --curves 300-150", "curves='300-150': must be ranges"),
+        ("study fig16 --trials 0", "trials=0"),
+        ("study fig16 --threads -1", "threads=-1"),
+        ("study fig16 --seed -1", "seed=-1"),
+        ("study fig16 --csv no/x", "--csv 'no/x': there is no folder 'no'"),
+        ("run raft bully", "must be one protocol, one trace file, or only .scenario files"),
+        ("run a.scenario b.jsonl", "must be one protocol, one trace file, or only .scenario"),
+        ("run raft --rewrite", "--rewrite: does not apply to a protocol"),
+        ("run a.jsonl --seed 0", "--seed: does not apply to a trace file, which takes only --json"),
+        ("run a.jsonl --crash 1@5", "--crash: does not apply to a trace file"),
+        ("run a.scenario --json", "--json: does not apply to a scenario file"),
+        ("list rafft", "protocol='rafft': did you mean 'raft'?"),
+        ("show bully --seed 2", "--seed: does not apply to a story, which takes only --html"),
+        ("show herd --save a.jsonl", "--save: does not apply to a case"),
+        ("show double-vote --runs 3", "--runs: does not apply to an exhibit"),
+        ("show cases --html a.html", "--html: does not apply to a list"),
+        ("sweep a.toml", "--out: must name the .parquet file"),
+        ("sweep a.toml --out a.parquet --x nodes", "--x: does not apply to a sweep without --plot"),
+        ("sweep a.parquet --trials 5", "--trials: does not apply to saved results"),
+        ("sweep a.parquet --plot a.png --x nodes --log", "--log: does not apply to a plot with"),
+        ("sweep a.parquet --plot a.png --statistic mean", "--statistic: does not apply to a plot"),
+        ("compare raft --loss 0.1", "--loss: does not apply to a comparison without --requ"),
+        ("compare raft --requirements --hours 1", "--hours: does not apply to a comparison with"),
+        ("compare raft zab --requirements", "--requirements needs exactly one protocol"),
+        ("study calibrate etcd --tick 1s", "--tick: does not apply to etcd"),
+        ("study calibrate etcd --measured a.json -k 5", "--kills: does not apply to a run with"),
         ("demo --trials 0", "trials=0"),
         ("demo --seed -1", "seed=-1"),
     ],
@@ -338,19 +366,41 @@ def test_wrong_use_is_one_line_and_exit_2(arguments: str, said: str) -> None:
 
 
 def test_a_disk_that_is_full_is_told() -> None:
-    line = refused("fig16", "--trials", "2", "--curves", "150-300", "--csv", "/dev/full")
+    line = refused("study", "fig16", "--trials", "2", "--curves", "150-300", "--csv", "/dev/full")
     assert line == "--csv '/dev/full': No space left on device"
 
 
-@pytest.mark.parametrize("arguments", [["bogus"], ["run"], ["run", "raft", "--bogus"], ["replay"]])
+@pytest.mark.parametrize(
+    "arguments", [["bogus"], ["run"], ["run", "raft", "--bogus"], ["study", "x"]]
+)
 def test_unknown_words_are_wrong_use(arguments: list[str]) -> None:
     assert "Usage: " in call(*arguments, code=2).stderr
 
 
 def test_help_of_every_command() -> None:
-    assert "Usage: " in call("--help").stdout
-    for command in ("run", "replay", "scenario", "list", "fig16", "demo"):
-        assert "Example" in call(command, "-h").stdout, command
+    headings = re.findall(r"^(\w[\w ]*):$", call("--help").stdout, re.M)
+    assert headings == [*COMMANDS, "Options"]
+    listed = re.findall(r"^  ([a-z]+)  +\w", call("--help").stdout, re.M)
+    assert listed == [name for commands in COMMANDS.values() for name in commands]
+    assert listed[0] == "demo"
+    studies = [f"study {name}" for name in ("fig16", "detectors", "matrix", "calibrate")]
+    for command in {*listed, *studies} - {"study"}:
+        assert "Example" in call(*command.split(), "-h").stdout, command
+
+
+def test_every_name_that_show_takes_has_one_meaning() -> None:
+    lists = document("show")
+    assert list(lists) == ["stories", "cases", "museum"]
+    names = [*lists, *(item["name"] for items in lists.values() for item in items)]
+    assert len(names) == len(set(names))
+    text = call("show").stdout
+    assert text == "".join(call("show", name).stdout for name in lists)
+
+
+def test_a_protocols_name_never_means_a_file() -> None:
+    saved = call("run", "ring", "--trace", "raft").stdout
+    assert call("run", "raft").stdout.startswith("Raft(")
+    assert call("run", "./raft").stdout == saved
 
 
 # --- as a program ---------------------------------------------------------------------------------
@@ -394,7 +444,7 @@ def test_a_reader_that_goes_away_is_no_error() -> None:
 
 def test_ctrl_c_keeps_the_finished_trials() -> None:
     with subprocess.Popen(
-        [sys.executable, "-m", "electionlab", "fig16", "--trials", "3000000", "--curves",
+        [sys.executable, "-m", "electionlab", "study", "fig16", "--trials", "3000000", "--curves",
          "150-151", "--threads", "1", "--csv", "trials.csv", "--json"],
         stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True,
     ) as process:  # fmt: skip

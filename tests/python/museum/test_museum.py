@@ -182,15 +182,15 @@ def test_axes_must_be_two() -> None:
 
 
 def call(*arguments: str, code: int = 0) -> Any:
-    result = CliRunner().invoke(app, ["museum", *arguments])
+    result = CliRunner().invoke(app, ["show", *arguments])
     assert result.exit_code == code, result.output
     return result
 
 
 def test_the_command_lists_every_exhibit() -> None:
-    lines = call().stdout.splitlines()
+    lines = call("museum").stdout.splitlines()
     assert [line.split()[0] for line in lines[1:]] == museum.names()
-    told = json.loads(call("--json").stdout)
+    told = json.loads(call("museum", "--json").stdout)
     assert [one["name"] for one in told] == museum.names()
 
 
@@ -205,8 +205,8 @@ def test_the_command_shows_draws_and_saves(tmp_path: Path) -> None:
 
 
 def test_wrong_use_of_the_command() -> None:
-    assert "must be one of double-vote" in call("moa", code=2).stderr
-    assert "needs the name of an exhibit" in call("--plot", "it.png", code=2).stderr
+    assert ", double-vote, " in call("moa", code=2).stderr
+    assert "does not apply to a list" in call("museum", "--plot", "it.png", code=2).stderr
 
 
 # --- the page -------------------------------------------------------------------------------------

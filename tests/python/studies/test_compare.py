@@ -565,20 +565,43 @@ def test_compare_on_the_command_line(tmp_path: Any) -> None:
     assert {f["protocol"] for f in document["figures"]} == {"raft", "chang_roberts"}
 
 
-def test_report_on_the_command_line() -> None:
-    told = run("report", "bully", "-n", "3", "--fault", "pause", "--runs", "4", "--seconds", "5")
+def test_requirements_on_the_command_line() -> None:
+    told = run(
+        "compare",
+        "--requirements",
+        "bully",
+        "-n",
+        "3",
+        "--fault",
+        "pause",
+        "--runs",
+        "4",
+        "--seconds",
+        "5",
+    )
     assert "Bully(nodes=3), 4 runs each, from seed 1" in told
     for requirement in ("uniqueness", "liveness", "fault tolerance", "performance", "stability",
                         "agreement", "fairness"):  # fmt: skip
         assert requirement in told
     document = json.loads(
-        run("report", "raft", "-n", "3", "--fault", "crash", "--runs", "2", "--json")
+        run(
+            "compare",
+            "--requirements",
+            "raft",
+            "-n",
+            "3",
+            "--fault",
+            "crash",
+            "--runs",
+            "2",
+            "--json",
+        )
     )
     assert document["effects"]["crash"] > 0
 
 
-def test_report_of_a_plan_of_ones_own() -> None:
-    plan = ["report", "raft", "-n", "3", "--runs", "3", "--seconds", "20"]
+def test_requirements_under_the_users_own_faults() -> None:
+    plan = ["compare", "--requirements", "raft", "-n", "3", "--runs", "3", "--seconds", "20"]
     told = json.loads(run(*plan, "--loss", "0.1", "--crash", "leader@5s:5s", "--json"))
     assert set(told["effects"]) == {"plan"}
     assert told["effects"]["plan"] >= 3

@@ -329,7 +329,18 @@ def test_command(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("MPLBACKEND", "Agg")
     run = CliRunner()
-    base = ["detectors", "-d", "fixed=100,200", "-d", "phi=2", "--trials", "5", "--observe", "1s"]
+    base = [
+        "study",
+        "detectors",
+        "-d",
+        "fixed=100,200",
+        "-d",
+        "phi=2",
+        "--trials",
+        "5",
+        "--observe",
+        "1s",
+    ]
     told = run.invoke(app, [*base, "--csv", "d.csv", "--plot", "d.png"])
     assert told.exit_code == 0, told.output
     assert "timeout_ms 200" in told.stdout
@@ -348,6 +359,6 @@ def test_command(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
         (["--delay", "x"], "--delay 'x': must be a duration"),
         (["--plot", "d.foo"], "--plot 'd.foo': must end in"),
     ):
-        refused = run.invoke(app, ["detectors", *arguments])
+        refused = run.invoke(app, ["study", "detectors", *arguments])
         assert refused.exit_code == 2
         assert message in refused.output

@@ -238,12 +238,16 @@ def test_sweep_command_does_what_python_does(file: Path, tmp_path: Path) -> None
     assert len(json.loads(done.stdout)["points"]) == 4
     table = call("sweep", file, "--out", out)
     assert table.stdout.splitlines()[0].split()[:3] == ["nodes", "election_timeout_ms", "trials"]
+    assert call("sweep", out).stdout == table.stdout
+    assert call("sweep", out, "--json").stdout == done.stdout
+    assert call("sweep", file, "--out", out, "--plot", tmp_path / "new.png").exit_code == 0
+    assert (tmp_path / "new.png").stat().st_size > 5000
     for picture, options in (
         ("a.png", ()),
         ("b.svg", ("--x", "nodes", "--measure", "split_votes", "--statistic", "share")),
         ("c.png", ("--x", "nodes", "--y", "election_timeout_ms", "--statistic", "p90")),
     ):
-        drawn = call("plot", out, "--out", tmp_path / picture, *options)
+        drawn = call("sweep", out, "--plot", tmp_path / picture, *options)
         assert drawn.exit_code == 0, drawn.output
         assert (tmp_path / picture).stat().st_size > 5000
 
@@ -300,14 +304,16 @@ def test_bad_files_are_told_in_one_line(text: str, message: str, tmp_path: Path)
 
 
 def test_bad_use_is_told_in_one_line(file: Path, tmp_path: Path) -> None:
+    foreign = tmp_path / "foreign.parquet"
+    foreign.write_bytes(file.read_bytes())
     for arguments, message in (
         (("sweep", file, "--out", tmp_path / "r.csv"), "must end in .parquet"),
         (("sweep", tmp_path / "none.toml", "--out", tmp_path / "r.parquet"), "No such file"),
-        (("plot", file), "is not a sweep result"),
-        (("plot", tmp_path / "none.parquet"), "there is no such file"),
-        (("plot", file, "--y", "nodes"), "--y: needs --x"),
-        (("plot", file, "--formula", "split_vote"), "apply only to curves"),
-        (("plot", file, "--out", "x.txt"), "must end in one of"),
+        (("sweep", foreign), "is not a sweep result"),
+        (("sweep", tmp_path / "none.parquet"), "there is no such file"),
+        (("sweep", foreign, "--plot", "x.png", "--y", "nodes"), "--y: needs --x"),
+        (("sweep", foreign, "--plot", "x.png", "--formula", "split_vote"), "apply only to curves"),
+        (("sweep", foreign, "--plot", "x.txt"), "must end in one of"),
     ):
         refused = call(*arguments)
         assert refused.exit_code == 2, arguments

@@ -43,6 +43,13 @@ def _grade(path: Path) -> None:
     raise ValueError(grade.criteria[0].said)
 
 
+def _scenario(path: Path) -> None:
+    """`run` recognizes a scenario by its suffix, so the file gets a second name."""
+    link = path.with_name(f"{path.name}.scenario")
+    link.symlink_to(path)
+    _command("run")(link)
+
+
 READERS: dict[str, Callable[[Path], object]] = {
     "trace": el.Trace.load,
     "cluster": el.Cluster.load,
@@ -53,8 +60,8 @@ READERS: dict[str, Callable[[Path], object]] = {
     "calibration": Measured.load,
     "result": Sweep.read_parquet,
     "journal": lambda path: el.sweep(el.Raft(3), trials=1, save=path, resume=True, progress=False),
-    "scenario": _command("scenario"),
-    "replay": _command("replay"),
+    "scenario": _scenario,
+    "replay": _command("run"),
     "sweep": _command("sweep", "--out", "x.parquet"),
 }
 
@@ -264,7 +271,7 @@ def test_a_scenario_may_not_run_forever(monkeypatch: pytest.MonkeyPatch, tmp_pat
 def test_a_scenario_cannot_speak_to_the_terminal(tmp_path: Path) -> None:
     path = tmp_path / "odd\x1b[8m.scenario"
     path.write_bytes(b"# a \x1b[8m comment\r\ncluster raft nodes=3\r\n")
-    result = CliRunner().invoke(app, ["scenario", str(path)])
+    result = CliRunner().invoke(app, ["run", str(path)])
     assert result.exit_code == 0
     assert result.stdout == "# a \\x1b[8m comment\ncluster raft nodes=3\n"
     assert "\x1b" not in result.stderr

@@ -44,7 +44,7 @@ class Measured:
 
     @staticmethod
     def load(path: str | os.PathLike[str]) -> Measured:
-        """Reads what `electionlab calibrate --json` printed.
+        """Reads what `electionlab study calibrate --json` printed.
 
         Raises:
             ValueError: The file is not a calibration.

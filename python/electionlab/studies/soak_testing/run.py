@@ -193,7 +193,7 @@ class Failure:
 
     @property
     def scenario(self) -> str:
-        """The run as a text that `electionlab scenario` can play."""
+        """The run as a text that `electionlab run` can play."""
         storm, protocol = self._storm, self._storm.protocol
         config = {"trial": self._trial, "one_leader_at_a_time": storm.one_leader_at_a_time}
         given: dict[str, Any] = {
@@ -366,7 +366,7 @@ def soak(
             docs/validation/soak.md, which depends on the protocol's options.
         seed: The seed of all storms, 0 or more.
         threads: The number of threads, or 0 for one per core.
-        save: A folder in which to save each failure as a file for `electionlab scenario`.
+        save: A folder in which to save each failure as a file for `electionlab run`.
         max_failures: How many failures to shrink. The others are only counted.
         progress: Whether to show a progress bar, or a function to call with the injected and the
             requested number of faults. By default, a bar appears after a few seconds.

@@ -1,10 +1,11 @@
-"""The commands that run a cluster and tell what happens: run, replay, scenario; and list."""
+"""The commands that a new user starts with: demo, run and list."""
 
 from __future__ import annotations
 
 import difflib
 import json
-from collections.abc import Iterator
+import os
+from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import Annotated, Any
 
@@ -12,14 +13,17 @@ import typer
 
 from electionlab._core import run_scenario
 from electionlab._util.untrusted import Budget, UntrustedFileError, read_text, shown
+from electionlab._util.validation import no_such
 from electionlab.cli.arguments import Faults, duration_ms, with_links, with_node_options
 from electionlab.cli.options import (
     AsJson,
+    Heading,
     NodeOptions,
     Nodes,
     PlotFile,
-    ProtocolName,
     Seed,
+    Threads,
+    refuse_options,
     taken,
 )
 from electionlab.cli.output import (
@@ -34,12 +38,11 @@ from electionlab.cluster.replay import load_cluster
 from electionlab.model.network import Machine, Network
 from electionlab.model.protocols import PROTOCOLS
 
-#: The exit codes of `run` and `replay`.
-EXITS = (
-    "Exit codes: 0 success; 1 the run ended without a leader or broke an invariant; 2 usage error."
-)
-#: Without --until, a run ends when all agree, or so long after the last fault.
+#: Without --until, a run ends when all nodes agree, or this long after the last fault.
 SETTLE_MS = 5_000.0
+
+_PROTOCOL = Heading("Options for a protocol")
+_SCENARIOS = Heading("Options for scenario files")
 
 Everything = Annotated[bool, typer.Option("--all", help="Also show routine steps (heartbeats).")]
 Quiet = Annotated[bool, typer.Option("--quiet", "-q", help="Print only the summary.")]
@@ -67,14 +70,44 @@ FaultOptions = Annotated[
 ]
 
 
+def demo(
+    out: Annotated[Path, typer.Option(metavar="DIR", help="Folder for pictures.")] = Path("out"),
+    seed: Seed = 7,
+    trials: Annotated[int, typer.Option(help="Trials per curve of Figure 16.")] = 1000,
+    threads: Threads = 0,
+) -> None:
+    """Take a tour of elections, failovers and textbook examples.
+
+    Also reproduces Figure 16 of the Raft paper and writes pictures of the results.
+
+    \b
+    Example:
+      electionlab demo --out out/
+    """  # noqa: D301
+    os.environ.setdefault("MPLBACKEND", "Agg")
+    from electionlab.cli.demo import run_demo
+
+    raise typer.Exit(0 if run_demo(out, seed=seed, trials=trials, threads=threads) else 1)
+
+
 def run(
-    protocol: ProtocolName,
-    network: NetworkOptions,
-    machine: MachineOptions,
-    faults: FaultOptions,
-    link: Links = None,
-    nodes: Nodes = 5,
-    seed: Seed = 0,
+    context: typer.Context,
+    targets: Annotated[
+        list[str],
+        typer.Argument(
+            metavar="PROTOCOL|FILE",
+            help="A trace file, one or more .scenario files, or one of the protocols "
+            f"{', '.join(PROTOCOLS)}.",
+        ),
+    ],
+    *,
+    nodes: Annotated[Nodes, _PROTOCOL] = 5,
+    seed: Annotated[Seed, _PROTOCOL] = 0,
+    option: Annotated[NodeOptions, _PROTOCOL] = None,
+    faults: Annotated[FaultOptions, _PROTOCOL],
+    network: Annotated[NetworkOptions, _PROTOCOL],
+    link: Annotated[Links, _PROTOCOL] = None,
+    machine: Annotated[MachineOptions, _PROTOCOL],
     until: Annotated[
         str,
         typer.Option(
@@ -82,26 +115,38 @@ def run(
             help="Stop at this time. By default the run continues after the last fault until all "
             "live nodes follow one leader, for at most 5s.",
         ),
+        _PROTOCOL,
     ] = "",
-    option: NodeOptions = None,
     initial_leader: Annotated[
-        int | None, typer.Option(metavar="NODE", help="Start with this node as the leader.")
+        int | None,
+        typer.Option(metavar="NODE", help="Start with this node as the leader."),
+        _PROTOCOL,
     ] = None,
     one_leader: Annotated[
         bool,
         typer.Option(
             "--one-leader-at-a-time", help="Fail if two nodes act as leader at the same time."
         ),
+        _PROTOCOL,
     ] = False,
     as_json: AsJson = False,
     everything: Everything = False,
     quiet: Quiet = False,
     plot: PlotFile = None,
     trace: Annotated[
-        Path | None, typer.Option("--trace", metavar="FILE", help="Save the run for `replay`.")
+        Path | None,
+        typer.Option("--trace", metavar="FILE", help="Save the run as a trace file."),
+        _PROTOCOL,
     ] = None,
+    rewrite: Annotated[
+        bool, typer.Option("--rewrite", help="Update the files with the actual output."), _SCENARIOS
+    ] = False,
 ) -> None:
-    """Simulate a cluster and show what happens, event by event.
+    """Simulate a protocol, replay a trace, or run scenario files.
+
+    Given a protocol, simulates a cluster and shows what happens, event by event. Given a trace
+    file, replays the saved run and verifies every step. Given files that end in .scenario, runs
+    their commands and compares the output with the expected output in each file.
 
     Write times as 500ms, 2s or 250us, ranges as 5ms:10ms, and percentiles as p50=8ms,p99=60ms. A
     bare number means milliseconds. You can repeat fault options such as --crash.
@@ -114,12 +159,29 @@ def run(
       electionlab run ring --crash 3@200ms:500ms --plot ring.png --trace ring.jsonl
       electionlab run raft --pause leader@300ms:400ms --json
       electionlab run raft_log -n 3 --command 'leader@1s Propose value=7' -o 2.pre_vote=true
+      electionlab run ring.jsonl --quiet
+      electionlab run tests/scenarios/bully/textbook.scenario
     """  # noqa: D301
+    if all(target.endswith(".scenario") for target in targets):
+        refuse_options(context, "a scenario file", _PROTOCOL, "--json", "--all", "--plot")
+        raise typer.Exit(0 if _run_scenarios(map(Path, targets), quiet, rewrite) else 1)
+    if len(targets) > 1:
+        raise ValueError(
+            f"PROTOCOL|FILE {targets!r}: must be one protocol, one trace file, or only .scenario "
+            "files"
+        )
+    (target,) = targets
+    if _is_file_name(target):
+        refuse_options(context, "a trace file", _PROTOCOL, _SCENARIOS)
+        check_targets(plot=plot)
+        replayed = load_cluster(target)
+        report_run(replayed, as_json=as_json, quiet=quiet, everything=everything, plot=plot)
+    refuse_options(context, "a protocol", _SCENARIOS)
     check_targets(plot=plot, trace=trace)
     actions = faults.actions()
     end_ms = duration_ms("--until", until) if until else None
     network = with_links(network, link)
-    chosen, options = with_node_options(protocol, nodes, option)
+    chosen, options = with_node_options(target, nodes, option)
     cluster = Cluster(
         chosen, options=options, network=network, machine=machine,
         initial_leader=initial_leader, actions=[action for _, _, action in actions],
@@ -135,38 +197,13 @@ def run(
     report_run(cluster, as_json=as_json, quiet=quiet, everything=everything, plot=plot)
 
 
-def replay(
-    file: Annotated[Path, typer.Argument(help="A trace saved by `run --trace` or from Python.")],
-    as_json: AsJson = False,
-    everything: Everything = False,
-    quiet: Quiet = False,
-    plot: PlotFile = None,
-) -> None:
-    """Replay a saved trace and verify every step.
-
-    \b
-    Example:
-      electionlab replay ring.jsonl --quiet
-    """  # noqa: D301
-    check_targets(plot=plot)
-    report_run(load_cluster(file), as_json=as_json, quiet=quiet, everything=everything, plot=plot)
+def _is_file_name(target: str) -> bool:
+    """A protocol's name always means the protocol. Write ./raft for a file with such a name."""
+    return target not in PROTOCOLS and ("." in target or "/" in target or Path(target).exists())
 
 
-def scenario(
-    files: Annotated[list[Path], typer.Argument(help="Scenario files.")],
-    quiet: Annotated[bool, typer.Option("--quiet", "-q", help="Do not print the runs.")] = False,
-    rewrite: Annotated[
-        bool, typer.Option("--rewrite", help="Update the files with the actual output.")
-    ] = False,
-) -> None:
-    """Run scenario files and check their expected output.
-
-    A scenario is a text file of commands, each followed by the output that it should produce.
-
-    \b
-    Example:
-      electionlab scenario tests/scenarios/bully/textbook.scenario
-    """  # noqa: D301
+def _run_scenarios(files: Iterable[Path], quiet: bool, rewrite: bool) -> bool:
+    """Runs the files, and returns whether all of them now contain their actual output."""
     differing = False
     for file in files:
         try:
@@ -182,22 +219,22 @@ def scenario(
         if not quiet:
             print_lines(played)
         if played == text:
-            said = "holds"
+            verdict = "holds"
         elif rewrite:
             file.write_text(played, encoding="utf-8")
-            said = "rewritten"
+            verdict = "rewritten"
         else:
             differing = True
-            said = "differs"
-        typer.echo(f"{shown(file)}: {said}", err=True)
-        if said == "differs":
+            verdict = "differs"
+        typer.echo(f"{shown(file)}: {verdict}", err=True)
+        if verdict == "differs":
             for line in _difference(text.splitlines(), played.splitlines()):
                 print_lines(f"  {line}", err=True)
-    raise typer.Exit(1 if differing else 0)
+    return not differing
 
 
 def _difference(written: list[str], played: list[str]) -> Iterator[str]:
-    """What differs, from the first such line on, and not much of it."""
+    """A unified diff that ends at most 500 lines after the first difference."""
     pairs = enumerate(zip(written, played, strict=False))
     last = 500 + next((i for i, (a, b) in pairs if a != b), min(len(written), len(played)))
     return difflib.unified_diff(
@@ -205,18 +242,26 @@ def _difference(written: list[str], played: list[str]) -> Iterator[str]:
     )
 
 
-def list_protocols(as_json: AsJson = False) -> None:
+def list_protocols(
+    protocol: Annotated[
+        str | None, typer.Argument(metavar="[PROTOCOL]", help="Describe only this protocol.")
+    ] = None,
+    as_json: AsJson = False,
+) -> None:
     """List the protocols with their sources, costs and options.
 
     \b
-    Example:
+    Examples:
       electionlab list
+      electionlab list raft
     """  # noqa: D301
+    if protocol is not None and protocol not in PROTOCOLS:
+        raise no_such("protocol", protocol, PROTOCOLS)
+    chosen = {name: cls.about for name, cls in PROTOCOLS.items() if protocol in (None, name)}
     if as_json:
-        print_json([cls.about for cls in PROTOCOLS.values()])
+        print_json(list(chosen.values()) if protocol is None else chosen[protocol])
         return
-    for name, cls in PROTOCOLS.items():
-        about = cls.about
+    for name, about in chosen.items():
         typer.echo(f"{name}: {about['title']}")
         for label in ("source", "assumptions", "cost", "weaknesses"):
             typer.echo(f"  {label + ':':<13}{about[label]}")
@@ -229,7 +274,7 @@ def list_protocols(as_json: AsJson = False) -> None:
 
 
 def _shown(value: Any) -> str:
-    """A value as --option takes it."""
+    """Formats a value as the user would write it after --option."""
     if isinstance(value, list) and len(value) == 2:
         return ":".join(f"{end:g}" for end in value)
     return value if isinstance(value, str) else json.dumps(value)

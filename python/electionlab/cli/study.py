@@ -1,0 +1,289 @@
+"""The subcommands of `study`: fig16, detectors, matrix and calibrate."""
+
+from __future__ import annotations
+
+import inspect
+import os
+from pathlib import Path
+from typing import Annotated, Any
+
+import typer
+
+from electionlab._util.validation import no_such
+from electionlab.checker.fault_matrix import CONDITIONS, ROWS
+from electionlab.checker.fault_matrix import matrix as fault_matrix
+from electionlab.cli.arguments import delay_like, detectors_of, duration_ms
+from electionlab.cli.options import (
+    AsJson,
+    CsvFile,
+    PlotFile,
+    Quiet,
+    Seed,
+    Threads,
+    refuse_options,
+    taken,
+)
+from electionlab.cli.output import check_targets, print_json, save_picture, write_table
+from electionlab.model.network import Network
+from electionlab.real import Measured, NotInstalledError, ServerError
+from electionlab.real import calibrate as run_calibration
+from electionlab.real.calibration.run import MEASURE, TRIALS
+from electionlab.studies import fig16 as figure16
+from electionlab.studies.detectors import curve as detection
+
+
+def fig16(
+    how: Annotated[dict[str, Any], taken(figure16.run, "trials")],
+    curves: Annotated[
+        str,
+        typer.Option(
+            metavar="RANGES", help="Run only these timeout ranges (in ms), such as 150-150,150-151."
+        ),
+    ] = "",
+    seed: Seed = 16,
+    threads: Threads = 0,
+    model: Annotated[
+        str, typer.Option(help=f"Model of the servers and links: {', '.join(figure16.MODELS)}.")
+    ] = "fitted",
+    as_json: AsJson = False,
+    plot: PlotFile = None,
+    csv: CsvFile = None,
+    quiet: Quiet = False,
+) -> None:
+    """Reproduce Figure 16 of the Raft paper (time without a leader).
+
+    Crashes the leader of five servers and measures the time until all others follow a new one. In
+    the output, KS is the Kolmogorov-Smirnov distance to the published quantiles. Sampling noise
+    alone stays below the printed limit in 95% of cases.
+
+    \b
+    Examples:
+      electionlab study fig16
+      electionlab study fig16 --trials 100000 --curves 150-155,150-300 --plot fig16.png
+      electionlab study fig16 --model constant --trials 100
+    """  # noqa: D301
+    if model not in figure16.MODELS:
+        raise no_such("--model", model, figure16.MODELS)
+    check_targets(plot=plot, csv=csv)
+    result = figure16.run(
+        seed=seed, threads=threads, progress=False if quiet else None, model=figure16.MODELS[model],
+        curves=[curve.strip() for curve in curves.split(",")] if curves else None, **how,
+    )  # fmt: skip
+    if result.interrupted:
+        typer.echo("interrupted: showing only the finished trials", err=True)
+    if result.curves:
+        write_table(csv, result.to_frame)
+    if as_json:
+        lines = result.summary().to_dict("records")
+        print_json({"model": model, "seed": seed, "unit": "ms", "curves": lines})
+    else:
+        typer.echo(f"Raft, 5 nodes, model {model}, seed {seed}: time without a leader\n")
+        typer.echo(result)
+    if plot is not None and result.curves:
+        save_picture(lambda: result.plot()[0], plot)
+    raise typer.Exit(130 if result.interrupted else 0)
+
+
+def detectors(
+    how: Annotated[
+        dict[str, Any],
+        taken(
+            detection.detector_curve,
+            "trials",
+            heartbeat="heartbeat_interval_ms",
+            observe="observe_ms",
+        ),
+    ],
+    detector: Annotated[
+        list[str] | None,
+        typer.Option(
+            "--detector",
+            "-d",
+            metavar="NAME[=VALUES]",
+            help=f"Measure only this detector: {', '.join(detection.PARAMETERS)}. You can add the "
+            "parameter values to try, such as fixed=100,200.",
+        ),
+    ] = None,
+    delay: Annotated[
+        str,
+        typer.Option(
+            metavar="TIME[:TIME]",
+            help="One-way message delay, or a range. Default: log-normal with a median of 20ms.",
+        ),
+    ] = "",
+    loss: Annotated[float, typer.Option(help="Probability of message loss, 0 to 1.")] = 0.02,
+    seed: Seed = 1,
+    threads: Threads = 0,
+    as_json: AsJson = False,
+    plot: PlotFile = None,
+    csv: CsvFile = None,
+    quiet: Quiet = False,
+) -> None:
+    """Compare failure detectors by speed and false alarms.
+
+    Node 2 monitors node 1 over a lossy, jittery link. While node 1 is up, every suspicion is a
+    false alarm. Then node 1 crashes, and the command measures how long node 2 takes to notice.
+
+    \b
+    Examples:
+      electionlab study detectors --plot detectors.png
+      electionlab study detectors -d fixed=100,200,400 -d phi=1,4,8 --loss 0.1 --csv detectors.csv
+      electionlab study detectors -d nfd_s --delay 5:30 --heartbeat 100ms --trials 1000
+    """  # noqa: D301
+    check_targets(plot=plot, csv=csv)
+    link = delay_like("--delay", delay) if delay else detection.JITTERY.one_way_delay_ms
+    curve = detection.detector_curve(
+        detectors_of(detector), network=Network(one_way_delay_ms=link, loss_probability=loss),
+        seed=seed, threads=threads, progress=False if quiet else None, **how,
+    )  # fmt: skip
+    write_table(csv, curve.to_frame)
+    if plot is not None:
+        save_picture(curve.plot, plot)
+    if as_json:
+        print_json({"seed": seed, "points": curve.to_frame().to_dict("records")})
+    else:
+        typer.echo(curve)
+
+
+def matrix(
+    how: Annotated[dict[str, Any], taken(fault_matrix, "states")],
+    rows: Annotated[
+        list[str] | None,
+        typer.Argument(metavar="ROW", help=f"Any of {', '.join(ROWS)}. Default: all."),
+    ] = None,
+    under: Annotated[
+        list[str] | None,
+        typer.Option(
+            "--under",
+            "-u",
+            metavar="CONDITION",
+            help=f"Check only under this condition: {', '.join(CONDITIONS)}.",
+        ),
+    ] = None,
+    threads: Threads = 0,
+    markdown: Annotated[bool, typer.Option("--markdown", help="Print a Markdown table.")] = False,
+    as_json: AsJson = False,
+    csv: CsvFile = None,
+    quiet: Quiet = False,
+) -> None:
+    """Check which protocols keep a single leader under which faults.
+
+    Each cell is one run of the checker. The invariant either holds within the reported bounds,
+    breaks after the given number of steps, or stays open because there are too many states.
+
+    \b
+    Examples:
+      electionlab study matrix
+      electionlab study matrix bully raft --under pause --under partition
+      electionlab study matrix --markdown --csv cells.csv
+    """  # noqa: D301
+    check_targets(csv=csv)
+    found = fault_matrix(
+        rows or None,
+        under or None,
+        threads=threads or None,
+        progress=False if quiet else None,
+        **how,
+    )
+    write_table(csv, found.to_frame)
+    if as_json:
+        print_json({"cells": found.to_frame().to_dict("records")})
+    else:
+        typer.echo(found.to_markdown().rstrip() if markdown else str(found))
+    if any(cell.result.by_signal for cell in found):
+        typer.echo("interrupted: showing only the finished cells", err=True)
+        raise typer.Exit(130)
+
+
+#: The options of `calibrate` that configure real servers, with the parameters that they set.
+_SERVER_OPTIONS = {
+    "--kills": {"kills"}, "--nodes": {"nodes", "contenders"}, "--heartbeat": {"heartbeat_ms"},
+    "--election": {"election_ms"}, "--pre-vote": {"pre_vote"}, "--tick": {"tick_ms"},
+    "--fault": {"fault"}, "--ttl": {"ttl_s", "session_ms"},
+}  # fmt: skip
+
+
+def _time(text: str) -> Any:
+    return typer.Option(metavar="TIME", help=text)
+
+
+def _whole_ms(name: str, text: str) -> float:
+    """A duration in ms, as an int if it is whole, because some settings must be whole numbers."""
+    value = duration_ms(name, text)
+    return int(value) if value.is_integer() else value
+
+
+def calibrate(
+    context: typer.Context,
+    system: Annotated[str, typer.Argument(metavar="SYSTEM", help=f"One of {', '.join(MEASURE)}.")],
+    kills: Annotated[int, typer.Option("--kills", "-k", help="Number of failovers.")] = 50,
+    nodes: Annotated[
+        int, typer.Option("--nodes", "-n", help="Number of servers or contenders.")
+    ] = 3,
+    heartbeat: Annotated[str, _time("etcd: heartbeat interval (one tick).")] = "100ms",
+    election: Annotated[str, _time("etcd, etcd-lease: election timeout.")] = "1s",
+    pre_vote: Annotated[bool, typer.Option(help="etcd: use PreVote.")] = True,
+    tick: Annotated[str, _time("zookeeper, zk-session: tick length.")] = "200ms",
+    fault: Annotated[
+        str,
+        typer.Option(
+            help="zookeeper: how the leader fails, crash (closes its connections) or pause."
+        ),
+    ] = "crash",
+    ttl: Annotated[str, _time("etcd-lease: TTL; zk-session: session timeout.")] = "2s",
+    trials: Annotated[int, typer.Option(help="Number of simulated runs.")] = TRIALS,
+    seed: Seed = 1,
+    measured: Annotated[
+        Path | None,
+        typer.Option(
+            metavar="FILE", help="Reuse earlier --json output instead of starting servers."
+        ),
+    ] = None,
+    as_json: AsJson = False,
+    plot: PlotFile = None,
+    quiet: Quiet = False,
+) -> None:
+    """Compare simulated failovers with real etcd or ZooKeeper.
+
+    Starts the servers on loopback in a temporary folder, kills the leader repeatedly, and stops the
+    servers at the end. KS is the Kolmogorov-Smirnov distance between the real and simulated
+    downtimes. If the distributions are the same, it is below 1.36 / sqrt(n) in 95% of cases.
+
+    \b
+    Examples:
+      electionlab study calibrate etcd --heartbeat 30ms --election 150ms --kills 200 --plot etcd.png
+      electionlab study calibrate zookeeper --tick 200ms --fault pause
+      electionlab study calibrate etcd-lease --ttl 2s
+      electionlab study calibrate zk-session --ttl 2s --tick 200ms --json
+    """  # noqa: D301
+    if system not in MEASURE:
+        raise no_such("SYSTEM", system, MEASURE)
+    accepted = () if measured else inspect.signature(MEASURE[system]).parameters
+    unused = [flag for flag, names in _SERVER_OPTIONS.items() if names.isdisjoint(accepted)]
+    refuse_options(context, "a run with --measured" if measured else system, *unused)
+    check_targets(plot=plot)
+    os.environ.setdefault("MPLBACKEND", "Agg")
+    every: dict[str, Any] = {
+        "kills": kills, "nodes": nodes, "contenders": nodes, "pre_vote": pre_vote, "fault": fault,
+        "heartbeat_ms": _whole_ms("--heartbeat", heartbeat), "tick_ms": _whole_ms("--tick", tick),
+        "election_ms": _whole_ms("--election", election), "session_ms": _whole_ms("--ttl", ttl),
+        "progress": False if quiet else None,
+    }  # fmt: skip
+    every["ttl_s"] = every["session_ms"] / 1000
+    settings = {name: value for name, value in every.items() if name in accepted}
+    try:
+        before = None if measured is None else Measured.load(measured)
+        if before is not None and before.name != system:
+            raise ValueError(
+                f"--measured {measured}: has measurements of {before.name!r}, not {system!r}"
+            )
+        result = run_calibration(before or system, trials=trials, seed=seed, **settings)
+    except (NotInstalledError, ServerError) as error:
+        typer.echo(f"error: {error}", err=True)
+        raise typer.Exit(2) from None
+    if plot is not None:
+        save_picture(result.plot, plot)
+    if as_json:
+        print_json(result.summary())
+    else:
+        typer.echo(str(result))
