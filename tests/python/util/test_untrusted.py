@@ -218,12 +218,12 @@ def test_a_replay_ends_when_it_takes_too_long(
     cluster = el.Cluster(el.Raft(9), seed=1)
     cluster.run(max_events=20_000)
     cluster.trace.save(path)
-    monkeypatch.setattr(outside, "REPLAY_S", 0.01)
-    monkeypatch.setattr(outside, "REPLAY_BYTES_PER_S", 1e12)
+    monkeypatch.setattr(untrusted, "REPLAY_S", 0.01)
+    monkeypatch.setattr(untrusted, "REPLAY_BYTES_PER_S", 1e12)
     with pytest.raises(el.TraceError, match="takes more than 0 s, too long for a file of this"):
         el.Trace.load(path)
     monkeypatch.undo()
-    monkeypatch.setattr(outside, "REPLAY_MEMORY", -(2**60))
+    monkeypatch.setattr(untrusted, "REPLAY_MEMORY", -(2**60))
     with pytest.raises(el.TraceError, match="MB, too much for a file of this size"):
         el.Trace.load(path)
 
@@ -263,7 +263,7 @@ def test_ctrl_c_is_heard_at_once(work: Callable[[], object]) -> None:
 def test_a_scenario_may_not_run_forever(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     path = tmp_path / "long.scenario"
     path.write_text(_LONG_SCENARIO, encoding="utf-8")
-    monkeypatch.setattr(outside, "REPLAY_S", 0.1)
+    monkeypatch.setattr(untrusted, "REPLAY_S", 0.1)
     with pytest.raises(ValueError, match="takes more than 0 s"):
         READERS["scenario"](path)
 
@@ -340,7 +340,7 @@ def test_the_budget_holds_in_the_middle_of_an_action(
     }[kind]
     path = tmp_path / "run.jsonl"
     path.write_bytes(_seal(header, ""))
-    monkeypatch.setattr(outside, "REPLAY_S", 0.05)
+    monkeypatch.setattr(untrusted, "REPLAY_S", 0.05)
     began = time.thread_time()
     with pytest.raises(el.TraceError, match="takes more than 0 s"):
         el.Trace.load(path)

@@ -230,7 +230,7 @@ def compare_etcd_lease(measured: Measured, *, trials: int = TRIALS, seed: int = 
     the TTL from the kill.
     """
     granted = 1000.0 * measured.system["granted_s"]
-    make = getattr(protocols, "Etcd")  # noqa: B009  (made by name, for each protocol)
+    make = getattr(protocols, "EtcdRecipe")  # noqa: B009  (made by name, for each protocol)
     protocol = make(
         nodes=measured.system["contenders"], session_ttl_ms=granted, keep_alive_poll_ms=1,
         server_poll_ms=LEASE_LOOK_MS,
