@@ -15,7 +15,7 @@ std::string parent_of(std::string_view path) {
     return std::string(slash == 0 ? "/" : path.substr(0, slash));
 }
 
-// "<path>0000000001": ten digits, so that names of one prefix sort by their number.
+// Appends a sequence number of ten digits, so that names with the same prefix sort by number.
 std::string numbered(const std::string& path, std::int64_t number) {
     char digits[24];
     std::snprintf(digits, sizeof digits, "%010lld", static_cast<long long>(number));
@@ -29,7 +29,7 @@ auto place_of(Znodes& znodes, std::string_view path) {
         [](const Znode& z, std::string_view p) { return z.path.compare(p) < 0; });
 }
 
-// One that is there, to be changed.
+// Returns a mutable reference to a znode, which must exist.
 Znode& own(Database& db, std::string_view path) { return *place_of(db.znodes.own(), path); }
 
 void insert(Database& db, Znode znode) {
@@ -50,15 +50,15 @@ bool fires(WatchKind kind, EventType type) {
     return false;
 }
 
-// A watch is set once; a second one of the same kind is the same.
+// Adds a watch, unless an identical one is already set.
 void add_watch(std::vector<Watch>& watches, const Watch& watch) {
     if (std::find(watches.begin(), watches.end(), watch) == watches.end()) {
         watches.push_back(watch);
     }
 }
 
-// Takes those that this event fires; returns whether there was one.
-bool take_watches(std::vector<Watch>& watches, EventType type, std::string_view path) {
+// Removes the watches that this event fires, and returns whether there were any.
+bool remove_fired_watches(std::vector<Watch>& watches, EventType type, std::string_view path) {
     return std::erase_if(
                watches, [&](const Watch& w) { return w.path == path && fires(w.kind, type); }) != 0;
 }
@@ -87,7 +87,7 @@ void SessionOptions::validate() const {
 // --- the tree ------------------------------------------------------------------------------------
 
 Stat Znode::stat() const {
-    // Of the children created and deleted, only the created are counted; the rest follows.
+    // cversion counts creations plus deletions of children, and deletions = creates - children.
     return {czxid, mzxid, pzxid, version, 2 * creates - children, owner, children};
 }
 
@@ -151,7 +151,7 @@ Database make_database(const std::vector<std::pair<std::string, std::string>>& p
     return db;
 }
 
-// One change to the tree; of a multi, the caller throws all away if one fails.
+// Applies one operation to `db`. If an operation of a multi fails, the caller discards the others.
 Code Service::apply(Database& db, SessionId session, Zxid zxid, const Op& op,
                     std::vector<Change>& changes, Reply& reply) const {
     if (op.kind == OpKind::create) {
@@ -208,7 +208,8 @@ Code Service::apply(Database& db, SessionId session, Zxid zxid, const Op& op,
     return Code::ok;
 }
 
-// A transaction: all of its changes or none, one zxid, durable before anybody hears of it.
+// Applies all operations or none, under one zxid. The result is persisted before any reply or event
+// is sent.
 void Service::commit(SessionId session, const std::vector<Op>& ops, Reply& reply) {
     const Zxid zxid = db_.zxid + 1;
     std::vector<Change> changes;
@@ -226,7 +227,7 @@ void Service::commit(SessionId session, const std::vector<Op>& ops, Reply& reply
         }
         db_ = std::move(after);
     }
-    if (!changes.empty()) {  // else it failed, or it only checked
+    if (!changes.empty()) {  // a failed or check-only transaction uses no zxid
         db_.zxid = zxid;
         work_.persist = true;
         fire(changes);
@@ -238,35 +239,36 @@ void Service::commit(SessionId session, const std::vector<Op>& ops, Reply& reply
 void Service::fire(const std::vector<Change>& changes) {
     for (const Change& change : changes) {
         for (Connection& c : desk_.connections) {
-            if (take_watches(c.watches, change.type, change.path)) {
-                tell(c, change.type, change.path);
+            if (remove_fired_watches(c.watches, change.type, change.path)) {
+                send_event(c, change.type, change.path);
             }
         }
     }
 }
 
-void Service::tell(Connection& c, EventType type, const std::string& path) {
+void Service::send_event(Connection& c, EventType type, const std::string& path) {
     work_.sends.emplace_back(db_.find_session(c.session)->client,
                              WatchEvent{c.session, c.number, ++c.sent, db_.zxid, type, path});
 }
 
-// A connection after another: a watch fires now if what it waits for has happened meanwhile.
-void Service::set_again(Connection& c, const Connect& m) {
+// Restores a client's watches after a reconnection. A watch fires immediately if its znode changed
+// while the client was away.
+void Service::restore_watches(Connection& c, const Connect& m) {
     for (const Watch& watch : m.watches) {
         const Znode* const znode = db_.find(watch.path);
         if (watch.kind == WatchKind::existence) {
             if (znode != nullptr) {
-                tell(c, EventType::created, watch.path);
+                send_event(c, EventType::created, watch.path);
                 continue;
             }
         } else if (znode == nullptr) {
-            tell(c, EventType::deleted, watch.path);
+            send_event(c, EventType::deleted, watch.path);
             continue;
         } else if (watch.kind == WatchKind::data && znode->mzxid > m.last_zxid) {
-            tell(c, EventType::data_changed, watch.path);
+            send_event(c, EventType::data_changed, watch.path);
             continue;
         } else if (watch.kind == WatchKind::children && znode->pzxid > m.last_zxid) {
-            tell(c, EventType::children_changed, watch.path);
+            send_event(c, EventType::children_changed, watch.path);
             continue;
         }
         add_watch(c.watches, watch);
@@ -299,7 +301,7 @@ SessionId Service::open_session(NodeId client) {
     return session;
 }
 
-// Closed or expired: one transaction deletes what was the session's own.
+// Ends a closed or expired session, and deletes its ephemeral znodes in one transaction.
 void Service::end_session(SessionId session) {
     const Zxid zxid = ++db_.zxid;
     std::erase_if(db_.sessions.own(), [&](const Session& s) { return s.id == session; });
@@ -372,17 +374,18 @@ void Service::on(NodeId client, const Connect& m) {
         return;
     }
     if (m.connection <= c->number) {
-        return;  // overtaken by a later attempt
+        return;  // a duplicate, or a later attempt has already arrived
     }
     *c = {.session = session,
           .number = m.connection,
           .ticks_left = options_.session_ticks(),
           .watches = {}};
     work_.sends.emplace_back(client, Connected{session, m.life, m.connection});
-    set_again(*c, m);
+    restore_watches(*c, m);
 }
 
-// The connection that a message came on; it keeps the session alive.
+// Returns the connection of a request and renews its session. If the connection is stale, tells the
+// client and returns null.
 Connection* Service::connection_of(NodeId client, const Call& call) {
     Connection* const c = find(call.session);
     if (c == nullptr || call.connection != c->number) {
@@ -400,11 +403,12 @@ void Service::on(NodeId client, const Ping& m) {
     }
 }
 
-template <class Asked>
-void Service::on(NodeId client, const Asked& m) {
+template <class RequestType>
+void Service::on(NodeId client, const RequestType& m) {
     Connection* c = connection_of(client, m.call);
     if (c == nullptr || m.call.xid != c->taken + 1) {
-        return;  // a copy, or it has overtaken a request that is lost
+        // the connection is stale, the request is a duplicate, or an earlier one is missing
+        return;
     }
     c->taken = m.call.xid;
     Reply reply{.session = c->session,
@@ -416,7 +420,8 @@ void Service::on(NodeId client, const Asked& m) {
                 .children = {}};
     answer(*c, m, reply);
     c = find(m.call.session);
-    reply.order = c == nullptr ? 0 : ++c->sent;  // after the events that it caused
+    // The reply is ordered after the watch events that the request caused.
+    reply.order = c == nullptr ? 0 : ++c->sent;
     reply.zxid = db_.zxid;
     if (c != nullptr) {
         work_.sends.emplace_back(client, std::move(reply));
@@ -490,16 +495,16 @@ bool Client::watches_path(std::string_view path) const {
                        [&](const Watch& w) { return w.path == path && w.kind == WatchKind::data; });
 }
 
-void ClientPart::open(std::int64_t life) {
+void SessionClient::open(std::int64_t life) {
     const std::int64_t connection = c_.connection;
     c_ = {};
     c_.life = life;
-    c_.connection = connection;  // attempts of one life are counted through
+    c_.connection = connection;  // connection numbers keep growing across sessions
     connect();
 }
 
-void ClientPart::admitted(SessionId session, std::int64_t life, Zxid last_zxid,
-                          std::vector<Watch> watches) {
+void SessionClient::admitted(SessionId session, std::int64_t life, Zxid last_zxid,
+                             std::vector<Watch> watches) {
     c_.link = ClientState::connected;
     c_.session = session;
     c_.life = life;
@@ -507,10 +512,10 @@ void ClientPart::admitted(SessionId session, std::int64_t life, Zxid last_zxid,
     c_.last_zxid = last_zxid;
     c_.watches = std::move(watches);
     work_.ping = options_.ping_timer();
-    alive();
+    reset_read_timeout();
 }
 
-void ClientPart::connect() {
+void SessionClient::connect() {
     c_.link = ClientState::connecting;
     ++c_.connection;
     c_.xid = 0;
@@ -524,14 +529,16 @@ void ClientPart::connect() {
     work_.sends.emplace_back(Connect{c_.session, c_.life, c_.connection, c_.last_zxid, c_.watches});
 }
 
-void ClientPart::disconnect() {
-    work_.happenings.push_back({Happening::Kind::disconnected});
+void SessionClient::disconnect() {
+    work_.events.push_back({ClientEvent::Kind::disconnected});
     connect();
 }
 
-void ClientPart::alive() { work_.silence = TimerSpec::fixed(options_.read_timeout()); }
+void SessionClient::reset_read_timeout() {
+    work_.silence = TimerSpec::fixed(options_.read_timeout());
+}
 
-void ClientPart::ask(Request request) {
+void SessionClient::ask(Request request) {
     EL_ASSERT(c_.idle());
     c_.waiting = true;
     ++c_.xid;
@@ -540,10 +547,10 @@ void ClientPart::ask(Request request) {
         [&](auto& m) {
             m.call = {c_.session, c_.connection, c_.xid};
             if constexpr (requires { m.watch; }) {
-                using Asked = std::remove_cvref_t<decltype(m)>;
-                const auto kind = std::same_as<Asked, GetChildren> ? WatchKind::children
-                                  : std::same_as<Asked, Exists>    ? WatchKind::existence
-                                                                   : WatchKind::data;
+                using RequestType = std::remove_cvref_t<decltype(m)>;
+                const auto kind = std::same_as<RequestType, GetChildren> ? WatchKind::children
+                                  : std::same_as<RequestType, Exists>    ? WatchKind::existence
+                                                                         : WatchKind::data;
                 if (m.watch) {
                     c_.asked_watch = Watch{kind, m.path};
                 }
@@ -551,15 +558,15 @@ void ClientPart::ask(Request request) {
             work_.sends.emplace_back(std::move(m));
         },
         request);
-    work_.ping = options_.ping_timer();  // a request is as good as a ping
+    work_.ping = options_.ping_timer();  // a request renews the session as a ping does
 }
 
-void ClientPart::ping_due() {
+void SessionClient::ping_due() {
     work_.sends.emplace_back(Ping{{c_.session, c_.connection, c_.xid}});
     work_.ping = options_.ping_timer();
 }
 
-void ClientPart::silence() {
+void SessionClient::silence() {
     if (c_.link == ClientState::connected) {
         work_.notes.push_back(
             {"disconnects because the service has been silent for 2/3 of the session timeout"});
@@ -569,11 +576,11 @@ void ClientPart::silence() {
     }
 }
 
-void ClientPart::receive(const ToClient& message) {
+void SessionClient::receive(const ToClient& message) {
     std::visit([&](const auto& m) { on(m); }, message);
 }
 
-void ClientPart::on(const Connected& m) {
+void SessionClient::on(const Connected& m) {
     if (c_.link != ClientState::connecting || m.life != c_.life || m.connection != c_.connection ||
         (c_.session != 0 && m.session != c_.session)) {
         return;
@@ -582,12 +589,12 @@ void ClientPart::on(const Connected& m) {
     c_.link = ClientState::connected;
     c_.session = m.session;
     work_.ping = options_.ping_timer();
-    alive();
-    work_.happenings.push_back({is_new ? Happening::Kind::opened : Happening::Kind::reconnected});
-    take_in_order();
+    reset_read_timeout();
+    work_.events.push_back({is_new ? ClientEvent::Kind::opened : ClientEvent::Kind::reconnected});
+    deliver_in_order();
 }
 
-void ClientPart::on(const Expired& m) {
+void SessionClient::on(const Expired& m) {
     if (c_.link == ClientState::none || m.session != c_.session) {
         return;
     }
@@ -598,10 +605,10 @@ void ClientPart::on(const Expired& m) {
     work_.ping.reset();
     work_.silence.reset();
     work_.cancel_ping = work_.cancel_silence = true;
-    work_.happenings.push_back({Happening::Kind::expired});
+    work_.events.push_back({ClientEvent::Kind::expired});
 }
 
-void ClientPart::on(const ConnectionClosed& m) {
+void SessionClient::on(const ConnectionClosed& m) {
     if (c_.link == ClientState::connected && m.session == c_.session &&
         m.connection == c_.connection) {
         work_.notes.push_back({"is disconnected because its connection was closed"});
@@ -609,18 +616,18 @@ void ClientPart::on(const ConnectionClosed& m) {
     }
 }
 
-// An answer to a ping counts only if nothing is missing, in either direction.
-void ClientPart::on(const Pong& m) {
+// A Pong resets the read timeout only if no message is missing in either direction.
+void SessionClient::on(const Pong& m) {
     if (c_.link == ClientState::connected && m.session == c_.session &&
         m.connection == c_.connection && m.complete && m.sent == c_.received) {
-        alive();
+        reset_read_timeout();
     }
 }
 
-void ClientPart::take(Early message, SessionId session, std::int64_t connection) {
+void SessionClient::enqueue(Early message, SessionId session, std::int64_t connection) {
     if (c_.link == ClientState::none || session != c_.session || connection != c_.connection ||
         message.order <= c_.received) {
-        return;  // of an earlier connection, or a copy
+        return;  // the message is a duplicate, or belongs to an earlier connection
     }
     const auto place =
         std::lower_bound(c_.early.begin(), c_.early.end(), message.order,
@@ -629,25 +636,25 @@ void ClientPart::take(Early message, SessionId session, std::int64_t connection)
         c_.early.insert(place, std::move(message));
     }
     if (c_.link == ClientState::connected) {
-        take_in_order();
+        deliver_in_order();
     }
 }
 
-void ClientPart::take_in_order() {
+void SessionClient::deliver_in_order() {
     while (!c_.early.empty() && c_.early.front().order == c_.received + 1) {
         const Early next = std::move(c_.early.front());
         c_.early.erase(c_.early.begin());
         c_.received = next.order;
-        alive();
+        reset_read_timeout();
         if (next.reply) {
-            hand_over(*next.reply);
+            deliver(*next.reply);
         } else {
-            hand_over(*next.event);
+            deliver(*next.event);
         }
     }
 }
 
-void ClientPart::hand_over(const Reply& m) {
+void SessionClient::deliver(const Reply& m) {
     c_.last_zxid = std::max(c_.last_zxid, m.zxid);
     c_.waiting = false;
     if (c_.asked_watch) {
@@ -660,13 +667,13 @@ void ClientPart::hand_over(const Reply& m) {
         }
     }
     c_.asked_watch.reset();
-    work_.happenings.push_back({Happening::Kind::reply, m});
+    work_.events.push_back({ClientEvent::Kind::reply, m});
 }
 
-void ClientPart::hand_over(const WatchEvent& m) {
+void SessionClient::deliver(const WatchEvent& m) {
     c_.last_zxid = std::max(c_.last_zxid, m.zxid);
-    take_watches(c_.watches, m.type, m.path);
-    work_.happenings.push_back({Happening::Kind::event, {}, m});
+    remove_fired_watches(c_.watches, m.type, m.path);
+    work_.events.push_back({ClientEvent::Kind::event, {}, m});
 }
 
 }  // namespace electionlab::coordination

@@ -1,28 +1,31 @@
-// A coordination service as ZooKeeper's, and the client that talks to it: a tree of small files
-// (znodes), sessions that end in silence, and watches that tell of one change.
+// A coordination service modelled on ZooKeeper, and its client. The service has a tree of small
+// files (znodes), sessions that expire when the client is silent, and one-shot watches.
 //
 // Source:      P. Hunt, M. Konar, F. P. Junqueira, B. Reed, "ZooKeeper: Wait-free Coordination for
 //              Internet-scale Systems", USENIX ATC 2010, section 2; the ZooKeeper Programmer's
-//              Guide (data model, sessions, watches); the project's server and Java client where
-//              these are silent (bucketed expiry, 2/3 of the timeout, watches set again,
+//              Guide (data model, sessions, watches); the project's server and Java client for
+//              details that these omit (bucketed expiry, 2/3 of the timeout, watches set again,
 //              cversion).
 // Modelled:    create, delete, exists, getData, setData, getChildren, multi; ephemeral and
 //              sequential znodes; versions; zxids; one-shot watches on data, existence and
 //              children; sessions, pings, expiry, reconnection; a transaction is durable before it
 //              is answered.
-// Left out:    the servers behind the service and their elections (one actor, always up to date;
-//              after a restart sessions get their whole timeout again, as from a new leader of the
-//              ensemble); passwords, access lists, several requests in flight at once.
-// Deviations:  a connection is a number, as messages here can be lost, copied and overtaken, which
-//              TCP would repair: who sees that something is missing counts the connection as
-//              silent. A client sets its watches again in Connect itself (ZooKeeper: SetWatches,
-//              next). The number of a client's starts stands for its port: no message of an earlier
-//              life is taken for one of this.
+// Left out:    The servers behind the service, and their elections. The service is one actor that
+//              is always up to date. After a restart, every session gets its full timeout again, as
+//              it would from a new leader of the ensemble. Passwords, access lists and pipelined
+//              requests are also left out.
+// Deviations:  ZooKeeper uses TCP, but here messages may be lost, duplicated or reordered.
+//              Connections and messages are therefore numbered, and a client that notices a missing
+//              message treats the connection as silent.
+//              A client restores its watches in Connect, whereas ZooKeeper sends a separate
+//              SetWatches.
+//              A client's count of starts replaces its TCP port, so that a message from before a
+//              restart is never mistaken for a current one.
 //
-// Used by a protocol that has `Database` on its disk, `Desk` and `Client` in its memory, the
-// messages below in its variant, and the timers `tick`, `ping` and `silence`. Nothing here sends
-// anything: what should happen is written down in `ServiceWork` and `ClientWork`, and `carry_out`
-// does it.
+// A protocol that uses this service keeps `Database` on its disk, and `Desk` and `Client` in its
+// memory. It needs the messages below and the timers `tick`, `ping` and `silence`. The service and
+// the client record their effects in `ServiceEffects` and `ClientEffects`, and `apply_effects`
+// performs them.
 #pragma once
 
 #include <cstdint>
@@ -39,9 +42,9 @@
 
 namespace electionlab::coordination {
 
-/// The number of a transaction: changes are numbered in their order, without gaps.
+/// A transaction id. Transactions are numbered in order, without gaps.
 using Zxid = std::int64_t;
-/// The zxid that created the session, so that none is used twice; 0: none.
+/// A session's id is the zxid that created it, so no id is used twice. 0 means no session.
 using SessionId = std::int64_t;
 
 inline constexpr std::int64_t any_version = -1;
@@ -57,8 +60,9 @@ enum class Code : std::uint8_t {
 
 enum class EventType : std::uint8_t { created, deleted, data_changed, children_changed };
 
-/// What a watch waits for: getData and exists set `data`, exists of nothing `existence`,
-/// getChildren `children`. The first two fire alike; they differ when a watch is set again.
+/// The kind of change that a watch waits for. getData sets a `data` watch, and getChildren a
+/// `children` watch. exists sets `data` if the znode exists, and otherwise `existence`. These two
+/// fire on the same events, and differ only when they are restored after a reconnection.
 enum class WatchKind : std::uint8_t { data, existence, children };
 
 struct Watch {
@@ -67,13 +71,13 @@ struct Watch {
     EL_FIELDS(Watch, kind, path)
 };
 
-/// What exists and getData tell about a znode.
+/// A znode's metadata, as returned by exists and getData.
 struct Stat {
-    Zxid czxid = 0;             ///< created it
-    Zxid mzxid = 0;             ///< last changed its data
-    Zxid pzxid = 0;             ///< last changed its children
-    std::int64_t version = 0;   ///< changes of its data
-    std::int64_t cversion = 0;  ///< changes of its children
+    Zxid czxid = 0;             ///< the transaction that created the znode
+    Zxid mzxid = 0;             ///< the transaction that last changed its data
+    Zxid pzxid = 0;             ///< the transaction that last changed its children
+    std::int64_t version = 0;   ///< how often its data has changed
+    std::int64_t cversion = 0;  ///< how often its children have changed
     SessionId ephemeral_owner = 0;
     std::int64_t num_children = 0;
     EL_FIELDS(Stat, czxid, mzxid, pzxid, version, cversion, ephemeral_owner, num_children)
@@ -81,17 +85,17 @@ struct Stat {
 
 // --- messages: client to service -----------------------------------------------------------------
 
-/// Opens a session (session 0), or a new connection of one.
+/// Opens a new session if `session` is 0, and otherwise reconnects to that session.
 struct Connect {
     SessionId session = 0;
-    std::int64_t life = 0;        ///< starts of the client so far
-    std::int64_t connection = 0;  ///< rises with each attempt of this life
-    Zxid last_zxid = 0;           ///< seen by the client
-    std::vector<Watch> watches;   ///< to be set again, or to fire now
+    std::int64_t life = 0;        ///< how often the client has started
+    std::int64_t connection = 0;  ///< counts the connection attempts since the client started
+    Zxid last_zxid = 0;           ///< the latest zxid that the client has seen
+    std::vector<Watch> watches;   ///< watches to restore, or to fire if they missed a change
     EL_FIELDS(Connect, session, life, connection, last_zxid, watches)
 };
 
-/// Who asks, and the how manieth request of this connection it is.
+/// A request's header. `xid` is the request's sequence number within its connection.
 struct Call {
     SessionId session = 0;
     std::int64_t connection = 0;
@@ -99,7 +103,7 @@ struct Call {
     EL_FIELDS(Call, session, connection, xid)
 };
 
-/// A heartbeat; `call.xid` is that of the last request.
+/// A client's heartbeat. `call.xid` repeats the xid of its last request.
 struct Ping {
     Call call;
     EL_FIELDS(Ping, call)
@@ -146,7 +150,7 @@ struct GetChildren {
 
 enum class OpKind : std::uint8_t { create, remove, set, check };
 
-/// One change of a `Multi`.
+/// One operation of a `Multi`.
 struct Op {
     OpKind kind = OpKind::check;
     std::string path;
@@ -156,13 +160,13 @@ struct Op {
     bool sequential = false;
     EL_FIELDS(Op, kind, path, data, version, ephemeral, sequential)
 };
-/// All of it or nothing, under one zxid.
+/// Several operations that are applied atomically, under one zxid.
 struct Multi {
     Call call;
     std::vector<Op> ops;
     EL_FIELDS(Multi, call, ops)
 };
-/// Ends the session: its ephemerals go at once.
+/// Ends the session, which deletes its ephemeral znodes immediately.
 struct CloseSession {
     Call call;
     EL_FIELDS(CloseSession, call)
@@ -176,12 +180,13 @@ struct Connected {
     std::int64_t connection = 0;
     EL_FIELDS(Connected, session, life, connection)
 };
-/// The session is over: the only way in which a client learns it.
+/// Tells a client that its session has ended. A client has no other way to learn this.
 struct Expired {
     SessionId session = 0;
     EL_FIELDS(Expired, session)
 };
-/// This connection is none (any more): another has taken its place, or the service has restarted.
+/// Tells a client that its connection is closed, for example because a newer one has replaced it or
+/// the service has restarted.
 struct ConnectionClosed {
     SessionId session = 0;
     std::int64_t connection = 0;
@@ -192,28 +197,29 @@ struct Pong {
     SessionId session = 0;
     std::int64_t connection = 0;
     bool complete = false;  ///< every request up to the ping's xid has arrived
-    std::int64_t sent = 0;  ///< replies and events sent so far
+    std::int64_t sent = 0;  ///< how many replies and events the service has sent
     EL_FIELDS(Pong, session, connection, complete, sent)
 };
-/// Replies and events are numbered in one order, and a client takes them in it.
+/// The answer to a request. Replies and watch events share the sequence number `order`, and the
+/// client delivers them in that order.
 struct Reply {
     SessionId session = 0;
     std::int64_t connection = 0;
     std::int64_t order = 0;
     std::int64_t xid = 0;
-    Zxid zxid = 0;  ///< of the last transaction
+    Zxid zxid = 0;  ///< the service's latest transaction
     Code code = Code::ok;
-    std::string path;          ///< of create: as created, with its number
-    std::optional<Stat> stat;  ///< of create, setData, exists and getData
+    std::string path;          ///< for create, the new path, including any sequence number
+    std::optional<Stat> stat;  ///< set by create, setData, exists and getData
     std::string data;
-    SharedList<std::string> children;  ///< names, ascending
+    SharedList<std::string> children;  ///< the children's names in ascending order
     EL_FIELDS(Reply, session, connection, order, xid, zxid, code, path, stat, data, children)
 };
 struct WatchEvent {
     SessionId session = 0;
     std::int64_t connection = 0;
     std::int64_t order = 0;
-    Zxid zxid = 0;  ///< of the last transaction
+    Zxid zxid = 0;  ///< the service's latest transaction
     EventType type = EventType::created;
     std::string path;
     EL_FIELDS(WatchEvent, session, connection, order, zxid, type, path)
@@ -225,7 +231,7 @@ using ToService = std::variant<Connect, Ping, Create, Delete, SetData, Exists, G
                                Multi, CloseSession>;
 using ToClient = std::variant<Connected, Expired, ConnectionClosed, Pong, Reply, WatchEvent>;
 
-/// All of these, and then a protocol's own.
+/// The message variant of a protocol that uses the service. `Own` are the protocol's own messages.
 template <class... Own>
 using Messages = std::variant<Connect, Ping, Create, Delete, SetData, Exists, GetData, GetChildren,
                               Multi, CloseSession, Connected, Expired, ConnectionClosed, Pong,
@@ -266,14 +272,16 @@ struct SessionOptions {
                "Range of the time after which an idle client sends a ping. With 0, it is a third "
                "of the session timeout, as in ZooKeeper's own client.");
     }
-    /// Throws `InvalidArgument` naming the option.
+    /// Throws `InvalidArgument`, with the option's name, if an option is invalid.
     void validate() const;
 
-    /// Ticks without a word that a session survives, and one more: the next tick is near.
+    /// Returns after how many ticks a silent session expires. One tick is added to the timeout,
+    /// because the next tick may come immediately.
     [[nodiscard]] std::int64_t session_ticks() const {
         return (session_timeout.ns + tick.ns - 1) / tick.ns + 1;
     }
-    /// ZooKeeper's client gives its connection up after 2/3 of the timeout, and pings twice in it.
+    /// ZooKeeper's client drops a connection that has been silent for 2/3 of the session timeout.
+    /// It pings twice within that time.
     [[nodiscard]] Duration read_timeout() const { return {session_timeout.ns * 2 / 3}; }
     [[nodiscard]] TimerSpec ping_timer() const {
         return ping_interval.max.ns > 0 ? TimerSpec::between(ping_interval)
@@ -290,9 +298,10 @@ struct Znode {
     Zxid mzxid = 0;
     Zxid pzxid = 0;
     std::int64_t version = 0;
-    std::int64_t creates = 0;  ///< children ever created: the next sequential one's number
+    /// How many children were ever created. The next sequential child gets this number.
+    std::int64_t creates = 0;
     std::int64_t children = 0;
-    SessionId owner = 0;  ///< of an ephemeral znode
+    SessionId owner = 0;  ///< the session that owns an ephemeral znode, otherwise 0
     EL_FIELDS(Znode, path, data, czxid, mzxid, pzxid, version, creates, children, owner)
 
     [[nodiscard]] Stat stat() const;
@@ -304,60 +313,63 @@ struct Session {
     EL_FIELDS(Session, id, client)
 };
 
-/// What outlives a crash of the service: the tree, the sessions, the last zxid.
+/// The service's durable state, which consists of the tree, the sessions and the last zxid.
 struct Database {
     Zxid zxid = 0;
-    SharedList<Znode> znodes;      ///< ascending by path
-    SharedList<Session> sessions;  ///< ascending by id
+    SharedList<Znode> znodes;      ///< sorted by path
+    SharedList<Session> sessions;  ///< sorted by id
     EL_FIELDS(Database, zxid, znodes, sessions)
 
     [[nodiscard]] const Znode* find(std::string_view path) const;
     [[nodiscard]] const Session* find_session(SessionId id) const;
     /// Whether every ephemeral znode belongs to a session that is open.
     [[nodiscard]] bool is_consistent() const;
-    /// Names of the children, ascending.
+    /// Returns the names of a znode's children in ascending order.
     [[nodiscard]] SharedList<std::string> children_of(const std::string& path) const;
 };
 
-/// A tree with these persistent znodes, made by nobody's session; a parent comes before its child.
+/// Returns a database with the given persistent znodes. The list must name each parent before its
+/// children.
 Database make_database(const std::vector<std::pair<std::string, std::string>>& paths_and_data);
 
-/// What the service knows of a session's connection; lost in a crash.
+/// The service's state for one session's connection. It is lost in a crash.
 struct Connection {
     SessionId session = 0;
-    std::int64_t number = 0;      ///< 0: none since the service started
-    std::int64_t taken = 0;       ///< xid of the last request
-    std::int64_t sent = 0;        ///< order of the last reply or event
-    std::int64_t ticks_left = 0;  ///< until the session expires
+    std::int64_t number = 0;  ///< the connection's number, or 0 if none since the service started
+    std::int64_t taken = 0;   ///< the xid of the last request handled
+    std::int64_t sent = 0;    ///< the sequence number of the last reply or event sent
+    std::int64_t ticks_left = 0;  ///< the ticks until the session expires
     std::vector<Watch> watches;
     EL_FIELDS(Connection, session, number, taken, sent, ticks_left, watches)
 };
 
+/// The volatile state of the service, which is lost in a crash.
 struct Desk {
-    std::vector<Connection> connections;  ///< one for each session, ascending
+    std::vector<Connection> connections;  ///< one for each session, sorted by session id
     EL_FIELDS(Desk, connections)
 };
 
-/// What the service wants done after an input.
-struct ServiceWork {
+/// The effects that the service requests while it handles one input.
+struct ServiceEffects {
     std::vector<std::pair<NodeId, ToClient>> sends;
     std::vector<Note> notes;
     bool persist = false;
 };
 
-/// The service: functions over its durable and its volatile part.
+/// The service's logic, which operates on its durable `Database` and its volatile `Desk`.
 class Service {
  public:
-    Service(Database& database, Desk& desk, const SessionOptions& options, ServiceWork& work)
+    Service(Database& database, Desk& desk, const SessionOptions& options, ServiceEffects& work)
         : db_(database), desk_(desk), options_(options), work_(work) {}
 
-    /// It starts (again): nobody is connected, and every session has its whole timeout.
+    /// Starts or restarts the service. No client is connected, and every session gets its full
+    /// timeout.
     void start();
     void receive(NodeId client, const ToService& message);
-    /// A tick: sessions that were silent too long end.
+    /// Advances one tick, and expires the sessions that have been silent for too long.
     void tick();
-    /// A session that exists from the start, with its connection 1 and these ephemerals and
-    /// watches.
+    /// Creates a session that is already connected when the run starts, with the given ephemeral
+    /// znodes and watches.
     void admit(NodeId client, const std::vector<Op>& ephemerals, std::vector<Watch> watches);
 
  private:
@@ -367,8 +379,8 @@ class Service {
     };
     void on(NodeId client, const Connect& m);
     void on(NodeId client, const Ping& m);
-    template <class Asked>
-    void on(NodeId client, const Asked& m);
+    template <class RequestType>
+    void on(NodeId client, const RequestType& m);
 
     void answer(Connection& c, const Create& m, Reply& reply);
     void answer(Connection& c, const Delete& m, Reply& reply);
@@ -387,22 +399,22 @@ class Service {
     Code apply(Database& db, SessionId session, Zxid zxid, const Op& op,
                std::vector<Change>& changes, Reply& reply) const;
     void fire(const std::vector<Change>& changes);
-    void tell(Connection& c, EventType type, const std::string& path);
-    void set_again(Connection& c, const Connect& m);
+    void send_event(Connection& c, EventType type, const std::string& path);
+    void restore_watches(Connection& c, const Connect& m);
 
     Database& db_;
     Desk& desk_;
     const SessionOptions& options_;
-    ServiceWork& work_;
+    ServiceEffects& work_;
 };
 
 // --- the client ----------------------------------------------------------------------------------
 
-/// A client's session, as ZooKeeper's handle: `connecting` and `connected` may alternate; only the
-/// service's word ends it.
+/// The state of a client's session, as in ZooKeeper's handle. It may alternate between `connecting`
+/// and `connected`, and ends only when the service sends Expired.
 enum class ClientState : std::uint8_t { none, connecting, connected };
 
-/// A reply or an event that has overtaken another.
+/// A reply or watch event that is buffered until all earlier ones have arrived.
 struct Early {
     std::int64_t order = 0;
     std::optional<Reply> reply;
@@ -414,14 +426,14 @@ struct Client {
     ClientState link = ClientState::none;
     SessionId session = 0;
     std::int64_t life = 0;
-    std::int64_t connection = 0;       ///< of the last attempt
-    std::int64_t xid = 0;              ///< of the last request of this connection
-    bool waiting = false;              ///< for its reply
-    std::optional<Watch> asked_watch;  ///< what that request is to watch
-    std::int64_t received = 0;         ///< order of the last reply or event
+    std::int64_t connection = 0;       ///< the number of the latest connection attempt
+    std::int64_t xid = 0;              ///< the xid of the last request on this connection
+    bool waiting = false;              ///< the last request has no reply yet
+    std::optional<Watch> asked_watch;  ///< the watch that the pending request sets
+    std::int64_t received = 0;         ///< the sequence number of the last reply or event delivered
     Zxid last_zxid = 0;
-    std::vector<Watch> watches;  ///< set and not fired
-    std::vector<Early> early;    ///< ascending
+    std::vector<Watch> watches;  ///< the watches that are set and have not fired
+    std::vector<Early> early;    ///< messages that arrived out of order, sorted by `order`
     EL_FIELDS(Client, link, session, life, connection, xid, waiting, asked_watch, received,
               last_zxid, watches, early)
 
@@ -429,13 +441,13 @@ struct Client {
     [[nodiscard]] bool watches_path(std::string_view path) const;
 };
 
-/// What a client's user is told, in this order.
-struct Happening {
+/// An event that the client reports to the protocol that uses it.
+struct ClientEvent {
     enum class Kind : std::uint8_t {
-        opened,        ///< a new session
-        reconnected,   ///< the same session again
-        disconnected,  ///< the request in flight, if any, may have been done or not
-        expired,       ///< and its ephemerals are gone
+        opened,        ///< a new session was opened
+        reconnected,   ///< the client has reconnected to the same session
+        disconnected,  ///< the connection is lost, and a pending request may have been executed
+        expired,       ///< the session has ended, and its ephemeral znodes are deleted
         reply,
         event,
     };
@@ -444,57 +456,58 @@ struct Happening {
     WatchEvent event{};
 };
 
-struct ClientWork {
+struct ClientEffects {
     std::vector<ToService> sends;
-    std::vector<Happening> happenings;
+    std::vector<ClientEvent> events;
     std::vector<Note> notes;
-    std::optional<TimerSpec> ping;     ///< set anew
-    std::optional<TimerSpec> silence;  ///< set anew
+    std::optional<TimerSpec> ping;     ///< if present, restarts the ping timer
+    std::optional<TimerSpec> silence;  ///< if present, restarts the silence timer
     bool cancel_ping = false;
     bool cancel_silence = false;
 };
 
-/// The client: functions over its state.
-class ClientPart {
+/// The client's logic, which operates on a `Client` state.
+class SessionClient {
  public:
-    ClientPart(Client& client, const SessionOptions& options, ClientWork& work)
+    SessionClient(Client& client, const SessionOptions& options, ClientEffects& work)
         : c_(client), options_(options), work_(work) {}
 
-    /// Opens a session; `life` as in `Connect`.
+    /// Opens a new session. `life` is the number of times that the client has started.
     void open(std::int64_t life);
-    /// As if it had opened a session at the start that `Service::admit` knows.
+    /// Starts the client already connected to a session that `Service::admit` created.
     void admitted(SessionId session, std::int64_t life, Zxid last_zxid, std::vector<Watch> watches);
-    /// Only when `client.idle()`.
+    /// Sends a request. The client must be `idle()`.
     void ask(Request request);
     void receive(const ToClient& message);
     void ping_due();
-    /// Silence: of a connection for 2/3 of the timeout, of an attempt for `connect_timeout`.
+    /// Handles the silence timer. It fires when a connection has been silent for 2/3 of the session
+    /// timeout, or a connection attempt for `connect_timeout`.
     void silence();
 
  private:
     void connect();
     void disconnect();
-    void alive();
+    void reset_read_timeout();
     void on(const Connected& m);
     void on(const Expired& m);
     void on(const ConnectionClosed& m);
     void on(const Pong& m);
-    void on(const Reply& m) { take({m.order, m, {}}, m.session, m.connection); }
-    void on(const WatchEvent& m) { take({m.order, {}, m}, m.session, m.connection); }
-    void take(Early message, SessionId session, std::int64_t connection);
-    void take_in_order();
-    void hand_over(const Reply& m);
-    void hand_over(const WatchEvent& m);
+    void on(const Reply& m) { enqueue({m.order, m, {}}, m.session, m.connection); }
+    void on(const WatchEvent& m) { enqueue({m.order, {}, m}, m.session, m.connection); }
+    void enqueue(Early message, SessionId session, std::int64_t connection);
+    void deliver_in_order();
+    void deliver(const Reply& m);
+    void deliver(const WatchEvent& m);
 
     Client& c_;
     const SessionOptions& options_;
-    ClientWork& work_;
+    ClientEffects& work_;
 };
 
-// --- doing it ------------------------------------------------------------------------------------
+// --- applying the effects ------------------------------------------------------------------------
 
 template <class Effects>
-void carry_out(ServiceWork& work, Effects& effects) {
+void apply_effects(ServiceEffects& work, Effects& effects) {
     if (work.persist) {
         effects.persist();
     }
@@ -506,9 +519,10 @@ void carry_out(ServiceWork& work, Effects& effects) {
     }
 }
 
-/// `Timer` has `ping` and `silence`; the service is node `service`. Happenings are the caller's.
+/// Performs a client's effects, and sends its messages to node `service`. `Timer` must have the
+/// values `ping` and `silence`. The caller handles `work.events` itself.
 template <class Timer, class Effects>
-void carry_out(ClientWork& work, NodeId service, Effects& effects) {
+void apply_effects(ClientEffects& work, NodeId service, Effects& effects) {
     for (const Note& note : work.notes) {
         effects.note(note.text, note.first, note.second);
     }

@@ -1,4 +1,4 @@
-// From when a holder counts a lease that somebody else's clock ends.
+// The moment from which a holder counts its lease, when another node's clock decides the expiry.
 #pragma once
 
 #include <cstdint>
@@ -6,7 +6,8 @@
 
 namespace electionlab {
 
-/// Only `sending` is safe: the term may have begun as early as that.
+/// Whether a lease is counted from sending the request or from receiving the reply. Only `sending`
+/// is safe, because the grantor may have started the lease that early.
 enum class CountFrom : std::uint8_t { sending, receiving };
 
 }  // namespace electionlab

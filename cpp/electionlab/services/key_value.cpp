@@ -40,7 +40,7 @@ std::vector<KeyValue> Store::range(const Range& asked) const {
             found.push_back(kv);
         }
     }
-    // Two keys cannot have one create revision: a transaction here puts one.
+    // The order has no ties, because a transaction here creates at most one key.
     std::sort(found.begin(), found.end(), [&](const KeyValue& a, const KeyValue& b) {
         return asked.order == Order::first_created ? a.create_revision < b.create_revision
                                                    : a.create_revision > b.create_revision;
@@ -66,7 +66,7 @@ bool Store::revoke(LeaseId id) {
         ++revision;
         for (const KeyValue& kv : keys) {
             if (tied(kv)) {
-                note(true, kv);
+                record_event(true, kv);
             }
         }
         std::erase_if(keys, tied);
@@ -92,7 +92,7 @@ TxnReply Store::commit(const Txn& txn) {
         put(txn);
     } else if (there != nullptr) {
         ++revision;
-        note(true, *there);
+        record_event(true, *there);
         keys.erase(place_of(keys, txn.key));
     }
     reply.succeeded = true;
@@ -109,10 +109,10 @@ void Store::put(const Txn& txn) {
     place->mod_revision = revision;
     ++place->version;
     place->lease = txn.lease;
-    note(false, *place);
+    record_event(false, *place);
 }
 
-void Store::note(bool deleted, KeyValue kv) {
+void Store::record_event(bool deleted, KeyValue kv) {
     kv.mod_revision = revision;
     history.push_back({deleted, std::move(kv)});
     if (history.size() > max_history) {
@@ -131,7 +131,7 @@ std::vector<Event> Store::events(std::string_view key, bool prefix, Revision fro
     return found;
 }
 
-bool Service::takes(NodeId client, std::int64_t request) {
+bool Service::accept_request(NodeId client, std::int64_t request) {
     for (Connection& connection : connections) {
         if (connection.client == client) {
             const bool newer = request > connection.newest;
@@ -180,7 +180,7 @@ void Service::cancel(NodeId client, std::int64_t watch) {
     std::erase_if(watches, [&](const Watch& w) { return w.client == client && w.watch == watch; });
 }
 
-bool Service::makes_way(NodeId client, const WatchCreate& asked) {
+bool Service::replace_watch(NodeId client, const WatchCreate& asked) {
     for (const Watch& watch : watches) {
         if (watch.client == client && watch.watch == asked.watch && watch.request > asked.request) {
             return false;

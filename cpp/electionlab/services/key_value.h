@@ -1,17 +1,18 @@
-// A key-value service as etcd's: revisions, leases, transactions, watches.
+// A key-value service modelled on etcd, with revisions, leases, transactions and watches.
 //
 // Source:      etcd 3.5: api/etcdserverpb/rpc.proto, server/storage/mvcc (revisions), server/lease/
 //              lessor.go (leases), client/v3/lease.go and watch.go (what a client sends).
-// Modelled:    one revision for the whole store that rises with every transaction that writes; a
-//              key's create and mod revision and version; keys tied to a lease, deleted together,
-//              in one revision, when it is revoked or found expired; a transaction that compares
-//              a create revision; ranges by prefix in the order of creation; watches from a
-//              revision on, out of the history; compaction; leases with a full new term after a
-//              restart (Promote).
-// Left out:    other comparisons and operations, values that are not numbers, users, and the
-//              replication by Raft: the service is one actor that may be down.
-// Deviations:  the network here may copy and overtake; a connection does not: a request that may
-//              write is dropped unless it is the newest of its client, and so is one for a watch.
+// Modelled:    One revision for the whole store, which every writing transaction increments. Each
+//              key's create revision, mod revision and version. Keys attached to a lease, which are
+//              deleted in one revision when the lease is revoked or expires. Transactions that
+//              compare a create revision. Ranges by prefix, in order of creation. Watches that
+//              start at a past revision. Compaction. Leases that get their full TTL again after a
+//              restart (etcd's Promote).
+// Left out:    Other comparisons and operations, values that are not numbers, users, and
+//              replication by Raft. The service is one actor, which may be down.
+// Deviations:  The network here may duplicate and reorder messages, which etcd's connections do
+//              not. The service therefore drops a write or watch request if it has seen a newer one
+//              from that client.
 // Scenarios:   tests/scenarios/etcd_recipe/
 #pragma once
 
@@ -36,19 +37,19 @@ struct KeyValue {
     std::int64_t value = 0;
     Revision create_revision = 0;
     Revision mod_revision = 0;
-    std::int64_t version = 0;  ///< 1 when created
+    std::int64_t version = 0;  ///< 1 at creation, and incremented by every put
     LeaseId lease = no_lease;
     EL_FIELDS(KeyValue, key, value, create_revision, mod_revision, version, lease)
 };
 
-/// A put or a deletion; `kv.mod_revision` is when.
+/// A put or a deletion, which happened at revision `kv.mod_revision`.
 struct Event {
     bool deleted = false;
     KeyValue kv;
     EL_FIELDS(Event, deleted, kv)
 };
 
-// --- messages, that a protocol's variant takes up; a reply has the number of its request --------
+// --- messages (a reply carries the number of its request) ---------------------------------------
 
 struct LeaseGrant {
     std::int64_t request = 0;
@@ -63,13 +64,15 @@ struct LeaseGrantReply {
 };
 struct LeaseKeepAlive {
     LeaseId lease = no_lease;
-    Instant sent_at;  ///< sender's clock, sent back: a stream of etcd's matches them by their order
+    /// The sender's local time, which the reply echoes. etcd needs no such field, because its
+    /// stream matches replies to requests by their order.
+    Instant sent_at;
     EL_FIELDS(LeaseKeepAlive, lease, sent_at)
 };
 struct LeaseKeepAliveReply {
     LeaseId lease = no_lease;
     Instant sent_at;
-    Duration ttl;  ///< 0: there is no such lease
+    Duration ttl;  ///< the renewed TTL, or 0 if the lease does not exist
     EL_FIELDS(LeaseKeepAliveReply, lease, sent_at, ttl)
 };
 struct LeaseRevoke {
@@ -83,20 +86,20 @@ struct Range {
     std::int64_t request = 0;
     std::string prefix;
     Order order = Order::first_created;
-    Revision max_create_revision = 0;  ///< 0: any
-    std::int64_t limit = 0;            ///< 0: all
+    Revision max_create_revision = 0;  ///< 0 means no upper bound
+    std::int64_t limit = 0;            ///< the maximum number of keys, or 0 for all
     EL_FIELDS(Range, request, prefix, order, max_create_revision, limit)
 };
 struct RangeReply {
     std::int64_t request = 0;
-    Revision revision = 0;  ///< of the store, as it answered
+    Revision revision = 0;  ///< the store's revision at the time of the reply
     std::vector<KeyValue> kvs;
     EL_FIELDS(RangeReply, request, revision, kvs)
 };
 
 enum class Then : std::uint8_t { put, erase };
-/// If the key's create revision is this one (0: there is no such key) put or delete it, else get
-/// it.
+/// A transaction that puts or deletes the key if its create revision equals `create_revision`, and
+/// otherwise reads the key. A missing key has create revision 0.
 struct Txn {
     std::int64_t request = 0;
     std::string key;
@@ -110,17 +113,17 @@ struct TxnReply {
     std::int64_t request = 0;
     Revision revision = 0;
     bool succeeded = false;
-    bool lease_not_found = false;  ///< an error; nothing was done
-    std::optional<KeyValue> kv;    ///< what there is instead
+    bool lease_not_found = false;  ///< the put failed because its lease does not exist
+    std::optional<KeyValue> kv;    ///< the existing key, if the comparison failed
     EL_FIELDS(TxnReply, request, revision, succeeded, lease_not_found, kv)
 };
 
-/// Makes a watch of the client's, or makes it again: its events from a revision on.
+/// Creates or replaces one of the client's watches. It reports all events from `start_revision` on.
 struct WatchCreate {
     std::int64_t request = 0;
     std::int64_t watch = 0;
     std::string key;
-    bool prefix = false;  ///< `key` is one
+    bool prefix = false;  ///< whether to watch all keys that start with `key`
     Revision start_revision = 0;
     EL_FIELDS(WatchCreate, request, watch, key, prefix, start_revision)
 };
@@ -130,8 +133,8 @@ struct WatchCancel {
 };
 struct WatchReply {
     std::int64_t watch = 0;
-    std::string key;         ///< that is watched
-    bool compacted = false;  ///< the history does not reach back so far; the watch is over
+    std::string key;         ///< the watched key or prefix
+    bool compacted = false;  ///< the start revision was compacted, so the watch is cancelled
     std::vector<Event> events;
     EL_FIELDS(WatchReply, watch, key, compacted, events)
 };
@@ -144,32 +147,34 @@ struct GrantedLease {
     EL_FIELDS(GrantedLease, id, ttl)
 };
 
-/// What the service writes down.
+/// The service's durable state.
 struct Store {
-    Revision revision = 1;  ///< an empty store has 1, as in etcd
+    Revision revision = 1;  ///< an empty store has revision 1, as in etcd
     Revision compacted = 0;
     LeaseId last_lease = no_lease;
-    std::vector<KeyValue> keys;        ///< ascending by key
-    std::vector<GrantedLease> leases;  ///< ascending by id
-    std::vector<Event> history;        ///< since `compacted`
+    std::vector<KeyValue> keys;        ///< sorted by key
+    std::vector<GrantedLease> leases;  ///< sorted by id
+    std::vector<Event> history;        ///< the events after revision `compacted`
     EL_FIELDS(Store, revision, compacted, last_lease, keys, leases, history)
 
-    static constexpr std::size_t max_history = 128;  ///< events; the oldest are compacted
+    /// The history keeps at most this many events. Older ones are compacted.
+    static constexpr std::size_t max_history = 128;
 
     [[nodiscard]] const KeyValue* find(std::string_view key) const;
     [[nodiscard]] const GrantedLease* find_lease(LeaseId id) const;
     [[nodiscard]] std::vector<KeyValue> range(const Range& asked) const;
 
     LeaseId grant(Duration ttl);
-    /// Deletes the lease's keys, in one revision; false: there is no such lease.
+    /// Revokes a lease and deletes its keys in one revision. Returns false if the lease does not
+    /// exist.
     bool revoke(LeaseId id);
     TxnReply commit(const Txn& txn);
-    /// What happened to a key, or a prefix, from a revision on.
+    /// Returns the events of a key or prefix, from revision `from` on.
     [[nodiscard]] std::vector<Event> events(std::string_view key, bool prefix, Revision from) const;
 
  private:
     void put(const Txn& txn);
-    void note(bool deleted, KeyValue kv);
+    void record_event(bool deleted, KeyValue kv);
 };
 
 struct Watch {
@@ -177,45 +182,48 @@ struct Watch {
     std::int64_t watch = 0;
     std::string key;
     bool prefix = false;
-    std::int64_t request = 0;  ///< that made it
-    Revision next = 0;         ///< the first revision that it has not been told of
+    std::int64_t request = 0;  ///< the number of the request that created the watch
+    Revision next = 0;         ///< the first revision not yet reported to the client
     EL_FIELDS(Watch, client, watch, key, prefix, request, next)
 };
 struct Expiry {
     LeaseId id = no_lease;
-    Instant at;  ///< on the service's clock
+    Instant at;  ///< when the lease expires, on the service's clock
     EL_FIELDS(Expiry, id, at)
 };
 struct Connection {
     NodeId client = no_node;
-    std::int64_t newest = 0;  ///< number of its newest request that may write
+    std::int64_t newest = 0;  ///< the number of the client's newest write request
     EL_FIELDS(Connection, client, newest)
 };
 
-/// What the service loses in a crash.
+/// The service's volatile state, which is lost in a crash.
 struct Service {
-    Instant started;  ///< own clock: its polls for expired leases count from here
+    /// The local time at which the service started. Its polls for expired leases count from here.
+    Instant started;
     std::vector<Watch> watches;
     std::vector<Expiry> expiries;
     std::vector<Connection> connections;
     EL_FIELDS(Service, started, watches, expiries, connections)
 
-    /// Whether the request is the newest of its client; if so it is remembered.
-    bool takes(NodeId client, std::int64_t request);
-    /// The lease ends so late, unless it is renewed.
+    /// Returns whether the request is the client's newest so far, and if so records its number.
+    bool accept_request(NodeId client, std::int64_t request);
+    /// Sets the time at which the lease expires unless it is renewed again.
     void renew(LeaseId id, Instant ends);
     void drop(LeaseId id);
-    /// All leases anew, as the lessor does when it becomes primary.
+    /// Gives every lease its full TTL plus `extend`, as etcd's lessor does when it becomes primary.
     void promote(const Store& store, Instant now, Duration extend);
-    /// Leases that are over by now.
+    /// Returns the leases that have expired by `now`.
     [[nodiscard]] std::vector<LeaseId> expired(Instant now) const;
-    /// The poll that finds the next lease expired; never: there is none.
+    /// Returns the time of the next poll that will find an expired lease, or `never` if there are
+    /// no leases.
     [[nodiscard]] Instant next_poll(Duration interval) const;
 
-    /// Takes a watch, unless it has a newer one of that name, and tells what it has missed.
+    /// Creates a watch and sends the events that it has missed, unless the client has a newer watch
+    /// with the same id.
     template <class Effects>
     void watch(const Store& store, NodeId client, const WatchCreate& asked, Effects& effects) {
-        if (!makes_way(client, asked)) {
+        if (!replace_watch(client, asked)) {
             return;
         }
         if (asked.start_revision <= store.compacted) {
@@ -224,22 +232,23 @@ struct Service {
         }
         watches.push_back(
             {client, asked.watch, asked.key, asked.prefix, asked.request, asked.start_revision});
-        tell(store, watches.back(), effects);
+        notify(store, watches.back(), effects);
     }
     void cancel(NodeId client, std::int64_t watch);
-    /// Tells all watches what they have not been told.
+    /// Sends every watch the events that it has not received yet.
     template <class Effects>
-    void tell(const Store& store, Effects& effects) {
+    void notify(const Store& store, Effects& effects) {
         for (Watch& watch : watches) {
-            tell(store, watch, effects);
+            notify(store, watch, effects);
         }
     }
 
  private:
-    /// Ends the watch that this one replaces; false: that one is newer.
-    bool makes_way(NodeId client, const WatchCreate& asked);
+    /// Cancels the watch that `asked` replaces. Returns false, and cancels nothing, if the existing
+    /// watch is newer.
+    bool replace_watch(NodeId client, const WatchCreate& asked);
     template <class Effects>
-    static void tell(const Store& store, Watch& watch, Effects& effects) {
+    static void notify(const Store& store, Watch& watch, Effects& effects) {
         if (watch.next > store.revision) {
             return;
         }
@@ -252,8 +261,8 @@ struct Service {
     }
 };
 
-/// The first poll of a row that began at `first`, one each `interval`, that is not before `at`;
-/// `at` itself for an interval of 0.
+/// Returns the first poll at or after `at`, if polls start at `first` and repeat every `interval`.
+/// With an interval of 0, returns `at`.
 Instant poll_at_or_after(Instant first, Duration interval, Instant at);
 
 }  // namespace electionlab::kv

@@ -1,15 +1,14 @@
-// A resource that leaders work on: storage, a scheduler's list of jobs, a primary's log. It is
-// where two leaders at once become visible, as work that is done twice or overwritten.
+// A shared resource that leaders write to, such as storage, a scheduler's job list or a primary's
+// log. It makes split brain visible, as work that is done twice or overwritten.
 //
 // Source:      Gray & Cheriton, "Leases" (SOSP 1989), section 2, for writes that a lease must
-// cover;
-//              Burrows, "The Chubby lock service" (OSDI 2006), section 2.4, for sequencers, checked
-//              by the resource: what is now called a fencing token.
-// Modelled:    a leader takes over, is told the next job, does it for a while and writes the
-// result;
-//              the resource may refuse old tokens, or those that somebody took over from.
-// Left out:    what the jobs are.
-// Assumptions: its disk is never lost.
+//              cover; Burrows, "The Chubby lock service" (OSDI 2006), section 2.4, for sequencers,
+//              checked by the resource: what is now called a fencing token.
+// Modelled:    A leader takes over the resource, learns the next job, works on it for a while and
+//              writes the result. The resource may refuse stale tokens, or writes from a leader
+//              that has been replaced.
+// Left out:    The content of the jobs.
+// Assumptions: The resource never loses its disk.
 #pragma once
 
 #include <array>
@@ -24,11 +23,11 @@
 
 namespace electionlab {
 
-/// What a resource compares before it accepts anything.
+/// The check that the resource makes before it accepts a request.
 enum class Fencing : std::uint8_t {
-    none,      ///< nothing
-    token,     ///< the leader's epoch with the highest epoch seen: a fencing token
-    takeover,  ///< a number that the resource itself gives to whoever takes over
+    none,      ///< no check, so every request is accepted
+    token,     ///< the leader's epoch, as a fencing token, must be the highest seen so far
+    takeover,  ///< a write must carry the number that the resource gave to the latest takeover
 };
 
 struct WorkOptions {
@@ -66,7 +65,7 @@ struct WorkOptions {
     }
 };
 
-// --- what leaders and the resource say to each other ---
+// --- messages between leaders and the resource ---
 
 struct TakeOver {
     Epoch token = 0;  ///< the leader's epoch
@@ -75,7 +74,7 @@ struct TakeOver {
 struct TakeOverReply {
     Epoch token = 0;
     bool accepted = false;
-    std::int64_t takeover = 0;  ///< this leadership's number at the resource
+    std::int64_t takeover = 0;  ///< the number that the resource gave to this takeover
     std::int64_t next_job = 0;
     EL_FIELDS(TakeOverReply, token, accepted, takeover, next_job)
 };
@@ -93,20 +92,20 @@ struct WriteReply {
     EL_FIELDS(WriteReply, takeover, job, accepted, next_job)
 };
 
-/// The resource; all of it is durable.
+/// The resource's state, all of which is durable.
 struct Resource {
     Fencing fencing = Fencing::token;
     Epoch highest_token = 0;
-    NodeId owner = no_node;  ///< who took over last
+    NodeId owner = no_node;  ///< the node that took over last
     Epoch owner_token = 0;
-    std::int64_t takeovers = 0;     ///< how often anybody took over: the number of the last one
-    std::int64_t next_job = 1;      ///< the first job that nobody did
-    std::int64_t accepted = 0;      ///< writes
-    std::int64_t refused = 0;       ///< writes and takeovers
-    std::int64_t stale = 0;         ///< accepted from a leader that another had taken over from
-    std::int64_t repeated = 0;      ///< accepted for a job that another leadership had done
-    std::int64_t lower_tokens = 0;  ///< accepted with a token below an accepted one
-    /// Which takeover did each of the last jobs, the latest first.
+    std::int64_t takeovers = 0;  ///< counts the takeovers, and so is the number of the latest
+    std::int64_t next_job = 1;   ///< the first job that no leader has done
+    std::int64_t accepted = 0;   ///< the number of accepted writes
+    std::int64_t refused = 0;    ///< the number of refused writes and takeovers
+    std::int64_t stale = 0;      ///< writes accepted from a leader that had been replaced
+    std::int64_t repeated = 0;   ///< writes accepted for a job already done under another takeover
+    std::int64_t lower_tokens = 0;  ///< writes accepted with a token below the highest seen
+    /// For each recent job, the number of the takeover that did it. The latest job comes first.
     std::vector<std::int64_t> done_by;
 
     EL_FIELDS(Resource, fencing, highest_token, owner, owner_token, takeovers, next_job, accepted,
@@ -119,14 +118,14 @@ struct Resource {
     static constexpr std::size_t remembered_jobs = 8;
 };
 
-/// A member's side: what it does while it leads.
+/// The state of a member's worker, which does jobs while the member leads.
 struct Work {
     bool leads = false;
-    bool fenced = false;        ///< the resource refused this leadership
-    Epoch token = 0;            ///< its epoch when it began
-    std::int64_t takeover = 0;  ///< 0 until the resource has answered
-    std::int64_t job = 0;       ///< that it does next, or does
-    std::int64_t written = 0;   ///< writes sent
+    bool fenced = false;        ///< the resource has refused a request of this leadership
+    Epoch token = 0;            ///< the node's epoch when it became leader
+    std::int64_t takeover = 0;  ///< the takeover's number, or 0 until the resource has answered
+    std::int64_t job = 0;       ///< the current or next job
+    std::int64_t written = 0;   ///< how many writes the worker has sent
 
     EL_FIELDS(Work, leads, fenced, token, takeover, job, written)
 };

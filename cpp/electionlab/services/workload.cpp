@@ -17,27 +17,28 @@
 namespace electionlab {
 namespace {
 
-/// On the resource's disk.
+/// The workload's part of a disk. Only the resource actor uses it.
 struct OwnDisk {
     std::optional<Resource> resource;
     EL_FIELDS(OwnDisk, resource)
 };
-/// In a member's memory.
+/// The workload's part of a member's memory.
 struct OwnMemory {
-    View view;  ///< of the election
+    View view;  ///< the node's view in the wrapped election
     Work work;
     EL_FIELDS(OwnMemory, view, work)
 };
-/// What leaders and the resource say to each other; nothing in a message of the election.
+/// A message between a leader and the resource. It is `monostate` in the election's own messages.
 using OwnMessage = std::variant<std::monostate, TakeOver, TakeOverReply, Write, WriteReply>;
 
-/// A value of the election's with one of ours beside it.
+/// The type of a value that combines the election's disk, memory or message with the workload's
+/// part, `Own`.
 template <class Own>
-class Beside : public ValueType {
+class CombinedType : public ValueType {
  public:
     static constexpr std::size_t own_size = (sizeof(Own) + alignment - 1) / alignment * alignment;
 
-    Beside(const ValueType& election, bool own_first)
+    CombinedType(const ValueType& election, bool own_first)
         : ValueType(own_size + election.size(),
                     election.is_plain() && std::is_trivially_copyable_v<Own>),
           election_(&election),
@@ -95,7 +96,7 @@ class Beside : public ValueType {
     std::size_t own_at_;
 };
 
-/// visit(message) if it is one of ours.
+/// Calls `visit(message)` if the message belongs to the workload rather than to the election.
 template <class Visit>
 void visit_own(const OwnMessage& message, const Visit& visit) {
     std::visit(
@@ -107,13 +108,13 @@ void visit_own(const OwnMessage& message, const Visit& visit) {
         message);
 }
 
-/// A message of the election, or one of ours.
-class MessageType final : public Beside<OwnMessage> {
+/// The type of a message, which belongs either to the election or to the workload.
+class MessageType final : public CombinedType<OwnMessage> {
  public:
     MessageType(const ValueType& election, std::size_t kinds)
-        : Beside(election, false), election_kinds_(kinds) {}
+        : CombinedType(election, false), election_kinds_(kinds) {}
 
-    /// Counted on from the election's.
+    /// Returns the kind of a workload message. These kinds are numbered after the election's.
     [[nodiscard]] std::size_t kind(const OwnMessage& message) const {
         return election_kinds_ + message.index() - 1;
     }
@@ -145,7 +146,8 @@ struct OptionsWithWorkload {
     WorkOptions work;
 };
 
-/// What a node at work wants done, and a buffer for what its election wants.
+/// The effects of a node with a workload. It has a second buffer, into which the election's
+/// handlers write.
 class EffectsWithWorkload final : public EffectBuffer {
  public:
     EffectsWithWorkload(const AnyProtocol& protocol, const MessageType& message)
@@ -161,7 +163,7 @@ class EffectsWithWorkload final : public EffectBuffer {
     }
 
     EffectBuffer& election() { return *election_; }
-    void take_over_from_election() {
+    void copy_election_effects() {
         if (election_->persists()) {
             persist();
         }
@@ -188,16 +190,17 @@ class EffectsWithWorkload final : public EffectBuffer {
     std::unique_ptr<EffectBuffer> election_;
 };
 
-// Kept here, so that the base class can refer to them.
+// The value types live in a base class, so that they are constructed before `AnyProtocol` refers to
+// them.
 struct Types {
     explicit Types(const AnyProtocol& election)
         : disks(election.disk_type(), true),
           memories(election.memory_type(), false),
           messages(election.message_type(), election.describe().messages.size()) {}
 
-    // The election's disk and memory stay side by side, as in its own state.
-    Beside<OwnDisk> disks;
-    Beside<OwnMemory> memories;
+    // The layout keeps the election's disk and memory adjacent, as they are in its own state.
+    CombinedType<OwnDisk> disks;
+    CombinedType<OwnMemory> memories;
     MessageType messages;
 };
 
@@ -208,7 +211,7 @@ class WithWorkload final : private Types, public AnyProtocol {
     explicit WithWorkload(const AnyProtocol& election)
         : Types(election),
           AnyProtocol(disks, memories, messages,
-                      Beside<OwnDisk>::own_size + election.node_type().memory_at(),
+                      CombinedType<OwnDisk>::own_size + election.node_type().memory_at(),
                       {.lots = election.has().lots,
                        .promises = true,
                        .properties = election.has().properties,
@@ -231,7 +234,7 @@ class WithWorkload final : private Types, public AnyProtocol {
         return kinds;
     }
 
-    // --- options: the election's, and then the work's ---
+    // --- options: the election's, followed by the workload's ---
 
     std::shared_ptr<const void> read_options(const Value& given, NodeId nodes) const override {
         Reader all(given, "");
@@ -312,11 +315,12 @@ class WithWorkload final : private Types, public AnyProtocol {
         } else if (const auto* written = std::get_if<WriteReply>(&own)) {
             on_write_reply(memory_of(state).work, context, *written, effects);
         } else {
-            elect(state, context, effects, [&](void* s, const ContextBase& c, EffectBuffer& e) {
-                return election_.on_message(s, c, from, messages.election(message), e);
-            });
+            run_election(state, context, effects,
+                         [&](void* s, const ContextBase& c, EffectBuffer& e) {
+                             return election_.on_message(s, c, from, messages.election(message), e);
+                         });
         }
-        return after(state, context, effects);
+        return finish_input(state, context, effects);
     }
     View on_timer(void* state, const ContextBase& base, std::uint32_t timer, NodeId about,
                   EffectBuffer& buffer) const override {
@@ -327,19 +331,20 @@ class WithWorkload final : private Types, public AnyProtocol {
         } else if (timer == write_) {
             write_result(memory_of(state).work, context, effects);
         } else {
-            elect(state, context, effects, [&](void* s, const ContextBase& c, EffectBuffer& e) {
-                return election_.on_timer(s, c, timer, about, e);
-            });
+            run_election(state, context, effects,
+                         [&](void* s, const ContextBase& c, EffectBuffer& e) {
+                             return election_.on_timer(s, c, timer, about, e);
+                         });
         }
-        return after(state, context, effects);
+        return finish_input(state, context, effects);
     }
     View on_command(void* state, const ContextBase& base, const std::string& name,
                     const Value& fields, EffectBuffer& buffer) const override {
         auto& effects = static_cast<EffectsWithWorkload&>(buffer);
-        elect(state, in(base), effects, [&](void* s, const ContextBase& c, EffectBuffer& e) {
+        run_election(state, in(base), effects, [&](void* s, const ContextBase& c, EffectBuffer& e) {
             return election_.on_command(s, c, name, fields, e);
         });
-        return after(state, in(base), effects);
+        return finish_input(state, in(base), effects);
     }
     void make_message(void* message, std::size_t kind, const Value& fields) const override {
         const std::vector<KindInfo>& all = description_.messages;
@@ -350,7 +355,7 @@ class WithWorkload final : private Types, public AnyProtocol {
                    CommandTraits<std::variant<TakeOver, TakeOverReply, Write, WriteReply>>::make(
                        all[kind].name, fields));
     }
-    /// Of its election.
+    /// Sets a field of the election's state. The workload's own fields cannot be set.
     bool set_field(void* state, const ContextBase& base, std::string_view name,
                    const Value& value) const override {
         bool found = false;
@@ -370,7 +375,7 @@ class WithWorkload final : private Types, public AnyProtocol {
         return {Role::service, no_node, resource ? resource->highest_token : 0};
     }
 
-    // --- what must hold: the election's promises, and two of the resource's ---
+    // --- invariants: the election's, followed by two of the resource ---
 
     std::uint64_t broken_promises(const void* told, const View& before, const void* disk,
                                   const View& view_after) const override {
@@ -394,7 +399,7 @@ class WithWorkload final : private Types, public AnyProtocol {
     std::uint64_t broken_properties(const void* options, const AllStates& states,
                                     std::span<const View> views, NodeId members) const override {
         return election_.broken_properties(of(options).election.get(),
-                                           states.inner(Beside<OwnDisk>::own_size),
+                                           states.inner(CombinedType<OwnDisk>::own_size),
                                            views.first(views.size() - 1), members);
     }
     Value log(const void* state) const override { return election_.log(disks.election(state)); }
@@ -480,13 +485,13 @@ class WithWorkload final : private Types, public AnyProtocol {
         d.promises.emplace_back("a replaced leader no longer writes");
     }
 
-    View after(void* state, const WithWorkloadContext& context,
-               EffectsWithWorkload& effects) const {
+    View finish_input(void* state, const WithWorkloadContext& context,
+                      EffectsWithWorkload& effects) const {
         effects.tell_news(effects.has_sends() && !disks.equal(effects.told(), state));
         return view(state, context);
     }
 
-    // The context as the election sees it, which knows nothing of the resource.
+    // Calls `use` with the election's context, which does not count the resource as an actor.
     template <class Use>
     void with_election(const WithWorkloadContext& context, const Use& use) const {
         alignas(ValueType::alignment) std::byte at[context_size];
@@ -495,19 +500,20 @@ class WithWorkload final : private Types, public AnyProtocol {
         use(election_.make_context(at, context.options.election.get(), base));
     }
 
-    // Runs one of the election's handlers on its part of the state, and hands on what it wants.
+    // Runs one of the election's handlers on its part of the state, and copies the handler's
+    // effects.
     template <class Handler>
-    void elect(void* state, const WithWorkloadContext& context, EffectsWithWorkload& effects,
-               const Handler& handler) const {
+    void run_election(void* state, const WithWorkloadContext& context, EffectsWithWorkload& effects,
+                      const Handler& handler) const {
         effects.election().clear();
         effects.election().set_told(disks.election(effects.told()));
         OwnMemory& own = memory_of(state);
         with_election(context, [&](const ContextBase& inner) {
             own.view = handler(disks.election(state), inner, effects.election());
         });
-        effects.take_over_from_election();
+        effects.copy_election_effects();
         if (context.self <= context.members) {
-            look(own, context, effects);
+            update_worker(own, context, effects);
         }
     }
     template <class Handler>
@@ -515,16 +521,16 @@ class WithWorkload final : private Types, public AnyProtocol {
                const Handler& handler) const {
         auto& effects = static_cast<EffectsWithWorkload&>(buffer);
         if (!is_resource(base)) {
-            elect(state, in(base), effects, handler);
+            run_election(state, in(base), effects, handler);
         }
-        return after(state, in(base), effects);
+        return finish_input(state, in(base), effects);
     }
 
     // --- the worker ---
 
-    // Whether this node has begun or ceased to lead.
-    void look(OwnMemory& own, const WithWorkloadContext& context,
-              EffectsWithWorkload& effects) const {
+    // Starts or stops the worker if the node has gained or lost the leadership.
+    void update_worker(OwnMemory& own, const WithWorkloadContext& context,
+                       EffectsWithWorkload& effects) const {
         Work& work = own.work;
         if (own.view.leads() && (!work.leads || work.token != own.view.epoch)) {
             work = {true, false, own.view.epoch, 0, 0, work.written};
@@ -617,7 +623,7 @@ class WithWorkload final : private Types, public AnyProtocol {
     Description description_;
     std::string name_;
     std::string title_;
-    std::uint32_t next_job_;  // our timers
+    std::uint32_t next_job_;  // the ids of the worker's two timers
     std::uint32_t write_;
     std::ptrdiff_t first_work_option_ = 0;
 };

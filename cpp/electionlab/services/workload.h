@@ -1,12 +1,13 @@
-// A protocol at work: its members also do what they were elected for, on a resource.
+// Adds a workload to a protocol, so that its leaders do jobs and write the results to a shared
+// resource.
 //
-// It is the protocol with one more actor, the resource, and a worker in every member. The worker
-// sees its own node's view and nothing else of the election: when the node begins to lead it takes
-// the resource over, then does one job after the other, each for a while, and writes each one's
-// result. It looks whether the node leads before it starts a job and before it writes. That is all
-// a program can do: a node that was paused, or has not heard yet, writes all the same.
+// The wrapped protocol gets one more actor, the resource, and a worker in every member. The worker
+// sees only its own node's view of the election. When the node becomes leader, the worker takes
+// over the resource, does one job after another, and writes each result. It checks that the node
+// leads before it starts a job and before it writes. No real program can do more, so a node that
+// was paused, or has not yet heard of a new leader, still writes.
 //
-// All of the election's promises and properties are still checked.
+// All invariants and properties of the election are still checked.
 #pragma once
 
 #include <memory>
@@ -15,7 +16,8 @@
 
 namespace electionlab {
 
-/// `election` must outlive it; it is called NAME_with_workload.
+/// Returns `election` with a workload, under the name NAME_with_workload. `election` must outlive
+/// the result.
 std::unique_ptr<const AnyProtocol> with_workload(const AnyProtocol& election);
 
 }  // namespace electionlab

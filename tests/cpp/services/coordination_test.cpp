@@ -21,7 +21,7 @@ struct Bench {
     SessionOptions options;
     Database db = make_database({{"/a", "first"}});
     Desk desk;
-    ServiceWork work;
+    ServiceEffects work;
     std::vector<Call> calls = std::vector<Call>(9);
 
     Bench() { service().start(); }
@@ -373,9 +373,9 @@ namespace {
 struct Handle {
     SessionOptions options;
     Client client;
-    ClientWork work;
+    ClientEffects work;
 
-    ClientPart part() {
+    SessionClient part() {
         work = {};
         return {client, options, work};
     }
@@ -385,11 +385,11 @@ struct Handle {
         REQUIRE(std::holds_alternative<Kind>(work.sends[0]));
         return std::get<Kind>(work.sends[0]);
     }
-    Strings happenings() const {
+    Strings events() const {
         static const char* const names[] = {"opened",  "reconnected", "disconnected",
                                             "expired", "reply",       "event"};
         Strings found;
-        for (const Happening& h : work.happenings) {
+        for (const ClientEvent& h : work.events) {
             found.emplace_back(names[static_cast<std::size_t>(h.kind)]);
         }
         return found;
@@ -429,11 +429,11 @@ TEST_CASE("coordination: a client tries until it has a session", "[coordination]
     CHECK(h.client.link == ClientState::connecting);
     h.part().receive(Connected{9, 3, 2});
     CHECK(h.client.session == 9);
-    CHECK(h.happenings() == Strings{"opened"});
+    CHECK(h.events() == Strings{"opened"});
     CHECK(h.work.silence->min == ms(200));  // 2/3 of 300
     CHECK(h.work.ping->min == ms(100));     // 1/3
     h.part().receive(Connected{9, 3, 2});   // a copy
-    CHECK(h.work.happenings.empty());
+    CHECK(h.work.events.empty());
 }
 
 TEST_CASE("coordination: replies and events reach the user in the service's order, each once",
@@ -444,20 +444,20 @@ TEST_CASE("coordination: replies and events reach the user in the service's orde
     CHECK(h.sent<Exists>().call == Call{7, 1, 1});
     CHECK_FALSE(h.client.idle());
     h.part().receive(h.event(2, EventType::deleted, "/a"));  // has overtaken the reply
-    CHECK(h.work.happenings.empty());
+    CHECK(h.work.events.empty());
     CHECK_FALSE(h.alive());
     h.part().receive(h.event(2, EventType::deleted, "/a"));
     h.part().receive(h.reply(1, 1));
-    CHECK(h.happenings() == Strings{"reply", "event"});
+    CHECK(h.events() == Strings{"reply", "event"});
     CHECK(h.alive());
     CHECK(h.client.last_zxid == 22);
     CHECK(h.client.watches.empty());
     h.part().receive(h.reply(1, 1));
-    CHECK(h.work.happenings.empty());
+    CHECK(h.work.events.empty());
     WatchEvent old = h.event(3, EventType::deleted, "/a");
     old.connection = 0;
     h.part().receive(old);
-    CHECK(h.work.happenings.empty());
+    CHECK(h.work.events.empty());
 }
 
 TEST_CASE("coordination: a pong counts only when nothing is missing", "[coordination][client]") {
@@ -486,27 +486,27 @@ TEST_CASE("coordination: silence disconnects and never expires; the service's wo
     h.part().receive(h.reply(1, 1));
     h.part().ask(GetData{{}, "/b", true});
     h.part().silence();
-    CHECK(h.happenings() == Strings{"disconnected"});
+    CHECK(h.events() == Strings{"disconnected"});
     CHECK(h.sent<Connect>() == Connect{7, 1, 2, 21, {{WatchKind::data, "/a"}}});
     CHECK(h.work.cancel_ping);
     for (int attempt = 3; attempt < 100; ++attempt) {
         h.part().silence();
-        REQUIRE(h.work.happenings.empty());
+        REQUIRE(h.work.events.empty());
         REQUIRE(h.sent<Connect>().session == 7);
     }
     h.part().receive(Connected{7, 1, 99});
-    CHECK(h.happenings() == Strings{"reconnected"});
+    CHECK(h.events() == Strings{"reconnected"});
     CHECK(h.client.idle());  // the request under way is nobody's now
     h.part().receive(h.event(1, EventType::deleted, "/a"));
-    CHECK(h.happenings() == Strings{"event"});
+    CHECK(h.events() == Strings{"event"});
     h.part().receive(ConnectionClosed{7, 98});
-    CHECK(h.work.happenings.empty());
+    CHECK(h.work.events.empty());
     h.part().receive(ConnectionClosed{7, 99});
-    CHECK(h.happenings() == Strings{"disconnected"});
+    CHECK(h.events() == Strings{"disconnected"});
     h.part().receive(Expired{6});
-    CHECK(h.work.happenings.empty());
+    CHECK(h.work.events.empty());
     h.part().receive(Expired{7});
-    CHECK(h.happenings() == Strings{"expired"});
+    CHECK(h.events() == Strings{"expired"});
     CHECK(h.client.link == ClientState::none);
     h.part().open(1);
     CHECK(h.sent<Connect>() == Connect{0, 1, 101, 0, {}});
@@ -518,9 +518,9 @@ TEST_CASE("coordination: an event that overtakes Connected waits for it",
     h.open();
     h.part().silence();
     h.part().receive(h.event(1, EventType::deleted, "/a"));
-    CHECK(h.work.happenings.empty());
+    CHECK(h.work.events.empty());
     h.part().receive(Connected{7, 1, 2});
-    CHECK(h.happenings() == Strings{"reconnected", "event"});
+    CHECK(h.events() == Strings{"reconnected", "event"});
 }
 
 TEST_CASE("coordination: a client knows its watches as the service does",

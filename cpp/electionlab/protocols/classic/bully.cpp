@@ -55,8 +55,8 @@ void Bully::on_start(State& s, const Context& ctx, Effects& effects) {
     }
 }
 
-// A node that recovers does not know who leads: it holds an election, and bullies its way to the
-// top if it is the highest.
+// A restarted node does not know the leader, so it starts an election. It takes over if it is the
+// highest live node.
 void Bully::on_restart(State& s, const Context& ctx, Effects& effects) {
     effects.note("has restarted, so it starts an election");
     hold_election(s, ctx, no_node, effects);
@@ -81,7 +81,7 @@ void Bully::on_timer(State& s, const Context& ctx, Timer timer, Effects& effects
             effects.note("got an OK but no COORDINATOR, so it starts a new election");
             return hold_election(s, ctx, s.memory.missed, effects);
         case Timer::heartbeat:
-            if (!has_enough(s, ctx)) {
+            if (!has_enough_followers(s, ctx)) {
                 effects.note("has too few followers, so it steps down and starts an election");
                 return hold_election(s, ctx, no_node, effects);
             }
@@ -139,7 +139,7 @@ void Bully::on(State& s, const Context& ctx, NodeId from, const Coordinator&, Ef
         effects.note("is higher than node {}, so it does not follow that node", from);
         return;
     }
-    if (stays(s, ctx, from)) {
+    if (keeps_current_leader(s, ctx, from)) {
         effects.note("still hears from leader {}, so it does not follow node {}", s.memory.leader,
                      from);
         return;
@@ -157,9 +157,9 @@ void Bully::on(State& s, const Context& ctx, NodeId from, const Heartbeat&, Effe
             effects.note("corrects the lower node {}, which believes that it leads", from);
             effects.send(from, Coordinator{});
         }
-        return;  // a node that does not lead has its own timeouts for a leader that is silent
+        return;  // only a leader corrects a lower node; the others rely on their timeouts
     }
-    if (stays(s, ctx, from)) {
+    if (keeps_current_leader(s, ctx, from)) {
         return;
     }
     if (s.memory.phase == Phase::idle) {
@@ -173,7 +173,8 @@ void Bully::on(State& s, const Context& ctx, NodeId from, const Heartbeat&, Effe
     }
 }
 
-// A leader asks with each heartbeat whether enough still follow it.
+// The leader counts the Join answers to each heartbeat, to check that it still has enough
+// followers.
 void Bully::on(State& s, const Context& ctx, NodeId from, const Join&, Effects& effects) {
     std::vector<NodeId>& followers = s.memory.followers;
     const auto place = std::ranges::lower_bound(followers, from);
@@ -182,25 +183,26 @@ void Bully::on(State& s, const Context& ctx, NodeId from, const Join&, Effects& 
         return;
     }
     followers.insert(place, from);
-    if (s.memory.phase == Phase::awaits_followers && has_enough(s, ctx)) {
+    if (s.memory.phase == Phase::awaits_followers && has_enough_followers(s, ctx)) {
         effects.note("has enough followers, so it becomes leader");
         effects.cancel_timer(Timer::answer);
         become_leader(s, ctx, effects);
     }
 }
 
-// Whoever could follow two at a time would make two quorums of one node.
-bool Bully::stays(const State& s, const Context& ctx, NodeId from) {
+// With `minimum_nodes`, a follower refuses a second leader. Otherwise it could count towards two
+// quorums at once.
+bool Bully::keeps_current_leader(const State& s, const Context& ctx, NodeId from) {
     const NodeId leader = s.memory.leader;
     return ctx.options.minimum_nodes > 1 && s.memory.phase == Phase::idle && leader != no_node &&
            leader != ctx.self && leader != from;
 }
 
-bool Bully::has_enough(const State& s, const Context& ctx) {
+bool Bully::has_enough_followers(const State& s, const Context& ctx) {
     return s.memory.followers.size() + 1 >= ctx.options.minimum_nodes;
 }
 
-bool Bully::asks(const Context& ctx, NodeId other) {
+bool Bully::sends_election_to(const Context& ctx, NodeId other) {
     return ctx.options.mutations.has(BullyMutation::asks_lower_nodes) ? other < ctx.self
                                                                       : other > ctx.self;
 }
@@ -220,7 +222,7 @@ void Bully::hold_election(State& s, const Context& ctx, NodeId missed, Effects& 
     }
     s.memory.phase = Phase::awaits_answer;
     for (NodeId other = 1; other <= ctx.members; ++other) {
-        if (asks(ctx, other)) {
+        if (sends_election_to(ctx, other)) {
             effects.send(other, Election{missed});
         }
     }
@@ -231,7 +233,7 @@ void Bully::announce(State& s, const Context& ctx, Effects& effects) {
     for (NodeId lower = 1; lower < ctx.self; ++lower) {
         effects.send(lower, Coordinator{});
     }
-    if (has_enough(s, ctx)) {
+    if (has_enough_followers(s, ctx)) {
         return become_leader(s, ctx, effects);
     }
     s.memory.phase = Phase::awaits_followers;

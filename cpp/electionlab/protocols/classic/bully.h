@@ -1,8 +1,7 @@
 // Bully election: the highest live node becomes leader and tells all lower nodes.
 //
 // Source:      H. Garcia-Molina, "Elections in a Distributed Computing System", IEEE Transactions
-// on
-//              Computers C-31(1), 1982, in the form of the textbooks (Tanenbaum and van Steen,
+//              on Computers C-31(1), 1982, in the form of the textbooks (Tanenbaum and van Steen,
 //              Distributed Systems, section 6.5 / 5.4.1).
 // Modelled:    ELECTION to higher nodes, OK, and COORDINATOR to lower nodes, with timeouts for OK
 //              and COORDINATOR. A node runs one election at a time. A recovered node takes over if
@@ -21,8 +20,8 @@
 // Assumptions: Every message arrives within a known time, nodes crash but never pause, and there
 //              are no partitions. Otherwise two nodes may lead at once, because no majority is
 //              required.
-// Cost:        Best n-2 COORDINATOR messages (the next highest detects), worst O(n^2): with the
-//              top node dead and m nodes above the detector, m(m+1)/2 ELECTION, m(m-1)/2 OK.
+// Cost:        Best n-2 COORDINATOR messages (the next highest detects), worst O(n^2): with the top
+//              node dead and m nodes above the detector, m(m+1)/2 ELECTION, m(m-1)/2 OK.
 // Weaknesses:  No epoch, hence no fencing token; split brain in a partition.
 // Scenarios:   tests/scenarios/bully/
 #pragma once
@@ -37,9 +36,9 @@ namespace electionlab {
 
 /// Documented bugs, for the museum; see docs/teaching/museum.md.
 enum class BullyMutation : std::uint8_t {
-    asks_lower_nodes,   ///< ELECTION goes to lower nodes, and an answer wins
-    no_second_timeout,  ///< after an OK it waits for COORDINATOR forever
-    no_dedupe,          ///< each ELECTION starts an election, also while one is held
+    asks_lower_nodes,   ///< bug: sends ELECTION to lower nodes, and an OK makes it leader
+    no_second_timeout,  ///< bug: waits forever for COORDINATOR after an OK
+    no_dedupe,          ///< bug: every ELECTION starts an election, even while one is running
 };
 
 struct BullyOptions {
@@ -67,7 +66,8 @@ struct BullyOptions {
                "A node leads only while this many nodes follow it, including itself "
                "(Elasticsearch's minimum_master_nodes). If this is above 1, heartbeat_interval_ms "
                "must exceed two one-way delays.");
-        option("mutations", self.mutations, "Names of the bugs to inject; see docs/teaching/museum.md.");
+        option("mutations", self.mutations,
+               "Names of the bugs to inject; see docs/teaching/museum.md.");
     }
     void validate(NodeId nodes) const;
     [[nodiscard]] std::vector<std::string> warnings() const {
@@ -79,42 +79,46 @@ struct Bully {
     using Options = BullyOptions;
 
     // --- messages ---
-    /// "I hold an election": to every higher node.
+    /// Starts an election. A node sends it to every higher node.
     struct Election {
-        NodeId missed = no_node;  ///< the leader that the sender missed; none after a (re)start
+        /// The leader that the sender stopped hearing from, or `no_node` after a start or restart.
+        NodeId missed = no_node;
         EL_FIELDS(Election, missed)
     };
-    /// "I am alive and higher; leave it to me."
+    /// A higher node's answer to ELECTION: "I am alive, so I will take over the election."
     struct Ok {
         EL_FIELDS(Ok)
     };
-    /// "I lead": to every lower node, and again to one that does not know.
+    /// Announces the sender as leader. It goes to every lower node, and again to a node that missed
+    /// the announcement.
     struct Coordinator {
         EL_FIELDS(Coordinator)
     };
-    /// "I still lead": to every other node.
+    /// The leader sends this to every other node periodically, to show that it is alive.
     struct Heartbeat {
         EL_FIELDS(Heartbeat)
     };
-    /// "I follow you": with `minimum_nodes`, to a COORDINATOR or heartbeat that was believed.
+    /// With `minimum_nodes`, a node sends this answer when it accepts a COORDINATOR or a heartbeat.
     struct Join {
         EL_FIELDS(Join)
     };
     using Message = std::variant<Election, Ok, Coordinator, Heartbeat, Join>;
 
     // --- state ---
-    /// Nothing is written down: the highest id decides, and ids do not change.
+    /// Bully persists nothing, because the highest id wins and ids never change.
     struct Disk {
         EL_FIELDS(Disk)
     };
     enum class Phase : std::uint8_t { idle, awaits_answer, awaits_coordinator, awaits_followers };
     struct Memory {
         NodeId leader = no_node;
-        Phase phase = Phase::idle;  ///< of the election this node holds
-        /// The leader whose silence began it. Kept after it if this leader itself came forward,
-        /// until its next heartbeat: what is still said about its silence is out of date.
+        Phase phase = Phase::idle;  ///< the phase of this node's own election
+        /// The leader whose silence started this node's election. If that leader reappears, the
+        /// value is kept until its next heartbeat, so that late ELECTION messages about it start no
+        /// new election.
         NodeId missed = no_node;
-        /// With `minimum_nodes`: who said since the last heartbeat that it follows; ascending.
+        /// With `minimum_nodes`, the nodes that have sent Join since the last heartbeat, in
+        /// ascending order.
         std::vector<NodeId> followers;
         EL_FIELDS(Memory, leader, phase, missed, followers)
     };
@@ -143,12 +147,12 @@ struct Bully {
 
     static void on(State& s, const Context& ctx, NodeId from, const Join&, Effects& effects);
 
-    static bool asks(const Context& ctx, NodeId other);
+    static bool sends_election_to(const Context& ctx, NodeId other);
     static void hold_election(State& s, const Context& ctx, NodeId missed, Effects& effects);
     static void announce(State& s, const Context& ctx, Effects& effects);
     static void become_leader(State& s, const Context& ctx, Effects& effects);
-    static bool stays(const State& s, const Context& ctx, NodeId from);
-    static bool has_enough(const State& s, const Context& ctx);
+    static bool keeps_current_leader(const State& s, const Context& ctx, NodeId from);
+    static bool has_enough_followers(const State& s, const Context& ctx);
     static void follow(State& s, const Context& ctx, NodeId leader, Effects& effects);
 };
 

@@ -33,15 +33,15 @@ void ChangRoberts::on_start(State& s, const Context& ctx, Effects& effects) {
         s.memory.leader = ctx.initial_leader;
     } else if (ctx.options.initiates(ctx.self)) {
         effects.note("starts an election by sending its id");
-        begin(s, ctx, effects);
+        send_own_id(s, ctx, effects);
     }
 }
 
-// The source knows no crash; a node that lost its memory can but ask again.
+// The paper does not cover crashes. A restarted node has lost its state, so it sends its id again.
 void ChangRoberts::on_restart(State& s, const Context& ctx, Effects& effects) {
     s.memory.successor = ctx.options.successor(ctx.self, ctx.members);
     effects.note("has restarted with no state, so it sends its id");
-    begin(s, ctx, effects);
+    send_own_id(s, ctx, effects);
 }
 
 void ChangRoberts::on_message(State& s, const Context& ctx, NodeId, const Message& message,
@@ -56,7 +56,7 @@ void ChangRoberts::on(State& s, const Context& ctx, const Election& m, Effects& 
         effects.send(s.memory.successor, m);
     } else if (m.id < ctx.self && !s.memory.takes_part) {
         effects.note("joins the election and sends its own id instead of {}", m.id);
-        begin(s, ctx, effects);
+        send_own_id(s, ctx, effects);
     } else if (m.id < ctx.self) {
         effects.note("discards id {}, which is smaller than its own", m.id);
     } else if (s.memory.leader == no_node) {
@@ -75,9 +75,9 @@ void ChangRoberts::on(State& s, const Context& ctx, const Elected& m, Effects& e
     effects.send(s.memory.successor, m);
 }
 
-void ChangRoberts::begin(State& s, const Context& ctx, Effects& effects) {
+void ChangRoberts::send_own_id(State& s, const Context& ctx, Effects& effects) {
     s.memory.takes_part = true;
-    if (s.memory.successor == ctx.self) {  // a ring of one: its id is back at once
+    if (s.memory.successor == ctx.self) {  // the only node of a ring wins immediately
         s.memory.leader = ctx.self;
         return;
     }

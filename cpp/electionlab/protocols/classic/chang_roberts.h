@@ -33,12 +33,12 @@ struct ChangRoberts {
     using Options = IdRingOptions;
 
     // --- messages ---
-    /// An id that travels around the ring, as long as no greater one stops it.
+    /// Carries an id around the ring until a node with a greater id discards it.
     struct Election {
         NodeId id = no_node;
         EL_FIELDS(Election, id)
     };
-    /// Who won: once round, back to the winner.
+    /// Announces the winner. It circles the ring once and stops at the winner.
     struct Elected {
         NodeId leader = no_node;
         EL_FIELDS(Elected, leader)
@@ -50,8 +50,8 @@ struct ChangRoberts {
         EL_FIELDS(Disk)
     };
     struct Memory {
-        NodeId successor = no_node;  ///< the only node that it sends to
-        bool takes_part = false;     ///< has sent its own id or passed on a greater one
+        NodeId successor = no_node;  ///< the next node clockwise, to which all messages go
+        bool takes_part = false;     ///< the node has sent its own id or forwarded a greater one
         NodeId leader = no_node;
         EL_FIELDS(Memory, successor, takes_part, leader)
     };
@@ -73,7 +73,7 @@ struct ChangRoberts {
     static void on(State& s, const Context& ctx, const Election& m, Effects& effects);
     static void on(State& s, const Context& ctx, const Elected& m, Effects& effects);
 
-    static void begin(State& s, const Context& ctx, Effects& effects);
+    static void send_own_id(State& s, const Context& ctx, Effects& effects);
     static void win(State& s, const Context& ctx, Effects& effects);
 };
 

@@ -12,18 +12,19 @@
 namespace electionlab {
 namespace {
 
-/// Distances from the first node to all others, in edges; `nodes` where there is no way.
+/// Returns the distance in edges from node `from` to every node. An unreachable node gets the
+/// distance `nodes`.
 std::vector<NodeId> distances(const FloodMaxOptions& options, NodeId from, NodeId nodes) {
-    std::vector<std::vector<NodeId>> beside(nodes + std::size_t{1});
+    std::vector<std::vector<NodeId>> adjacent(nodes + std::size_t{1});
     for (const Edge& edge : options.edges) {
-        beside[edge.one].push_back(edge.other);
-        beside[edge.other].push_back(edge.one);
+        adjacent[edge.one].push_back(edge.other);
+        adjacent[edge.other].push_back(edge.one);
     }
     std::vector<NodeId> distance(nodes + std::size_t{1}, nodes);
     std::vector<NodeId> reached{from};
     distance[from] = 0;
     for (std::size_t i = 0; i < reached.size(); ++i) {
-        for (const NodeId node : beside[reached[i]]) {
+        for (const NodeId node : adjacent[reached[i]]) {
             if (distance[node] == nodes) {
                 distance[node] = distance[reached[i]] + 1;
                 reached.push_back(node);
@@ -34,7 +35,8 @@ std::vector<NodeId> distances(const FloodMaxOptions& options, NodeId from, NodeI
     return distance;
 }
 
-/// The least number of columns whose square is not below the nodes.
+/// Returns the option `columns`, or if that is 0, the width of the smallest square grid that holds
+/// all nodes.
 NodeId grid_columns(const FloodMaxOptions& options, NodeId nodes) {
     NodeId columns = options.columns;
     if (columns == 0) {
@@ -109,7 +111,7 @@ std::vector<NodeId> FloodMaxOptions::neighbours(NodeId node, NodeId members) con
                              ? node - 1
                              : static_cast<NodeId>(std::ranges::find(order, node) - order.begin());
     const NodeId columns_used = topology == Topology::grid ? grid_columns(*this, members) : members;
-    const auto is_beside = [&](NodeId other) {
+    const auto is_adjacent = [&](NodeId other) {
         const NodeId low = std::min(place, other), high = std::max(place, other);
         switch (topology) {
             case Topology::ring:
@@ -123,7 +125,7 @@ std::vector<NodeId> FloodMaxOptions::neighbours(NodeId node, NodeId members) con
         }
     };
     for (NodeId other = 0; other < members; ++other) {
-        if (other != place && is_beside(other)) {
+        if (other != place && is_adjacent(other)) {
             found.push_back(id_at(other));
         }
     }
@@ -147,7 +149,7 @@ NodeId FloodMaxOptions::rounds(NodeId members) const {
             return members == 2 ? 1 : 2;
         case Topology::complete:
             return 1;
-        case Topology::grid: {  // from corner to corner
+        case Topology::grid: {  // the diameter is the distance between opposite corners
             const NodeId width = std::min(grid_columns(*this, members), members);
             return width - 1 + (members - 1) / width;
         }
@@ -196,7 +198,8 @@ void FloodMax::on_start(State& s, const Context& ctx, Effects& effects) {
     begin(s, ctx, effects);
 }
 
-// The source knows no crash; a node that lost its memory can but begin anew.
+// The book does not cover crashes. A restarted node has lost its state, so it starts again from
+// round 1.
 void FloodMax::on_restart(State& s, const Context& ctx, Effects& effects) {
     effects.note("has restarted with no state");
     begin(s, ctx, effects);
@@ -250,7 +253,8 @@ void FloodMax::next_round(State& s, const Context& ctx, bool learned, Effects& e
     }
 }
 
-// With a clock, a round ends by it; without, when every neighbour has been heard.
+// In the optimised variant, the timer ends a round. In the plain variant, a round ends when every
+// neighbour's message has arrived.
 void FloodMax::end_round(State& s, const Context& ctx, Effects& effects) {
     const bool counts = ctx.options.variant == FloodVariant::plain;
     const auto all = static_cast<std::int64_t>(s.memory.neighbours.size());
@@ -261,7 +265,8 @@ void FloodMax::end_round(State& s, const Context& ctx, Effects& effects) {
     s.memory.greatest = std::max(s.memory.greatest, s.memory.now.greatest);
     s.memory.now = std::exchange(s.memory.next, Inbox{});
     next_round(s, ctx, learned, effects);
-    if (counts && s.memory.leader == no_node) {  // the next round may have overtaken this one
+    // All messages of the next round may have arrived already.
+    if (counts && s.memory.leader == no_node) {
         end_round(s, ctx, effects);
     }
 }

@@ -38,7 +38,7 @@ enum class FloodVariant : std::uint8_t { plain, optimised };
 
 enum class Topology : std::uint8_t { ring, line, star, complete, grid, edges };
 
-/// Two nodes that can send to each other.
+/// An undirected edge, which lets two nodes send to each other.
 struct Edge {
     NodeId one = no_node;
     NodeId other = no_node;
@@ -78,15 +78,16 @@ struct FloodMaxOptions {
                "How long a round of variant='optimised' lasts. Should exceed every one-way delay.");
     }
     void validate(NodeId nodes) const;
-    /// Works the diameter out once for all nodes.
+    /// Computes the diameter once, so that the nodes need not each compute it.
     void prepare(NodeId nodes) { true_diameter = rounds(nodes); }
 
-    /// In ascending order.
+    /// Returns the neighbours of `node` in ascending order.
     [[nodiscard]] std::vector<NodeId> neighbours(NodeId node, NodeId members) const;
-    /// The greatest distance between two nodes, in edges; or what the option says.
+    /// Returns the number of rounds, which is the option `diameter` if it is set, and otherwise the
+    /// graph's true diameter.
     [[nodiscard]] NodeId rounds(NodeId members) const;
 
-    NodeId true_diameter = 0;  ///< what `prepare` makes
+    NodeId true_diameter = 0;  ///< cached by `prepare`
 };
 
 struct FloodMax {
@@ -105,19 +106,19 @@ struct FloodMax {
     struct Disk {
         EL_FIELDS(Disk)
     };
-    /// What came in a round.
+    /// A summary of the messages received in one round.
     struct Inbox {
         std::int64_t messages = 0;
         NodeId greatest = no_node;
         EL_FIELDS(Inbox, messages, greatest)
     };
     struct Memory {
-        IdList neighbours;          ///< the only nodes that it sends to
-        std::int64_t rounds = 0;    ///< to take in all
-        std::int64_t round = 0;     ///< 1 for the first
-        NodeId greatest = no_node;  ///< id known at the beginning of this round
-        Inbox now;                  ///< of this round
-        Inbox next;                 ///< a neighbour may be one round ahead
+        IdList neighbours;          ///< the nodes to which this node sends
+        std::int64_t rounds = 0;    ///< the total number of rounds
+        std::int64_t round = 0;     ///< the current round, counted from 1
+        NodeId greatest = no_node;  ///< the greatest id known at the start of this round
+        Inbox now;                  ///< the messages of the current round
+        Inbox next;                 ///< the messages of neighbours that are already one round ahead
         NodeId leader = no_node;
         EL_FIELDS(Memory, neighbours, rounds, round, greatest, now, next, leader)
     };

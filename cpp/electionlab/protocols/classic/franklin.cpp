@@ -32,7 +32,7 @@ void Franklin::on_start(State& s, const Context& ctx, Effects& effects) {
     }
 }
 
-// The source knows no crash; a node that lost its memory can but ask again.
+// The paper does not cover crashes. A restarted node has lost its state, so it sends its id again.
 void Franklin::on_restart(State& s, const Context& ctx, Effects& effects) {
     find_neighbours(s, ctx);
     effects.note("has restarted with no state, so it sends its id both ways");
@@ -52,7 +52,7 @@ void Franklin::on(State& s, const Context& ctx, const Election& m, Effects& effe
     if (s.memory.leader == ctx.self) {
         effects.note("is already the leader, so it discards id {}", m.id);
     } else if (s.memory.part == RingPart::passive) {
-        pass_on(s, m, effects);
+        forward(s, m, effects);
     } else if (m.id == ctx.self) {
         win(s, ctx, effects);
     } else {
@@ -81,15 +81,15 @@ void Franklin::find_neighbours(State& s, const Context& ctx) {
 void Franklin::next_round(State& s, const Context& ctx, Effects& effects) {
     s.memory.part = RingPart::active;
     ++s.memory.round;
-    if (s.memory.successor == ctx.self) {  // a ring of one: its id is back at once
+    if (s.memory.successor == ctx.self) {  // the only node of a ring wins immediately
         return win(s, ctx, effects);
     }
     effects.send(s.memory.successor, Election{ctx.self, true});
     effects.send(s.memory.predecessor, Election{ctx.self, false});
 }
 
-// One id of this round from each side is there, or else it waits. (Afterwards one side has none
-// left, or else it would have been compared before.)
+// Compares the node's id with the oldest queued id from each side, once both have arrived. One
+// comparison per message is enough, because it leaves at least one of the two queues empty.
 void Franklin::compare(State& s, const Context& ctx, Effects& effects) {
     IdList& before = s.memory.from_predecessor;
     IdList& after = s.memory.from_successor;
@@ -99,7 +99,7 @@ void Franklin::compare(State& s, const Context& ctx, Effects& effects) {
     if (std::max(before.front(), after.front()) > ctx.self) {
         effects.note("gives up because one of its neighbours {} and {} is greater", before.front(),
                      after.front());
-        return give_up(s, effects);
+        return become_passive(s, effects);
     }
     effects.note("is greater than its neighbours {} and {}, so it stays active", before.front(),
                  after.front());
@@ -108,19 +108,20 @@ void Franklin::compare(State& s, const Context& ctx, Effects& effects) {
     next_round(s, ctx, effects);
 }
 
-// What came after the two that it compared is meant for the next active node.
-void Franklin::give_up(State& s, Effects& effects) {
+// Makes the node passive. The ids queued behind the two that it compared are meant for the next
+// active node, so it forwards them.
+void Franklin::become_passive(State& s, Effects& effects) {
     s.memory.part = RingPart::passive;
     for (const NodeId id : s.memory.from_predecessor.ids().subspan(1)) {
-        pass_on(s, {id, true}, effects);
+        forward(s, {id, true}, effects);
     }
     for (const NodeId id : s.memory.from_successor.ids().subspan(1)) {
-        pass_on(s, {id, false}, effects);
+        forward(s, {id, false}, effects);
     }
     s.memory.from_predecessor = s.memory.from_successor = IdList{};
 }
 
-void Franklin::pass_on(const State& s, const Election& m, Effects& effects) {
+void Franklin::forward(const State& s, const Election& m, Effects& effects) {
     effects.note("forwards id {}", m.id);
     effects.send(m.clockwise ? s.memory.successor : s.memory.predecessor, m);
 }

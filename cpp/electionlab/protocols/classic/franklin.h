@@ -40,10 +40,12 @@ struct Franklin {
     /// The id of an active node, sent to the next active one.
     struct Election {
         NodeId id = no_node;
-        bool clockwise = false;  ///< in a ring of two, both neighbours are the same node
+        /// The direction of travel. The sender does not reveal it in a ring of two, where both
+        /// neighbours are the same node.
+        bool clockwise = false;
         EL_FIELDS(Election, id, clockwise)
     };
-    /// Who won: once round, clockwise, back to the winner.
+    /// Announces the winner. It circles the ring once, clockwise, and stops at the winner.
     struct Elected {
         NodeId leader = no_node;
         EL_FIELDS(Elected, leader)
@@ -55,11 +57,11 @@ struct Franklin {
         EL_FIELDS(Disk)
     };
     struct Memory {
-        NodeId successor = no_node;    ///< clockwise
-        NodeId predecessor = no_node;  ///< counterclockwise
+        NodeId successor = no_node;    ///< the next node clockwise
+        NodeId predecessor = no_node;  ///< the next node counterclockwise
         RingPart part = RingPart::asleep;
-        std::int64_t round = 0;   ///< 1 for the first
-        IdList from_predecessor;  ///< ids that came and are not compared yet, oldest first
+        std::int64_t round = 0;   ///< the current round, counted from 1
+        IdList from_predecessor;  ///< received ids that are not yet compared, oldest first
         IdList from_successor;
         NodeId leader = no_node;
         EL_FIELDS(Memory, successor, predecessor, part, round, from_predecessor, from_successor,
@@ -89,8 +91,8 @@ struct Franklin {
     static void find_neighbours(State& s, const Context& ctx);
     static void next_round(State& s, const Context& ctx, Effects& effects);
     static void compare(State& s, const Context& ctx, Effects& effects);
-    static void give_up(State& s, Effects& effects);
-    static void pass_on(const State& s, const Election& m, Effects& effects);
+    static void become_passive(State& s, Effects& effects);
+    static void forward(const State& s, const Election& m, Effects& effects);
     static void win(State& s, const Context& ctx, Effects& effects);
 };
 

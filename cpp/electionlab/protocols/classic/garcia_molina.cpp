@@ -32,12 +32,12 @@ View GarciaMolina::view(const State& s, const Context& ctx) {
     if (m.status == Status::normal && m.coordinator == ctx.self) {
         return {Role::leader, ctx.self, 0};
     }
-    const bool stands = m.loop >= Loop::ask && m.loop <= Loop::ready;
-    return {stands ? Role::candidate : Role::follower,
+    const bool is_candidate = m.loop >= Loop::ask && m.loop <= Loop::ready;
+    return {is_candidate ? Role::candidate : Role::follower,
             m.status == Status::normal ? m.coordinator : no_node, 0};
 }
 
-// A warm start is the state in which everybody has just got READY.
+// With an initial leader, every node starts as if it had just received Ready from that leader.
 void GarciaMolina::on_start(State& s, const Context& ctx, Effects& effects) {
     if (ctx.initial_leader == no_node) {
         return recovery(s, ctx, effects);
@@ -50,7 +50,7 @@ void GarciaMolina::on_start(State& s, const Context& ctx, Effects& effects) {
     }
     s.memory.status = Status::normal;
     s.memory.coordinator = s.memory.halted_by = ctx.initial_leader;
-    wait(s, ctx, effects);
+    set_idle_timer(s, ctx, effects);
 }
 
 void GarciaMolina::on_restart(State& s, const Context& ctx, Effects& effects) {
@@ -60,7 +60,7 @@ void GarciaMolina::on_restart(State& s, const Context& ctx, Effects& effects) {
 void GarciaMolina::on_timer(State& s, const Context& ctx, Timer timer, Effects& effects) {
     switch (timer) {
         case Timer::answer:
-            return timed_out(s, ctx, effects);
+            return on_call_timeout(s, ctx, effects);
         case Timer::check:
             return check(s, ctx, effects);
         case Timer::timeout:
@@ -73,7 +73,7 @@ void GarciaMolina::on_message(State& s, const Context& ctx, NodeId from, const M
     std::visit([&](const auto& m) { on(s, ctx, from, m, effects); }, message);
 }
 
-// --- the procedures that others call ---
+// --- procedures that other nodes call ---
 
 void GarciaMolina::on(State&, const Context&, NodeId from, const AreYouThere& m, Effects& effects) {
     effects.send(from, Answer{m.call, true});
@@ -84,29 +84,29 @@ void GarciaMolina::on(State& s, const Context& ctx, NodeId from, const AreYouNor
     effects.send(from, Answer{m.call, s.memory.status == Status::normal});
     if (s.memory.status == Status::normal && s.memory.coordinator == from &&
         s.memory.loop == Loop::none) {
-        wait(s, ctx, effects);
+        set_idle_timer(s, ctx, effects);
     }
 }
 
-// Whatever this node was doing, it stops: a task, or an election of its own.
+// Halt stops the node's current activity, whether that is a task or its own election.
 void GarciaMolina::on(State& s, const Context& ctx, NodeId from, const Halt& m, Effects& effects) {
     effects.note("is halted by node {}", from);
-    stop(s, effects);
+    stop_loop(s, effects);
     s.memory.status = Status::election;
     s.memory.halted_by = from;
     effects.send(from, Answer{m.call, true});
-    wait(s, ctx, effects);
+    set_idle_timer(s, ctx, effects);
 }
 
-// Only who halted this node last may coordinate it.
+// A node accepts a new coordinator only if that coordinator was the last to halt it.
 void GarciaMolina::on(State& s, const Context& ctx, NodeId from, const NewCoordinator& m,
                       Effects& effects) {
     if (s.memory.halted_by == from && s.memory.status == Status::election) {
         effects.note("accepts node {} as its coordinator", from);
-        stop(s, effects);
+        stop_loop(s, effects);
         s.memory.coordinator = from;
         s.memory.status = Status::reorganization;
-        wait(s, ctx, effects);
+        set_idle_timer(s, ctx, effects);
     }
     effects.send(from, Answer{m.call, true});
 }
@@ -114,10 +114,10 @@ void GarciaMolina::on(State& s, const Context& ctx, NodeId from, const NewCoordi
 void GarciaMolina::on(State& s, const Context& ctx, NodeId from, const Ready& m, Effects& effects) {
     if (s.memory.coordinator == from && s.memory.status == Status::reorganization) {
         effects.note("gets its task from node {}", from);
-        stop(s, effects);
+        stop_loop(s, effects);
         s.memory.task = m.task;
         s.memory.status = Status::normal;
-        wait(s, ctx, effects);
+        set_idle_timer(s, ctx, effects);
     }
     effects.send(from, Answer{m.call, true});
 }
@@ -125,11 +125,11 @@ void GarciaMolina::on(State& s, const Context& ctx, NodeId from, const Ready& m,
 void GarciaMolina::on(State& s, const Context& ctx, NodeId from, const Answer& m,
                       Effects& effects) {
     if (s.memory.loop != Loop::none && s.memory.callee == from && s.memory.call == m.call) {
-        returned(s, ctx, m.yes, effects);
+        on_call_returned(s, ctx, m.yes, effects);
     }
 }
 
-// --- the procedures of this node ---
+// --- procedures that a node runs itself ---
 
 void GarciaMolina::recovery(State& s, const Context& ctx, Effects& effects) {
     effects.note("recovers and starts an election");
@@ -138,12 +138,13 @@ void GarciaMolina::recovery(State& s, const Context& ctx, Effects& effects) {
     election(s, ctx, effects);
 }
 
-// Of the coordinator, from time to time: is everybody normal that is there?
+// Procedure Check. The coordinator periodically asks every other node whether it is in state
+// Normal.
 void GarciaMolina::check(State& s, const Context& ctx, Effects& effects) {
-    begin(s, ctx, Loop::check, effects);
+    start_loop(s, ctx, Loop::check, effects);
 }
 
-// Of any other node, when its coordinator has not called it for long.
+// Procedure Timeout. It runs when a node has had no call from its coordinator for too long.
 void GarciaMolina::timeout(State& s, const Context& ctx, Effects& effects) {
     if (s.memory.status == Status::election) {
         effects.note("has waited too long for the election to end, so it starts a new one");
@@ -155,16 +156,16 @@ void GarciaMolina::timeout(State& s, const Context& ctx, Effects& effects) {
     }
     effects.note("has not heard from coordinator {}, so it asks whether that node is alive",
                  s.memory.coordinator);
-    begin(s, ctx, Loop::probe, effects);
+    start_loop(s, ctx, Loop::probe, effects);
 }
 
 void GarciaMolina::election(State& s, const Context& ctx, Effects& effects) {
-    begin(s, ctx, Loop::ask, effects);
+    start_loop(s, ctx, Loop::ask, effects);
 }
 
-// --- loops of calls ---
+// --- loops of remote calls ---
 
-void GarciaMolina::begin(State& s, const Context& ctx, Loop loop, Effects& effects) {
+void GarciaMolina::start_loop(State& s, const Context& ctx, Loop loop, Effects& effects) {
     effects.cancel_timer(Timer::answer);
     effects.cancel_timer(Timer::check);
     effects.cancel_timer(Timer::timeout);
@@ -173,7 +174,9 @@ void GarciaMolina::begin(State& s, const Context& ctx, Loop loop, Effects& effec
     call_next(s, ctx, effects);
 }
 
-// Ask goes upwards from this node, Halt downwards from it, the others through all that are meant.
+// Calls the next node of the current loop. `ask` visits the higher nodes in ascending order, and
+// `halt` the lower nodes in descending order. `announce` and `ready` visit the nodes in `up`, and
+// `check` visits all other nodes.
 void GarciaMolina::call_next(State& s, const Context& ctx, Effects& effects) {
     NodeId& to = s.memory.callee;
     switch (s.memory.loop) {
@@ -194,7 +197,7 @@ void GarciaMolina::call_next(State& s, const Context& ctx, Effects& effects) {
             break;
         case Loop::announce:
         case Loop::ready: {
-            NodeId next = no_node;  // Up is in descending order
+            NodeId next = no_node;  // the nodes in `up` are called in descending order
             for (const NodeId node : s.memory.up) {
                 if ((to == no_node || node < to) && node > next) {
                     next = node;
@@ -205,7 +208,7 @@ void GarciaMolina::call_next(State& s, const Context& ctx, Effects& effects) {
         }
     }
     if (to == no_node) {
-        return loop_ends(s, ctx, effects);
+        return finish_loop(s, ctx, effects);
     }
     const std::int64_t call = ++s.memory.call;
     switch (s.memory.loop) {
@@ -228,22 +231,23 @@ void GarciaMolina::call_next(State& s, const Context& ctx, Effects& effects) {
     effects.set_timer(Timer::answer, TimerSpec::fixed(ctx.options.answer_timeout));
 }
 
-void GarciaMolina::returned(State& s, const Context& ctx, bool yes, Effects& effects) {
+void GarciaMolina::on_call_returned(State& s, const Context& ctx, bool yes, Effects& effects) {
     switch (s.memory.loop) {
         case Loop::ask:
             effects.note("hears that the higher node {} is alive, so it defers to that node",
                          s.memory.callee);
-            stop(s, effects);
-            return wait(s, ctx, effects);
+            stop_loop(s, effects);
+            return set_idle_timer(s, ctx, effects);
         case Loop::probe:
-            if (s.memory.coordinator < ctx.self) {  // a leader from the start, of no election
+            // A lower coordinator cannot have won an election, so it was the initial leader.
+            if (s.memory.coordinator < ctx.self) {
                 effects.note(
                     "is higher than coordinator {}, which was silent, so it starts an election",
                     s.memory.coordinator);
                 return election(s, ctx, effects);
             }
-            stop(s, effects);
-            return wait(s, ctx, effects);
+            stop_loop(s, effects);
+            return set_idle_timer(s, ctx, effects);
         case Loop::check:
             if (!yes) {
                 effects.note("finds that node {} is not in state Normal, so it starts an election",
@@ -260,7 +264,7 @@ void GarciaMolina::returned(State& s, const Context& ctx, bool yes, Effects& eff
     call_next(s, ctx, effects);
 }
 
-void GarciaMolina::timed_out(State& s, const Context& ctx, Effects& effects) {
+void GarciaMolina::on_call_timeout(State& s, const Context& ctx, Effects& effects) {
     switch (s.memory.loop) {
         case Loop::probe:
         case Loop::announce:
@@ -268,27 +272,28 @@ void GarciaMolina::timed_out(State& s, const Context& ctx, Effects& effects) {
             effects.note("gets no answer from node {}, so it starts an election", s.memory.callee);
             return election(s, ctx, effects);
         default:
-            return call_next(s, ctx, effects);  // it is down, and is passed over
+            return call_next(s, ctx, effects);  // the callee counts as down and is skipped
     }
 }
 
-void GarciaMolina::loop_ends(State& s, const Context& ctx, Effects& effects) {
+void GarciaMolina::finish_loop(State& s, const Context& ctx, Effects& effects) {
     switch (s.memory.loop) {
         case Loop::ask:
             effects.note("is the highest live node, so it halts all lower nodes");
             s.memory.status = Status::election;
             s.memory.halted_by = ctx.self;
             s.memory.up = {};
-            return begin(s, ctx, Loop::halt, effects);
-        case Loop::halt:  // the election point
+            return start_loop(s, ctx, Loop::halt, effects);
+        // All lower nodes are halted, so this node is now elected (the paper's "election point").
+        case Loop::halt:
             effects.note("is elected by {} nodes and reorganises them",
                          static_cast<std::int64_t>(s.memory.up.size()) + 1);
             s.memory.coordinator = ctx.self;
             s.memory.status = Status::reorganization;
             s.memory.task = s.memory.up.with(ctx.self);
-            return begin(s, ctx, Loop::announce, effects);
+            return start_loop(s, ctx, Loop::announce, effects);
         case Loop::announce:
-            return begin(s, ctx, Loop::ready, effects);
+            return start_loop(s, ctx, Loop::ready, effects);
         case Loop::ready:
             effects.note("coordinates the task");
             s.memory.status = Status::normal;
@@ -296,18 +301,18 @@ void GarciaMolina::loop_ends(State& s, const Context& ctx, Effects& effects) {
         default:
             break;
     }
-    stop(s, effects);
-    wait(s, ctx, effects);
+    stop_loop(s, effects);
+    set_idle_timer(s, ctx, effects);
 }
 
-void GarciaMolina::stop(State& s, Effects& effects) {
+void GarciaMolina::stop_loop(State& s, Effects& effects) {
     s.memory.loop = Loop::none;
     s.memory.callee = no_node;
     effects.cancel_timer(Timer::answer);
     effects.cancel_timer(Timer::check);
 }
 
-void GarciaMolina::wait(const State& s, const Context& ctx, Effects& effects) {
+void GarciaMolina::set_idle_timer(const State& s, const Context& ctx, Effects& effects) {
     if (view(s, ctx).leads()) {
         effects.cancel_timer(Timer::timeout);
         effects.set_timer(Timer::check, TimerSpec::fixed(ctx.options.check_interval));
@@ -316,7 +321,7 @@ void GarciaMolina::wait(const State& s, const Context& ctx, Effects& effects) {
     }
 }
 
-// Whether all members that have come to a status have the same there.
+// Returns whether `same` holds between all members whose status is `status` or a later one.
 template <class Same>
 static bool agree(const AllNodes<GarciaMolina>& nodes, GarciaMolina::Status status,
                   const Same& same) {
@@ -325,14 +330,15 @@ static bool agree(const AllNodes<GarciaMolina>& nodes, GarciaMolina::Status stat
         for (NodeId other = 1; m.status >= status && other <= nodes.members(); ++other) {
             const GarciaMolina::Memory& first = nodes.state(other).memory;
             if (other != node && first.status >= status) {
-                return same(m, first);  // which is the same as in all others
+                return same(m, first);  // equality is transitive, so one comparison is enough
             }
         }
         return true;
     });
 }
 
-// Assertion 1 of the paper. It holds as long as its assumptions do.
+// Assertion 1 of the paper says that all nodes agree on the coordinator and the task. It holds only
+// under the paper's assumptions.
 std::vector<Property<GarciaMolina>> GarciaMolina::properties() {
     using Nodes = AllNodes<GarciaMolina>;
     return {

@@ -59,7 +59,7 @@ struct GarciaMolinaOptions {
 struct GarciaMolina {
     using Options = GarciaMolinaOptions;
 
-    // --- messages: calls and what they return ---
+    // --- messages: remote calls and their answers ---
     struct AreYouThere {
         std::int64_t call = 0;
         EL_FIELDS(AreYouThere, call)
@@ -83,7 +83,7 @@ struct GarciaMolina {
     };
     struct Answer {
         std::int64_t call = 0;
-        bool yes = true;  ///< to AreYouNormal; the other calls return, or they do not
+        bool yes = true;  ///< the result of AreYouNormal; always true for the other calls
         EL_FIELDS(Answer, call, yes)
     };
     using Message = std::variant<AreYouThere, AreYouNormal, Halt, NewCoordinator, Ready, Answer>;
@@ -93,17 +93,18 @@ struct GarciaMolina {
         EL_FIELDS(Disk)
     };
     enum class Status : std::uint8_t { down, election, reorganization, normal };
-    /// Which loop of calls is in progress: of Timeout, of Election (four of them), of Check.
+    /// The loop of remote calls that is in progress. `probe` belongs to the paper's procedure
+    /// Timeout, `check` to Check, and the four between them to Election.
     enum class Loop : std::uint8_t { none, probe, ask, halt, announce, ready, check };
     struct Memory {
-        Status status = Status::down;  ///< S(i).s
-        NodeId coordinator = no_node;  ///< S(i).c
-        NodeId halted_by = no_node;    ///< S(i).h
-        IdList up;                     ///< S(i).Up: who answered Halt
-        IdList task;                   ///< S(i).d
+        Status status = Status::down;  ///< the node's state, S(i).s in the paper
+        NodeId coordinator = no_node;  ///< the node's coordinator, S(i).c in the paper
+        NodeId halted_by = no_node;    ///< the node that halted this one, S(i).h in the paper
+        IdList up;                     ///< the nodes that answered Halt, S(i).Up in the paper
+        IdList task;                   ///< the task definition, S(i).d in the paper
         Loop loop = Loop::none;
-        NodeId callee = no_node;  ///< whose answer is awaited
-        std::int64_t call = 0;    ///< number of that call
+        NodeId callee = no_node;  ///< the node whose answer this node is waiting for
+        std::int64_t call = 0;    ///< the sequence number of the latest call
         EL_FIELDS(Memory, status, coordinator, halted_by, up, task, loop, callee, call)
     };
     using State = electionlab::State<GarciaMolina>;
@@ -139,13 +140,13 @@ struct GarciaMolina {
     static void check(State& s, const Context& ctx, Effects& effects);
     static void timeout(State& s, const Context& ctx, Effects& effects);
     static void election(State& s, const Context& ctx, Effects& effects);
-    static void begin(State& s, const Context& ctx, Loop loop, Effects& effects);
+    static void start_loop(State& s, const Context& ctx, Loop loop, Effects& effects);
     static void call_next(State& s, const Context& ctx, Effects& effects);
-    static void returned(State& s, const Context& ctx, bool yes, Effects& effects);
-    static void timed_out(State& s, const Context& ctx, Effects& effects);
-    static void loop_ends(State& s, const Context& ctx, Effects& effects);
-    static void stop(State& s, Effects& effects);
-    static void wait(const State& s, const Context& ctx, Effects& effects);
+    static void on_call_returned(State& s, const Context& ctx, bool yes, Effects& effects);
+    static void on_call_timeout(State& s, const Context& ctx, Effects& effects);
+    static void finish_loop(State& s, const Context& ctx, Effects& effects);
+    static void stop_loop(State& s, Effects& effects);
+    static void set_idle_timer(const State& s, const Context& ctx, Effects& effects);
 };
 
 }  // namespace electionlab

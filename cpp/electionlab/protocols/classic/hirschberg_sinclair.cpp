@@ -24,15 +24,15 @@ void HirschbergSinclair::on_start(State& s, const Context& ctx, Effects& effects
         s.memory.leader = ctx.initial_leader;
     } else if (ctx.options.initiates(ctx.self)) {
         effects.note("starts an election by probing its neighbours");
-        ask(s, ctx, 1, effects);
+        send_probes(s, ctx, 1, effects);
     }
 }
 
-// The source knows no crash; a node that lost its memory can but ask again.
+// The paper does not cover crashes. A restarted node has lost its state, so it probes again.
 void HirschbergSinclair::on_restart(State& s, const Context& ctx, Effects& effects) {
     find_neighbours(s, ctx);
     effects.note("has restarted with no state, so it probes its neighbours");
-    ask(s, ctx, 1, effects);
+    send_probes(s, ctx, 1, effects);
 }
 
 void HirschbergSinclair::on_message(State& s, const Context& ctx, NodeId, const Message& message,
@@ -43,13 +43,14 @@ void HirschbergSinclair::on_message(State& s, const Context& ctx, NodeId, const 
 void HirschbergSinclair::on(State& s, const Context& ctx, const Election& m, Effects& effects) {
     if (s.memory.part == RingPart::asleep) {
         effects.note("joins the election and first probes its neighbours");
-        ask(s, ctx, 1, effects);
+        send_probes(s, ctx, 1, effects);
     }
     if (m.id < ctx.self) {
         effects.note("refuses id {}, which is smaller than its own", m.id);
         effects.send(next(s, !m.clockwise), Reply{m.id, false, !m.clockwise});
     } else if (m.id == ctx.self) {
-        if (s.memory.leader != ctx.self) {  // or else it came round the other way already
+        // Both probes circle the ring, and only the first to return makes the node leader.
+        if (s.memory.leader != ctx.self) {
             win(s, ctx, effects);
         }
     } else {
@@ -84,7 +85,7 @@ void HirschbergSinclair::on(State& s, const Context& ctx, const Reply& m, Effect
     if (s.memory.ok_before && s.memory.ok_after) {
         effects.note("finds no greater node within distance {}, so it probes twice as far",
                      s.memory.reach);
-        ask(s, ctx, 2 * s.memory.reach, effects);
+        send_probes(s, ctx, 2 * s.memory.reach, effects);
     }
 }
 
@@ -104,11 +105,12 @@ void HirschbergSinclair::find_neighbours(State& s, const Context& ctx) {
     s.memory.predecessor = ctx.options.predecessor(ctx.self, ctx.members);
 }
 
-void HirschbergSinclair::ask(State& s, const Context& ctx, std::int64_t reach, Effects& effects) {
+void HirschbergSinclair::send_probes(State& s, const Context& ctx, std::int64_t reach,
+                                     Effects& effects) {
     s.memory.part = RingPart::active;
     s.memory.reach = reach;
     s.memory.ok_before = s.memory.ok_after = false;
-    if (s.memory.successor == ctx.self) {  // a ring of one: its question is back at once
+    if (s.memory.successor == ctx.self) {  // the only node of a ring wins immediately
         return win(s, ctx, effects);
     }
     effects.send(s.memory.successor, Election{ctx.self, 1, reach, true});

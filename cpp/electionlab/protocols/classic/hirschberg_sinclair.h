@@ -33,22 +33,25 @@ struct HirschbergSinclair {
     using Options = TwoWayRingOptions;
 
     // --- messages ---
-    /// Is anybody greater than this id, `reach` nodes far in this direction?
+    /// A probe, which asks whether one of the next `reach` nodes in its direction has a greater id.
     struct Election {
         NodeId id = no_node;
-        std::int64_t hops = 0;  ///< so far, this one included
+        std::int64_t hops = 0;  ///< the hops travelled so far, including the current one
         std::int64_t reach = 0;
-        bool clockwise = false;  ///< in a ring of two, both neighbours are the same node
+        /// The direction of travel. The sender does not reveal it in a ring of two, where both
+        /// neighbours are the same node.
+        bool clockwise = false;
         EL_FIELDS(Election, id, hops, reach, clockwise)
     };
-    /// Returns to the node with this id: nobody is greater, or somebody is.
+    /// The answer to a probe, which travels back to node `id`. `ok` is true if the probe met no
+    /// greater id.
     struct Reply {
         NodeId id = no_node;
         bool ok = false;
-        bool clockwise = false;  ///< where the reply goes: against the question
+        bool clockwise = false;  ///< the reply's direction, which is opposite to the probe's
         EL_FIELDS(Reply, id, ok, clockwise)
     };
-    /// Who won: once round, clockwise, back to the winner.
+    /// Announces the winner. It circles the ring once, clockwise, and stops at the winner.
     struct Elected {
         NodeId leader = no_node;
         EL_FIELDS(Elected, leader)
@@ -60,12 +63,12 @@ struct HirschbergSinclair {
         EL_FIELDS(Disk)
     };
     struct Memory {
-        NodeId successor = no_node;    ///< clockwise
-        NodeId predecessor = no_node;  ///< counterclockwise
+        NodeId successor = no_node;    ///< the next node clockwise
+        NodeId predecessor = no_node;  ///< the next node counterclockwise
         RingPart part = RingPart::asleep;
-        std::int64_t reach = 0;  ///< of its questions: 1, 2, 4, ...
-        bool ok_before = false;  ///< nobody greater, counterclockwise
-        bool ok_after = false;   ///< nobody greater, clockwise
+        std::int64_t reach = 0;  ///< how many hops the current probes travel: 1, 2, 4, ...
+        bool ok_before = false;  ///< the counterclockwise probe met no greater id
+        bool ok_after = false;   ///< the clockwise probe met no greater id
         NodeId leader = no_node;
         EL_FIELDS(Memory, successor, predecessor, part, reach, ok_before, ok_after, leader)
     };
@@ -94,7 +97,7 @@ struct HirschbergSinclair {
     static void on(State& s, const Context& ctx, const Elected& m, Effects& effects);
 
     static void find_neighbours(State& s, const Context& ctx);
-    static void ask(State& s, const Context& ctx, std::int64_t reach, Effects& effects);
+    static void send_probes(State& s, const Context& ctx, std::int64_t reach, Effects& effects);
     static void win(State& s, const Context& ctx, Effects& effects);
     static NodeId next(const State& s, bool clockwise) {
         return clockwise ? s.memory.successor : s.memory.predecessor;

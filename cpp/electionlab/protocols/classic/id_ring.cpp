@@ -46,14 +46,14 @@ void IdRingOptions::validate(NodeId nodes) const {
 }
 
 void IdRingOptions::prepare(NodeId nodes) {
-    if (shuffle != 0) {  // Fisher and Yates
+    if (shuffle != 0) {  // the Fisher-Yates shuffle
         const RandomStream stream = random_stream(trial_key(static_cast<std::uint64_t>(shuffle), 0),
                                                   no_node, Purpose::scenario);
-        tables.drawn.resize(nodes);
-        std::iota(tables.drawn.begin(), tables.drawn.end(), NodeId{1});
+        tables.shuffled.resize(nodes);
+        std::iota(tables.shuffled.begin(), tables.shuffled.end(), NodeId{1});
         for (NodeId left = nodes; left > 1; --left) {
             const auto other = uniform_integer(stream.word(left), 0, std::int64_t{left} - 1);
-            std::swap(tables.drawn[left - 1], tables.drawn[static_cast<std::size_t>(other)]);
+            std::swap(tables.shuffled[left - 1], tables.shuffled[static_cast<std::size_t>(other)]);
         }
     }
     if (!clockwise().empty()) {
@@ -71,8 +71,8 @@ void IdRingOptions::prepare(NodeId nodes) {
 }
 
 const std::vector<NodeId>& IdRingOptions::clockwise() const {
-    EL_ASSERT(shuffle == 0 || !tables.drawn.empty());
-    return shuffle == 0 ? order : tables.drawn;
+    EL_ASSERT(shuffle == 0 || !tables.shuffled.empty());
+    return shuffle == 0 ? order : tables.shuffled;
 }
 
 std::size_t IdRingOptions::position(NodeId node) const {

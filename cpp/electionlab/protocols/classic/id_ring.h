@@ -1,7 +1,7 @@
-// A ring of ids: what the elections on rings have in common.
+// Options and helpers that the ring elections share.
 //
-// Their sources number the nodes in any order round the ring, and the cost depends on that order.
-// Here the id is the node's number, and `order` arranges the nodes.
+// The papers allow the ids to be in any order around the ring, and the message cost depends on that
+// order. Here a node's id is its number, and the option `order` arranges the nodes.
 #pragma once
 
 #include <cstddef>
@@ -36,30 +36,33 @@ struct IdRingOptions {
                "not shuffled.");
     }
     void validate(NodeId nodes) const;
-    /// Makes tables, so that in a large ring a node finds its place at once.
+    /// Builds the lookup tables, so that a node of a large ring finds its position in constant
+    /// time.
     void prepare(NodeId nodes);
 
-    /// The next node clockwise; the node itself in a ring of one.
+    /// Returns the next node clockwise. In a ring of one, that is the node itself.
     [[nodiscard]] NodeId successor(NodeId node, NodeId members) const;
     [[nodiscard]] bool initiates(NodeId node) const;
-    /// The ids clockwise, as given or drawn; empty: 1 to nodes ascending.
+    /// Returns the ids in clockwise order, from `order` or `shuffle`. An empty list means that they
+    /// ascend from 1.
     [[nodiscard]] const std::vector<NodeId>& clockwise() const;
-    /// The position of a node in `clockwise()`, which is not empty.
+    /// Returns the index of `node` in `clockwise()`, which must not be empty.
     [[nodiscard]] std::size_t position(NodeId node) const;
 
-    /// What `prepare` makes; each is empty where there is nothing to look up.
+    /// The lookup tables that `prepare` builds. A table stays empty if the options do not need it.
     struct Tables {
-        std::vector<NodeId> drawn{};     ///< the order by `shuffle`
-        std::vector<NodeId> position{};  ///< by node
-        std::vector<bool> initiates{};   ///< by node
+        std::vector<NodeId> shuffled{};  ///< the random order that `shuffle` selects
+        std::vector<NodeId> position{};  ///< each node's index in `clockwise()`
+        std::vector<bool> initiates{};   ///< whether each node is an initiator
     };
     Tables tables{};
 };
 
-/// `InvalidArgument` unless it is empty or holds each of 1 to nodes once.
+/// Throws `InvalidArgument` unless `order` is empty or contains each id from 1 to `nodes` exactly
+/// once.
 void check_order(const std::vector<NodeId>& order, NodeId nodes);
 
-/// The same for rings whose nodes send both ways.
+/// The options of a ring whose nodes send in both directions.
 struct TwoWayRingOptions : IdRingOptions {
     template <class Self, class Visit>
     static void describe(Self& self, Visit&& option) {
@@ -74,19 +77,20 @@ struct TwoWayRingOptions : IdRingOptions {
                "not shuffled.");
     }
 
-    /// The next node counterclockwise; the node itself in a ring of one.
+    /// Returns the next node counterclockwise. In a ring of one, that is the node itself.
     [[nodiscard]] NodeId predecessor(NodeId node, NodeId members) const;
 };
 
-/// What a node is in an election on a ring.
+/// A node's status in a ring election.
 enum class RingPart : std::uint8_t {
-    asleep,   ///< has not begun
+    asleep,   ///< has not joined the election yet
     active,   ///< may still win
-    passive,  ///< has lost, and passes messages on
+    passive,  ///< has lost, and only forwards messages
     won,
 };
 
-/// The view of a node that knows a leader or none yet, in protocols without epochs.
+/// Returns the view of a node in a protocol without epochs. The node is a candidate until it knows
+/// the leader.
 constexpr View ring_view(NodeId self, NodeId leader) {
     const Role role = leader == no_node ? Role::candidate
                       : leader == self  ? Role::leader
@@ -94,7 +98,7 @@ constexpr View ring_view(NodeId self, NodeId leader) {
     return {role, leader, 0};
 }
 
-/// Whoever has won has the greatest id of all, and hence only one node has.
+/// The property that only the node with the greatest id wins, which implies at most one winner.
 template <class P>
 Property<P> greatest_id_wins() {
     return {"greatest_id_wins", [](const AllNodes<P>& nodes) {

@@ -66,7 +66,8 @@ View Invitation::view(const State& s, const Context& ctx) {
     return {coordinates ? Role::candidate : Role::follower, no_node, epoch};
 }
 
-// A warm start is the state in which everybody has just got READY in the leader's first group.
+// With an initial leader, every node starts as if it had just received Ready for that leader's
+// first group.
 void Invitation::on_start(State& s, const Context& ctx, Effects& effects) {
     if (ctx.initial_leader == no_node) {
         return recovery(s, ctx, effects);
@@ -81,18 +82,19 @@ void Invitation::on_start(State& s, const Context& ctx, Effects& effects) {
         s.disk.counter = 1;
         effects.persist();
     }
-    wait(s, ctx, effects);
+    set_idle_timer(s, ctx, effects);
 }
 
 void Invitation::on_restart(State& s, const Context& ctx, Effects& effects) {
-    s.memory.call = s.disk.counter * 1'000'000;  // no answer to an earlier life counts
+    // Call numbers jump ahead, so that answers to calls from before the crash are ignored.
+    s.memory.call = s.disk.counter * 1'000'000;
     recovery(s, ctx, effects);
 }
 
 void Invitation::on_timer(State& s, const Context& ctx, Timer timer, Effects& effects) {
     switch (timer) {
         case Timer::step:
-            return step_ends(s, ctx, effects);
+            return finish_step(s, ctx, effects);
         case Timer::check:
             return check(s, ctx, effects);
         case Timer::timeout:
@@ -105,14 +107,15 @@ void Invitation::on_message(State& s, const Context& ctx, NodeId from, const Mes
     std::visit([&](const auto& m) { on(s, ctx, from, m, effects); }, message);
 }
 
-// --- the procedures that others call ---
+// --- procedures that other nodes call ---
 
 void Invitation::on(State& s, const Context& ctx, NodeId from, const AreYouCoordinator& m,
                     Effects& effects) {
     effects.send(from, Answer{m.call, view(s, ctx).leads()});
     const bool is_member = s.memory.status == Status::normal && m.group == s.memory.group;
-    if (is_member && s.memory.step == Step::none) {  // its own coordinator calls
-        wait(s, ctx, effects);
+    // A call from the node's own coordinator counts as a heartbeat.
+    if (is_member && s.memory.step == Step::none) {
+        set_idle_timer(s, ctx, effects);
     }
 }
 
@@ -123,7 +126,8 @@ void Invitation::on(State& s, const Context& ctx, NodeId from, const AreYouThere
     effects.send(from, Answer{m.call, member});
 }
 
-// Only who is in no election takes an invitation. A coordinator takes its members with it.
+// A node accepts an invitation only in state Normal. An invited coordinator forwards the invitation
+// to its members.
 void Invitation::on(State& s, const Context& ctx, NodeId from, const Invite& m, Effects& effects) {
     if (s.memory.status == Status::normal && m.group == s.memory.group) {
         effects.note("is already in this group");
@@ -137,7 +141,7 @@ void Invitation::on(State& s, const Context& ctx, NodeId from, const Invite& m, 
                  m.group.coordinator);
     const bool coordinated = s.memory.group.coordinator == ctx.self;
     const IdList members = s.memory.up;
-    stop(s, effects);
+    stop_step(s, effects);
     s.memory.status = Status::election;
     s.memory.group = m.group;
     s.memory.up = {};
@@ -148,7 +152,7 @@ void Invitation::on(State& s, const Context& ctx, NodeId from, const Invite& m, 
             }
         }
     }
-    await(s, Step::accept, IdList{m.group.coordinator}, ctx.options.answer_timeout, effects);
+    start_step(s, Step::accept, IdList{m.group.coordinator}, ctx.options.answer_timeout, effects);
     effects.send(m.group.coordinator, Accept{s.memory.call, m.group});
 }
 
@@ -165,10 +169,10 @@ void Invitation::on(State& s, const Context& ctx, NodeId from, const Ready& m, E
                           (s.memory.status == Status::election && s.memory.step == Step::accept);
     if (accepted && s.memory.group == m.group) {
         effects.note("is in group {} of node {}", m.group.counter, from);
-        stop(s, effects);
+        stop_step(s, effects);
         s.memory.task = m.task;
         s.memory.status = Status::normal;
-        wait(s, ctx, effects);
+        set_idle_timer(s, ctx, effects);
     }
     effects.send(from, Answer{m.call, true});
 }
@@ -186,21 +190,21 @@ void Invitation::on(State& s, const Context& ctx, NodeId from, const Answer& m, 
         return recovery(s, ctx, effects);
     }
     if (s.memory.awaited.empty()) {
-        step_ends(s, ctx, effects);
+        finish_step(s, ctx, effects);
     }
 }
 
-// --- the procedures of this node ---
+// --- procedures that a node runs itself ---
 
-// A group of its own.
+// Procedure Recovery. The node forms a new group that contains only itself.
 void Invitation::recovery(State& s, const Context& ctx, Effects& effects) {
-    stop(s, effects);
+    stop_step(s, effects);
     new_group(s, ctx, effects);
     effects.note("forms group {} by itself", s.memory.group.counter);
     s.memory.up = {};
     s.memory.task = IdList{ctx.self};
     s.memory.status = Status::normal;
-    wait(s, ctx, effects);
+    set_idle_timer(s, ctx, effects);
 }
 
 void Invitation::new_group(State& s, const Context& ctx, Effects& effects) {
@@ -209,27 +213,29 @@ void Invitation::new_group(State& s, const Context& ctx, Effects& effects) {
     s.memory.group = {s.disk.counter, ctx.self};
 }
 
-// Of a coordinator, from time to time: which others are there?
+// Procedure Check. A coordinator periodically asks every other node whether it is a coordinator
+// too.
 void Invitation::check(State& s, const Context& ctx, Effects& effects) {
     IdList others;
     for (NodeId node = 1; node <= ctx.members; ++node) {
         others = node == ctx.self ? others : others.with(node);
     }
     s.memory.found = {};
-    await(s, Step::check, others, ctx.options.answer_timeout, effects);
+    start_step(s, Step::check, others, ctx.options.answer_timeout, effects);
     for (const NodeId node : others) {
         effects.send(node, AreYouCoordinator{s.memory.call, s.memory.group});
     }
     if (others.empty()) {
-        step_ends(s, ctx, effects);
+        finish_step(s, ctx, effects);
     }
 }
 
-// The highest merges at once; the lower another, the longer it leaves it to that one.
-void Invitation::check_ends(State& s, const Context& ctx, Effects& effects) {
+// The highest coordinator merges the groups immediately. A lower one first waits for an invitation,
+// and waits longer the lower its id is.
+void Invitation::finish_check(State& s, const Context& ctx, Effects& effects) {
     if (s.memory.found.empty()) {
-        stop(s, effects);
-        return wait(s, ctx, effects);
+        stop_step(s, effects);
+        return set_idle_timer(s, ctx, effects);
     }
     const NodeId highest = *std::max_element(s.memory.found.begin(), s.memory.found.end());
     if (highest < ctx.self) {
@@ -237,12 +243,12 @@ void Invitation::check_ends(State& s, const Context& ctx, Effects& effects) {
     }
     effects.note("finds the higher coordinator {}, so it waits for an invitation", highest);
     const Duration wait_for = ctx.options.merge_delay * (highest - ctx.self);
-    await(s, Step::defer, {}, std::min(wait_for, longest_duration), effects);
+    start_step(s, Step::defer, {}, std::min(wait_for, longest_duration), effects);
 }
 
 void Invitation::merge(State& s, const Context& ctx, Effects& effects) {
     const IdList members = s.memory.up, coordinators = s.memory.found;
-    stop(s, effects);
+    stop_step(s, effects);
     s.memory.status = Status::election;
     new_group(s, ctx, effects);
     effects.note("merges {} other groups with its own into group {}",
@@ -254,23 +260,23 @@ void Invitation::merge(State& s, const Context& ctx, Effects& effects) {
     for (const NodeId node : members) {
         effects.send(node, Invite{s.memory.group});
     }
-    await(s, Step::invite, {}, ctx.options.invitation_timeout, effects);
+    start_step(s, Step::invite, {}, ctx.options.invitation_timeout, effects);
 }
 
-void Invitation::merge_readies(State& s, const Context& ctx, Effects& effects) {
+void Invitation::send_ready(State& s, const Context& ctx, Effects& effects) {
     s.memory.status = Status::reorganization;
     s.memory.task = s.memory.up.with(ctx.self);
-    await(s, Step::ready, s.memory.up, ctx.options.answer_timeout, effects);
+    start_step(s, Step::ready, s.memory.up, ctx.options.answer_timeout, effects);
     for (const NodeId node : s.memory.up) {
         effects.send(node, Ready{s.memory.call, s.memory.group, s.memory.task});
     }
     if (s.memory.up.empty()) {
-        step_ends(s, ctx, effects);
+        finish_step(s, ctx, effects);
     }
 }
 
-// Of a member, when its coordinator has not called it for long. Whoever accepted too late gets no
-// READY, although its coordinator may count it as a member.
+// Procedure Timeout. It runs when a member has had no call from its coordinator for too long. A
+// node that accepted too late gets no Ready, although its coordinator may count it as a member.
 void Invitation::timeout(State& s, const Context& ctx, Effects& effects) {
     if (s.memory.status != Status::normal) {
         effects.note("times out waiting for READY from node {}", s.memory.group.coordinator);
@@ -278,22 +284,23 @@ void Invitation::timeout(State& s, const Context& ctx, Effects& effects) {
     }
     effects.note("has not heard from coordinator {}, so it asks whether that node is alive",
                  s.memory.group.coordinator);
-    await(s, Step::probe, IdList{s.memory.group.coordinator}, ctx.options.answer_timeout, effects);
+    start_step(s, Step::probe, IdList{s.memory.group.coordinator}, ctx.options.answer_timeout,
+               effects);
     effects.send(s.memory.group.coordinator, AreYouThere{s.memory.call, s.memory.group});
 }
 
-// All have answered, or the time for it is over.
-void Invitation::step_ends(State& s, const Context& ctx, Effects& effects) {
+// Ends the current step, because all callees have answered or the step has timed out.
+void Invitation::finish_step(State& s, const Context& ctx, Effects& effects) {
     const bool complete = s.memory.awaited.empty();
     switch (s.memory.step) {
         case Step::none:
             return;
         case Step::check:
-            return check_ends(s, ctx, effects);
+            return finish_check(s, ctx, effects);
         case Step::defer:
             return merge(s, ctx, effects);
         case Step::invite:
-            return merge_readies(s, ctx, effects);
+            return send_ready(s, ctx, effects);
         case Step::ready:
             if (!complete) {
                 effects.note("lost a member before the group was ready");
@@ -317,28 +324,28 @@ void Invitation::step_ends(State& s, const Context& ctx, Effects& effects) {
             }
             break;
     }
-    stop(s, effects);
-    wait(s, ctx, effects);
+    stop_step(s, effects);
+    set_idle_timer(s, ctx, effects);
 }
 
-void Invitation::await(State& s, Step step, const IdList& whom, Duration at_most,
-                       Effects& effects) {
+void Invitation::start_step(State& s, Step step, const IdList& callees, Duration time_limit,
+                            Effects& effects) {
     effects.cancel_timer(Timer::check);
     effects.cancel_timer(Timer::timeout);
     s.memory.step = step;
     ++s.memory.call;
-    s.memory.awaited = whom;
-    effects.set_timer(Timer::step, TimerSpec::fixed(at_most));
+    s.memory.awaited = callees;
+    effects.set_timer(Timer::step, TimerSpec::fixed(time_limit));
 }
 
-void Invitation::stop(State& s, Effects& effects) {
+void Invitation::stop_step(State& s, Effects& effects) {
     s.memory.step = Step::none;
     s.memory.awaited = {};
     s.memory.found = {};
     effects.cancel_timer(Timer::step);
 }
 
-void Invitation::wait(const State& s, const Context& ctx, Effects& effects) {
+void Invitation::set_idle_timer(const State& s, const Context& ctx, Effects& effects) {
     if (s.memory.group.coordinator == ctx.self) {
         effects.cancel_timer(Timer::timeout);
         effects.set_timer(Timer::check, TimerSpec::fixed(ctx.options.check_interval));
@@ -355,8 +362,8 @@ constexpr std::array<Promise<Invitation>, 1> Invitation::invariants() {
               }}}};
 }
 
-// Assertion 3 of the paper: within a group there is one coordinator (its number says which) and one
-// task.
+// Assertion 3 of the paper says that a group has one coordinator and one task. The group number
+// contains the coordinator, so only the task needs a check.
 std::vector<Property<Invitation>> Invitation::properties() {
     return {{"one_task_per_group", [](const AllNodes<Invitation>& nodes) {
                  return nodes.every_member([&](NodeId a) {
@@ -364,7 +371,8 @@ std::vector<Property<Invitation>> Invitation::properties() {
                      for (NodeId b = 1; one.status == Status::normal && b <= nodes.members(); ++b) {
                          const Memory& other = nodes.state(b).memory;
                          if (b != a && other.status == Status::normal && one.group == other.group) {
-                             return one.task == other.task;  // which all others of the group have
+                             // Equality is transitive, so one comparison per node is enough.
+                             return one.task == other.task;
                          }
                      }
                      return true;

@@ -69,7 +69,7 @@ struct InvitationOptions {
     }
 };
 
-/// A group's name: no coordinator uses a number twice.
+/// Identifies a group. It is unique, because no coordinator uses a counter value twice.
 struct GroupNumber {
     std::int64_t counter = 0;
     NodeId coordinator = no_node;
@@ -80,10 +80,10 @@ struct GroupNumber {
 struct Invitation {
     using Options = InvitationOptions;
 
-    // --- messages: calls and what they return ---
+    // --- messages: remote calls and their answers ---
     struct AreYouCoordinator {
         std::int64_t call = 0;
-        GroupNumber group;  ///< the caller's, for its own members
+        GroupNumber group;  ///< the caller's group, whose members treat this call as a heartbeat
         EL_FIELDS(AreYouCoordinator, call, group)
     };
     /// "Do you coordinate this group, and am I in it?"
@@ -92,7 +92,8 @@ struct Invitation {
         GroupNumber group;
         EL_FIELDS(AreYouThere, call, group)
     };
-    /// From the coordinator of the group, or passed on by one that joins it. Returns nothing.
+    /// An invitation to join a group. The group's coordinator sends it, and an invited coordinator
+    /// forwards it to its own members. It has no answer.
     struct Invite {
         GroupNumber group;
         EL_FIELDS(Invite, group)
@@ -117,22 +118,23 @@ struct Invitation {
 
     // --- state ---
     struct Disk {
-        std::int64_t counter = 0;  ///< of the groups that this node has named
+        std::int64_t counter = 0;  ///< the number of groups that this node has created
         EL_FIELDS(Disk, counter)
     };
     enum class Status : std::uint8_t { down, election, reorganization, normal };
-    /// Whose answers are awaited, or what for: Check, the wait before Merge, the two halves of
-    /// Merge, a member's acceptance, Timeout.
+    /// The step that the node is waiting to complete. `check` and `probe` belong to the paper's
+    /// procedures Check and Timeout. `defer` is the wait before Merge, and `invite` and `ready` are
+    /// the two halves of Merge. In `accept`, an invited node waits for the answer to its Accept.
     enum class Step : std::uint8_t { none, check, defer, invite, ready, accept, probe };
     struct Memory {
-        Status status = Status::down;  ///< S(i).s
-        GroupNumber group;             ///< S(i).g, and with it S(i).c
-        IdList up;                     ///< S(i).Up: members besides the coordinator
-        IdList task;                   ///< S(i).d
+        Status status = Status::down;  ///< the node's state, S(i).s in the paper
+        GroupNumber group;  ///< the group and its coordinator, S(i).g and S(i).c in the paper
+        IdList up;          ///< the members other than the coordinator, S(i).Up in the paper
+        IdList task;        ///< the task definition, S(i).d in the paper
         Step step = Step::none;
-        std::int64_t call = 0;  ///< number of the calls that are in flight
-        IdList awaited;         ///< who has not answered them
-        IdList found;           ///< other coordinators, by the last check
+        std::int64_t call = 0;  ///< the sequence number that the current step's calls carry
+        IdList awaited;         ///< the nodes that have not yet answered the current call
+        IdList found;           ///< the other coordinators that the last check found
         EL_FIELDS(Memory, status, group, up, task, step, call, awaited, found)
     };
     using State = electionlab::State<Invitation>;
@@ -153,7 +155,8 @@ struct Invitation {
     static About about();
     static constexpr std::array<Promise<Invitation>, 1> invariants();
     static std::vector<Property<Invitation>> properties();
-    /// A group's number as one: the counter, and then as many digits as the largest node has.
+    /// Encodes a group number as one integer, whose last decimal digits are the coordinator's id.
+    /// With up to 9 nodes, 32 is group 3 of node 2.
     static Epoch epoch_of(const GroupNumber& group, NodeId members);
 
  private:
@@ -168,15 +171,16 @@ struct Invitation {
 
     static void recovery(State& s, const Context& ctx, Effects& effects);
     static void check(State& s, const Context& ctx, Effects& effects);
-    static void check_ends(State& s, const Context& ctx, Effects& effects);
+    static void finish_check(State& s, const Context& ctx, Effects& effects);
     static void merge(State& s, const Context& ctx, Effects& effects);
-    static void merge_readies(State& s, const Context& ctx, Effects& effects);
+    static void send_ready(State& s, const Context& ctx, Effects& effects);
     static void timeout(State& s, const Context& ctx, Effects& effects);
     static void new_group(State& s, const Context& ctx, Effects& effects);
-    static void step_ends(State& s, const Context& ctx, Effects& effects);
-    static void await(State& s, Step step, const IdList& whom, Duration at_most, Effects& effects);
-    static void stop(State& s, Effects& effects);
-    static void wait(const State& s, const Context& ctx, Effects& effects);
+    static void finish_step(State& s, const Context& ctx, Effects& effects);
+    static void start_step(State& s, Step step, const IdList& callees, Duration time_limit,
+                           Effects& effects);
+    static void stop_step(State& s, Effects& effects);
+    static void set_idle_timer(const State& s, const Context& ctx, Effects& effects);
 };
 
 }  // namespace electionlab

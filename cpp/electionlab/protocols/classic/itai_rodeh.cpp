@@ -9,11 +9,11 @@ namespace electionlab {
 
 void ItaiRodehOptions::validate(NodeId nodes) const {
     IdRingOptions::validate(nodes);
-    constexpr std::int64_t most = 1'000'000'000;
-    if (ids > most) {
+    constexpr std::int64_t limit = 1'000'000'000;
+    if (ids > limit) {
         invalid("ids", std::to_string(ids), "must be from 0 to 1000000000");
     }
-    if (ring_size > most) {
+    if (ring_size > limit) {
         invalid("ring_size", std::to_string(ring_size), "must be from 0 to 1000000000");
     }
 }
@@ -75,7 +75,8 @@ void ItaiRodeh::on_start(State& s, const Context& ctx, Effects& effects) {
     }
 }
 
-// The source knows no crash; a node that lost its memory can but ask again.
+// The paper does not cover crashes. A restarted node has lost its state, so it starts again from
+// round 1.
 void ItaiRodeh::on_restart(State& s, const Context& ctx, Effects& effects) {
     s.memory.successor = ctx.options.successor(ctx.self, ctx.members);
     effects.note("has restarted with no state");
@@ -141,7 +142,7 @@ void ItaiRodeh::next_round(State& s, const Context& ctx, Effects& effects) {
         uniform_integer(ctx.random.word(s.memory.drawn), 1, ctx.options.greatest_id(ctx.members));
     ++s.memory.drawn;
     effects.note("draws id {} in round {}", s.memory.id, s.memory.round);
-    if (s.memory.successor == ctx.self) {  // a ring of one: its id is back at once
+    if (s.memory.successor == ctx.self) {  // the only node of a ring wins immediately
         return win(s, ctx, effects);
     }
     effects.send(s.memory.successor, Election{s.memory.round, s.memory.id, 1, true});

@@ -64,9 +64,9 @@ struct ItaiRodehOptions : IdRingOptions {
     [[nodiscard]] std::int64_t greatest_id(NodeId members) const {
         return ids == 0 ? known_size(members) : ids;
     }
-    /// The node so many hops counterclockwise.
+    /// Returns the node that is `hops` steps counterclockwise from `node`.
     [[nodiscard]] NodeId before(NodeId node, std::int64_t hops, NodeId members) const;
-    /// How many hops clockwise it is from one node to the other.
+    /// Returns the number of clockwise hops from `from` to `to`.
     [[nodiscard]] std::int64_t hops_between(NodeId from, NodeId to, NodeId members) const;
 };
 
@@ -75,15 +75,15 @@ struct ItaiRodeh {
     static constexpr bool draws = true;
 
     // --- messages ---
-    /// An id of this round that travels around the ring, as long as no greater one stops it.
+    /// Carries a node's random id for one round, until a node with a greater id discards it.
     struct Election {
         std::int64_t round = 0;
         std::int64_t id = 0;
-        std::int64_t hops = 0;  ///< so far, this one included
-        bool unique = false;    ///< no other node on the way had the same
+        std::int64_t hops = 0;  ///< the hops travelled so far, including the current one
+        bool unique = false;    ///< no node on the way has drawn the same id
         EL_FIELDS(Election, round, id, hops, unique)
     };
-    /// The winner is so many hops back: once round.
+    /// Announces that the winner is `hops` steps counterclockwise. It circles the ring once.
     struct Elected {
         std::int64_t hops = 0;
         EL_FIELDS(Elected, hops)
@@ -95,12 +95,12 @@ struct ItaiRodeh {
         EL_FIELDS(Disk)
     };
     struct Memory {
-        NodeId successor = no_node;  ///< the only node that it sends to
+        NodeId successor = no_node;  ///< the next node clockwise, to which all messages go
         RingPart part = RingPart::asleep;
-        std::int64_t round = 0;         ///< 1 for the first
-        std::int64_t id = 0;            ///< drawn for this round
-        std::uint64_t drawn = 0;        ///< words used so far
-        std::int64_t leader_hops = -1;  ///< how far back the leader is; -1: not known
+        std::int64_t round = 0;         ///< the current round, counted from 1
+        std::int64_t id = 0;            ///< the random id drawn for this round
+        std::uint64_t drawn = 0;        ///< how many random numbers the node has used
+        std::int64_t leader_hops = -1;  ///< counterclockwise hops to the leader, or -1 if unknown
         EL_FIELDS(Memory, successor, part, round, id, drawn, leader_hops)
     };
     using State = electionlab::State<ItaiRodeh>;

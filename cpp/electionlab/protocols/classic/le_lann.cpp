@@ -31,15 +31,15 @@ void LeLann::on_start(State& s, const Context& ctx, Effects& effects) {
         s.memory.leader = ctx.initial_leader;
     } else if (ctx.options.initiates(ctx.self)) {
         effects.note("starts an election by sending its id around the ring");
-        begin(s, ctx, effects);
+        send_own_id(s, ctx, effects);
     }
 }
 
-// The source knows no crash; a node that lost its memory can but ask again.
+// The paper does not cover crashes. A restarted node has lost its state, so it sends its id again.
 void LeLann::on_restart(State& s, const Context& ctx, Effects& effects) {
     s.memory.successor = ctx.options.successor(ctx.self, ctx.members);
     effects.note("has restarted with no state, so it sends its id around the ring");
-    begin(s, ctx, effects);
+    send_own_id(s, ctx, effects);
 }
 
 void LeLann::on_message(State& s, const Context& ctx, NodeId, const Message& message,
@@ -47,7 +47,7 @@ void LeLann::on_message(State& s, const Context& ctx, NodeId, const Message& mes
     const NodeId id = std::get<Election>(message).id;
     if (!s.memory.began) {
         effects.note("joins the election and first sends its own id around the ring");
-        begin(s, ctx, effects);
+        send_own_id(s, ctx, effects);
     }
     if (id == ctx.self) {
         effects.note("gets its own id back and has now seen {} of {} ids",
@@ -59,9 +59,9 @@ void LeLann::on_message(State& s, const Context& ctx, NodeId, const Message& mes
     collect(s, ctx, id, effects);
 }
 
-void LeLann::begin(State& s, const Context& ctx, Effects& effects) {
+void LeLann::send_own_id(State& s, const Context& ctx, Effects& effects) {
     s.memory.began = true;
-    if (s.memory.successor == ctx.self) {  // a ring of one: its id is back at once
+    if (s.memory.successor == ctx.self) {  // in a ring of one, the id returns immediately
         return collect(s, ctx, ctx.self, effects);
     }
     effects.send(s.memory.successor, Election{ctx.self});

@@ -47,9 +47,9 @@ struct LeLann {
         EL_FIELDS(Disk)
     };
     struct Memory {
-        NodeId successor = no_node;  ///< the only node that it sends to
-        bool began = false;          ///< its own id has left
-        IdList collected;            ///< ids that came by, the own one when it was back
+        NodeId successor = no_node;  ///< the next node clockwise, to which all messages go
+        bool began = false;          ///< the node has sent its own id
+        IdList collected;  ///< the ids received so far, including its own once that has returned
         NodeId leader = no_node;
         EL_FIELDS(Memory, successor, began, collected, leader)
     };
@@ -68,7 +68,7 @@ struct LeLann {
     static About about();
 
  private:
-    static void begin(State& s, const Context& ctx, Effects& effects);
+    static void send_own_id(State& s, const Context& ctx, Effects& effects);
     static void collect(State& s, const Context& ctx, NodeId id, Effects& effects);
 };
 

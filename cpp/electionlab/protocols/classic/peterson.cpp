@@ -32,7 +32,7 @@ void Peterson::on_start(State& s, const Context& ctx, Effects& effects) {
     }
 }
 
-// The source knows no crash; a node that lost its memory can but ask again.
+// The papers do not cover crashes. A restarted node has lost its state, so it sends its id again.
 void Peterson::on_restart(State& s, const Context& ctx, Effects& effects) {
     s.memory.successor = ctx.options.successor(ctx.self, ctx.members);
     effects.note("has restarted with no state, so it sends its id");
@@ -49,26 +49,27 @@ void Peterson::on(State& s, const Context& ctx, const Election& m, Effects& effe
         effects.note("joins the election and first sends its own id");
         begin(s, ctx, effects);
     }
-    // In Peterson's an id that comes back to its owner has won. In the others an id may pass the
-    // place that stands for the greatest, by one active node, before it dies.
-    const bool proves = ctx.options.variant == PetersonVariant::peterson;
+    // Only in Peterson's basic algorithm has an id won when it returns to its owner. In the other
+    // variants, a losing id may travel one active node past the holder of the greatest id.
+    const bool returned_id_wins = ctx.options.variant == PetersonVariant::peterson;
     if (s.memory.leader == ctx.self) {
         effects.note("is already the leader, so it discards id {}", m.id);
-    } else if (proves && m.id == ctx.self) {
+    } else if (returned_id_wins && m.id == ctx.self) {
         effects.note("gets its own id back, so it becomes leader");
         announce(s, ctx, ctx.self, effects);
     } else if (s.memory.part == RingPart::passive) {
         effects.note("forwards id {}", m.id);
         effects.send(s.memory.successor, m);
-    } else if (!proves && m.id == s.memory.temporary_id && s.memory.neighbour_id == no_node) {
+    } else if (!returned_id_wins && m.id == s.memory.temporary_id &&
+               s.memory.neighbour_id == no_node) {
         effects.note("gets id {} back, so no other node is active and node {} leads", m.id, m.id);
         announce(s, ctx, m.id, effects);
     } else if (ctx.options.variant == PetersonVariant::peterson_improved) {
-        only(s, m.id, effects);
+        on_single_message(s, m.id, effects);
     } else if (s.memory.neighbour_id == no_node) {
-        first(s, ctx, m.id, effects);
+        on_first_message(s, ctx, m.id, effects);
     } else {
-        second(s, m.id, effects);
+        on_second_message(s, m.id, effects);
     }
 }
 
@@ -91,47 +92,50 @@ void Peterson::on(State& s, const Context& ctx, const Elected& m, Effects& effec
 }
 
 void Peterson::begin(State& s, const Context& ctx, Effects& effects) {
-    if (s.memory.successor == ctx.self) {  // a ring of one: its id is back at once
+    if (s.memory.successor == ctx.self) {  // the only node of a ring wins immediately
         return announce(s, ctx, ctx.self, effects);
     }
-    go_on(s, ctx.self, effects);
+    next_phase(s, ctx.self, effects);
 }
 
-// The id of the next active node counterclockwise; in turn it tells the next one clockwise.
-void Peterson::first(State& s, const Context& ctx, NodeId id, Effects& effects) {
+// A phase's first message carries the id of the nearest active node counterclockwise. The receiver
+// records it and sends the phase's second message.
+void Peterson::on_first_message(State& s, const Context& ctx, NodeId id, Effects& effects) {
     s.memory.neighbour_id = id;
-    const NodeId told =
+    const NodeId sent_id =
         ctx.options.variant == PetersonVariant::peterson ? std::max(s.memory.temporary_id, id) : id;
-    effects.note("receives its neighbour's id {} and sends {}", id, told);
-    effects.send(s.memory.successor, Election{told});
+    effects.note("receives its neighbour's id {} and sends {}", id, sent_id);
+    effects.send(s.memory.successor, Election{sent_id});
 }
 
-// The id of the one beyond (the greater of both, in Peterson's).
-void Peterson::second(State& s, NodeId id, Effects& effects) {
+// A phase's second message carries the id of the second nearest active node. In Peterson's variant,
+// it carries the greater id of the two nearest active nodes.
+void Peterson::on_second_message(State& s, NodeId id, Effects& effects) {
     const NodeId neighbour = s.memory.neighbour_id;
     if (neighbour > s.memory.temporary_id && neighbour >= id) {
         effects.note("takes its neighbour's id {}, which is a local maximum", neighbour);
-        go_on(s, neighbour, effects);
+        next_phase(s, neighbour, effects);
     } else {
-        give_up(s, effects);
+        become_passive(s, effects);
     }
 }
 
-// Odd phases keep ids that are greater than the one before them, even phases ids that are greater
-// than the one behind them.
-void Peterson::only(State& s, NodeId id, Effects& effects) {
+// The improved variant has one message per phase. In odd phases, an id survives if it is greater
+// than its active predecessor's. In even phases, it survives if it is greater than its active
+// successor's.
+void Peterson::on_single_message(State& s, NodeId id, Effects& effects) {
     const NodeId own = s.memory.temporary_id;
     if (s.memory.phase % 2 == 1 ? own > id : id > own) {
         effects.note(s.memory.phase % 2 == 1 ? "keeps id {}, which is greater than {}"
                                              : "takes id {}, which is greater than {}",
                      std::max(own, id), std::min(own, id));
-        go_on(s, std::max(own, id), effects);
+        next_phase(s, std::max(own, id), effects);
     } else {
-        give_up(s, effects);
+        become_passive(s, effects);
     }
 }
 
-void Peterson::go_on(State& s, NodeId id, Effects& effects) {
+void Peterson::next_phase(State& s, NodeId id, Effects& effects) {
     s.memory.part = RingPart::active;
     ++s.memory.phase;
     s.memory.temporary_id = id;
@@ -139,7 +143,7 @@ void Peterson::go_on(State& s, NodeId id, Effects& effects) {
     effects.send(s.memory.successor, Election{id});
 }
 
-void Peterson::give_up(State& s, Effects& effects) {
+void Peterson::become_passive(State& s, Effects& effects) {
     effects.note("gives up in phase {}", s.memory.phase);
     s.memory.part = RingPart::passive;
     s.memory.temporary_id = s.memory.neighbour_id = no_node;

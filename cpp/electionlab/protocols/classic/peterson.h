@@ -44,9 +44,15 @@
 namespace electionlab {
 
 enum class PetersonVariant : std::uint8_t {
-    peterson,           ///< the second message is the greater id; an id that is back has won
-    peterson_improved,  ///< one message a phase: an id is compared with one neighbour's only
-    dolev_klawe_rodeh,  ///< the second message is the neighbour's id; the last active node knows
+    /// Peterson's algorithm. A phase's second message carries the greater of the sender's and its
+    /// neighbour's id. A node wins when its own id returns.
+    peterson,
+    /// Peterson's improved algorithm. Each phase has one message, so a node compares its id with
+    /// that of one neighbour only.
+    peterson_improved,
+    /// Dolev, Klawe and Rodeh's algorithm. A phase's second message carries the neighbour's id. The
+    /// last active node announces the winner.
+    dolev_klawe_rodeh,
 };
 
 struct PetersonOptions : IdRingOptions {
@@ -72,7 +78,7 @@ struct Peterson {
         NodeId id = no_node;
         EL_FIELDS(Election, id)
     };
-    /// Who won: once round, back to the node that found out.
+    /// Announces the winner. It circles the ring once and stops at the node that first sent it.
     struct Elected {
         NodeId leader = no_node;
         EL_FIELDS(Elected, leader)
@@ -84,12 +90,12 @@ struct Peterson {
         EL_FIELDS(Disk)
     };
     struct Memory {
-        NodeId successor = no_node;  ///< the only node that it sends to
+        NodeId successor = no_node;  ///< the next node clockwise, to which all messages go
         RingPart part = RingPart::asleep;
-        std::int64_t phase = 0;         ///< 1 for the first
-        NodeId temporary_id = no_node;  ///< the id for which it stands; its own at first
-        NodeId neighbour_id = no_node;  ///< this phase's first message, if it has come
-        bool announced = false;         ///< found out who leads
+        std::int64_t phase = 0;         ///< the current phase, counted from 1
+        NodeId temporary_id = no_node;  ///< the id that this node competes with, at first its own
+        NodeId neighbour_id = no_node;  ///< the id in this phase's first message, once received
+        bool announced = false;         ///< this node has started the announcement of the winner
         NodeId leader = no_node;
         EL_FIELDS(Memory, successor, part, phase, temporary_id, neighbour_id, announced, leader)
     };
@@ -115,11 +121,11 @@ struct Peterson {
     static void on(State& s, const Context& ctx, const Elected& m, Effects& effects);
 
     static void begin(State& s, const Context& ctx, Effects& effects);
-    static void first(State& s, const Context& ctx, NodeId id, Effects& effects);
-    static void second(State& s, NodeId id, Effects& effects);
-    static void only(State& s, NodeId id, Effects& effects);
-    static void go_on(State& s, NodeId id, Effects& effects);
-    static void give_up(State& s, Effects& effects);
+    static void on_first_message(State& s, const Context& ctx, NodeId id, Effects& effects);
+    static void on_second_message(State& s, NodeId id, Effects& effects);
+    static void on_single_message(State& s, NodeId id, Effects& effects);
+    static void next_phase(State& s, NodeId id, Effects& effects);
+    static void become_passive(State& s, Effects& effects);
     static void announce(State& s, const Context& ctx, NodeId leader, Effects& effects);
 };
 

@@ -93,12 +93,12 @@ void Ring::on(State& s, const Context& ctx, NodeId from, const Election& m, Effe
     effects.send(from, Ack{m.number});
     if (!m.visited.contains(ctx.self)) {
         effects.note("adds itself to the list from node {} and forwards it", m.visited.front());
-        take_part(s, ctx, effects);
-        return pass_on(s, ctx, no_node, m.visited.with(ctx.self), effects);
+        join_election(s, ctx, effects);
+        return forward(s, ctx, no_node, m.visited.with(ctx.self), effects);
     }
     if (m.visited.front() != ctx.self && ctx.options.mutations.has(RingMutation::orphans_pass)) {
         effects.note("has seen this list before but forwards it anyway");
-        return pass_on(s, ctx, no_node, m.visited, effects);
+        return forward(s, ctx, no_node, m.visited, effects);
     }
     if (m.visited.front() == ctx.self) {
         effects.note("gets its list back with {} live nodes on it",
@@ -118,7 +118,7 @@ void Ring::on(State& s, const Context& ctx, NodeId from, const Coordinator& m, E
     }
     effects.note("accepts node {} as its leader and forwards the announcement", m.leader);
     follow(s, ctx, m.leader, effects);
-    pass_on(s, ctx, m.leader, m.told.with(ctx.self), effects);
+    forward(s, ctx, m.leader, m.told.with(ctx.self), effects);
 }
 
 void Ring::on(State& s, const Context& ctx, NodeId, const Ack& m, Effects& effects) {
@@ -138,11 +138,11 @@ void Ring::on(State& s, const Context& ctx, NodeId from, const Heartbeat&, Effec
 }
 
 void Ring::start_election(State& s, const Context& ctx, Effects& effects) {
-    take_part(s, ctx, effects);
-    pass_on(s, ctx, no_node, IdList{ctx.self}, effects);
+    join_election(s, ctx, effects);
+    forward(s, ctx, no_node, IdList{ctx.self}, effects);
 }
 
-void Ring::take_part(State& s, const Context& ctx, Effects& effects) {
+void Ring::join_election(State& s, const Context& ctx, Effects& effects) {
     s.memory.electing = true;
     s.memory.leader = no_node;
     effects.cancel_timer(Timer::leader);
@@ -150,7 +150,8 @@ void Ring::take_part(State& s, const Context& ctx, Effects& effects) {
     effects.set_timer(Timer::round, TimerSpec::fixed(ctx.options.round_wait(ctx.members)));
 }
 
-// The list has been all round. Its highest node leads; the initiator, if it died, is not counted.
+// The list has circled the ring, so its highest node becomes leader. If the list did not stop at
+// its initiator, the initiator has died and is not counted.
 void Ring::announce(State& s, const Context& ctx, const IdList& visited, Effects& effects) {
     NodeId leader = ctx.self;
     for (const NodeId node : visited) {
@@ -167,24 +168,23 @@ void Ring::announce(State& s, const Context& ctx, const IdList& visited, Effects
     }
     follow(s, ctx, leader, effects);
     if (!ctx.options.mutations.has(RingMutation::no_coordinator_round)) {
-        pass_on(s, ctx, leader, IdList{ctx.self}, effects);
+        forward(s, ctx, leader, IdList{ctx.self}, effects);
     }
 }
 
-// A leader that an election has found.
+// Follows a newly elected leader, and allows extra time for its first heartbeat.
 void Ring::follow(State& s, const Context& ctx, NodeId leader, Effects& effects) {
-    follow(s, ctx, leader, ctx.options.first_wait(ctx.members), effects);
+    follow(s, ctx, leader, ctx.options.first_heartbeat_timeout(ctx.members), effects);
 }
 
-void Ring::follow(State& s, const Context& ctx, NodeId leader, Duration patience,
-                  Effects& effects) {
+void Ring::follow(State& s, const Context& ctx, NodeId leader, Duration timeout, Effects& effects) {
     const bool led_before = !s.memory.electing && s.memory.leader == ctx.self;
     s.memory.electing = false;
     s.memory.leader = leader;
     effects.cancel_timer(Timer::round);
     if (leader != ctx.self) {
         effects.cancel_timer(Timer::heartbeat);
-        effects.set_timer(Timer::leader, TimerSpec::fixed(patience));
+        effects.set_timer(Timer::leader, TimerSpec::fixed(timeout));
     } else if (!led_before) {
         effects.cancel_timer(Timer::leader);
         effects.broadcast(Heartbeat{});
@@ -192,9 +192,9 @@ void Ring::follow(State& s, const Context& ctx, NodeId leader, Duration patience
     }
 }
 
-// To the successor, with a copy kept until it is acknowledged.
-void Ring::pass_on(State& s, const Context& ctx, NodeId leader, IdList ids, Effects& effects) {
-    if (ctx.members == 1) {  // a ring of one: what it sends comes straight back
+// Sends a message to the successor, and keeps a copy until it is acknowledged.
+void Ring::forward(State& s, const Context& ctx, NodeId leader, IdList ids, Effects& effects) {
+    if (ctx.members == 1) {  // in a ring of one, the message returns immediately
         if (leader == no_node) {
             announce(s, ctx, ids, effects);
         }
@@ -221,7 +221,7 @@ void Ring::skip_successor(State& s, const Context& ctx, Effects& effects) {
         }
         return;
     }
-    // All round without an answer: this node is alone, and its lists are complete as they are.
+    // Every other node has been skipped, so this node is alone and its lists are complete.
     const std::vector<Unacknowledged> outbox = std::exchange(s.memory.outbox, {});
     s.memory.target = no_node;
     const bool holds_list = std::any_of(outbox.begin(), outbox.end(),

@@ -1,12 +1,12 @@
 // Ring election: a list travels once round the ring, and the highest node on it leads.
 //
 // Source:      The list-collecting form of the textbooks (Tanenbaum and van Steen, Distributed
-//              Systems, "A Ring Algorithm"); after G. Le Lann, IFIP 1977, and E. Chang and
-//              R. Roberts, CACM 22(5), 1979, who circulate ids rather than lists.
-// Modelled:    ELECTION collects the live nodes, COORDINATOR goes round once to tell them; every
-// hop
-//              is acknowledged, and a successor that does not acknowledge is skipped; several
-//              initiators at once; a leader's heartbeats and a timeout for them.
+//              Systems, "A Ring Algorithm"); after G. Le Lann, IFIP 1977, and E. Chang and R.
+//              Roberts, CACM 22(5), 1979, who circulate ids rather than lists.
+// Modelled:    ELECTION collects the live nodes, and COORDINATOR circles the ring once to announce
+//              the result. Every hop is acknowledged, and a successor that does not acknowledge is
+//              skipped. Several nodes may start an election at once. Followers detect a crash when
+//              the leader's heartbeats time out.
 // Left out:    Joining nodes; the ring's order is fixed: 1 -> 2 -> ... -> n -> 1.
 // Deviations:  If an initiator dies, its message stops at the first node that sees it twice, so
 //              nothing circulates forever. A node accepts a heartbeat from a node higher than its
@@ -30,10 +30,10 @@ namespace electionlab {
 
 /// Documented bugs, for the museum; see docs/teaching/museum.md.
 enum class RingMutation : std::uint8_t {
-    first_on_list_leads,   ///< the initiator of a list leads, and not its highest node
-    no_coordinator_round,  ///< who leads is not told to the others
-    dead_not_skipped,      ///< sends to its successor only, dead or alive, without acknowledgement
-    orphans_pass,          ///< a list whose initiator died is passed on again
+    first_on_list_leads,   ///< bug: the list's initiator leads instead of its highest node
+    no_coordinator_round,  ///< bug: the result is not announced to the other nodes
+    dead_not_skipped,      ///< bug: a dead successor is not skipped, because no hop is checked
+    orphans_pass,          ///< bug: a list whose initiator died keeps circulating
 };
 
 struct RingOptions {
@@ -58,18 +58,21 @@ struct RingOptions {
                "the heartbeat interval plus the variation in delay. After an election, a node "
                "waits at least n ack_timeout_ms, because the winner may hear the result only after "
                "the other nodes have been skipped.");
-        option("mutations", self.mutations, "Names of the bugs to inject; see docs/teaching/museum.md.");
+        option("mutations", self.mutations,
+               "Names of the bugs to inject; see docs/teaching/museum.md.");
     }
     void validate(NodeId nodes) const;
     [[nodiscard]] std::vector<std::string> warnings() const {
         return late_heartbeats(heartbeat_interval, "leader_timeout_ms", leader_timeout);
     }
 
-    /// Until a leader just elected must be heard: the word that it leads goes round first.
-    [[nodiscard]] Duration first_wait(NodeId members) const {
+    /// Returns how long a node waits for a new leader's first heartbeat. The wait can exceed
+    /// `leader_timeout`, because the announcement must first travel around the ring to the leader.
+    [[nodiscard]] Duration first_heartbeat_timeout(NodeId members) const {
         return std::max(leader_timeout, ack_timeout * std::int64_t{members});
     }
-    /// Shorter than two rounds, elections would be started anew before they can end, forever.
+    /// Returns how long a node waits for an election to end. If this were less than two trips
+    /// around the ring, elections could restart forever without ever finishing.
     [[nodiscard]] Duration round_wait(NodeId members) const {
         return std::max(round_timeout, ack_timeout * (2 * std::int64_t{members}));
     }
@@ -79,25 +82,27 @@ struct Ring {
     using Options = RingOptions;
 
     // --- messages ---
-    /// Collects the live nodes, the initiator first. `number` is the sender's, for the answer.
+    /// Collects the ids of the live nodes, starting with the initiator. The receiver acknowledges
+    /// it with the sender's sequence `number`.
     struct Election {
         IdList visited;
         std::int64_t number = 0;
         EL_FIELDS(Election, visited, number)
     };
-    /// Tells who leads; `told` holds the nodes it has passed.
+    /// Announces the leader. `told` lists the nodes that have already received the announcement.
     struct Coordinator {
         NodeId leader = no_node;
         IdList told;
         std::int64_t number = 0;
         EL_FIELDS(Coordinator, leader, told, number)
     };
-    /// "Your message arrived, I am alive."
+    /// Acknowledges the ELECTION or COORDINATOR with this sequence number, which shows that the
+    /// receiver is alive.
     struct Ack {
         std::int64_t number = 0;
         EL_FIELDS(Ack, number)
     };
-    /// "I still lead": straight to every other node, not round the ring.
+    /// The leader sends this directly to every other node, rather than around the ring.
     struct Heartbeat {
         EL_FIELDS(Heartbeat)
     };
@@ -107,9 +112,10 @@ struct Ring {
     struct Disk {
         EL_FIELDS(Disk)
     };
-    /// A message sent on and not yet acknowledged; `ids` is the list that it carries.
+    /// A message that was sent to the successor and is not yet acknowledged. `ids` is its list of
+    /// nodes.
     struct Unacknowledged {
-        NodeId leader = no_node;  ///< `no_node`: an ELECTION
+        NodeId leader = no_node;  ///< the announced leader, or `no_node` for an ELECTION
         IdList ids;
         std::int64_t number = 0;
         EL_FIELDS(Unacknowledged, leader, ids, number)
@@ -117,11 +123,12 @@ struct Ring {
     };
     struct Memory {
         NodeId leader = no_node;
-        bool electing = false;    ///< takes part in an election that has not ended
-        NodeId target = no_node;  ///< the live successor, as far as known; while sending
-        /// Of the next message: one more for each, and 1 again after a crash. An acknowledgement
-        /// from before the crash may then pass for a new message's: that one is not repeated, and
-        /// if it was lost as well, the round timeout starts the election anew.
+        bool electing = false;  ///< the node takes part in an election that has not ended
+        /// While messages are unacknowledged, the nearest successor that has not been skipped.
+        NodeId target = no_node;
+        /// The sequence number of the next message. It restarts at 1 after a crash, so an old
+        /// acknowledgement may be mistaken for that of a new message. If that message was lost, it
+        /// is not resent, but the round timeout starts a new election.
         std::int64_t next_number = 1;
         std::vector<Unacknowledged> outbox;
         EL_FIELDS(Memory, leader, electing, target, next_number, outbox)
@@ -151,12 +158,12 @@ struct Ring {
     static void on(State& s, const Context& ctx, NodeId from, const Heartbeat&, Effects& effects);
 
     static void start_election(State& s, const Context& ctx, Effects& effects);
-    static void take_part(State& s, const Context& ctx, Effects& effects);
+    static void join_election(State& s, const Context& ctx, Effects& effects);
     static void announce(State& s, const Context& ctx, const IdList& visited, Effects& effects);
     static void follow(State& s, const Context& ctx, NodeId leader, Effects& effects);
-    static void follow(State& s, const Context& ctx, NodeId leader, Duration patience,
+    static void follow(State& s, const Context& ctx, NodeId leader, Duration timeout,
                        Effects& effects);
-    static void pass_on(State& s, const Context& ctx, NodeId leader, IdList ids, Effects& effects);
+    static void forward(State& s, const Context& ctx, NodeId leader, IdList ids, Effects& effects);
     static void skip_successor(State& s, const Context& ctx, Effects& effects);
     static void send_to_target(const State& s, const Unacknowledged& message, Effects& effects);
 };

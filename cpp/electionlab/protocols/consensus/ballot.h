@@ -10,10 +10,10 @@
 
 namespace electionlab {
 
-/// A ballot; rounds count from 1, and the ballot of round 0 is below all that are ever used.
+/// A ballot number. Rounds count from 1, so a ballot of round 0 is lower than every ballot in use.
 struct Ballot {
     std::int64_t round = 0;
-    NodeId node = no_node;  ///< whose ballot it is; decides between ballots of one round
+    NodeId node = no_node;  ///< the ballot's proposer, which breaks ties within a round
 
     EL_FIELDS(Ballot, round, node)
 
@@ -25,11 +25,12 @@ struct Ballot {
     friend constexpr bool operator>=(const Ballot& a, const Ballot& b) { return !(a < b); }
 
     [[nodiscard]] constexpr bool used() const { return round > 0; }
-    /// As one number in the same order, for a node's view: 3002 is round 3 of node 2.
+    /// Encodes the ballot as one integer with the same ordering. For example, 3002 is round 3 of
+    /// node 2.
     [[nodiscard]] constexpr Epoch epoch() const { return round * 1000 + node; }
 };
 
-/// The largest cluster whose ballots can be told apart in a view's epoch.
+/// The largest cluster for which `Ballot::epoch` gives every ballot a different number.
 inline constexpr NodeId max_ballot_nodes = 999;
 
 }  // namespace electionlab

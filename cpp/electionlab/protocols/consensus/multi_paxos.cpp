@@ -9,8 +9,8 @@ namespace electionlab {
 
 namespace {
 
-// Slots count from 1.
-std::size_t place(std::int64_t slot) { return static_cast<std::size_t>(slot - 1); }
+// Converts a slot number, which counts from 1, to an index.
+std::size_t slot_index(std::int64_t slot) { return static_cast<std::size_t>(slot - 1); }
 
 bool by_slot(const MultiPaxos::Vote& a, const MultiPaxos::Vote& b) { return a.slot < b.slot; }
 
@@ -19,10 +19,10 @@ std::int64_t count(const List& list) {
     return static_cast<std::int64_t>(list.size());
 }
 
-// Brings the entries up to date after an acceptance in `slot`.
+// Updates `disk.entries` after a proposal was accepted in `slot`.
 void update_entries(MultiPaxos::Disk& disk, std::int64_t slot) {
     const auto entry = [&](std::int64_t index) {
-        const auto& [ballot, value] = disk.accepted[place(index)];
+        const auto& [ballot, value] = disk.accepted[slot_index(index)];
         return MultiPaxos::Entry{!ballot.used(), value};
     };
     if (slot <= count(disk.entries) && disk.entries.at(slot) != entry(slot)) {
@@ -62,7 +62,7 @@ About MultiPaxos::about() {
             .epoch_word = "ballot"};
 }
 
-// A warm start is the state in which everybody has just heard the leader of ballot 1.
+// With an initial leader, every node starts as if it had just heard from that leader in round 1.
 void MultiPaxos::on_start(State& s, const Context& ctx, Effects& effects) {
     if (ctx.initial_leader != no_node) {
         s.disk.promised = {1, ctx.initial_leader};
@@ -73,12 +73,12 @@ void MultiPaxos::on_start(State& s, const Context& ctx, Effects& effects) {
         s.memory.role = Role::leader;
         effects.set_timer(Timer::heartbeat, TimerSpec::fixed(ctx.options.heartbeat_interval));
     } else {
-        effects.set_timer(Timer::patience, ctx.options.patience_of(ctx.self));
+        effects.set_timer(Timer::patience, ctx.options.failure_timeout_of(ctx.self));
     }
 }
 
 void MultiPaxos::on_restart(State&, const Context& ctx, Effects& effects) {
-    effects.set_timer(Timer::patience, ctx.options.patience_of(ctx.self));
+    effects.set_timer(Timer::patience, ctx.options.failure_timeout_of(ctx.self));
 }
 
 void MultiPaxos::on_timer(State& s, const Context& ctx, Timer timer, Effects& effects) {
@@ -86,7 +86,7 @@ void MultiPaxos::on_timer(State& s, const Context& ctx, Timer timer, Effects& ef
         return send_heartbeats(s, ctx, effects);
     }
     effects.note("has not heard from a leader in time, so it runs for election");
-    stand(s, ctx, effects);
+    become_candidate(s, ctx, effects);
 }
 
 void MultiPaxos::on_message(State& s, const Context& ctx, NodeId from, const Message& message,
@@ -96,8 +96,9 @@ void MultiPaxos::on_message(State& s, const Context& ctx, NodeId from, const Mes
 
 // --- election: phase 1, once for all slots -------------------------------------------------------
 
-// Its own acceptor promises at once, so that the ballot is on the disk: no restart uses it again.
-void MultiPaxos::stand(State& s, const Context& ctx, Effects& effects) {
+// The candidate promises its own ballot immediately and persists it, so that it cannot reuse the
+// ballot after a restart.
+void MultiPaxos::become_candidate(State& s, const Context& ctx, Effects& effects) {
     Memory& m = s.memory;
     s.disk.promised = {std::max(s.disk.promised.round, m.round_seen) + 1, ctx.self};
     effects.persist();
@@ -105,11 +106,11 @@ void MultiPaxos::stand(State& s, const Context& ctx, Effects& effects) {
     m.leader = no_node;
     m.promises.clear();
     m.reported.clear();
-    take_in(s, ctx.self, s.disk.accepted);
-    effects.set_timer(Timer::patience, ctx.options.patience_of(ctx.self));
+    record_promise(s, ctx.self, s.disk.accepted);
+    effects.set_timer(Timer::patience, ctx.options.failure_timeout_of(ctx.self));
     effects.broadcast(Prepare{s.disk.promised});
     if (has_quorum(m.promises.size(), ctx.members)) {
-        become_leader(s, ctx, effects);  // a cluster of one
+        become_leader(s, ctx, effects);  // in a cluster of one, its own promise is a quorum
     }
 }
 
@@ -121,7 +122,7 @@ void MultiPaxos::on(State& s, const Context& ctx, NodeId from, const Prepare& m,
     }
     if (m.ballot > s.disk.promised) {
         s.disk.promised = m.ballot;
-        effects.persist();  // the promise is on the disk before the answer leaves
+        effects.persist();  // the promise is on the disk before the answer is sent
         wait_for_a_leader(s, ctx, effects);
         effects.note("promises ballot {} to node {}", m.ballot.round, from);
     }
@@ -133,17 +134,18 @@ void MultiPaxos::on(State& s, const Context& ctx, NodeId from, const Promise& m,
         effects.note("ignores a promise that it no longer needs");
         return;
     }
-    take_in(s, from, m.accepted);
+    record_promise(s, from, m.accepted);
     effects.note("has {} of {} promises", count(s.memory.promises), ctx.members);
     if (has_quorum(s.memory.promises.size(), ctx.members)) {
         become_leader(s, ctx, effects);
     }
 }
 
-// Of each slot the highest proposal that anybody accepted binds the new leader.
-void MultiPaxos::take_in(State& s, NodeId from, const std::vector<Accepted>& accepted) {
+// Counts a promise and keeps the highest accepted proposal of each slot, because the new leader
+// must propose that value again.
+void MultiPaxos::record_promise(State& s, NodeId from, const std::vector<Accepted>& accepted) {
     Memory& m = s.memory;
-    m.promises.insert(from);  // a set: a duplicated message counts once
+    m.promises.insert(from);  // a set, so a duplicated message counts once
     m.reported.resize(std::max(m.reported.size(), accepted.size()));
     for (std::size_t i = 0; i < accepted.size(); ++i) {
         if (accepted[i].ballot > m.reported[i].ballot) {
@@ -152,7 +154,8 @@ void MultiPaxos::take_in(State& s, NodeId from, const std::vector<Accepted>& acc
     }
 }
 
-// Section 3: it proposes again what phase 1 found, and no-ops where it found nothing.
+// A new leader proposes again the values that phase 1 found, and fills the gaps with no-ops
+// (section 3).
 void MultiPaxos::become_leader(State& s, const Context& ctx, Effects& effects) {
     Memory& m = s.memory;
     m.role = Role::leader;
@@ -167,7 +170,7 @@ void MultiPaxos::become_leader(State& s, const Context& ctx, Effects& effects) {
     send_heartbeats(s, ctx, effects);
 }
 
-// A higher ballot than its own, or nobody's yet.
+// The node has seen a higher ballot that has no leader yet, so it becomes a follower and waits.
 void MultiPaxos::wait_for_a_leader(State& s, const Context& ctx, Effects& effects) {
     if (s.memory.role == Role::leader) {
         effects.note("steps down because it sees a higher ballot");
@@ -175,7 +178,7 @@ void MultiPaxos::wait_for_a_leader(State& s, const Context& ctx, Effects& effect
     }
     s.memory.role = Role::follower;
     s.memory.leader = no_node;
-    effects.set_timer(Timer::patience, ctx.options.patience_of(ctx.self));
+    effects.set_timer(Timer::patience, ctx.options.failure_timeout_of(ctx.self));
 }
 
 void MultiPaxos::on(State& s, const Context& ctx, NodeId, const Nack& m, Effects& effects) {
@@ -202,13 +205,13 @@ void MultiPaxos::propose(State& s, const Context& ctx, std::int64_t slot, Value 
     accept(s, s.disk.promised, slot, value, effects);
     s.memory.acceptors.emplace_back().insert(ctx.self);
     effects.broadcast(Accept{s.disk.promised, slot, value});
-    advance(s, ctx, effects);
+    advance_chosen(s, ctx, effects);
 }
 
 void MultiPaxos::accept(State& s, Ballot ballot, std::int64_t slot, Value value, Effects& effects) {
     s.disk.promised = ballot;
     s.disk.accepted.resize(std::max(s.disk.accepted.size(), static_cast<std::size_t>(slot)));
-    Accepted& held = s.disk.accepted.at(place(slot));
+    Accepted& held = s.disk.accepted.at(slot_index(slot));
     auto& changed = s.disk.changed;
     if (held.ballot.used() && held.value != value) {
         changed.insert(std::upper_bound(changed.begin(), changed.end(), slot), slot);
@@ -231,8 +234,8 @@ void MultiPaxos::on(State& s, const Context& ctx, NodeId from, const Accept& m, 
     if (m.slot > count(s.disk.accepted) + 10'000) {
         return effects.note("ignores slot {} until it has caught up", m.slot);
     }
-    const bool known =
-        count(s.disk.accepted) >= m.slot && s.disk.accepted.at(place(m.slot)).ballot == m.ballot;
+    const bool known = count(s.disk.accepted) >= m.slot &&
+                       s.disk.accepted.at(slot_index(m.slot)).ballot == m.ballot;
     if (!known) {
         accept(s, m.ballot, m.slot, m.value, effects);
         effects.note("accepts slot {}", m.slot);
@@ -243,16 +246,16 @@ void MultiPaxos::on(State& s, const Context& ctx, NodeId from, const Accept& m, 
 void MultiPaxos::on(State& s, const Context& ctx, NodeId from, const AcceptReply& m,
                     Effects& effects) {
     if (s.memory.role == Role::leader && m.ballot == s.disk.promised) {
-        s.memory.acceptors.at(place(m.slot)).insert(from);
-        advance(s, ctx, effects);
+        s.memory.acceptors.at(slot_index(m.slot)).insert(from);
+        advance_chosen(s, ctx, effects);
     }
 }
 
 // A slot is chosen when more than half of all nodes accepted it under one ballot.
-void MultiPaxos::advance(State& s, const Context& ctx, Effects& effects) {
+void MultiPaxos::advance_chosen(State& s, const Context& ctx, Effects& effects) {
     Memory& m = s.memory;
     while (m.chosen < count(m.acceptors) &&
-           has_quorum(m.acceptors.at(place(m.chosen + 1)).size(), ctx.members)) {
+           has_quorum(m.acceptors.at(slot_index(m.chosen + 1)).size(), ctx.members)) {
         ++m.chosen;
         effects.note("knows that slot {} is chosen", m.chosen);
     }
@@ -275,7 +278,7 @@ void MultiPaxos::follow(State& s, const Context& ctx, NodeId leader, Ballot ball
     }
     s.memory.role = Role::follower;
     s.memory.leader = leader;
-    effects.set_timer(Timer::patience, ctx.options.patience_of(ctx.self));
+    effects.set_timer(Timer::patience, ctx.options.failure_timeout_of(ctx.self));
 }
 
 void MultiPaxos::on(State& s, const Context& ctx, NodeId from, const Heartbeat& m,
@@ -304,11 +307,11 @@ void MultiPaxos::on(State& s, const Context&, NodeId from, const Missing& m, Eff
         return;
     }
     for (std::int64_t slot = m.held + 1; slot <= count(s.memory.acceptors); ++slot) {
-        effects.send(from, Accept{m.ballot, slot, s.disk.accepted.at(place(slot)).value});
+        effects.send(from, Accept{m.ballot, slot, s.disk.accepted.at(slot_index(slot)).value});
     }
 }
 
-// --- what it promises ----------------------------------------------------------------------------
+// --- invariants and properties -------------------------------------------------------------------
 
 constexpr std::array<electionlab::Promise<MultiPaxos>, 2> MultiPaxos::invariants() {
     using Node = Known<MultiPaxos>;
@@ -332,7 +335,7 @@ namespace {
 
 using Vote = MultiPaxos::Vote;
 
-/// Everything that a node has ever accepted in one slot.
+/// Returns every proposal that a node has ever accepted in one slot.
 std::span<const Vote> votes_in(const MultiPaxos::Disk& disk, std::int64_t slot) {
     const auto [first, last] =
         std::equal_range(disk.history.data(), disk.history.data() + disk.history.size(),
@@ -358,7 +361,7 @@ bool disputed(const AllNodes<MultiPaxos>& nodes, std::int64_t slot) {
         if (slot > count(disk.accepted)) {
             continue;
         }
-        const auto& held = disk.accepted[place(slot)];
+        const auto& held = disk.accepted[slot_index(slot)];
         if (held.ballot.used() || slot <= memory.chosen) {
             if ((seen != nullptr && *seen != held.value) ||
                 std::binary_search(disk.changed.begin(), disk.changed.end(), slot)) {
@@ -375,8 +378,8 @@ bool one_value_in(const AllNodes<MultiPaxos>& nodes, std::int64_t slot) {
     const auto is_new = [&](const auto& value) { return chosen == nullptr || *chosen != value; };
     for (NodeId node = 1; node <= nodes.members(); ++node) {
         const auto& [disk, memory] = nodes.state(node);
-        if (slot <= memory.chosen && is_new(disk.accepted.at(place(slot)).value) &&
-            std::exchange(chosen, &disk.accepted[place(slot)].value) != nullptr) {
+        if (slot <= memory.chosen && is_new(disk.accepted.at(slot_index(slot)).value) &&
+            std::exchange(chosen, &disk.accepted[slot_index(slot)].value) != nullptr) {
             return false;
         }
         for (const Vote& vote : votes_in(disk, slot)) {
@@ -389,9 +392,10 @@ bool one_value_in(const AllNodes<MultiPaxos>& nodes, std::int64_t slot) {
     return true;
 }
 
-/// No slot ever has two values that a majority accepted, or that somebody knows to be chosen.
+/// Checks that no slot has two different chosen values. A value counts as chosen if a majority
+/// accepted it or a node believes it to be chosen.
 bool one_value_per_slot(const AllNodes<MultiPaxos>& nodes) {
-    // An event at a node that has accepted nothing cannot break this.
+    // An event at a node that has accepted nothing cannot violate this property.
     if (nodes.every_member([&](NodeId node) { return nodes.state(node).disk.accepted.empty(); })) {
         return true;
     }
@@ -403,7 +407,8 @@ bool one_value_per_slot(const AllNodes<MultiPaxos>& nodes) {
         const auto& entries = nodes.state(node).disk.entries;
         longest = entries.size() > longest->size() ? &entries : longest;
     }
-    // A slot can be disputed only if a value was replaced there, or if the logs differ by then.
+    // A slot can be disputed only if its value was replaced, or if it lies beyond the prefix on
+    // which all logs agree.
     std::vector<std::int64_t> replaced;
     std::int64_t agreed = INT64_MAX, last = 0;
     for (NodeId node = 1; node <= nodes.members(); ++node) {
@@ -428,7 +433,7 @@ bool one_value_per_slot(const AllNodes<MultiPaxos>& nodes) {
 }  // namespace
 
 Epoch MultiPaxos::term_at(const State& s, std::int64_t slot) {
-    return slot <= count(s.disk.accepted) ? s.disk.accepted[place(slot)].ballot.epoch() : 0;
+    return slot <= count(s.disk.accepted) ? s.disk.accepted[slot_index(slot)].ballot.epoch() : 0;
 }
 
 // Slots are independent, so equal ballots in a slot imply equal values in that slot only.

@@ -1,21 +1,20 @@
 // Multi-Paxos: a leader elected by phase 1 of Paxos, for all slots of a log at once.
 //
 // Source:      L. Lamport, "Paxos Made Simple", ACM SIGACT News 32(4), 2001, section 3. Practice:
-// T.
-//              Chandra, R. Griesemer and J. Redstone, "Paxos Made Live", PODC 2007, and R. van
+//              T. Chandra, R. Griesemer and J. Redstone, "Paxos Made Live", PODC 2007, and R. van
 //              Renesse and D. Altinbuken, "Paxos Made Moderately Complex", ACM Computing Surveys
 //              47(3), 2015.
 // Modelled:    A distinguished proposer that runs phase 1 once and then phase 2 for each slot;
 //              values found in phase 1 are proposed again, gaps are filled with no-ops; heartbeats;
-//              random or ranked patience; stepping down for a higher ballot; lost requests and
-//              replies are sent again.
+//              random or ranked failure timeouts; stepping down for a higher ballot; lost requests
+//              and replies are sent again.
 // Left out:    Clients, snapshots, leases of the leader, membership change.
 // Deviations:  Section 3 leaves failure detection open, so heartbeats and timeouts follow common
 //              practice. A promise reports the whole log, and a new leader proposes all of it
 //              again, even the slots that it knows are chosen.
-// Assumptions: Crash faults, a disk that keeps what was written. Safety needs no timing at all;
-//              liveness needs more than half of all nodes up and connected, and patience well above
-//              four one-way delays.
+// Assumptions: Crash faults, a durable disk. Safety needs no timing at all; liveness needs more
+//              than half of all nodes up and connected, and a failure timeout well above four
+//              one-way delays.
 // Cost:        2(n-1) messages and n-1 heartbeats for a candidate that nobody overtakes; 2(n-1) for
 //              each value after that.
 // Weaknesses:  A node that cannot hear the leader disturbs it with ever higher ballots.
@@ -33,10 +32,10 @@
 
 namespace electionlab {
 
-/// How long a node waits for its leader.
+/// How a node chooses its failure timeout, which is the time that it waits to hear from a leader.
 enum class Patience : std::uint8_t {
-    random,  ///< drawn anew each time
-    ranked,  ///< longer for each lower node that could lead as well
+    random,  ///< a new random timeout each time
+    ranked,  ///< a fixed timeout that grows with the node's id
 };
 
 struct MultiPaxosOptions {
@@ -59,13 +58,13 @@ struct MultiPaxosOptions {
                "The extra wait per rank if patience is ranked. Should exceed two one-way delays, "
                "so that the lowest node is not overtaken.");
     }
-    /// Throws `InvalidArgument` naming the option.
+    /// Throws `InvalidArgument`, with the option's name, if an option is invalid.
     void validate(NodeId nodes) const;
     [[nodiscard]] std::vector<std::string> warnings() const {
         return late_heartbeats(heartbeat_interval, "failure_timeout_ms", failure_timeout);
     }
 
-    [[nodiscard]] TimerSpec patience_of(NodeId node) const {
+    [[nodiscard]] TimerSpec failure_timeout_of(NodeId node) const {
         return patience == Patience::random
                    ? TimerSpec::between(failure_timeout)
                    : TimerSpec::fixed(failure_timeout.min + rank_step * (node - 1));
@@ -75,9 +74,10 @@ struct MultiPaxosOptions {
 struct MultiPaxos {
     using Options = MultiPaxosOptions;
     using Nodes = NodeSet<max_ballot_nodes>;
-    using Value = std::optional<std::int64_t>;  ///< what a slot holds; none: a no-op
+    using Value = std::optional<std::int64_t>;  ///< a slot's value; empty for a no-op
 
-    /// A slot as an acceptor knows it: the highest ballot it accepted there; of round 0: none.
+    /// The highest proposal that an acceptor has accepted in one slot. A ballot of round 0 means
+    /// that it has accepted none.
     struct Accepted {
         Ballot ballot;
         Value value;
@@ -85,13 +85,13 @@ struct MultiPaxos {
     };
 
     // --- messages ---
-    struct Prepare {  ///< phase 1a, for all slots
+    struct Prepare {  ///< phase 1a, which covers all slots at once
         Ballot ballot;
         EL_FIELDS(Prepare, ballot)
     };
     struct Promise {  ///< phase 1b
         Ballot ballot;
-        std::vector<Accepted> accepted;  ///< slot 1 first
+        std::vector<Accepted> accepted;  ///< the acceptor's whole log, starting with slot 1
         EL_FIELDS(Promise, ballot, accepted)
     };
     struct Accept {  ///< phase 2a
@@ -107,16 +107,19 @@ struct MultiPaxos {
     };
     struct Heartbeat {
         Ballot ballot;
-        std::int64_t proposed = 0;  ///< the leader has sent so many slots under its ballot
-        std::int64_t chosen = 0;    ///< and knows that the first so many are chosen
+        std::int64_t proposed = 0;  ///< how many slots the leader has proposed in its ballot
+        std::int64_t chosen = 0;    ///< how many slots, from slot 1, the leader knows to be chosen
         EL_FIELDS(Heartbeat, ballot, proposed, chosen)
     };
-    struct Missing {  ///< a follower holds only the first so many slots of this ballot
+    /// A follower's request to resend slots. It has accepted only the first `held` slots in this
+    /// ballot.
+    struct Missing {
         Ballot ballot;
         std::int64_t held = 0;
         EL_FIELDS(Missing, ballot, held)
     };
-    struct Nack {  ///< a message's ballot is below a promise
+    /// Rejects a message whose ballot is lower than the ballot that the acceptor has promised.
+    struct Nack {
         Ballot ballot;
         Ballot promised;
         EL_FIELDS(Nack, ballot, promised)
@@ -131,7 +134,7 @@ struct MultiPaxos {
     using Command = std::variant<Propose>;
 
     // --- state ---
-    /// A slot that was accepted once.
+    /// A record that the acceptor once accepted this proposal in this slot.
     struct Vote {
         std::int64_t slot = 0;
         Ballot ballot;
@@ -147,12 +150,13 @@ struct MultiPaxos {
         }
         EL_FIELDS(Entry, hole, value)
     };
-    /// The acceptor's: written to the disk before any answer leaves.
+    /// The acceptor's state, which it persists before it sends an answer.
     struct Disk {
         Ballot promised;
-        std::vector<Accepted> accepted;  ///< slot 1 first
+        /// the accepted proposal of each slot, starting with slot 1
+        std::vector<Accepted> accepted;
         // Only the safety checks read the remaining fields.
-        std::vector<Vote> history;          ///< all that it ever accepted, ordered by slot
+        std::vector<Vote> history;          ///< every proposal ever accepted, ordered by slot
         std::vector<std::int64_t> changed;  ///< the slots whose value was replaced, in order
         Log<Entry> entries;                 ///< `accepted` without the ballots
         EL_FIELDS(Disk, promised, accepted, history, changed, entries)
@@ -160,11 +164,13 @@ struct MultiPaxos {
     struct Memory {
         Role role = Role::follower;
         NodeId leader = no_node;
-        std::int64_t chosen = 0;         ///< the first so many slots are known to be chosen
-        std::int64_t round_seen = 0;     ///< the highest round that anybody refused it for
-        Nodes promises;                  ///< candidate: who promised its ballot
-        std::vector<Accepted> reported;  ///< candidate: the highest of each slot in those promises
-        std::vector<Nodes> acceptors;    ///< leader: who accepted each slot under its ballot
+        std::int64_t chosen = 0;      ///< how many slots, from slot 1, are known to be chosen
+        std::int64_t round_seen = 0;  ///< the highest round that any Nack has reported
+        Nodes promises;               ///< as candidate, the nodes that have promised its ballot
+        /// As candidate, the highest proposal for each slot that the promises have reported.
+        std::vector<Accepted> reported;
+        /// As leader, the nodes that have accepted each slot in its ballot.
+        std::vector<Nodes> acceptors;
         Witness<Entry, Ballot> witness;
         EL_FIELDS(Memory, role, leader, chosen, round_seen, promises, reported, acceptors, witness)
     };
@@ -186,14 +192,14 @@ struct MultiPaxos {
         return {s.memory.role, s.memory.leader, s.disk.promised.epoch()};
     }
     static About about();
-    /// The rounds of ballots; whose ballot it is stays.
+    /// Tells the checker which fields are epochs. A ballot's round is one, but its node is not.
     static constexpr bool is_epoch(std::string_view of, std::string_view field) {
         return (of == "Ballot" && field == "round") || field == "round_seen";
     }
     static constexpr std::array<electionlab::Promise<MultiPaxos>, 2> invariants();
     static std::vector<Property<MultiPaxos>> properties();
 
-    // --- the log, as its promises see it ---
+    // --- access to the log for the log invariants ---
     using Logs = LogPromises<MultiPaxos>;
     static LogView<Entry, Ballot> log(const State& s) {
         return {s.disk.entries, s.disk.promised, s.memory.chosen};
@@ -214,13 +220,13 @@ struct MultiPaxos {
     static void wait_for_a_leader(State& s, const Context& ctx, Effects& effects);
     static void follow(State& s, const Context& ctx, NodeId leader, Ballot ballot,
                        Effects& effects);
-    static void stand(State& s, const Context& ctx, Effects& effects);
-    static void take_in(State& s, NodeId from, const std::vector<Accepted>& accepted);
+    static void become_candidate(State& s, const Context& ctx, Effects& effects);
+    static void record_promise(State& s, NodeId from, const std::vector<Accepted>& accepted);
     static void become_leader(State& s, const Context& ctx, Effects& effects);
     static void propose(State& s, const Context& ctx, std::int64_t slot, Value value,
                         Effects& effects);
     static void accept(State& s, Ballot ballot, std::int64_t slot, Value value, Effects& effects);
-    static void advance(State& s, const Context& ctx, Effects& effects);
+    static void advance_chosen(State& s, const Context& ctx, Effects& effects);
     static void send_heartbeats(State& s, const Context& ctx, Effects& effects);
 };
 

@@ -26,7 +26,8 @@ void PaxosOptions::validate(NodeId nodes) const {
     if (round_timeout.ns <= 0) {
         invalid("round_timeout_ms", show(round_timeout.to_ms()), "must be above 0");
     }
-    // Quorums of one phase need not share a node with each other, only with those of the other.
+    // Two quorums of the same phase need not intersect. A prepare quorum must only intersect every
+    // accept quorum.
     for (const auto& [quorum, name] : {std::pair{&prepare_quorum, "prepare_quorum"},
                                        std::pair{&accept_quorum, "accept_quorum"}}) {
         Quorum alone = *quorum;
@@ -58,7 +59,8 @@ About Paxos::about() {
             .epoch_word = "ballot"};
 }
 
-// A warm start is the state in which everybody knows that ballot 1 of that node chose it.
+// With an initial leader, every node starts out knowing that the leader's value was chosen in round
+// 1.
 void Paxos::on_start(State& s, const Context& ctx, Effects& effects) {
     if (ctx.initial_leader != no_node) {
         const Ballot first{1, ctx.initial_leader};
@@ -108,8 +110,8 @@ void Paxos::on_message(State& s, const Context& ctx, NodeId from, const Message&
 
 // --- proposer ------------------------------------------------------------------------------------
 
-// Phase 1a, with a ballot above all that this node has seen. Its own acceptor answers at once, so
-// that the ballot is on the disk: no restart uses it again.
+// Phase 1a. The proposer picks a ballot higher than any that it has seen. It promises that ballot
+// itself and persists it, so that it cannot reuse the ballot after a restart.
 void Paxos::prepare(State& s, const Context& ctx, Effects& effects) {
     if (s.disk.chosen.made()) {
         return;
@@ -126,11 +128,12 @@ void Paxos::prepare(State& s, const Context& ctx, Effects& effects) {
     effects.cancel_timer(Timer::backoff);
     effects.set_timer(Timer::round, TimerSpec::fixed(ctx.options.round_timeout));
     if (ctx.options.prepare_quorum.is_met(m.promises, ctx.members)) {
-        ask_to_accept(s, ctx, effects);
+        send_accept(s, ctx, effects);
     }
 }
 
-// Phase 1b at the proposer: the highest proposal that was accepted binds it.
+// The proposer receives a promise (phase 1b). It keeps the highest accepted proposal, because it
+// must propose that value.
 void Paxos::on(State& s, const Context& ctx, NodeId from, const Promise& m, Effects& effects) {
     if (s.memory.phase != Phase::preparing || m.ballot != s.memory.ballot) {
         effects.note("ignores a promise that it no longer needs");
@@ -141,12 +144,13 @@ void Paxos::on(State& s, const Context& ctx, NodeId from, const Promise& m, Effe
         s.memory.reported = m.accepted;
     }
     if (ctx.options.prepare_quorum.is_met(s.memory.promises, ctx.members)) {
-        ask_to_accept(s, ctx, effects);
+        send_accept(s, ctx, effects);
     }
 }
 
-// Phase 2a.
-void Paxos::ask_to_accept(State& s, const Context& ctx, Effects& effects) {
+// Phase 2a. The proposer asks all acceptors to accept the reported value, or its own if none was
+// reported.
+void Paxos::send_accept(State& s, const Context& ctx, Effects& effects) {
     s.memory.phase = Phase::accepting;
     const bool bound =
         s.memory.reported.made() && !ctx.options.mutations.has(PaxosMutation::proposes_own_value);
@@ -161,11 +165,11 @@ void Paxos::ask_to_accept(State& s, const Context& ctx, Effects& effects) {
 
 void Paxos::on(State& s, const Context& ctx, NodeId, const Nack& m, Effects& effects) {
     s.memory.round_seen = std::max(s.memory.round_seen, m.promised.round);
-    give_way(s, ctx, m.promised, effects);
+    abandon_ballot(s, ctx, m.promised, effects);
 }
 
-// A proposer that learns of a higher ballot abandons its own (2.4, 2.5).
-void Paxos::give_way(State& s, const Context& ctx, Ballot to, Effects& effects) {
+// A proposer that learns of a higher ballot abandons its own (sections 2.4 and 2.5).
+void Paxos::abandon_ballot(State& s, const Context& ctx, Ballot to, Effects& effects) {
     const bool proposes = s.memory.phase == Phase::preparing || s.memory.phase == Phase::accepting;
     if (!proposes || to <= s.memory.ballot) {
         return;
@@ -182,7 +186,7 @@ void Paxos::give_way(State& s, const Context& ctx, Ballot to, Effects& effects) 
 
 // --- acceptor ------------------------------------------------------------------------------------
 
-// Phase 1b.
+// Phase 1b. An acceptor promises the ballot unless it has promised a higher one.
 void Paxos::on(State& s, const Context& ctx, NodeId from, const Prepare& m, Effects& effects) {
     if (s.disk.chosen.made()) {
         return effects.send(from, Chosen{s.disk.chosen});
@@ -195,15 +199,15 @@ void Paxos::on(State& s, const Context& ctx, NodeId from, const Prepare& m, Effe
     if (m.ballot > s.disk.promised) {
         s.disk.promised = m.ballot;
         if (!ctx.options.mutations.has(PaxosMutation::promise_not_persisted)) {
-            effects.persist();  // the promise is on the disk before the answer leaves
+            effects.persist();  // the promise is on the disk before the answer is sent
         }
     }
     const bool silent = ctx.options.mutations.has(PaxosMutation::promise_reports_nothing);
     effects.send(from, Promise{m.ballot, silent ? Proposal{} : s.disk.accepted});
-    give_way(s, ctx, m.ballot, effects);
+    abandon_ballot(s, ctx, m.ballot, effects);
 }
 
-// Phase 2b.
+// Phase 2b. An acceptor accepts the proposal unless it has promised a higher ballot.
 void Paxos::on(State& s, const Context& ctx, NodeId from, const Accept& m, Effects& effects) {
     const Ballot ballot = m.proposal.ballot;
     if (s.disk.chosen.made()) {
@@ -215,7 +219,7 @@ void Paxos::on(State& s, const Context& ctx, NodeId from, const Accept& m, Effec
         return effects.send(from, Nack{ballot, s.disk.promised});
     }
     accept(s, ctx, m.proposal, effects);
-    give_way(s, ctx, ballot, effects);
+    abandon_ballot(s, ctx, ballot, effects);
 }
 
 void Paxos::accept(State& s, const Context& ctx, const Proposal& proposal, Effects& effects) {
@@ -226,14 +230,14 @@ void Paxos::accept(State& s, const Context& ctx, const Proposal& proposal, Effec
             s.disk.history.erase(s.disk.history.begin());
         }
         s.disk.history.push_back(proposal);
-        effects.persist();  // what was accepted is on the disk before anybody hears of it
+        effects.persist();  // the acceptance is on the disk before it is announced
         effects.note("accepts {} under ballot {}", proposal.value, proposal.ballot.round);
     }
     if (ctx.options.learning == Learning::broadcast) {
         effects.broadcast(Accepted{proposal});
-        count(s, ctx, ctx.self, proposal, effects);
+        count_acceptance(s, ctx, ctx.self, proposal, effects);
     } else if (proposal.ballot.node == ctx.self) {
-        count(s, ctx, ctx.self, proposal, effects);
+        count_acceptance(s, ctx, ctx.self, proposal, effects);
     } else {
         effects.send(proposal.ballot.node, Accepted{proposal});
     }
@@ -242,13 +246,13 @@ void Paxos::accept(State& s, const Context& ctx, const Proposal& proposal, Effec
 // --- learner -------------------------------------------------------------------------------------
 
 void Paxos::on(State& s, const Context& ctx, NodeId from, const Accepted& m, Effects& effects) {
-    count(s, ctx, from, m.proposal, effects);
+    count_acceptance(s, ctx, from, m.proposal, effects);
 }
 
-// A value is chosen when a quorum has accepted it under one ballot (2.3). A learner counts for the
-// highest ballot only: what was chosen under a lower one is proposed again under this.
-void Paxos::count(State& s, const Context& ctx, NodeId acceptor, const Proposal& proposal,
-                  Effects& effects) {
+// A value is chosen when a quorum has accepted it in one ballot (section 2.3). A learner counts
+// only the highest ballot, because a value chosen in a lower ballot is proposed again in it.
+void Paxos::count_acceptance(State& s, const Context& ctx, NodeId acceptor,
+                             const Proposal& proposal, Effects& effects) {
     Memory& m = s.memory;
     if (s.disk.chosen.made() || proposal.ballot < m.heard) {
         return;
@@ -257,7 +261,7 @@ void Paxos::count(State& s, const Context& ctx, NodeId acceptor, const Proposal&
         m.heard = proposal.ballot;
         m.acceptors.clear();
     }
-    m.acceptors.insert(acceptor);  // a set: a duplicated message counts once
+    m.acceptors.insert(acceptor);  // a set, so a duplicated message counts once
     if (!ctx.options.accept_quorum.is_met(m.acceptors, ctx.members)) {
         return;
     }
@@ -284,10 +288,10 @@ void Paxos::learn(State& s, const Proposal& chosen, Effects& effects) {
     effects.cancel_timer(Timer::round);
 }
 
-// --- what it promises ----------------------------------------------------------------------------
+// --- view, invariants and properties -------------------------------------------------------------
 
-// The node whose number was chosen leads. Whoever has learned so answers no request any more, so
-// that its epoch stays.
+// The leader is the node whose id was chosen as the value. A node that has learned the value makes
+// no more promises, so its epoch no longer changes.
 View Paxos::view(const State& s, const Context& ctx) {
     const Disk& disk = s.disk;
     if (disk.chosen.made()) {
@@ -325,49 +329,50 @@ constexpr std::array<electionlab::Promise<Paxos>, 4> Paxos::invariants() {
 
 namespace {
 
-using Everybody = AllNodes<Paxos>;
+using PaxosNodes = AllNodes<Paxos>;
 
 bool contains(const std::vector<Paxos::Proposal>& history, const Paxos::Proposal& proposal) {
     return std::find(history.begin(), history.end(), proposal) != history.end();
 }
 
-/// Whether a quorum has accepted this proposal at some time, as far as acceptors remember.
-/// `perhaps`: who has accepted too much since to remember counts, and who was never on (in a warm
-/// start it has accepted, and does not know it yet).
-bool is_chosen(const Everybody& nodes, const Paxos::Proposal& proposal, bool perhaps) {
+/// Returns whether a quorum has ever accepted this proposal, according to the acceptors' histories.
+/// With `count_unknown`, a node also counts if its history no longer reaches back that far, or if
+/// it has not started yet and so has not recorded the initial leader's proposal.
+bool is_chosen(const PaxosNodes& nodes, const Paxos::Proposal& proposal, bool count_unknown) {
     Paxos::Nodes acceptors;
     for (NodeId node = 1; node <= nodes.members(); ++node) {
         const Paxos::Disk& disk = nodes.state(node).disk;
         const bool unstarted = nodes.view(node).role == Role::down && !disk.promised.used();
         const bool forgot = disk.history.size() == Paxos::max_remembered &&
                             disk.history.front().ballot > proposal.ballot;
-        if (contains(disk.history, proposal) || (perhaps && (unstarted || forgot))) {
+        if (contains(disk.history, proposal) || (count_unknown && (unstarted || forgot))) {
             acceptors.insert(node);
         }
     }
     return nodes.options().accept_quorum.is_met(acceptors, nodes.members());
 }
 
-/// No two different values were accepted by anybody, or learned.
-bool one_value_known(const Everybody& nodes) {
+/// Returns whether all accepted and learned proposals have the same value.
+bool one_value_known(const PaxosNodes& nodes) {
     const Paxos::Proposal* first = nullptr;
     bool one = true;
-    const auto look = [&](const Paxos::Proposal& proposal) {
+    const auto compare_value = [&](const Paxos::Proposal& proposal) {
         first = first == nullptr ? &proposal : first;
         one = one && first->value == proposal.value;
     };
     for (NodeId node = 1; node <= nodes.members(); ++node) {
         const Paxos::Disk& disk = nodes.state(node).disk;
-        std::for_each(disk.history.begin(), disk.history.end(), look);
+        std::for_each(disk.history.begin(), disk.history.end(), compare_value);
         if (disk.chosen.made()) {
-            look(disk.chosen);
+            compare_value(disk.chosen);
         }
     }
     return one;
 }
 
-/// Only one value is ever chosen (2.1): what quorums accepted, and what anybody learned.
-bool one_value_chosen(const Everybody& nodes) {
+/// Checks that only one value is ever chosen (section 2.1). A value counts as chosen if a quorum
+/// accepted it or a node learned it.
+bool one_value_chosen(const PaxosNodes& nodes) {
     if (one_value_known(nodes)) {
         return true;
     }
@@ -392,8 +397,8 @@ bool one_value_chosen(const Everybody& nodes) {
     return one;
 }
 
-/// Nobody learns that a value is chosen unless it is (2.1).
-bool learned_was_chosen(const Everybody& nodes) {
+/// Checks that a node learns a value only if that value was chosen (section 2.1).
+bool learned_was_chosen(const PaxosNodes& nodes) {
     for (NodeId node = 1; node <= nodes.members(); ++node) {
         const Paxos::Proposal& learned = nodes.state(node).disk.chosen;
         if (learned.made() && !is_chosen(nodes, learned, true)) {
@@ -403,8 +408,8 @@ bool learned_was_chosen(const Everybody& nodes) {
     return true;
 }
 
-/// Only what somebody proposes may be chosen (2.1).
-bool accepted_was_proposed(const Everybody& nodes) {
+/// Checks that only a proposed value is accepted, and so only such a value is chosen (section 2.1).
+bool accepted_was_proposed(const PaxosNodes& nodes) {
     for (NodeId node = 1; node <= nodes.members(); ++node) {
         const Paxos::Proposal& accepted = nodes.state(node).disk.accepted;
         bool known = !accepted.made();

@@ -1,8 +1,8 @@
 // Paxos, single decree: proposers, acceptors and learners choose one value, and only one.
 //
 // Source:      L. Lamport, "Paxos Made Simple", ACM SIGACT News 32(4), 2001, sections 2.2 to 2.5;
-//              quorums of the two phases apart: H. Howard, D. Malkhi and A. Spiegelman, "Flexible
-//              Paxos: Quorum Intersection Revisited", OPODIS 2016.
+//              for separate quorums in the two phases, H. Howard, D. Malkhi and A. Spiegelman,
+//              "Flexible Paxos: Quorum Intersection Revisited", OPODIS 2016.
 // Modelled:    A proposer, an acceptor and a learner in every node; both phases; which nodes
 //              propose what and when; backoff of an overtaken proposer; several ways of learning;
 //              any prepare and accept quorums that intersect.
@@ -28,18 +28,18 @@
 
 namespace electionlab {
 
-/// How a choice becomes known (2.3).
+/// How the nodes learn which value was chosen (section 2.3).
 enum class Learning : std::uint8_t {
     told,       ///< acceptances go to the proposer, which tells all nodes
-    proposer,   ///< acceptances go to the proposer, and nobody else is told
+    proposer,   ///< acceptors answer the proposer, and no other node is told
     broadcast,  ///< every acceptor sends its acceptances to all nodes
 };
 
 /// Documented bugs, for the museum; see docs/teaching/museum.md.
 enum class PaxosMutation : std::uint8_t {
-    promise_not_persisted,    ///< an acceptor's promise is gone after a crash
-    proposes_own_value,       ///< a proposer sends its own value, whatever was accepted
-    promise_reports_nothing,  ///< a promise does not tell what was accepted
+    promise_not_persisted,    ///< bug: an acceptor forgets its promise in a crash
+    proposes_own_value,       ///< bug: a proposer ignores the values accepted earlier
+    promise_reports_nothing,  ///< bug: a promise omits the accepted proposal
 };
 
 struct PaxosOptions {
@@ -82,10 +82,10 @@ struct PaxosOptions {
         option("mutations", self.mutations,
                "Names of the bugs to inject; see docs/teaching/museum.md.");
     }
-    /// Throws `InvalidArgument` naming the option.
+    /// Throws `InvalidArgument`, with the option's name, if an option is invalid.
     void validate(NodeId nodes) const;
 
-    /// What this node proposes.
+    /// Returns the value that `node` proposes.
     [[nodiscard]] std::int64_t value_of(NodeId node) const {
         return values.empty() ? node : values[node - 1];
     }
@@ -95,7 +95,7 @@ struct Paxos {
     using Options = PaxosOptions;
     using Nodes = NodeSet<max_ballot_nodes>;
 
-    /// A value under a ballot.
+    /// A value together with the ballot in which it was proposed.
     struct Proposal {
         Ballot ballot;
         std::int64_t value = 0;
@@ -104,56 +104,56 @@ struct Paxos {
         [[nodiscard]] bool made() const { return ballot.used(); }
     };
 
-    // --- messages (2.2) ---
+    // --- messages (section 2.2) ---
     struct Prepare {  ///< phase 1a
         Ballot ballot;
         EL_FIELDS(Prepare, ballot)
     };
-    struct Promise {  ///< phase 1b: nothing below this ballot will be accepted here
+    struct Promise {  ///< phase 1b: the acceptor will accept no lower ballot
         Ballot ballot;
-        Proposal accepted;  ///< the highest that was; of round 0: none
+        Proposal accepted;  ///< the acceptor's highest accepted proposal; round 0 if it has none
         EL_FIELDS(Promise, ballot, accepted)
     };
     struct Accept {  ///< phase 2a
         Proposal proposal;
         EL_FIELDS(Accept, proposal)
     };
-    struct Accepted {  ///< phase 2b, to whoever learns
+    struct Accepted {  ///< phase 2b, sent to the learners
         Proposal proposal;
         EL_FIELDS(Accepted, proposal)
     };
-    struct Nack {  ///< the request's ballot is below a promise
+    struct Nack {  ///< rejects a request whose ballot is lower than the promised one
         Ballot ballot;
         Ballot promised;
         EL_FIELDS(Nack, ballot, promised)
     };
-    struct Chosen {  ///< what a learner learned (2.3)
+    struct Chosen {  ///< tells a node which proposal was chosen (section 2.3)
         Proposal proposal;
         EL_FIELDS(Chosen, proposal)
     };
     using Message = std::variant<Prepare, Promise, Accept, Accepted, Nack, Chosen>;
 
     // --- state ---
-    /// Written to the disk before any answer leaves (2.5).
+    /// The state that a node persists before it sends an answer (section 2.5).
     struct Disk {
-        Ballot promised;    ///< acceptor: the highest ballot it answered
-        Proposal accepted;  ///< acceptor: the highest proposal it accepted
-        Proposal chosen;    ///< learner: of a ballot that chose
-        /// The last proposals that this acceptor accepted, oldest first. No rule reads it: "only
-        /// one value is ever chosen" does.
+        Ballot promised;    ///< the highest ballot that the acceptor has promised
+        Proposal accepted;  ///< the highest proposal that the acceptor has accepted
+        Proposal chosen;    ///< the proposal that the learner knows to be chosen
+        /// The latest proposals that this acceptor accepted, oldest first. Only the safety checks
+        /// read this list.
         std::vector<Proposal> history;
         EL_FIELDS(Disk, promised, accepted, chosen, history)
     };
     enum class Phase : std::uint8_t { idle, preparing, accepting, backing_off };
-    static constexpr std::size_t max_remembered = 16;  ///< of `history`
+    static constexpr std::size_t max_remembered = 16;  ///< the maximum length of `Disk::history`
     struct Memory {
-        Phase phase = Phase::idle;    ///< proposer
-        Ballot ballot;                ///< proposer: its own, of this or its last attempt
-        Nodes promises;               ///< proposer: who promised in it
-        Proposal reported;            ///< proposer: the highest accepted proposal in those promises
-        std::int64_t round_seen = 0;  ///< proposer: the highest round that anybody told it of
-        Ballot heard;                 ///< learner: the highest ballot that it heard was accepted
-        Nodes acceptors;              ///< learner: by whom
+        Phase phase = Phase::idle;  ///< the proposer's progress in its current attempt
+        Ballot ballot;              ///< the ballot of the proposer's current or last attempt
+        Nodes promises;             ///< the acceptors that have promised `ballot`
+        Proposal reported;  ///< the highest accepted proposal that the promises have reported
+        std::int64_t round_seen = 0;  ///< the highest round that the proposer has heard of
+        Ballot heard;     ///< the highest ballot for which the learner has seen an acceptance
+        Nodes acceptors;  ///< the acceptors that have accepted the ballot `heard`
         EL_FIELDS(Memory, phase, ballot, promises, reported, round_seen, heard, acceptors)
     };
     using State = electionlab::State<Paxos>;
@@ -171,7 +171,7 @@ struct Paxos {
                            Effects& effects);
     static View view(const State& s, const Context& ctx);
     static About about();
-    /// The rounds of ballots; whose ballot it is stays.
+    /// Tells the checker which fields are epochs. A ballot's round is one, but its node is not.
     static constexpr bool is_epoch(std::string_view of, std::string_view field) {
         return (of == "Ballot" && field == "round") || field == "round_seen";
     }
@@ -188,11 +188,11 @@ struct Paxos {
 
     static void schedule_proposal(const State& s, const Context& ctx, Effects& effects);
     static void prepare(State& s, const Context& ctx, Effects& effects);
-    static void ask_to_accept(State& s, const Context& ctx, Effects& effects);
+    static void send_accept(State& s, const Context& ctx, Effects& effects);
     static void accept(State& s, const Context& ctx, const Proposal& proposal, Effects& effects);
-    static void give_way(State& s, const Context& ctx, Ballot to, Effects& effects);
-    static void count(State& s, const Context& ctx, NodeId acceptor, const Proposal& proposal,
-                      Effects& effects);
+    static void abandon_ballot(State& s, const Context& ctx, Ballot to, Effects& effects);
+    static void count_acceptance(State& s, const Context& ctx, NodeId acceptor,
+                                 const Proposal& proposal, Effects& effects);
     static void learn(State& s, const Proposal& chosen, Effects& effects);
 };
 

@@ -39,14 +39,15 @@ About Viewstamped::about() {
             .epoch_word = "view"};
 }
 
-// All know the group and its first primary: view 1 begins without a message. A warm start begins in
-// the first view of the node that leads.
+// Every node knows the group and its first primary, so view 1 starts without any message. With an
+// initial leader, the nodes start in the first view in which that node is primary.
 void Viewstamped::on_start(State& s, const Context& ctx, Effects& effects) {
     set_view(s, ctx, ctx.initial_leader != no_node ? ctx.initial_leader : 1, effects);
-    be_normal(s, ctx, effects);
+    enter_normal_status(s, ctx, effects);
 }
 
-// Recovery, step 1 (4.3). The nonce tells answers to this recovery from answers to an earlier one.
+// Recovery, step 1 (section 4.3). The nonce distinguishes responses to this recovery from responses
+// to an earlier one.
 void Viewstamped::on_restart(State& s, const Context& ctx, Effects& effects) {
     s.memory.status = Status::recovering;
     ++s.disk.nonce;
@@ -73,7 +74,7 @@ void Viewstamped::on_timer(State& s, const Context& ctx, Timer timer, Effects& e
     }
 }
 
-// A recovering node takes part in nothing but its recovery (4.3); all ignore earlier views.
+// A recovering node ignores every message except RecoveryResponse (section 4.3).
 void Viewstamped::on_message(State& s, const Context& ctx, NodeId from, const Message& message,
                              Effects& effects) {
     if (s.memory.status == Status::recovering) {
@@ -85,7 +86,7 @@ void Viewstamped::on_message(State& s, const Context& ctx, NodeId from, const Me
     std::visit([&](const auto& m) { on(s, ctx, from, m, effects); }, message);
 }
 
-// --- normal operation (4.1) ----------------------------------------------------------------------
+// --- normal operation (section 4.1) --------------------------------------------------------------
 
 void Viewstamped::on_command(State& s, const Context& ctx, const Command& command,
                              Effects& effects) {
@@ -98,13 +99,14 @@ void Viewstamped::on_command(State& s, const Context& ctx, const Command& comman
     m.prepared.at(ctx.self - 1) = m.log.last_index();
     effects.broadcast(Prepare{m.view, m.log.last_index(), m.log.back(), m.committed});
     effects.set_timer(Timer::heartbeat, TimerSpec::fixed(ctx.options.heartbeat_interval));
-    advance(s, ctx, effects);
+    advance_commit(s, ctx, effects);
 }
 
-// A message of the primary of this view keeps a backup quiet. One of a later view, or of this one
-// while this node still changes to it, tells that the node has missed something: it asks (5.2).
-bool Viewstamped::hears_primary(State& s, const Context& ctx, NodeId from, Epoch view,
-                                Effects& effects) {
+// Returns whether a backup should process a primary's message, and if so resets its timeout. If the
+// message is from a view that the backup has not entered yet, the backup requests a state transfer
+// instead (section 5.2).
+bool Viewstamped::accept_from_primary(State& s, const Context& ctx, NodeId from, Epoch view,
+                                      Effects& effects) {
     Memory& m = s.memory;
     if (view < m.view) {
         effects.note("ignores the stale view {}", view);
@@ -122,7 +124,7 @@ bool Viewstamped::hears_primary(State& s, const Context& ctx, NodeId from, Epoch
 void Viewstamped::on(State& s, const Context& ctx, NodeId from, const Prepare& p,
                      Effects& effects) {
     Memory& m = s.memory;
-    if (!hears_primary(s, ctx, from, p.view, effects)) {
+    if (!accept_from_primary(s, ctx, from, p.view, effects)) {
         return;
     }
     if (p.number > m.log.last_index() + 1) {
@@ -141,12 +143,12 @@ void Viewstamped::on(State& s, const Context& ctx, NodeId from, const PrepareOk&
     Memory& m = s.memory;
     if (p.view == m.view && view(s, ctx).leads()) {
         m.prepared.at(from - 1) = std::max(m.prepared.at(from - 1), p.number);
-        advance(s, ctx, effects);
+        advance_commit(s, ctx, effects);
     }
 }
 
-// An operation that a majority holds, the primary included, is committed.
-void Viewstamped::advance(State& s, const Context& ctx, Effects& effects) {
+// An operation is committed once a majority holds it, counting the primary.
+void Viewstamped::advance_commit(State& s, const Context& ctx, Effects& effects) {
     Memory& m = s.memory;
     const auto held = [&](std::int64_t number) {
         return static_cast<std::size_t>(std::count_if(m.prepared.begin(), m.prepared.end(),
@@ -159,7 +161,8 @@ void Viewstamped::advance(State& s, const Context& ctx, Effects& effects) {
     }
 }
 
-// An idle primary says Commit; what is not committed is sent again.
+// The primary resends all uncommitted operations. If there are none, it sends Commit as its
+// heartbeat.
 void Viewstamped::send_heartbeat(State& s, const Context& ctx, Effects& effects) {
     const Memory& m = s.memory;
     for (std::int64_t number = m.committed + 1; number <= m.log.last_index(); ++number) {
@@ -173,7 +176,7 @@ void Viewstamped::send_heartbeat(State& s, const Context& ctx, Effects& effects)
 
 void Viewstamped::on(State& s, const Context& ctx, NodeId from, const Commit& c, Effects& effects) {
     Memory& m = s.memory;
-    if (!hears_primary(s, ctx, from, c.view, effects)) {
+    if (!accept_from_primary(s, ctx, from, c.view, effects)) {
         return;
     }
     m.committed = std::max(m.committed, std::min(c.committed, m.log.last_index()));
@@ -183,9 +186,9 @@ void Viewstamped::on(State& s, const Context& ctx, NodeId from, const Commit& c,
     }
 }
 
-// --- the view change (4.2) -----------------------------------------------------------------------
+// --- the view change (section 4.2) ---------------------------------------------------------------
 
-// Step 1.
+// View change, step 1. The node moves to the new view and sends StartViewChange to all others.
 void Viewstamped::begin_view_change(State& s, const Context& ctx, Epoch view, Effects& effects) {
     Memory& m = s.memory;
     set_view(s, ctx, view, effects);
@@ -200,7 +203,7 @@ void Viewstamped::begin_view_change(State& s, const Context& ctx, Epoch view, Ef
     effects.note("changes to view {}, whose primary is node {}", view,
                  primary_of(view, ctx.members));
     effects.broadcast(StartViewChange{view});
-    report(s, ctx, effects);
+    send_do_view_change(s, ctx, effects);
 }
 
 void Viewstamped::on(State& s, const Context& ctx, NodeId from, const StartViewChange& m,
@@ -209,13 +212,14 @@ void Viewstamped::on(State& s, const Context& ctx, NodeId from, const StartViewC
         begin_view_change(s, ctx, m.view, effects);
     }
     if (m.view == s.memory.view && s.memory.status == Status::view_change) {
-        s.memory.starting.insert(from);  // a set: a duplicated message counts once
-        report(s, ctx, effects);
+        s.memory.starting.insert(from);  // a set, so a duplicated message counts once
+        send_do_view_change(s, ctx, effects);
     }
 }
 
-// Step 2: when a majority changes to this view, itself included, nobody goes on in an earlier one.
-void Viewstamped::report(State& s, const Context& ctx, Effects& effects) {
+// View change, step 2. The node sends DoViewChange once a majority, counting itself, is changing to
+// this view, because then no earlier view can make progress.
+void Viewstamped::send_do_view_change(State& s, const Context& ctx, Effects& effects) {
     Memory& m = s.memory;
     if (m.reported || !has_quorum(m.starting.size() + 1, ctx.members)) {
         return;
@@ -224,7 +228,7 @@ void Viewstamped::report(State& s, const Context& ctx, Effects& effects) {
     const DoViewChange mine{m.view, m.log, m.last_normal, m.committed};
     const NodeId primary = primary_of(m.view, ctx.members);
     if (primary == ctx.self) {
-        take_report(s, ctx, ctx.self, mine, effects);
+        record_do_view_change(s, ctx, ctx.self, mine, effects);
     } else {
         effects.send(primary, mine);
     }
@@ -236,14 +240,15 @@ void Viewstamped::on(State& s, const Context& ctx, NodeId from, const DoViewChan
         begin_view_change(s, ctx, m.view, effects);
     }
     if (m.view == s.memory.view && s.memory.status == Status::view_change) {
-        take_report(s, ctx, from, m, effects);
+        record_do_view_change(s, ctx, from, m, effects);
     }
 }
 
-// Step 3: the log of the latest normal view, the longest of several; every committed operation is
-// in it, because a majority holds one and a majority reports.
-void Viewstamped::take_report(State& s, const Context& ctx, NodeId from, const DoViewChange& report,
-                              Effects& effects) {
+// View change, step 3. The new primary takes the log with the highest `last_normal`, and the
+// longest such log in a tie. That log contains every committed operation, because the majority that
+// reports overlaps the majority that holds the operation.
+void Viewstamped::record_do_view_change(State& s, const Context& ctx, NodeId from,
+                                        const DoViewChange& report, Effects& effects) {
     Memory& m = s.memory;
     Found& found = m.found;
     found.senders.insert(from);
@@ -260,28 +265,28 @@ void Viewstamped::take_report(State& s, const Context& ctx, NodeId from, const D
     m.committed = found.committed;
     effects.note("is the primary of view {}, with {} operations", m.view, m.log.last_index());
     effects.broadcast(StartView{m.view, m.log, m.committed});
-    be_normal(s, ctx, effects);
-    advance(s, ctx, effects);
+    enter_normal_status(s, ctx, effects);
+    advance_commit(s, ctx, effects);
 }
 
-// Step 5.
+// View change, step 5. A backup adopts the new primary's log and returns to normal status.
 void Viewstamped::on(State& s, const Context& ctx, NodeId from, const StartView& m,
                      Effects& effects) {
     const bool waits = m.view == s.memory.view && s.memory.status == Status::view_change;
     if (m.view > s.memory.view || waits) {
-        adopt(s, ctx, m.view, m.log, m.committed, effects);
+        adopt_state(s, ctx, m.view, m.log, m.committed, effects);
         effects.note("follows node {} in view {}", from, m.view);
     }
 }
 
-// Takes over the state of a primary.
-void Viewstamped::adopt(State& s, const Context& ctx, Epoch view, const Log& log,
-                        std::int64_t committed, Effects& effects) {
+// Replaces this node's view and log with those that a primary sent.
+void Viewstamped::adopt_state(State& s, const Context& ctx, Epoch view, const Log& log,
+                              std::int64_t committed, Effects& effects) {
     Memory& m = s.memory;
     set_view(s, ctx, view, effects);
     m.log = log;
     m.committed = std::max(m.committed, committed);
-    be_normal(s, ctx, effects);
+    enter_normal_status(s, ctx, effects);
     if (m.committed < m.log.last_index()) {
         effects.send(primary_of(view, ctx.members), PrepareOk{view, m.log.last_index()});
     }
@@ -291,11 +296,11 @@ void Viewstamped::set_view(State& s, const Context& ctx, Epoch view, Effects& ef
     s.memory.view = view;
     if (ctx.options.durable_view) {
         s.disk.view = view;
-        effects.persist();  // the view is on the disk before anybody hears of it
+        effects.persist();  // the view is on the disk before it is announced
     }
 }
 
-void Viewstamped::be_normal(State& s, const Context& ctx, Effects& effects) {
+void Viewstamped::enter_normal_status(State& s, const Context& ctx, Effects& effects) {
     Memory& m = s.memory;
     m.status = Status::normal;
     m.last_normal = m.view;
@@ -315,9 +320,10 @@ void Viewstamped::be_normal(State& s, const Context& ctx, Effects& effects) {
     }
 }
 
-// --- recovery (4.3) ------------------------------------------------------------------------------
+// --- recovery (section 4.3) ----------------------------------------------------------------------
 
-// Step 2. A node that remembers a later view than the others have seen brings them there first.
+// Recovery, step 2. A node responds only in normal status. If the recovering node has a later view
+// on its disk, the receiver first changes to that view.
 void Viewstamped::on(State& s, const Context& ctx, NodeId from, const Recovery& m,
                      Effects& effects) {
     if (m.view > s.memory.view) {
@@ -334,7 +340,8 @@ void Viewstamped::on(State& s, const Context& ctx, NodeId from, const Recovery& 
     effects.send(from, answer);
 }
 
-// Step 3: enough answers to this recovery, one of them from the primary of the latest view in them.
+// Recovery, step 3. The node needs enough responses with its current nonce, including one from the
+// primary of the latest view that they mention.
 void Viewstamped::on(State& s, const Context& ctx, NodeId from, const RecoveryResponse& answer,
                      Effects& effects) {
     Found& found = s.memory.found;
@@ -356,11 +363,11 @@ void Viewstamped::on(State& s, const Context& ctx, NodeId from, const RecoveryRe
         found.view >= s.disk.view) {
         effects.note("has recovered into view {}", found.view);
         const Found complete = found;
-        adopt(s, ctx, complete.view, complete.log, complete.committed, effects);
+        adopt_state(s, ctx, complete.view, complete.log, complete.committed, effects);
     }
 }
 
-// --- fetching what was missed (5.2) --------------------------------------------------------------
+// --- state transfer (section 5.2) ----------------------------------------------------------------
 
 void Viewstamped::on(State& s, const Context&, NodeId from, const GetState& m, Effects& effects) {
     if (s.memory.status == Status::normal && m.view == s.memory.view) {
@@ -374,11 +381,11 @@ void Viewstamped::on(State& s, const Context& ctx, NodeId, const NewState& m, Ef
         s.memory.status == Status::view_change || s.memory.log.size() < m.log.size();
     if (m.view > s.memory.view || (same && missing)) {
         effects.note("has the state of view {}", m.view);
-        adopt(s, ctx, m.view, m.log, m.committed, effects);
+        adopt_state(s, ctx, m.view, m.log, m.committed, effects);
     }
 }
 
-// --- what it promises ----------------------------------------------------------------------------
+// --- view, invariants and properties -------------------------------------------------------------
 
 View Viewstamped::view(const State& s, const Context& ctx) {
     const Memory& m = s.memory;
@@ -396,7 +403,7 @@ constexpr std::array<Promise<Viewstamped>, 3> Viewstamped::invariants() {
     using Node = Known<Viewstamped>;
     return {{{"view_never_decreases",
               [](const Node& before, const Node& after) {
-                  const bool forgot = after.view.epoch == 0;  // it is down or recovering
+                  const bool forgot = after.view.epoch == 0;  // the node is down or recovering
                   return forgot || before.view.epoch <= after.view.epoch;
               }},
              {"nonce_never_decreases",

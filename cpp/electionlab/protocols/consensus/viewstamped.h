@@ -6,9 +6,9 @@
 //              4.1 to 4.3 and 5.2. The flaw of 4.3: E. Michael, D. Ports, N. Sharma and A.
 //              Szekeres, "Recovering Shared Objects Without Stable Storage", DISC 2017, extended
 //              version, appendix B.1.
-// Modelled:    Normal operation with Prepare, PrepareOk and Commit (the primary's sign of life),
-//              the view change, recovery with a nonce after a crash, fetching what was missed.
-// Left out:    Clients and their table, checkpoints, change of the group, the service's execution.
+// Modelled:    Normal operation with Prepare, PrepareOk and Commit (the primary's heartbeat), the
+//              view change, recovery with a nonce after a crash, and state transfer.
+// Left out:    Clients and their table, checkpoints, reconfiguration, the service's execution.
 // Deviations:  Views count from 1, and node 1 is the primary of view 1. The paper's f+1 of 2f+1
 //              nodes becomes a majority of any number. Logs are sent whole. A node that learns of a
 //              later view keeps its log until it has the new one (5.2 truncates it first). The
@@ -55,7 +55,7 @@ struct ViewstampedOptions {
                "Whether a node writes its view to disk before announcing it, so that it never "
                "recovers into an earlier view.");
     }
-    /// Throws `InvalidArgument` naming the option.
+    /// Throws `InvalidArgument`, with the option's name, if an option is invalid.
     void validate(NodeId nodes) const;
     [[nodiscard]] std::vector<std::string> warnings() const {
         return late_heartbeats(heartbeat_interval, "primary_timeout_ms", primary_timeout);
@@ -65,17 +65,18 @@ struct ViewstampedOptions {
 struct Viewstamped {
     using Options = ViewstampedOptions;
     using Nodes = NodeSet<1000>;
-    using Log = electionlab::Log<std::int64_t>;  ///< the operations
+    using Log = electionlab::Log<std::int64_t>;  ///< a log of client operations
 
-    // --- messages (4.1) ---
+    // --- messages of normal operation (section 4.1) ---
     struct Prepare {
         Epoch view = 0;
         std::int64_t number = 0;
         std::int64_t operation = 0;
-        std::int64_t committed = 0;  ///< the first so many operations are
+        /// how many operations are committed (the paper's commit-number)
+        std::int64_t committed = 0;
         EL_FIELDS(Prepare, view, number, operation, committed)
     };
-    struct PrepareOk {  ///< this node holds the first so many operations
+    struct PrepareOk {  ///< a backup confirms that it holds the first `number` operations
         Epoch view = 0;
         std::int64_t number = 0;
         EL_FIELDS(PrepareOk, view, number)
@@ -85,7 +86,7 @@ struct Viewstamped {
         std::int64_t committed = 0;
         EL_FIELDS(Commit, view, committed)
     };
-    // --- messages (4.2) ---
+    // --- messages of the view change (section 4.2) ---
     struct StartViewChange {
         Epoch view = 0;
         EL_FIELDS(StartViewChange, view)
@@ -103,20 +104,20 @@ struct Viewstamped {
         std::int64_t committed = 0;
         EL_FIELDS(StartView, view, log, committed)
     };
-    // --- messages (4.3) ---
+    // --- messages of recovery (section 4.3) ---
     struct Recovery {
         std::int64_t nonce = 0;
-        Epoch view = 0;  ///< the durable one; else 0
+        Epoch view = 0;  ///< the view on the sender's disk, or 0 without `durable_view`
         EL_FIELDS(Recovery, nonce, view)
     };
     struct RecoveryResponse {
         Epoch view = 0;
         std::int64_t nonce = 0;
-        Log log;                     ///< of the primary only
-        std::int64_t committed = 0;  ///< of the primary only
+        Log log;                     ///< empty unless the sender is the primary
+        std::int64_t committed = 0;  ///< 0 unless the sender is the primary
         EL_FIELDS(RecoveryResponse, view, nonce, log, committed)
     };
-    // --- messages (5.2) ---
+    // --- messages of state transfer (section 5.2) ---
     struct GetState {
         Epoch view = 0;
         EL_FIELDS(GetState, view)
@@ -130,7 +131,7 @@ struct Viewstamped {
     using Message = std::variant<Prepare, PrepareOk, Commit, StartViewChange, DoViewChange,
                                  StartView, Recovery, RecoveryResponse, GetState, NewState>;
 
-    /// A client asks the primary for an operation.
+    /// A client asks the primary to execute an operation.
     struct Request {
         std::int64_t operation = 0;
         EL_FIELDS(Request, operation)
@@ -140,17 +141,19 @@ struct Viewstamped {
     // --- state (Figure 2) ---
     enum class Status : std::uint8_t { normal, view_change, recovering };
     struct Disk {
-        std::int64_t nonce = 0;  ///< of the last recovery
-        Epoch view = 0;          ///< only with durable_view
+        std::int64_t nonce = 0;  ///< the nonce of the latest recovery
+        Epoch view = 0;          ///< the latest view, written only with `durable_view`
         EL_FIELDS(Disk, nonce, view)
     };
-    /// What a view change or a recovery has found so far.
+    /// The replies that a view change or a recovery has collected so far.
     struct Found {
         Nodes senders;
-        Epoch view = 0;  ///< view change: the latest normal one; recovery: the latest of any answer
+        /// In a view change, the highest `last_normal` reported. In a recovery, the highest view of
+        /// any response.
+        Epoch view = 0;
         Log log;
         std::int64_t committed = 0;
-        bool from_primary = false;  ///< recovery: the primary of that view has answered
+        bool from_primary = false;  ///< in a recovery, whether the primary of `view` has responded
         EL_FIELDS(Found, senders, view, log, committed, from_primary)
     };
     struct Memory {
@@ -159,9 +162,9 @@ struct Viewstamped {
         Epoch last_normal = 0;
         Log log;
         std::int64_t committed = 0;
-        std::vector<std::int64_t> prepared;  ///< primary: how many operations each node holds
-        Nodes starting;                      ///< view change: who else has said StartViewChange
-        bool reported = false;               ///< view change: this node has said DoViewChange
+        std::vector<std::int64_t> prepared;  ///< as primary, how many operations each node holds
+        Nodes starting;         ///< the other nodes that have sent StartViewChange for this view
+        bool reported = false;  ///< whether this node has sent DoViewChange for this view
         Found found;
         Witness<std::int64_t> witness;
         EL_FIELDS(Memory, status, view, last_normal, log, committed, prepared, starting, reported,
@@ -173,12 +176,13 @@ struct Viewstamped {
 
     enum class Timer : std::uint8_t { silence, view_change, heartbeat, recovery };
 
-    /// Round robin, node 1 first.
+    /// Returns the primary of a view. The nodes take turns, starting with node 1 in view 1.
     static constexpr NodeId primary_of(Epoch view, NodeId members) {
         return static_cast<NodeId>((view - 1) % members) + 1;
     }
-    /// How many answers a recovering node needs: with itself, which took part in a quorum perhaps,
-    /// they meet every quorum in a node that remembers. f+1 of 2f+1.
+    /// Returns how many responses a recovering node needs, which is f+1 of 2f+1 nodes. The node may
+    /// have been part of a quorum before it lost its memory, so the responders must include another
+    /// member of every quorum.
     static constexpr std::size_t answers_needed(NodeId members) {
         return members - quorum_size(members) + 1;
     }
@@ -196,7 +200,7 @@ struct Viewstamped {
     static constexpr std::array<Promise<Viewstamped>, 3> invariants();
     static std::vector<Property<Viewstamped>> properties();
 
-    // --- the log, as its promises see it ---
+    // --- access to the log for the log invariants ---
     using Logs = LogPromises<Viewstamped>;
     static LogView<std::int64_t> log(const State& s) {
         return {s.memory.log, s.memory.view, s.memory.committed};
@@ -219,17 +223,17 @@ struct Viewstamped {
     static void on(State& s, const Context& ctx, NodeId from, const GetState& m, Effects& effects);
     static void on(State& s, const Context& ctx, NodeId from, const NewState& m, Effects& effects);
 
-    static bool hears_primary(State& s, const Context& ctx, NodeId from, Epoch view,
-                              Effects& effects);
+    static bool accept_from_primary(State& s, const Context& ctx, NodeId from, Epoch view,
+                                    Effects& effects);
     static void begin_view_change(State& s, const Context& ctx, Epoch view, Effects& effects);
-    static void report(State& s, const Context& ctx, Effects& effects);
-    static void take_report(State& s, const Context& ctx, NodeId from, const DoViewChange& m,
-                            Effects& effects);
-    static void adopt(State& s, const Context& ctx, Epoch view, const Log& log,
-                      std::int64_t committed, Effects& effects);
+    static void send_do_view_change(State& s, const Context& ctx, Effects& effects);
+    static void record_do_view_change(State& s, const Context& ctx, NodeId from,
+                                      const DoViewChange& m, Effects& effects);
+    static void adopt_state(State& s, const Context& ctx, Epoch view, const Log& log,
+                            std::int64_t committed, Effects& effects);
     static void set_view(State& s, const Context& ctx, Epoch view, Effects& effects);
-    static void be_normal(State& s, const Context& ctx, Effects& effects);
-    static void advance(State& s, const Context& ctx, Effects& effects);
+    static void enter_normal_status(State& s, const Context& ctx, Effects& effects);
+    static void advance_commit(State& s, const Context& ctx, Effects& effects);
     static void send_heartbeat(State& s, const Context& ctx, Effects& effects);
 };
 

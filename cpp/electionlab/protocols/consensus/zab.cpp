@@ -9,7 +9,8 @@ namespace electionlab {
 
 namespace {
 
-// Ballots and learners are kept in ascending order of node; if all are there, it is clear where.
+// Returns the position of `node` in a list that is sorted by node. No search is needed if the list
+// has an entry for every node.
 template <class Entries>
 auto place_of(Entries& entries, NodeId node) {
     if (node <= entries.size() && entries[node - 1].node == node) {
@@ -36,8 +37,9 @@ const Entry* find(const std::vector<Entry>& entries, NodeId node) {
     return place != entries.end() && place->node == node ? &*place : nullptr;
 }
 
-// Votes of nodes that look must agree in all; of an ensemble, whose members may have come to it by
-// different rounds, leader and epoch say enough.
+// Returns whether two ballots agree. The vote of a looking node must match exactly, including its
+// round. For following and leading nodes, the leader and the epoch are enough, because these nodes
+// may have decided in different rounds.
 bool same(const Zab::Ballot& a, const Zab::Ballot& b) {
     if (a.state == Zab::Peer::looking || b.state == Zab::Peer::looking) {
         return a.vote == b.vote && a.round == b.round;
@@ -45,7 +47,7 @@ bool same(const Zab::Ballot& a, const Zab::Ballot& b) {
     return a.vote.leader == b.vote.leader && a.vote.peer_epoch == b.vote.peer_epoch;
 }
 
-// The vote of a node for itself.
+// Returns a node's vote for itself.
 ZabVote own_vote(const Zab::State& s, NodeId self) {
     return {self, s.disk.last_zxid, s.disk.current_epoch};
 }
@@ -56,17 +58,17 @@ const Zab::Ballot* Zab::Ballots::find(NodeId node) const { return electionlab::f
 
 void Zab::Ballots::put(const Ballot& ballot) {
     Ballot& entry = entry_of(all_, ballot.node);
-    agreeing_ -= same(entry, asked_) ? 1 : 0;
+    agreeing_ -= same(entry, cached_) ? 1 : 0;
     entry = ballot;
-    agreeing_ += same(entry, asked_) ? 1 : 0;
+    agreeing_ += same(entry, cached_) ? 1 : 0;
 }
 
 std::size_t Zab::Ballots::agreeing_with(const Ballot& ballot) {
-    if (!(asked_.vote == ballot.vote && asked_.round == ballot.round &&
-          asked_.state == ballot.state)) {
-        asked_ = ballot;
+    if (!(cached_.vote == ballot.vote && cached_.round == ballot.round &&
+          cached_.state == ballot.state)) {
+        cached_ = ballot;
         agreeing_ = static_cast<std::size_t>(std::count_if(
-            all_.begin(), all_.end(), [&](const Ballot& b) { return same(b, asked_); }));
+            all_.begin(), all_.end(), [&](const Ballot& b) { return same(b, cached_); }));
     }
     return agreeing_;
 }
@@ -174,11 +176,11 @@ auto Zab::warm_disk(const Options& options, NodeId, NodeId leader) -> Disk {
     return disk;
 }
 
-// A warm start is the state in which everybody has the UPTODATE of the given leader.
+// With an initial leader, every node starts as if it had just received that leader's UPTODATE.
 void Zab::on_start(State& s, const Context& ctx, Effects& effects) {
     const NodeId leader = ctx.initial_leader;
     if (leader == no_node) {
-        return look(s, ctx, effects);
+        return look_for_leader(s, ctx, effects);
     }
     effects.persist();
     const Epoch epoch = s.disk.current_epoch;
@@ -203,10 +205,10 @@ void Zab::on_start(State& s, const Context& ctx, Effects& effects) {
     effects.set_timer(Timer::tick, ctx.options.half_tick());
 }
 
-// What was connected to the node before its crash learns that it no longer is.
+// A restarted node tells its peers that its old connections are closed.
 void Zab::on_restart(State& s, const Context& ctx, Effects& effects) {
     effects.broadcast(Closed{});
-    look(s, ctx, effects);
+    look_for_leader(s, ctx, effects);
 }
 
 void Zab::on_command(State& s, const Context& ctx, const Command& command, Effects& effects) {
@@ -237,10 +239,10 @@ void Zab::on_timer(State& s, const Context& ctx, Timer timer, Effects& effects) 
         case Timer::read:
             effects.note("has not heard from node {} in time, so it starts a new election",
                          s.memory.decided.leader);
-            return leave(s, ctx, effects);
+            return disconnect_and_look(s, ctx, effects);
         case Timer::phase:
             effects.note("did not get a quorum of followers in time, so it starts a new election");
-            return leave(s, ctx, effects);
+            return disconnect_and_look(s, ctx, effects);
         case Timer::tick:
             return half_tick(s, ctx, effects);
     }
@@ -253,7 +255,7 @@ void Zab::on_message(State& s, const Context& ctx, NodeId from, const Message& m
 
 // --- FastLeaderElection ---
 
-void Zab::look(State& s, const Context& ctx, Effects& effects) {
+void Zab::look_for_leader(State& s, const Context& ctx, Effects& effects) {
     const Epoch round = s.memory.round + 1;
     const std::int64_t committed = s.memory.committed;
     s.memory = {};
@@ -270,8 +272,8 @@ void Zab::send_notifications(State& s, const Context& ctx, Effects& effects) {
     s.memory.votes.put({ctx.self, s.memory.proposal, s.memory.round, Peer::looking});
 }
 
-// Who is not looking tells who looks whom it has chosen. Who is looking and hears from an older
-// round tells the sender of its own.
+// A following or leading node answers a looking node with the vote that won. A looking node answers
+// a vote from an older round with its own current vote.
 void Zab::on(State& s, const Context& ctx, NodeId from, const Notification& m, Effects& effects) {
     if (s.memory.peer != Peer::looking) {
         if (m.state == Peer::looking) {
@@ -285,13 +287,14 @@ void Zab::on(State& s, const Context& ctx, NodeId from, const Notification& m, E
                      from);
         effects.send(from, Notification{s.memory.proposal, s.memory.round, Peer::looking});
     }
-    // Only the first repetition is postponed, and only by news. Otherwise nodes that keep repeating
-    // a worse vote could silence the best one, which they have missed, forever.
+    // Only a new vote postpones the resend timer, and only before the first resend. Otherwise nodes
+    // that missed the best vote and keep resending a worse one could delay its resending forever.
     const Ballot* const known = s.memory.votes.find(from);
     const bool news = known == nullptr || !same(*known, {from, m.vote, m.round, m.state});
     const bool postpones = s.memory.finalizing || (news && s.memory.repeated == 0);
     if (s.memory.finalizing) {
-        if (!better(m.vote, s.memory.proposal)) {  // read and dropped; the wait starts anew
+        // A vote that is no better is dropped, and the finalize wait restarts.
+        if (!better(m.vote, s.memory.proposal)) {
             effects.set_timer(Timer::finalize, TimerSpec::fixed(ctx.options.finalize_wait));
             return;
         }
@@ -309,7 +312,8 @@ void Zab::on(State& s, const Context& ctx, NodeId from, const Notification& m, E
     }
 }
 
-// A vote: a later round is joined, an earlier one is over; a better vote is taken over and told.
+// Handles the vote of a looking node. The receiver ignores an earlier round and joins a later one.
+// If the vote is better than its own, it adopts and broadcasts that vote.
 void Zab::on_vote(State& s, const Context& ctx, NodeId from, const Notification& m,
                   Effects& effects) {
     if (m.round < s.memory.round) {
@@ -346,36 +350,36 @@ void Zab::count_votes(State& s, const Context& ctx, Effects& effects) {
     effects.set_timer(Timer::finalize, TimerSpec::fixed(ctx.options.finalize_wait));
 }
 
-// A node that has chosen already: with a quorum of such, and word of the leader itself, this one
-// joins them, be it late or in a round of its own.
+// Handles the vote of a following or leading node. The receiver joins that leader, whatever its own
+// round, once a quorum names the leader and the leader itself confirms.
 void Zab::on_ensemble(State& s, const Context& ctx, NodeId from, const Notification& m,
                       Effects& effects) {
     const Ballot ballot{from, m.vote, m.round, m.state};
     if (m.round == s.memory.round) {
         s.memory.votes.put(ballot);
         if (has_quorum(s.memory.votes.agreeing_with(ballot), ctx.members) &&
-            leads_indeed(s, ctx, s.memory.votes, m)) {
+            check_leader(s, ctx, s.memory.votes, m)) {
             return decide(s, ctx, m.vote, m.round, effects);
         }
     }
     s.memory.ensemble.put(ballot);
     if (has_quorum(s.memory.ensemble.agreeing_with(ballot), ctx.members) &&
-        leads_indeed(s, ctx, s.memory.ensemble, m)) {
+        check_leader(s, ctx, s.memory.ensemble, m)) {
         s.memory.round = m.round;
         decide(s, ctx, m.vote, m.round, effects);
     }
 }
 
-// A leader must have said itself that it leads, or the dead would be elected again and again; and
-// who is said to lead believes it only of the round that it is in.
-bool Zab::leads_indeed(const State& s, const Context& ctx, const Ballots& ballots,
+// A leader must have reported LEADING itself, or a crashed leader could be elected again and again.
+// If the votes name this node, it accepts them only if they are from its current round.
+bool Zab::check_leader(const State& s, const Context& ctx, const Ballots& ballots,
                        const Notification& m) {
     if (m.vote.leader == ctx.self) {
         return m.round == s.memory.round ||
                ctx.options.mutations.has(ZabMutation::fle_backward_round);
     }
-    const Ballot* const word = ballots.find(m.vote.leader);
-    return word != nullptr && word->state == Peer::leading;
+    const Ballot* const leader_ballot = ballots.find(m.vote.leader);
+    return leader_ballot != nullptr && leader_ballot->state == Peer::leading;
 }
 
 void Zab::decide(State& s, const Context& ctx, const Vote& vote, Epoch round, Effects& effects) {
@@ -393,7 +397,7 @@ void Zab::decide(State& s, const Context& ctx, const Vote& vote, Epoch round, Ef
     }
 }
 
-// --- a follower ---
+// --- follower ---
 
 void Zab::follow(State& s, const Context& ctx, Effects& effects) {
     effects.note("follows node {} and asks for the new epoch", s.memory.decided.leader);
@@ -404,7 +408,8 @@ void Zab::follow(State& s, const Context& ctx, Effects& effects) {
     effects.set_timer(Timer::read, ctx.options.init_time());
 }
 
-// A message of somebody else's leader finds no connection here.
+// Returns whether the sender is this node's leader. Any other sender has no connection to this
+// node, and gets Closed.
 bool Zab::is_from_leader(const State& s, NodeId from, Effects& effects) {
     if (s.memory.peer == Peer::following && s.memory.decided.leader == from) {
         return true;
@@ -418,7 +423,7 @@ void Zab::on(State& s, const Context& ctx, NodeId from, const LeaderInfo& m, Eff
         return;
     }
     if (s.memory.stage != Stage::connecting) {
-        if (m.epoch == s.memory.epoch) {  // the answer was lost
+        if (m.epoch == s.memory.epoch) {  // the leader missed the ACKEPOCH, so resend it
             effects.send(from, s.memory.accepted);
         }
         return;
@@ -426,7 +431,7 @@ void Zab::on(State& s, const Context& ctx, NodeId from, const LeaderInfo& m, Eff
     if (m.epoch < s.disk.accepted_epoch) {
         effects.note("has already accepted epoch {}, so it cannot join epoch {}",
                      s.disk.accepted_epoch, m.epoch);
-        return leave(s, ctx, effects);
+        return disconnect_and_look(s, ctx, effects);
     }
     const bool counts = m.epoch > s.disk.accepted_epoch;
     if (counts) {
@@ -449,7 +454,7 @@ void Zab::on(State& s, const Context& ctx, NodeId from, const NewLeader& m, Effe
     if (s.memory.stage == Stage::discovered) {
         if (m.keep > s.disk.history.last_index()) {
             effects.note("has lost the history that it reported, so it starts a new election");
-            return leave(s, ctx, effects);
+            return disconnect_and_look(s, ctx, effects);
         }
         effects.note("copies the history of node {} and enters epoch {}", from, m.epoch);
         synchronise(s, m, effects);
@@ -469,15 +474,17 @@ void Zab::on(State& s, const Context& ctx, NodeId from, const UpToDate& m, Effec
         effects.note("follows node {} in epoch {}", from, m.epoch);
         s.memory.stage = Stage::broadcast;
         if (!ctx.options.mutations.has(ZabMutation::fle_mixed_epochs)) {
-            s.memory.decided.peer_epoch = m.epoch;  // what all of an ensemble tell who looks
+            // All members of the ensemble must report the same epoch to looking nodes.
+            s.memory.decided.peer_epoch = m.epoch;
         }
     }
     effects.set_timer(Timer::read, ctx.options.sync_time());
-    learn(s, m.committed);
+    update_committed(s, m.committed);
     effects.send(from, Ack{m.epoch, s.disk.history.last_index()});
 }
 
-// Of a leader's: it lives. Of a learner's: so does that.
+// A ping shows that its sender is alive. The leader extends the learner's deadline, and a follower
+// resets its read timeout and answers.
 void Zab::on(State& s, const Context& ctx, NodeId from, const Ping& m, Effects& effects) {
     if (s.memory.peer == Peer::leading) {
         if (Learner* const l = learner_of(s, from, m.epoch, effects); l != nullptr) {
@@ -490,7 +497,7 @@ void Zab::on(State& s, const Context& ctx, NodeId from, const Ping& m, Effects& 
         return;
     }
     effects.set_timer(Timer::read, ctx.options.sync_time());
-    learn(s, m.committed);
+    update_committed(s, m.committed);
     effects.send(from, Ping{m.epoch, s.memory.committed});
 }
 
@@ -511,11 +518,11 @@ void Zab::on(State& s, const Context& ctx, NodeId from, const Closed&, Effects& 
         return;
     }
     effects.note("loses its connection to node {}, so it starts a new election", from);
-    leave(s, ctx, effects);
+    disconnect_and_look(s, ctx, effects);
 }
 
-// Whoever leads or follows, and does not any more: closes its connections and looks.
-void Zab::leave(State& s, const Context& ctx, Effects& effects) {
+// The node stops leading or following, closes its connections and starts a new election.
+void Zab::disconnect_and_look(State& s, const Context& ctx, Effects& effects) {
     if (s.memory.peer == Peer::following) {
         effects.send(s.memory.decided.leader, Closed{});
         effects.cancel_timer(Timer::connect);
@@ -529,10 +536,10 @@ void Zab::leave(State& s, const Context& ctx, Effects& effects) {
         effects.cancel_timer(Timer::phase);
         effects.cancel_timer(Timer::tick);
     }
-    look(s, ctx, effects);
+    look_for_leader(s, ctx, effects);
 }
 
-// --- a leader ---
+// --- leader ---
 
 void Zab::lead(State& s, const Context& ctx, Effects& effects) {
     effects.note("wins the vote and waits for a quorum of followers to agree on a new epoch");
@@ -549,7 +556,8 @@ auto Zab::learner(State& s, NodeId node) -> Learner* {
     return found == nullptr || found->stage == Stage::gone ? nullptr : const_cast<Learner*>(found);
 }
 
-// The learner that answers to this epoch; any other's connection is gone.
+// Returns the sender's record if it is a connected learner and `epoch` is the current one, or else
+// null. A sender that is not connected gets Closed.
 auto Zab::learner_of(State& s, NodeId from, Epoch epoch, Effects& effects) -> Learner* {
     Learner* const found = s.memory.peer == Peer::leading ? learner(s, from) : nullptr;
     if (found == nullptr) {
@@ -558,7 +566,8 @@ auto Zab::learner_of(State& s, NodeId from, Epoch epoch, Effects& effects) -> Le
     return found != nullptr && epoch == s.memory.epoch ? found : nullptr;
 }
 
-// The new epoch is above all that a quorum, the leader among it, has accepted.
+// The leader chooses a new epoch that is higher than the accepted epochs of a quorum, including its
+// own.
 void Zab::on(State& s, const Context& ctx, NodeId from, const FollowerInfo& m, Effects& effects) {
     if (s.memory.peer != Peer::leading) {
         effects.send(from, Closed{});
@@ -572,7 +581,7 @@ void Zab::on(State& s, const Context& ctx, NodeId from, const FollowerInfo& m, E
         s.memory.epoch = std::max(s.memory.epoch, m.accepted_epoch + 1);
         choose_epoch(s, ctx, effects);
     } else {
-        next_step(s, l, effects);
+        send_next_step(s, l, effects);
     }
 }
 
@@ -586,12 +595,13 @@ void Zab::choose_epoch(State& s, const Context& ctx, Effects& effects) {
     s.memory.phase = Phase::acceptance;
     effects.set_timer(Timer::phase, ctx.options.init_time());
     for (Learner& l : s.memory.learners) {
-        next_step(s, l, effects);
+        send_next_step(s, l, effects);
     }
     accept_epoch(s, ctx, effects);
 }
 
-// A follower whose history goes further shows that the election went wrong; it must not be cut.
+// If a follower's history is newer than the leader's, the election chose wrongly. The leader
+// disconnects that follower rather than truncate its history.
 void Zab::on(State& s, const Context& ctx, NodeId from, const AckEpoch& m, Effects& effects) {
     Learner* const l = learner_of(s, from, m.epoch, effects);
     if (l == nullptr || l->stage != Stage::connecting) {
@@ -600,7 +610,7 @@ void Zab::on(State& s, const Context& ctx, NodeId from, const AckEpoch& m, Effec
     l->stage = Stage::discovered;
     l->zxid = m.zxid;
     if (s.memory.phase != Phase::acceptance) {
-        return next_step(s, *l, effects);
+        return send_next_step(s, *l, effects);
     }
     if (m.counts) {
         if (m.current_epoch > s.disk.current_epoch ||
@@ -629,7 +639,7 @@ void Zab::accept_epoch(State& s, const Context& ctx, Effects& effects) {
     effects.set_timer(Timer::phase, ctx.options.init_time());
     for (Learner& l : s.memory.learners) {
         if (l.stage == Stage::discovered) {
-            next_step(s, l, effects);
+            send_next_step(s, l, effects);
         }
     }
     establish(s, ctx, effects);
@@ -649,9 +659,9 @@ void Zab::on(State& s, const Context& ctx, NodeId from, const Ack& m, Effects& e
         establish(s, ctx, effects);
     } else if (l->stage == Stage::discovered) {
         l->stage = Stage::synchronised;
-        next_step(s, *l, effects);
+        send_next_step(s, *l, effects);
     } else {
-        l->stage = Stage::broadcast;  // it answers UPTODATE
+        l->stage = Stage::broadcast;  // this ACK answers UPTODATE
     }
 }
 
@@ -671,13 +681,13 @@ void Zab::establish(State& s, const Context& ctx, Effects& effects) {
     effects.set_timer(Timer::tick, ctx.options.half_tick());
     for (Learner& l : s.memory.learners) {
         if (l.stage == Stage::synchronised) {
-            next_step(s, l, effects);
+            send_next_step(s, l, effects);
         }
     }
 }
 
-// What a learner is waiting for, as far as the leader itself has come.
-void Zab::next_step(const State& s, Learner& l, Effects& effects) {
+// Sends a learner the next message of its handshake, if the leader has reached that phase itself.
+void Zab::send_next_step(const State& s, Learner& l, Effects& effects) {
     l.waited = false;
     const Epoch epoch = s.memory.epoch;
     switch (l.stage) {
@@ -707,8 +717,8 @@ void Zab::next_step(const State& s, Learner& l, Effects& effects) {
     }
 }
 
-// Pings leave at every half tick. At every other one a tick has passed: then the leader counts who
-// is still with it, and repeats what a learner has not answered for a tick.
+// The leader pings every half tick. On every full tick, it also checks that a quorum is still
+// connected, and resends any step that a learner has left unanswered for a tick.
 void Zab::half_tick(State& s, const Context& ctx, Effects& effects) {
     s.memory.half = !s.memory.half;
     const bool tick = !s.memory.half;
@@ -716,16 +726,17 @@ void Zab::half_tick(State& s, const Context& ctx, Effects& effects) {
         ++s.memory.tick;
         close_silent(s, effects);
         const auto& learners = s.memory.learners;
-        const auto with = std::count_if(learners.begin(), learners.end(),
-                                        [](const Learner& l) { return l.stage != Stage::gone; });
-        if (!has_quorum(static_cast<std::size_t>(with) + 1, ctx.members)) {
+        const auto connected =
+            std::count_if(learners.begin(), learners.end(),
+                          [](const Learner& l) { return l.stage != Stage::gone; });
+        if (!has_quorum(static_cast<std::size_t>(connected) + 1, ctx.members)) {
             effects.note("has lost its quorum of followers, so it starts a new election");
-            return leave(s, ctx, effects);
+            return disconnect_and_look(s, ctx, effects);
         }
     }
     for (Learner& l : s.memory.learners) {
         if (l.stage == Stage::broadcast || (tick && l.waited)) {
-            next_step(s, l, effects);
+            send_next_step(s, l, effects);
         } else {
             l.waited = l.waited || tick;
         }

@@ -26,7 +26,7 @@
 //              A node counts its own vote directly instead of sending itself a message. NEWLEADER
 //              includes the DIFF, TRUNC or SNAP, and a follower writes all of it at once. Pings
 //              repeat the commit index. The leader counts its timeouts in its own ticks.
-// Assumptions: Crash faults, a disk that keeps what was written; safety needs no timing at all.
+// Assumptions: Crash faults, a durable disk. Safety does not depend on timing.
 // Cost:        With all n starting at once, (n-1)(2n-1) to n(n-1)(n+1)/2 notifications; then 7(n-1)
 //              messages of discovery and synchronisation.
 // Weaknesses:  A node may wait up to max_notification_interval for a vote to be resent. A follower
@@ -45,7 +45,8 @@
 
 namespace electionlab {
 
-/// A transaction's number: the epoch of the leader that made it, and its place in that epoch.
+/// A transaction id. It consists of the epoch of the leader that proposed the transaction, and a
+/// counter within that epoch.
 struct Zxid {
     Epoch epoch = 0;
     std::int64_t counter = 0;
@@ -54,16 +55,18 @@ struct Zxid {
     EL_FIELDS(Zxid, epoch, counter)
 };
 
-/// Who should lead, and the end of that node's history.
+/// A vote in FastLeaderElection. It names a candidate and says how recent that candidate's history
+/// is.
 struct ZabVote {
     NodeId leader = no_node;
-    Zxid zxid;             ///< its last transaction
-    Epoch peer_epoch = 0;  ///< the last epoch that it took part in
+    Zxid zxid;             ///< the candidate's last transaction
+    Epoch peer_epoch = 0;  ///< the last epoch in which the candidate took part
 
     EL_FIELDS(ZabVote, leader, zxid, peer_epoch)
 };
 
-/// The order that decides an election: peer epoch, then zxid, then the server's number.
+/// Returns whether vote `a` beats vote `b`. Votes are compared by peer epoch, then by zxid, then by
+/// server id.
 constexpr bool better(const ZabVote& a, const ZabVote& b) {
     if (a.peer_epoch != b.peer_epoch) {
         return a.peer_epoch > b.peer_epoch;
@@ -73,11 +76,11 @@ constexpr bool better(const ZabVote& a, const ZabVote& b) {
 
 /// Documented bugs, for the museum; see docs/teaching/museum.md.
 enum class ZabMutation : std::uint8_t {
-    fle_backward_round,  ///< who is said to lead in an earlier round believes it
-    fle_mixed_epochs,    ///< a follower goes on telling the epoch it voted in
+    fle_backward_round,  ///< bug: a node leads when votes of an earlier round say so
+    fle_mixed_epochs,    ///< bug: a follower keeps reporting the epoch in which it voted
 };
 
-/// What a node has on its disk at first.
+/// The initial contents of a node's disk.
 struct ZabHistory {
     Epoch current_epoch = 0;
     Epoch zxid_epoch = 0;
@@ -124,14 +127,16 @@ struct ZabOptions {
         option("histories", self.histories,
                "Each node's initial disk as (current epoch, epoch of its last zxid, counter of its "
                "last zxid), starting with node 1. If empty, all nodes are new.");
-        option("mutations", self.mutations, "Names of the bugs to inject; see docs/teaching/museum.md.");
+        option("mutations", self.mutations,
+               "Names of the bugs to inject; see docs/teaching/museum.md.");
     }
     void validate(NodeId nodes) const;
 
     [[nodiscard]] TimerSpec half_tick() const { return TimerSpec::fixed({tick_time.ns / 2}); }
     [[nodiscard]] TimerSpec init_time() const { return TimerSpec::fixed(tick_time * init_limit); }
     [[nodiscard]] TimerSpec sync_time() const { return TimerSpec::fixed(tick_time * sync_limit); }
-    /// The wait before a vote is repeated, after so many repetitions.
+    /// Returns how long a node waits before it resends a vote that it has already resent `repeated`
+    /// times.
     [[nodiscard]] TimerSpec notification_interval(std::int64_t repeated) const;
 };
 
@@ -139,9 +144,9 @@ struct Zab {
     using Options = ZabOptions;
     using Vote = ZabVote;
 
-    /// What a server does: LOOKING for a leader, FOLLOWING or LEADING.
+    /// ZooKeeper's server states LOOKING, FOLLOWING and LEADING.
     enum class Peer : std::uint8_t { looking, following, leading };
-    /// How far a learner has come with its leader, on either side.
+    /// The progress of a follower's handshake with its leader. Both of them track it.
     enum class Stage : std::uint8_t { connecting, discovered, synchronised, broadcast, gone };
 
     /// How a follower gets the leader's history: by appending to its own, by truncating its own
@@ -156,39 +161,43 @@ struct Zab {
     };
 
     // --- messages of the election ---
-    /// "I vote for", or from a node that is not looking: "we have".
+    /// Carries a vote. A looking node sends its current vote, and any other node sends the vote
+    /// that won.
     struct Notification {
         Vote vote;
-        Epoch round = 0;  ///< the election that the vote belongs to
+        Epoch round = 0;  ///< the election round that the vote belongs to
         Peer state = Peer::looking;
         EL_FIELDS(Notification, vote, round, state)
     };
     // --- messages between a leader and its learners ---
-    /// "I have accepted this epoch; which is the new one?"
+    /// A follower reports its last accepted epoch, and asks the leader for the new epoch.
     struct FollowerInfo {
         Epoch accepted_epoch = 0;
         EL_FIELDS(FollowerInfo, accepted_epoch)
     };
-    /// "The new epoch": above all that a quorum has accepted.
+    /// The leader proposes a new epoch, which is higher than any that a quorum of nodes has
+    /// reported.
     struct LeaderInfo {
         Epoch epoch = 0;
         EL_FIELDS(LeaderInfo, epoch)
     };
-    /// "I accept it, and my history is this."
+    /// A follower accepts the new epoch, and reports its current epoch and last zxid.
     struct AckEpoch {
         Epoch epoch = 0;
-        bool counts = false;  ///< not if this epoch was accepted before: one acceptance for each
+        /// False if the follower had already accepted this epoch. It then does not count towards
+        /// the quorum, because it may have counted for another leader.
+        bool counts = false;
         Epoch current_epoch = 0;
         Zxid zxid;
         EL_FIELDS(AckEpoch, epoch, counts, current_epoch, zxid)
     };
-    /// "This history opens the epoch."
+    /// The leader sends the history with which the new epoch starts.
     struct NewLeader {
         Epoch epoch = 0;
         Zxid zxid;
         Sync sync = Sync::diff;
         std::int64_t keep = 0;                    ///< how many transactions the follower keeps
-        std::vector<Transaction> transactions{};  ///< those that follow them
+        std::vector<Transaction> transactions{};  ///< the transactions to append after those kept
         EL_FIELDS(NewLeader, epoch, zxid, sync, keep, transactions)
     };
     struct Ack {
@@ -196,19 +205,19 @@ struct Zab {
         std::int64_t held = 0;  ///< the length of the follower's history
         EL_FIELDS(Ack, epoch, held)
     };
-    /// "A quorum has it: begin."
+    /// The leader tells a follower that a quorum has synchronised, so the broadcast phase begins.
     struct UpToDate {
         Epoch epoch = 0;
         std::int64_t committed = 0;
         EL_FIELDS(UpToDate, epoch, committed)
     };
-    /// From a leader, and back.
+    /// The leader's heartbeat. A follower answers it with a Ping of its own.
     struct Ping {
         Epoch epoch = 0;
         std::int64_t committed = 0;
         EL_FIELDS(Ping, epoch, committed)
     };
-    /// The connection is closed, or there is none to be had.
+    /// Models a TCP connection that was closed or refused.
     struct Closed {
         EL_FIELDS(Closed)
     };
@@ -233,8 +242,8 @@ struct Zab {
                                  UpToDate, Ping, Closed, Proposal, AckProposal, Commit>;
 
     // --- commands ---
-    /// What the system does for a process that is killed: its connections are closed, and all who
-    /// were connected learn it. For a crash of the node right after, which is silent by itself.
+    /// Closes all of the node's connections, as the operating system does when a process is killed.
+    /// Give this command just before a crash, because peers do not notice a crash by itself.
     struct CloseConnections {
         EL_FIELDS(CloseConnections)
     };
@@ -247,8 +256,8 @@ struct Zab {
 
     // --- state ---
     struct Disk {
-        Epoch accepted_epoch = 0;  ///< of the last LEADERINFO that was accepted
-        Epoch current_epoch = 0;   ///< of the last NEWLEADER that was accepted
+        Epoch accepted_epoch = 0;  ///< the epoch of the last accepted LEADERINFO
+        Epoch current_epoch = 0;   ///< the epoch of the last accepted NEWLEADER
         Zxid last_zxid;
         Log<Transaction> history{};
         EL_FIELDS(Disk, accepted_epoch, current_epoch, last_zxid, history)
@@ -260,8 +269,8 @@ struct Zab {
         Peer state = Peer::looking;
         EL_FIELDS(Ballot, node, vote, round, state)
     };
-    /// One of each node, ascending. It knows how many agree, so that a vote costs the same in any
-    /// cluster.
+    /// The latest ballot of each node, sorted by node. It caches the number of agreeing ballots, so
+    /// that counting a vote does not get slower in a larger cluster.
     class Ballots {
      public:
         using value_type = Ballot;
@@ -269,13 +278,14 @@ struct Zab {
         [[nodiscard]] auto end() const { return all_.end(); }
         [[nodiscard]] std::size_t size() const { return all_.size(); }
         [[nodiscard]] const Ballot* find(NodeId node) const;
-        /// In place of what this node said before.
+        /// Stores a ballot, and replaces the previous ballot of the same node.
         void put(const Ballot& ballot);
         void clear() {
             all_.clear();
             agreeing_ = 0;
         }
-        /// How many say the same as this one; they are counted when another was asked about last.
+        /// Returns how many ballots agree with `ballot`. It recounts only if the previous call
+        /// asked about a different ballot.
         std::size_t agreeing_with(const Ballot& ballot);
         friend bool operator==(const Ballots& a, const Ballots& b) { return a.all_ == b.all_; }
         friend void from_value(const Value& value, Ballots& ballots) {
@@ -289,39 +299,42 @@ struct Zab {
 
      private:
         std::vector<Ballot> all_;
-        Ballot asked_{no_node, {}, -1};  // nothing yet: no ballot is of that round
-        std::size_t agreeing_ = 0;       // with that
+        // The ballot for which the count is cached. The initial round -1 matches no real ballot.
+        Ballot cached_{no_node, {}, -1};
+        std::size_t agreeing_ = 0;  // how many ballots agree with `cached_`
     };
-    /// What a leader knows of a learner.
+    /// The leader's record of one learner, which is ZooKeeper's word for a node that connects to
+    /// it.
     struct Learner {
         NodeId node = no_node;
-        Stage stage = Stage::connecting;  ///< what it has answered last; gone: it was closed
-        std::int64_t deadline = 0;        ///< the last tick at which its silence does not matter
-        bool accepted = false;            ///< its ACKEPOCH counts
-        bool acknowledged = false;        ///< its ACK counts
-        bool waited = false;              ///< a tick has begun since it was last told something
-        std::int64_t held = 0;            ///< how many transactions it has acknowledged
-        Zxid zxid{};                      ///< the end of its history before synchronisation
+        /// The last step that the learner has answered, or `gone` if its connection is closed.
+        Stage stage = Stage::connecting;
+        std::int64_t deadline = 0;  ///< the leader disconnects a silent learner after this tick
+        bool accepted = false;      ///< its ACKEPOCH counts towards the quorum
+        bool acknowledged = false;  ///< its ACK counts towards the quorum
+        bool waited = false;        ///< a tick has begun since the leader last sent it a step
+        std::int64_t held = 0;      ///< how many transactions it has acknowledged
+        Zxid zxid{};                ///< the learner's last zxid before synchronisation
         EL_FIELDS(Learner, node, stage, deadline, accepted, acknowledged, waited, held, zxid)
     };
     enum class Phase : std::uint8_t { election, discovery, acceptance, synchronisation, broadcast };
     struct Memory {
         Peer peer = Peer::looking;
-        // FastLeaderElection
-        Epoch round = 0;            ///< the logical clock
-        Vote proposal;              ///< whom this node votes for in this round
-        Ballots votes;              ///< of this round
-        Ballots ensemble;           ///< of nodes that are not looking, of any round
-        bool finalizing = false;    ///< a quorum agrees; a better vote may still come
-        std::int64_t repeated = 0;  ///< how often this round's vote was repeated
-        // once it is decided
+        // The state of FastLeaderElection.
+        Epoch round = 0;            ///< the election round, which ZooKeeper calls the logical clock
+        Vote proposal;              ///< this node's vote in the current round
+        Ballots votes;              ///< the votes received in the current round
+        Ballots ensemble;           ///< the votes of following and leading nodes, from any round
+        bool finalizing = false;    ///< a quorum agrees, and the node waits for a better vote
+        std::int64_t repeated = 0;  ///< how often the node has resent its vote in this round
+        // The state after the election is decided.
         Vote decided;
         Epoch decided_round = 0;
         Epoch epoch = 0;                  ///< the new epoch, once known
-        Stage stage = Stage::connecting;  ///< a follower's
+        Stage stage = Stage::connecting;  ///< as follower, the progress of the handshake
         std::int64_t refusals = 0;
-        AckEpoch accepted;              ///< a follower's answer, to be repeated
-        Phase phase = Phase::election;  ///< a leader's
+        AckEpoch accepted;  ///< as follower, the ACKEPOCH that it sent, kept for resending
+        Phase phase = Phase::election;  ///< as leader, the current phase of Zab
         std::vector<Learner> learners;
         std::int64_t tick = 0;
         bool half = false;
@@ -339,7 +352,8 @@ struct Zab {
 
     // --- inputs ---
     static Disk initial_disk(const Options& options, NodeId node);
-    /// All have the leader's history, and its epoch.
+    /// Returns a node's disk for a run with an initial leader. Every node has that leader's history
+    /// and epoch.
     static Disk warm_disk(const Options& options, NodeId node, NodeId leader);
     static void on_start(State& s, const Context& ctx, Effects& effects);
     static void on_restart(State& s, const Context& ctx, Effects& effects);
@@ -353,7 +367,7 @@ struct Zab {
     static constexpr std::array<Promise<Zab>, 3> invariants();
     static std::vector<Property<Zab>> properties();
 
-    // --- the log, as its promises see it ---
+    // --- access to the log for the log invariants ---
     using Logs = LogPromises<Zab>;
     static LogView<Transaction> log(const State& s) {
         return {s.disk.history, s.disk.current_epoch, s.memory.committed};
@@ -380,38 +394,38 @@ struct Zab {
                    Effects& effects);
     static void on(State& s, const Context& ctx, NodeId from, const Commit& m, Effects& effects);
 
-    // FastLeaderElection
-    static void look(State& s, const Context& ctx, Effects& effects);
+    // --- FastLeaderElection ---
+    static void look_for_leader(State& s, const Context& ctx, Effects& effects);
     static void send_notifications(State& s, const Context& ctx, Effects& effects);
     static void on_vote(State& s, const Context& ctx, NodeId from, const Notification& m,
                         Effects& effects);
     static void on_ensemble(State& s, const Context& ctx, NodeId from, const Notification& m,
                             Effects& effects);
-    static bool leads_indeed(const State& s, const Context& ctx, const Ballots& ballots,
+    static bool check_leader(const State& s, const Context& ctx, const Ballots& ballots,
                              const Notification& m);
     static void count_votes(State& s, const Context& ctx, Effects& effects);
     static void decide(State& s, const Context& ctx, const Vote& vote, Epoch round,
                        Effects& effects);
-    // a follower
+    // --- follower ---
     static void follow(State& s, const Context& ctx, Effects& effects);
     static bool is_from_leader(const State& s, NodeId from, Effects& effects);
-    static void leave(State& s, const Context& ctx, Effects& effects);
-    // a leader
+    static void disconnect_and_look(State& s, const Context& ctx, Effects& effects);
+    // --- leader ---
     static void lead(State& s, const Context& ctx, Effects& effects);
     static Learner* learner(State& s, NodeId node);
     static Learner* learner_of(State& s, NodeId from, Epoch epoch, Effects& effects);
     static void choose_epoch(State& s, const Context& ctx, Effects& effects);
     static void accept_epoch(State& s, const Context& ctx, Effects& effects);
     static void establish(State& s, const Context& ctx, Effects& effects);
-    static void next_step(const State& s, Learner& l, Effects& effects);
+    static void send_next_step(const State& s, Learner& l, Effects& effects);
     static void half_tick(State& s, const Context& ctx, Effects& effects);
     static void close_silent(State& s, Effects& effects);
-    // the history (zab_log.cpp)
+    // --- synchronisation and broadcast (zab_log.cpp) ---
     static NewLeader synchronisation(const State& s, const Learner& l);
     static void synchronise(State& s, const NewLeader& m, Effects& effects);
     static void propose(State& s, const Context& ctx, std::int64_t value, Effects& effects);
     static void commit(State& s, const Context& ctx, Effects& effects);
-    static void learn(State& s, std::int64_t committed);
+    static void update_committed(State& s, std::int64_t committed);
 };
 
 namespace detail {

@@ -87,7 +87,7 @@ void Zab::propose(State& s, const Context& ctx, std::int64_t value, Effects& eff
             effects.send(l.node, proposal);
         }
     }
-    commit(s, ctx, effects);  // in a cluster of one
+    commit(s, ctx, effects);  // in a cluster of one, the leader alone is a quorum
 }
 
 void Zab::on(State& s, const Context&, NodeId from, const Proposal& m, Effects& effects) {
@@ -131,11 +131,11 @@ void Zab::commit(State& s, const Context& ctx, Effects& effects) {
 void Zab::on(State& s, const Context&, NodeId from, const Commit& m, Effects& effects) {
     if (is_from_leader(s, from, effects) && m.epoch == s.memory.epoch &&
         is_synchronised(s.memory.stage)) {
-        learn(s, m.committed);
+        update_committed(s, m.committed);
     }
 }
 
-void Zab::learn(State& s, std::int64_t committed) {
+void Zab::update_committed(State& s, std::int64_t committed) {
     s.memory.committed =
         std::max(s.memory.committed, std::min(committed, s.disk.history.last_index()));
 }

@@ -9,7 +9,8 @@ namespace electionlab {
 
 namespace {
 
-// NFD-S needs clocks that show the same, and only the time of day does; the others count spans.
+// NFD-S needs synchronised clocks, so it uses the wall clock. The other detectors only measure
+// intervals, so they use the monotonic clock.
 Instant clock_of(const HeartbeatElection::Context& ctx) {
     return ctx.options.detector == DetectorKind::nfd_s ? ctx.wall_clock() : ctx.clock;
 }
@@ -45,13 +46,15 @@ void HeartbeatElection::on_restart(State& s, const Context& ctx, Effects& effect
 void HeartbeatElection::on_timer(State& s, const Context& ctx, Timer timer, NodeId about,
                                  Effects& effects) {
     if (timer == Timer::beat) {
-        trust_best(s, ctx);  // who was told a leader at the start comes forward with its first one
+        // A node that is better than the initial leader claims the leadership at its first
+        // heartbeat.
+        choose_leader(s, ctx);
         effects.broadcast(Heartbeat{s.memory.beats});
-        return expect_beat(s, ctx, effects);
+        return schedule_heartbeat(s, ctx, effects);
     }
     effects.note("suspects node {} because no heartbeat arrived in time", about);
     s.memory.watch.at(about - 1).suspect();
-    trust_best(s, ctx);
+    choose_leader(s, ctx);
 }
 
 void HeartbeatElection::on_message(State& s, const Context& ctx, NodeId from,
@@ -59,15 +62,15 @@ void HeartbeatElection::on_message(State& s, const Context& ctx, NodeId from,
     PeerWatch& peer = s.memory.watch.at(from - 1);
     const bool was_suspected = peer.suspected;
     const std::int64_t number = std::get<Heartbeat>(message).number;
-    const auto patience = peer.heard(ctx.options, number, clock_of(ctx));
-    if (!patience) {
+    const auto time_left = peer.heard(ctx.options, number, clock_of(ctx));
+    if (!time_left) {
         effects.note("receives heartbeat {} from node {} too late for it to count", number, from);
         return;
     }
-    effects.set_timer(Timer::suspect, from, TimerSpec::fixed(*patience));
+    effects.set_timer(Timer::suspect, from, TimerSpec::fixed(*time_left));
     if (was_suspected) {
         effects.note("hears from node {} and trusts it again", from);
-        trust_best(s, ctx);
+        choose_leader(s, ctx);
     }
 }
 
@@ -78,27 +81,28 @@ void HeartbeatElection::begin(State& s, const Context& ctx, NodeId known, Effect
             continue;
         }
         PeerWatch& watch = s.memory.watch.at(peer - 1);
-        const Duration patience = watch.begin(ctx.options, clock_of(ctx));
+        const Duration time_left = watch.begin(ctx.options, clock_of(ctx));
         if (known != no_node && is_better(ctx.options, peer, known)) {
             watch.suspect();
         } else {
-            effects.set_timer(Timer::suspect, peer, TimerSpec::fixed(patience));
+            effects.set_timer(Timer::suspect, peer, TimerSpec::fixed(time_left));
         }
     }
-    trust_best(s, ctx);
-    // Who leads from the start is followed by its betters, too, until the first heartbeats.
+    choose_leader(s, ctx);
+    // Even a better node follows the initial leader until it sends its first heartbeat.
     if (known != no_node && is_better(ctx.options, ctx.self, known)) {
         s.memory.leader = known;
     }
     s.memory.beats = INT64_MIN / 2;
-    expect_beat(s, ctx, effects);
+    schedule_heartbeat(s, ctx, effects);
 }
 
-void HeartbeatElection::expect_beat(State& s, const Context& ctx, Effects& effects) {
+void HeartbeatElection::schedule_heartbeat(State& s, const Context& ctx, Effects& effects) {
     const Duration interval = ctx.options.heartbeat_interval;
     NextBeat next = next_beat(interval, clock_of(ctx), s.memory.beats);
-    // A timer that expires early uses up a later number. That earns the node no time with detectors
-    // that ignore the numbers, so it must not fall silent until its clock has caught up.
+    // If the timer fires early, the node uses up heartbeat numbers ahead of its clock. The fixed
+    // and phi detectors ignore the numbers, so the node must not stay silent until its clock
+    // catches up.
     const DetectorKind kind = ctx.options.detector;
     if ((kind == DetectorKind::fixed || kind == DetectorKind::phi) && next.wait > interval * 2) {
         next = next_beat(interval, clock_of(ctx), INT64_MIN / 2);
@@ -111,7 +115,7 @@ bool HeartbeatElection::is_better(const Options& options, NodeId a, NodeId b) {
     return options.prefers == Preference::lowest ? a < b : a > b;
 }
 
-void HeartbeatElection::trust_best(State& s, const Context& ctx) {
+void HeartbeatElection::choose_leader(State& s, const Context& ctx) {
     s.memory.leader = ctx.self;
     for (NodeId peer = 1; peer <= ctx.members; ++peer) {
         if (peer != ctx.self && !s.memory.watch.at(peer - 1).suspected &&

@@ -27,10 +27,10 @@ namespace electionlab {
 
 enum class Preference : std::uint8_t { lowest, highest };
 
-/// What a node does that trusts no more than half of all nodes.
+/// The behaviour of a node that trusts at most half of all nodes.
 enum class PartitionHandling : std::uint8_t {
-    ignore,          ///< it goes on: each side of a partition has its leader
-    pause_minority,  ///< it neither leads nor follows until it trusts more
+    ignore,          ///< it carries on, so each side of a partition has its own leader
+    pause_minority,  ///< it neither leads nor follows until it trusts a majority
 };
 
 struct HeartbeatOptions : DetectorOptions {
@@ -52,7 +52,8 @@ struct HeartbeatElection {
     using Options = HeartbeatOptions;
 
     // --- messages ---
-    /// "I am alive": number i leaves when the sender's clock shows i heartbeat intervals.
+    /// Shows that the sender is alive. Heartbeat number i is sent when the sender's clock reads i
+    /// heartbeat intervals.
     struct Heartbeat {
         std::int64_t number = 0;
         EL_FIELDS(Heartbeat, number)
@@ -65,8 +66,9 @@ struct HeartbeatElection {
     };
     struct Memory {
         NodeId leader = no_node;
-        std::int64_t beats = 0;        ///< number of the next heartbeat
-        std::vector<PeerWatch> watch;  ///< of node 1, 2, ...; the own entry is unused
+        std::int64_t beats = 0;  ///< the number of the next heartbeat
+        /// One failure detector per node, starting with node 1. The node's own entry is unused.
+        std::vector<PeerWatch> watch;
         EL_FIELDS(Memory, leader, beats, watch)
     };
     using State = electionlab::State<HeartbeatElection>;
@@ -92,9 +94,9 @@ struct HeartbeatElection {
 
  private:
     static void begin(State& s, const Context& ctx, NodeId known, Effects& effects);
-    static void expect_beat(State& s, const Context& ctx, Effects& effects);
+    static void schedule_heartbeat(State& s, const Context& ctx, Effects& effects);
     static bool is_better(const Options& options, NodeId a, NodeId b);
-    static void trust_best(State& s, const Context& ctx);
+    static void choose_leader(State& s, const Context& ctx);
 };
 
 }  // namespace electionlab

@@ -41,7 +41,7 @@ void Omega::on_start(State& s, const Context& ctx, Effects& effects) {
         }
         if (ctx.self != ctx.initial_leader) {
             s.memory.peers.at(ctx.initial_leader - 1).active = true;
-            await(s, ctx, ctx.initial_leader, effects);
+            restart_timeout(s, ctx, ctx.initial_leader, effects);
         }
     }
     update_leader(s, ctx, effects);
@@ -74,7 +74,7 @@ void Omega::on_message(State& s, const Context& ctx, NodeId from, const Message&
 
 void Omega::on(State& s, const Context& ctx, NodeId from, const Alive& m, Effects& effects) {
     Peer& peer = s.memory.peers.at(from - 1);
-    const auto leading = standing(s, ctx, s.memory.leader);
+    const auto leading = rank_of(s, ctx, s.memory.leader);
     if (m.accusations < peer.accusations) {
         effects.note("knows of {} accusations against node {}, so it sends a reminder",
                      peer.accusations, from);
@@ -83,13 +83,14 @@ void Omega::on(State& s, const Context& ctx, NodeId from, const Alive& m, Effect
     peer.accusations = std::max(peer.accusations, m.accusations);
     peer.phase = m.phase;
     peer.active = true;
-    await(s, ctx, from, effects);
-    if (standing(s, ctx, from) < leading || standing(s, ctx, s.memory.leader) != leading) {
+    restart_timeout(s, ctx, from, effects);
+    if (rank_of(s, ctx, from) < leading || rank_of(s, ctx, s.memory.leader) != leading) {
         update_leader(s, ctx, effects);
     }
 }
 
-// Only what is held against the present phase counts: before, the silence was its own choice.
+// An accusation counts only for the current phase. An earlier phase ended when the node stepped
+// down voluntarily, so its silence was no failure.
 void Omega::on(State& s, const Context& ctx, NodeId from, const Accusation& m, Effects& effects) {
     if (m.phase != s.memory.phase) {
         effects.note(
@@ -113,13 +114,13 @@ void Omega::accept_count(State& s, const Context& ctx, std::int64_t count, Effec
     }
 }
 
-std::pair<std::int64_t, NodeId> Omega::standing(const State& s, const Context& ctx, NodeId node) {
+std::pair<std::int64_t, NodeId> Omega::rank_of(const State& s, const Context& ctx, NodeId node) {
     return {node == ctx.self ? s.disk.accusations : s.memory.peers.at(node - 1).accusations, node};
 }
 
-// The least accused of the active nodes leads, the lowest among equals; a node counts itself in.
+// Chooses the least accused of the active peers and this node as leader. The lowest id breaks ties.
 void Omega::update_leader(State& s, const Context& ctx, Effects& effects) {
-    auto [least, best] = standing(s, ctx, ctx.self);
+    auto [least, best] = rank_of(s, ctx, ctx.self);
     for (NodeId node = 1; node <= ctx.members; ++node) {
         const Peer& peer = s.memory.peers.at(node - 1);
         if (node != ctx.self && peer.active &&
@@ -150,7 +151,7 @@ void Omega::send_alive(State& s, const Context& ctx, Effects& effects) {
     effects.set_timer(Timer::alive, TimerSpec::fixed(ctx.options.heartbeat_interval));
 }
 
-void Omega::await(State& s, const Context& ctx, NodeId peer, Effects& effects) {
+void Omega::restart_timeout(State& s, const Context& ctx, NodeId peer, Effects& effects) {
     const Duration step = ctx.options.timeout_increment;
     const std::int64_t steps =
         std::min(s.memory.peers.at(peer - 1).expiries, longest_duration.ns / step.ns);

@@ -1,9 +1,8 @@
 // Omega, communication-efficient: once the cluster is stable, only the leader sends messages.
 //
 // Source:      M. K. Aguilera, C. Delporte-Gallet, H. Fauconnier, S. Toueg,
-// "Communication-efficient
-//              leader election and consensus with limited link synchrony", PODC 2004, the algorithm
-//              for one eventually timely source and fair lossy links.
+//              "Communication-efficient leader election and consensus with limited link synchrony",
+//              PODC 2004, the algorithm for one eventually timely source and fair lossy links.
 // Modelled:    A node that believes it leads sends ALIVE with its accusation count and phase. Each
 //              peer has a timeout that grows whenever it proves too short, and a late peer receives
 //              an ACCUSATION. Of the nodes heard from recently, the least accused leads, and the
@@ -19,7 +18,8 @@
 //              may be slow or lossy, but do not lose every message forever. Counts are durable.
 // Cost:        Once stable, the leader sends n-1 messages per interval. During a change of leader,
 //              every node that claims leadership sends n-1.
-// Weaknesses:  Two leaders in a partition and while it settles; no epoch, so nothing to fence with.
+// Weaknesses:  Two leaders in a partition and until the cluster is stable. No epoch, hence no
+//              fencing token.
 // Scenarios:   tests/scenarios/omega/
 #pragma once
 
@@ -57,18 +57,19 @@ struct Omega {
     using Options = OmegaOptions;
 
     // --- messages ---
-    /// "I lead, as far as I know": to all, once an interval.
+    /// A node that believes it is the leader sends this to all others once per interval.
     struct Alive {
-        std::int64_t accusations = 0;  ///< how often the sender was accused so far
-        std::int64_t phase = 0;        ///< how often it stopped on its own
+        std::int64_t accusations = 0;  ///< how often the sender has been accused
+        std::int64_t phase = 0;        ///< how often the sender has stepped down voluntarily
         EL_FIELDS(Alive, accusations, phase)
     };
-    /// "You were late": to the node whose timeout ran out.
+    /// Tells a node that its ALIVE did not arrive before the sender's timeout.
     struct Accusation {
-        std::int64_t phase = 0;  ///< the last phase heard of; a later one makes this void
+        /// The accused node's last known phase. The accusation is void if that phase is over.
+        std::int64_t phase = 0;
         EL_FIELDS(Accusation, phase)
     };
-    /// "You were accused more often than you know."
+    /// Tells a node that its accusation count is higher than the one in its ALIVE.
     struct Reminder {
         std::int64_t accusations = 0;
         EL_FIELDS(Reminder, accusations)
@@ -77,20 +78,21 @@ struct Omega {
 
     // --- state ---
     struct Disk {
-        std::int64_t accusations = 0;  ///< of this node
+        std::int64_t accusations = 0;  ///< how often this node has been accused
         EL_FIELDS(Disk, accusations)
     };
     struct Peer {
-        std::int64_t accusations = 0;  ///< the most heard of
+        std::int64_t accusations = 0;  ///< the highest count that the peer has reported
         std::int64_t phase = 0;
-        std::int64_t expiries = 0;  ///< how often its timeout ran out
-        bool active = false;        ///< heard within its timeout
+        std::int64_t expiries = 0;  ///< how often the timeout for this peer has expired
+        bool active = false;        ///< the peer's last ALIVE arrived less than a timeout ago
         EL_FIELDS(Peer, accusations, phase, expiries, active)
     };
     struct Memory {
         NodeId leader = no_node;
         std::int64_t phase = 0;
-        std::vector<Peer> peers;  ///< of node 1, 2, ...; the own entry is unused
+        /// One entry per node, starting with node 1. The node's own entry is unused.
+        std::vector<Peer> peers;
         EL_FIELDS(Memory, leader, phase, peers)
     };
     using State = electionlab::State<Omega>;
@@ -121,13 +123,12 @@ struct Omega {
                    Effects& effects);
     static void on(State& s, const Context& ctx, NodeId from, const Reminder& m, Effects& effects);
 
-    /// The less the better: how often an active node was accused, and its number.
-    static std::pair<std::int64_t, NodeId> standing(const State& s, const Context& ctx,
-                                                    NodeId node);
+    /// Returns a node's accusation count and id. The active node with the lowest such pair leads.
+    static std::pair<std::int64_t, NodeId> rank_of(const State& s, const Context& ctx, NodeId node);
     static void update_leader(State& s, const Context& ctx, Effects& effects);
     static void accept_count(State& s, const Context& ctx, std::int64_t count, Effects& effects);
     static void send_alive(State& s, const Context& ctx, Effects& effects);
-    static void await(State& s, const Context& ctx, NodeId peer, Effects& effects);
+    static void restart_timeout(State& s, const Context& ctx, NodeId peer, Effects& effects);
 };
 
 }  // namespace electionlab

@@ -40,12 +40,12 @@ About Swim::about() {
             .max_nodes = 1000};
 }
 
-std::uint32_t Swim::times_told(const Options& options, NodeId members) {
+std::uint32_t Swim::sends_per_update(const Options& options, NodeId members) {
     return options.retransmissions * static_cast<std::uint32_t>(std::bit_width(members));
 }
 
-// ALIVE needs a higher incarnation, SUSPECT one at least as high as an ALIVE, CONFIRM at least as
-// high as anything that is not dead yet.
+// An update with a higher incarnation always overrides. At the same incarnation, SUSPECT overrides
+// ALIVE, and CONFIRM (dead) overrides both.
 bool Swim::overrides(const Update& news, Status known, std::int64_t incarnation) {
     switch (news.status) {
         case Status::alive:
@@ -62,7 +62,8 @@ bool Swim::overrides(const Update& news, Status known, std::int64_t incarnation)
 
 void Swim::on_start(State& s, const Context& ctx, Effects& effects) {
     s.memory.members.resize(ctx.members);
-    for (NodeId lower = 1; lower < ctx.initial_leader; ++lower) {  // has not come forward yet
+    // Nodes below the initial leader start out as dead, because they would lead otherwise.
+    for (NodeId lower = 1; lower < ctx.initial_leader; ++lower) {
         s.memory.members.at(lower - 1).status = Status::dead;
     }
     choose_leader(s, ctx);
@@ -75,8 +76,9 @@ void Swim::on_restart(State& s, const Context& ctx, Effects& effects) {
     effects.persist();
     s.memory.members.resize(ctx.members);
     s.memory.members.at(ctx.self - 1).incarnation = s.disk.incarnation;
-    s.memory.probe = s.disk.incarnation * 1'000'000;  // no answer to an earlier life counts
-    tell(s, {ctx.self, Status::alive, s.disk.incarnation});
+    // Probe numbers jump ahead, so that answers to probes from before the crash are ignored.
+    s.memory.probe = s.disk.incarnation * 1'000'000;
+    queue_update(s, {ctx.self, Status::alive, s.disk.incarnation});
     choose_leader(s, ctx);
     effects.set_timer(Timer::period, TimerSpec{{}, ctx.options.period});
 }
@@ -90,7 +92,7 @@ void Swim::on_timer(State& s, const Context& ctx, Timer timer, NodeId about, Eff
         case Timer::suspicion: {
             const Member& member = s.memory.members.at(about - 1);
             effects.note("declares node {} dead because the suspicion was not refuted", about);
-            return learn(s, ctx, {about, Status::dead, member.incarnation}, effects);
+            return apply_update(s, ctx, {about, Status::dead, member.incarnation}, effects);
         }
     }
 }
@@ -100,11 +102,13 @@ void Swim::on_message(State& s, const Context& ctx, NodeId from, const Message& 
     std::visit(
         [&](const auto& m) {
             for (const Update& news : m.updates) {
-                if (news.member != no_node) {  // as in a message that was put in by hand
-                    learn(s, ctx, news, effects);
+                if (news.member != no_node) {  // an injected message may name no member
+                    apply_update(s, ctx, news, effects);
                 }
             }
-            if (s.memory.members.at(ctx.self - 1).status == Status::dead) {  // see choose_leader
+            // A node below the initial leader starts out as dead, and refutes that on its first
+            // message.
+            if (s.memory.members.at(ctx.self - 1).status == Status::dead) {
                 refute(s, ctx, {ctx.self, Status::dead, s.disk.incarnation}, effects);
             }
             on(s, ctx, from, m, effects);
@@ -137,7 +141,8 @@ void Swim::on(State& s, const Context& ctx, NodeId, const Ack& m, Effects& effec
     }
 }
 
-// A period ends: a target that nobody reached in it is suspected. The next one begins.
+// Ends a protocol period and starts the next probe. If the last target answered neither directly
+// nor through a proxy, it becomes a suspect.
 void Swim::probe_next(State& s, const Context& ctx, Effects& effects) {
     Memory& m = s.memory;
     if (m.key == 0) {
@@ -146,7 +151,8 @@ void Swim::probe_next(State& s, const Context& ctx, Effects& effects) {
     }
     if (m.target != no_node && m.members.at(m.target - 1).status == Status::alive) {
         effects.note("suspects node {}, which has not answered for a whole period", m.target);
-        learn(s, ctx, {m.target, Status::suspect, m.members.at(m.target - 1).incarnation}, effects);
+        apply_update(s, ctx, {m.target, Status::suspect, m.members.at(m.target - 1).incarnation},
+                     effects);
     }
     effects.set_timer(Timer::period, TimerSpec::fixed(ctx.options.period));
     m.target = next_target(s, ctx);
@@ -160,7 +166,7 @@ void Swim::probe_next(State& s, const Context& ctx, Effects& effects) {
 void Swim::ask_proxies(State& s, const Context& ctx, Effects& effects) {
     const Memory& m = s.memory;
     if (m.target == no_node || m.members.at(m.target - 1).status == Status::dead) {
-        return;  // it only has a chance to come back
+        return;  // a dead node is only pinged directly, to let it rejoin
     }
     std::vector<NodeId> others;
     for (NodeId node = 1; node <= ctx.members; ++node) {
@@ -177,8 +183,8 @@ void Swim::ask_proxies(State& s, const Context& ctx, Effects& effects) {
     }
 }
 
-// Round-robin over a random order of all others, drawn anew after each round: nobody waits for
-// longer than two rounds less one target (section 4.3).
+// Targets are probed round-robin, in a random order that is reshuffled after each round. Two probes
+// of the same node are therefore less than two rounds apart (section 4.3).
 NodeId Swim::next_target(State& s, const Context& ctx) {
     Memory& m = s.memory;
     if (!ctx.options.round_robin && ctx.members > 1) {
@@ -200,7 +206,7 @@ NodeId Swim::next_target(State& s, const Context& ctx) {
     return m.order.empty() ? no_node : m.order.at(m.next++);
 }
 
-void Swim::learn(State& s, const Context& ctx, const Update& news, Effects& effects) {
+void Swim::apply_update(State& s, const Context& ctx, const Update& news, Effects& effects) {
     Member& member = s.memory.members.at(news.member - 1);
     if (news.member == ctx.self) {
         return refute(s, ctx, news, effects);
@@ -218,17 +224,18 @@ void Swim::learn(State& s, const Context& ctx, const Update& news, Effects& effe
     if (news.status == Status::suspect && ctx.options.suspicion_timeout.ns == 0) {
         member.status = Status::dead;
     }
-    tell(s, {news.member, member.status, member.incarnation});
+    queue_update(s, {news.member, member.status, member.incarnation});
     choose_leader(s, ctx);
 }
 
-// Only a node itself raises its incarnation, and only to take back what is said of it.
+// Only a node itself increments its incarnation, and it does so to refute a SUSPECT or CONFIRM.
 void Swim::refute(State& s, const Context& ctx, const Update& news, Effects& effects) {
     if (news.status == Status::alive) {
         return;
     }
-    if (news.incarnation < s.disk.incarnation) {  // its refutation was lost, perhaps in a partition
-        return tell(s, {ctx.self, Status::alive, s.disk.incarnation});
+    // The sender missed an earlier refutation, perhaps in a partition, so it is gossiped again.
+    if (news.incarnation < s.disk.incarnation) {
+        return queue_update(s, {ctx.self, Status::alive, s.disk.incarnation});
     }
     effects.note(
         "hears that it is suspected or declared dead, and refutes this with incarnation {}",
@@ -236,12 +243,12 @@ void Swim::refute(State& s, const Context& ctx, const Update& news, Effects& eff
     s.disk.incarnation = news.incarnation + 1;
     effects.persist();
     s.memory.members.at(ctx.self - 1) = {Status::alive, s.disk.incarnation};
-    tell(s, {ctx.self, Status::alive, s.disk.incarnation});
+    queue_update(s, {ctx.self, Status::alive, s.disk.incarnation});
     choose_leader(s, ctx);
 }
 
-// What is said of a member takes the place of what was said before.
-void Swim::tell(State& s, const Update& news) {
+// Queues an update for gossip. It replaces any queued update about the same member.
+void Swim::queue_update(State& s, const Update& news) {
     std::erase_if(s.memory.rumours,
                   [&](const Rumour& rumour) { return rumour.update.member == news.member; });
     s.memory.rumours.push_back({news, 0});
@@ -256,17 +263,17 @@ std::vector<Swim::Update> Swim::gossip(State& s, const Context& ctx, NodeId to) 
     std::vector<Rumour>& rumours = s.memory.rumours;
     std::stable_sort(rumours.begin(), rumours.end(),
                      [](const Rumour& a, const Rumour& b) { return a.sent < b.sent; });
-    std::size_t room = ctx.options.updates_per_message;
+    std::size_t capacity = ctx.options.updates_per_message;
     for (Rumour& rumour : rumours) {
-        const bool said = !updates.empty() && rumour.update == updates.front();
-        if (room > 0 && !said) {
+        const bool included = !updates.empty() && rumour.update == updates.front();
+        if (capacity > 0 && !included) {
             updates.push_back(rumour.update);
             ++rumour.sent;
-            --room;
+            --capacity;
         }
     }
-    const std::uint32_t often = times_told(ctx.options, ctx.members);
-    std::erase_if(rumours, [&](const Rumour& rumour) { return rumour.sent >= often; });
+    const std::uint32_t limit = sends_per_update(ctx.options, ctx.members);
+    std::erase_if(rumours, [&](const Rumour& rumour) { return rumour.sent >= limit; });
     return updates;
 }
 
@@ -277,8 +284,8 @@ void Swim::choose_leader(State& s, const Context& ctx) {
             s.memory.leader = node;
         }
     }
-    // A node that is told at its start that a higher one leads finds itself dead, and waits to hear
-    // it.
+    // A node below the initial leader starts out as dead in its own view. Until it has refuted
+    // that, it follows the lowest live member.
     if (s.memory.members.at(ctx.self - 1).status == Status::dead) {
         for (NodeId node = 1; node <= ctx.members; ++node) {
             if (s.memory.members.at(node - 1).status != Status::dead) {
@@ -302,8 +309,8 @@ constexpr std::array<Promise<Swim>, 1> Swim::invariants() {
 }
 
 std::vector<Property<Swim>> Swim::properties() {
-    // A node that handles something never lowers its own incarnation (see `invariants`), so only
-    // what it says of others can be too much since then.
+    // A node never lowers its own incarnation (see `invariants`). After an event at a node, it is
+    // therefore enough to check the incarnations that this node records for others.
     return {{"incarnations_are_raised_by_their_owner_only", [](const AllNodes<Swim>& nodes) {
                  return nodes.every_member([&](NodeId node) {
                      const std::vector<Member>& known = nodes.state(node).memory.members;

@@ -5,10 +5,10 @@
 //              Process Group Membership Protocol", DSN 2002: section 3.1 (probing), 3.2 and 4.1
 //              (dissemination), 4.2 (suspicion), 4.3 (round-robin probe targets).
 // Modelled:    PING, PING-REQ through k proxies, ACK; ALIVE, SUSPECT and CONFIRM with incarnation
-//              numbers; updates on every message, least often sent first, each lambda
-//              ceil(log2(n + 1)) times; targets in a random order that is drawn anew each round.
+//              numbers; updates on every message, least often sent first, each lambda ceil(log2(n +
+//              1)) times; targets in a random order that is drawn anew each round.
 // Left out:    Unknown nodes joining, and nodes leaving.
-// Deviations:  SWIM only tracks membership, so the leader is this laboratory's addition.
+// Deviations:  SWIM only tracks membership, so the leader is our addition.
 //              A node that was declared dead can return with a higher incarnation, which an older
 //              CONFIRM does not override (as in HashiCorp's memberlist). Otherwise a restarted node
 //              or the other side of a partition would stay out forever. For the same reason, dead
@@ -78,32 +78,34 @@ struct Swim {
 
     // --- membership ---
     enum class Status : std::uint8_t { alive, suspect, dead };
-    /// What is said of a member: in this incarnation of its it is alive, suspected or dead.
+    /// A membership update, which says that a member is alive, suspected or dead in the given
+    /// incarnation.
     struct Update {
         NodeId member = no_node;
         Status status = Status::alive;
         std::int64_t incarnation = 0;
         EL_FIELDS(Update, member, status, incarnation)
     };
-    /// Whether the first overrides the second, about the same member (section 4.2).
+    /// Returns whether `news` overrides a member's known status and incarnation (section 4.2).
     static bool overrides(const Update& news, Status known, std::int64_t incarnation);
 
     // --- messages ---
-    /// "Are you there?" for itself, or, through a proxy, for another.
+    /// Probes whether the receiver is alive. The origin sends it directly, or a proxy sends it on
+    /// the origin's behalf.
     struct Ping {
-        NodeId origin = no_node;  ///< who wants to know
-        std::int64_t probe = 0;   ///< number of its probe
+        NodeId origin = no_node;  ///< the node that started the probe
+        std::int64_t probe = 0;   ///< the origin's sequence number for this probe
         std::vector<Update> updates;
         EL_FIELDS(Ping, origin, probe, updates)
     };
-    /// "I do not hear it; ask it for me."
+    /// Asks a proxy to ping `target`, which has not answered the sender's own ping.
     struct PingReq {
         NodeId target = no_node;
         std::int64_t probe = 0;
         std::vector<Update> updates;
         EL_FIELDS(PingReq, target, probe, updates)
     };
-    /// "I am there", back to the origin, through the proxy if there was one.
+    /// The answer to a ping. It returns to the origin, through the proxy if there was one.
     struct Ack {
         NodeId origin = no_node;
         NodeId target = no_node;
@@ -123,7 +125,7 @@ struct Swim {
         std::int64_t incarnation = 0;
         EL_FIELDS(Member, status, incarnation)
     };
-    /// An update that is still to be told.
+    /// An update that is still being gossiped, and how often it has been sent.
     struct Rumour {
         Update update;
         std::uint32_t sent = 0;
@@ -131,13 +133,14 @@ struct Swim {
     };
     struct Memory {
         NodeId leader = no_node;
-        std::vector<Member> members;  ///< node 1, 2, ...
+        std::vector<Member> members;  ///< one entry per node, starting with node 1
         std::vector<Rumour> rumours;
-        std::vector<NodeId> order;  ///< targets of this round
-        std::size_t next = 0;       ///< place of the next one
-        std::int64_t probe = 0;     ///< number of the present probe
-        NodeId target = no_node;    ///< of the present probe, until it is answered
-        std::int64_t key = 0;       ///< of this node's draws; from the moment of its first probe
+        std::vector<NodeId> order;  ///< this round's probe targets, in random order
+        std::size_t next = 0;       ///< the index of the next target in `order`
+        std::int64_t probe = 0;     ///< the sequence number of the current probe
+        NodeId target = no_node;    ///< the current probe's target, until it answers
+        /// The seed of this node's random choices. It is derived from the time of its first probe.
+        std::int64_t key = 0;
         std::int64_t draws = 0;
         EL_FIELDS(Memory, leader, members, rumours, order, next, probe, target, key, draws)
     };
@@ -163,21 +166,23 @@ struct Swim {
     static constexpr std::array<Promise<Swim>, 1> invariants();
     static std::vector<Property<Swim>> properties();
 
-    /// How often each update is sent: lambda ceil(log2(n + 1)).
-    static std::uint32_t times_told(const Options& options, NodeId members);
+    /// Returns how often each update is sent, which is lambda * ceil(log2(n + 1)).
+    static std::uint32_t sends_per_update(const Options& options, NodeId members);
 
  private:
     static void on(State& s, const Context& ctx, NodeId from, const Ping& m, Effects& effects);
     static void on(State& s, const Context& ctx, NodeId from, const PingReq& m, Effects& effects);
     static void on(State& s, const Context& ctx, NodeId from, const Ack& m, Effects& effects);
 
-    static void probe_next(State& s, const Context& ctx, Effects& effects);   // 3.1, 4.3
-    static void ask_proxies(State& s, const Context& ctx, Effects& effects);  // 3.1
-    static NodeId next_target(State& s, const Context& ctx);                  // 4.3
-    static void learn(State& s, const Context& ctx, const Update& news, Effects& effects);  // 4.2
+    static void probe_next(State& s, const Context& ctx, Effects& effects);  // sections 3.1 and 4.3
+    static void ask_proxies(State& s, const Context& ctx, Effects& effects);  // section 3.1
+    static NodeId next_target(State& s, const Context& ctx);                  // section 4.3
+    // Applies a membership update if it overrides the known status (section 4.2).
+    static void apply_update(State& s, const Context& ctx, const Update& news, Effects& effects);
     static void refute(State& s, const Context& ctx, const Update& news, Effects& effects);
-    static void tell(State& s, const Update& news);
-    static std::vector<Update> gossip(State& s, const Context& ctx, NodeId to);  // 3.2, 4.1
+    static void queue_update(State& s, const Update& news);
+    // Selects the updates to piggyback on a message to node `to` (sections 3.2 and 4.1).
+    static std::vector<Update> gossip(State& s, const Context& ctx, NodeId to);
     static void choose_leader(State& s, const Context& ctx);
     static std::uint64_t draw(State& s, std::uint64_t below);
 };

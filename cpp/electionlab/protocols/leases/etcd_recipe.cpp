@@ -11,7 +11,8 @@ namespace electionlab {
 namespace {
 
 constexpr std::string_view prefix = "leader/";
-constexpr std::int64_t line_watch = 1, leader_watch = 2;  // the watches of a member
+constexpr std::int64_t predecessor_watch = 1,
+                       leader_watch = 2;  // the ids of a member's two watches
 using Step = EtcdRecipe::Step;
 
 NodeId service(const EtcdRecipe::Context& ctx) { return ctx.members + 1; }
@@ -20,7 +21,7 @@ bool leads(const EtcdRecipe::Member& m) {
     return m.step == Step::leading || m.step == Step::proclaiming;
 }
 
-// A number that no other request of this node has, whatever it went through.
+// Returns a request number that this node has never used, not even before a restart.
 std::int64_t next_request(EtcdRecipe::State& s) {
     return s.disk.process * (std::int64_t{1} << 32) + ++s.memory.member.requests;
 }
@@ -108,7 +109,8 @@ std::string EtcdRecipe::key_of(kv::LeaseId lease) {
 void EtcdRecipe::on_start(State& s, const Context& ctx, Effects& effects) {
     if (is_service(ctx)) {
         s.memory.service.started = ctx.clock;
-        if (ctx.initial_leader != no_node) {  // its session has begun, and it has won, just now
+        // Create the initial leader's lease and key, as if it had just won.
+        if (ctx.initial_leader != no_node) {
             const Duration ttl = ctx.options.session_ttl;
             const kv::LeaseId lease = s.disk.store.grant(ttl);
             s.memory.service.renew(lease, ctx.clock + ttl);
@@ -139,7 +141,7 @@ void EtcdRecipe::on_restart(State& s, const Context& ctx, Effects& effects) {
         set_expiry(s, ctx, effects);
         return;
     }
-    // The clock helps out where the disk was lost.
+    // Taking the clock into account keeps request numbers unique even if the disk was lost.
     s.disk.process = std::max(s.disk.process + 1, ctx.clock.ns / ms(1).ns);
     effects.persist();
     campaign(s, ctx, Step::granting, effects);
@@ -151,14 +153,14 @@ void EtcdRecipe::on_timer(State& s, const Context& ctx, Timer timer, Effects& ef
     switch (timer) {
         case Timer::expiry:
             return expire_leases(s, ctx, effects);
-        case Timer::keep_alive:  // until it is answered, at every poll
+        case Timer::keep_alive:  // the keep-alive is resent at every poll until it is answered
             effects.send(service(ctx), kv::LeaseKeepAlive{m.lease, ctx.clock});
             effects.set_timer(Timer::keep_alive, TimerSpec::fixed(ctx.options.keep_alive_poll));
             return;
         case Timer::deadline:
             effects.note("has had no reply about its lease for a whole TTL, so its session ends");
             return lose_session(s, ctx, effects);
-        case Timer::campaign:  // no answer; or to make sure of the watch
+        case Timer::campaign:  // retry the unanswered request, or re-register the watch
             return campaign(s, ctx, m.step, effects);
         case Timer::observe:
             return observe(s, ctx, effects);
@@ -169,12 +171,13 @@ void EtcdRecipe::on_message(State& s, const Context& ctx, NodeId from, const Mes
                             Effects& effects) {
     std::visit(
         [&]<class M>(const M& m) {
-            constexpr bool asks = std::same_as<M, kv::LeaseGrant> ||
-                                  std::same_as<M, kv::LeaseKeepAlive> ||
-                                  std::same_as<M, kv::LeaseRevoke> || std::same_as<M, kv::Range> ||
-                                  std::same_as<M, kv::Txn> || std::same_as<M, kv::WatchCreate> ||
-                                  std::same_as<M, kv::WatchCancel>;
-            if (asks == is_service(ctx)) {  // what is put in by hand may be for the others
+            constexpr bool is_request =
+                std::same_as<M, kv::LeaseGrant> || std::same_as<M, kv::LeaseKeepAlive> ||
+                std::same_as<M, kv::LeaseRevoke> || std::same_as<M, kv::Range> ||
+                std::same_as<M, kv::Txn> || std::same_as<M, kv::WatchCreate> ||
+                std::same_as<M, kv::WatchCancel>;
+            if (is_request ==
+                is_service(ctx)) {  // an injected message may reach the wrong kind of node
                 on(s, ctx, from, m, effects);
             }
         },
@@ -189,7 +192,7 @@ void EtcdRecipe::on_command(State& s, const Context& ctx, const Command& command
     } else if (std::holds_alternative<Campaign>(command)) {
         if (m.step == Step::out) {
             campaign(s, ctx, m.lease == kv::no_lease ? Step::granting : Step::putting, effects);
-        } else if (m.step == Step::resigning) {  // not before its old key is gone
+        } else if (m.step == Step::resigning) {  // it campaigns only after its old key is deleted
             m.step = Step::returning;
         }
     } else if (std::holds_alternative<Proclaim>(command)) {
@@ -200,12 +203,12 @@ void EtcdRecipe::on_command(State& s, const Context& ctx, const Command& command
         effects.note("has not joined an election yet");
     } else if (std::holds_alternative<Resign>(command)) {
         effects.note("resigns");
-        leave(s, effects);
+        cancel_campaign(s, effects);
         campaign(s, ctx, Step::resigning, effects);
     } else {
         effects.note("closes its session");
         effects.send(service(ctx), kv::LeaseRevoke{next_request(s), m.lease});
-        leave(s, effects);
+        cancel_campaign(s, effects);
         m.step = Step::out;
         m.lease = kv::no_lease;
         effects.cancel_timer(Timer::keep_alive);
@@ -217,7 +220,7 @@ void EtcdRecipe::on_command(State& s, const Context& ctx, const Command& command
 
 void EtcdRecipe::on(State& s, const Context& ctx, NodeId from, const kv::LeaseGrant& m,
                     Effects& fx) {
-    if (!s.memory.service.takes(from, m.request)) {
+    if (!s.memory.service.accept_request(from, m.request)) {
         return;
     }
     const kv::LeaseId lease = s.disk.store.grant(m.ttl);
@@ -228,8 +231,8 @@ void EtcdRecipe::on(State& s, const Context& ctx, NodeId from, const kv::LeaseGr
     fx.send(from, kv::LeaseGrantReply{m.request, lease, m.ttl});
 }
 
-// A lease that is over but not yet deleted cannot be renewed: etcd lets the request wait for the
-// deletion, and then says that there is none.
+// A lease that has expired but is not yet deleted cannot be renewed. etcd makes such a request wait
+// for the deletion, and then reports that the lease does not exist.
 void EtcdRecipe::on(State& s, const Context& ctx, NodeId from, const kv::LeaseKeepAlive& m,
                     Effects& fx) {
     const kv::GrantedLease* lease = s.disk.store.find_lease(m.lease);
@@ -245,10 +248,10 @@ void EtcdRecipe::on(State& s, const Context& ctx, NodeId from, const kv::LeaseKe
 
 void EtcdRecipe::on(State& s, const Context& ctx, NodeId from, const kv::LeaseRevoke& m,
                     Effects& fx) {
-    if (s.memory.service.takes(from, m.request) && s.disk.store.revoke(m.lease)) {
+    if (s.memory.service.accept_request(from, m.request) && s.disk.store.revoke(m.lease)) {
         s.memory.service.drop(m.lease);
         set_expiry(s, ctx, fx);
-        written(s, fx);
+        persist_and_notify(s, fx);
     }
 }
 
@@ -257,12 +260,12 @@ void EtcdRecipe::on(State& s, const Context&, NodeId from, const kv::Range& m, E
 }
 
 void EtcdRecipe::on(State& s, const Context&, NodeId from, const kv::Txn& m, Effects& fx) {
-    if (!s.memory.service.takes(from, m.request)) {
+    if (!s.memory.service.accept_request(from, m.request)) {
         return;
     }
     const kv::TxnReply reply = s.disk.store.commit(m);
     if (reply.succeeded) {
-        written(s, fx);
+        persist_and_notify(s, fx);
     }
     fx.send(from, reply);
 }
@@ -282,7 +285,7 @@ void EtcdRecipe::expire_leases(State& s, const Context& ctx, Effects& effects) {
         s.memory.service.drop(lease);
     }
     set_expiry(s, ctx, effects);
-    written(s, effects);
+    persist_and_notify(s, effects);
 }
 
 void EtcdRecipe::set_expiry(const State& s, const Context& ctx, Effects& effects) {
@@ -294,9 +297,9 @@ void EtcdRecipe::set_expiry(const State& s, const Context& ctx, Effects& effects
     }
 }
 
-void EtcdRecipe::written(State& s, Effects& effects) {
+void EtcdRecipe::persist_and_notify(State& s, Effects& effects) {
     effects.persist();
-    s.memory.service.tell(s.disk.store, effects);
+    s.memory.service.notify(s.disk.store, effects);
 }
 
 // --- a member: its session ----------------------------------------------------------------------
@@ -304,7 +307,7 @@ void EtcdRecipe::written(State& s, Effects& effects) {
 void EtcdRecipe::on(State& s, const Context& ctx, NodeId, const kv::LeaseGrantReply& m,
                     Effects& fx) {
     if (s.memory.member.step != Step::granting || m.request != s.memory.member.campaign) {
-        return;  // the lease runs out by itself
+        return;  // the unused lease will simply expire
     }
     begin_session(s, ctx, m.lease, ctx.clock, fx);
     campaign(s, ctx, Step::putting, fx);
@@ -336,7 +339,8 @@ void EtcdRecipe::begin_session(State& s, const Context& ctx, kv::LeaseId lease, 
     set_session_timers(s, ctx, effects);
 }
 
-// Both loops look now and then. The deadline must have passed, not just come.
+// etcd's keep-alive loop and deadline loop both poll, so each timer is rounded up to its next poll.
+// A poll exactly at the deadline does not yet end the session.
 void EtcdRecipe::set_session_timers(State& s, const Context& ctx, Effects& effects) {
     const Member& m = s.memory.member;
     const auto wait = [&](Duration poll, Instant at) {
@@ -350,7 +354,7 @@ void EtcdRecipe::set_session_timers(State& s, const Context& ctx, Effects& effec
 }
 
 void EtcdRecipe::lose_session(State& s, const Context& ctx, Effects& effects) {
-    leave(s, effects);
+    cancel_campaign(s, effects);
     s.memory.member.lease = kv::no_lease;
     effects.cancel_timer(Timer::keep_alive);
     effects.cancel_timer(Timer::deadline);
@@ -363,7 +367,7 @@ void EtcdRecipe::lose_session(State& s, const Context& ctx, Effects& effects) {
 
 // --- a member: its campaign ---------------------------------------------------------------------
 
-// Asks for what a step needs; again, when no answer comes.
+// Enters `step`, sends its request, and sets the timer that retries it.
 void EtcdRecipe::campaign(State& s, const Context& ctx, Step step, Effects& effects) {
     Member& m = s.memory.member;
     m.step = step;
@@ -384,8 +388,8 @@ void EtcdRecipe::campaign(State& s, const Context& ctx, Step step, Effects& effe
                                                  kv::Order::last_created, m.revision - 1, 1});
             return;
         case Step::waiting:
-            effects.send(service(ctx),
-                         kv::WatchCreate{m.campaign, line_watch, m.waits_for, false, m.waits_from});
+            effects.send(service(ctx), kv::WatchCreate{m.campaign, predecessor_watch, m.waits_for,
+                                                       false, m.waits_from});
             return;
         case Step::proclaiming:
             effects.send(service(ctx), kv::Txn{m.campaign, key_of(m.lease), m.revision,
@@ -416,7 +420,7 @@ void EtcdRecipe::on(State& s, const Context& ctx, NodeId, const kv::TxnReply& m,
         campaign(s, ctx, Step::looking, fx);
     } else if (member.step == Step::proclaiming && m.succeeded) {
         campaign(s, ctx, Step::leading, fx);
-    } else if (member.step == Step::proclaiming) {  // ErrElectionNotLeader
+    } else if (member.step == Step::proclaiming) {  // etcd's ErrElectionNotLeader
         fx.note("learns that its key is gone, so it does not lead");
         lose_session(s, ctx, fx);
     } else if (member.step == Step::resigning) {
@@ -430,7 +434,7 @@ void EtcdRecipe::on(State& s, const Context& ctx, NodeId, const kv::RangeReply& 
     Member& member = s.memory.member;
     if (m.request == member.observe) {
         member.observe = 0;
-        if (m.kvs.empty()) {  // waits for the first key
+        if (m.kvs.empty()) {  // there is no leader, so watch the prefix for the first key
             member.leader = no_node;
             member.leader_revision = 0;
             member.observed = std::string(prefix);
@@ -462,25 +466,26 @@ void EtcdRecipe::on(State& s, const Context& ctx, NodeId, const kv::WatchReply& 
                            [&](const kv::Event& e) { return e.deleted == deleted; });
     };
     const bool gone = m.compacted || has(true), put = m.compacted || has(false);
-    if (m.watch == line_watch && member.step == Step::waiting && m.key == member.waits_for &&
+    if (m.watch == predecessor_watch && member.step == Step::waiting && m.key == member.waits_for &&
         gone) {
         campaign(s, ctx, Step::looking, fx);
     } else if (m.watch == leader_watch && member.observe == 0 && m.key == member.observed &&
                (m.key == prefix ? put : gone)) {
-        member.observed.clear();  // who leads now?
+        member.observed.clear();  // the leader has changed, so read the oldest key again
         observe(s, ctx, fx);
     }
 }
 
-void EtcdRecipe::leave(State& s, Effects& effects) {
+void EtcdRecipe::cancel_campaign(State& s, Effects& effects) {
     effects.cancel_timer(Timer::campaign);
     s.memory.member.campaign = 0;
     s.memory.member.waits_for.clear();
 }
 
-// --- a member: who leads ------------------------------------------------------------------------
+// --- a member: observing the leader -------------------------------------------------------------
 
-// Asks for the first key, or, while it has one, makes sure of the watch.
+// Reads the oldest key to find the leader. If the observer already has a key or prefix to watch, it
+// re-registers that watch instead.
 void EtcdRecipe::observe(State& s, const Context& ctx, Effects& effects) {
     Member& m = s.memory.member;
     if (m.observed.empty()) {

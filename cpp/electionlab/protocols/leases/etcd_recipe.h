@@ -77,19 +77,19 @@ struct EtcdRecipe {
                      kv::TxnReply, kv::WatchCreate, kv::WatchCancel, kv::WatchReply>;
 
     // --- commands ---
-    /// To a member: deletes its key, and campaigns no more.
+    /// Tells a member to delete its key and stop campaigning.
     struct Resign {
         EL_FIELDS(Resign)
     };
-    /// To a member that resigned.
+    /// Tells a member that has resigned to campaign again.
     struct Campaign {
         EL_FIELDS(Campaign)
     };
-    /// To a leader: puts its key again, unless it is not there any more.
+    /// Tells a leader to write its key again, which succeeds only if the key still exists.
     struct Proclaim {
         EL_FIELDS(Proclaim)
     };
-    /// To a member: revokes its lease, as a program that ends in order does.
+    /// Tells a member to revoke its lease, as a program does when it shuts down cleanly.
     struct Close {
         EL_FIELDS(Close)
     };
@@ -97,37 +97,39 @@ struct EtcdRecipe {
 
     // --- state ---
     struct Disk {
-        kv::Store store;           ///< the service's
-        std::int64_t process = 0;  ///< a member: counts its starts, so that requests differ
+        kv::Store store;  ///< used only by the service
+        /// Counts a member's starts, so that its request numbers stay unique after a restart.
+        std::int64_t process = 0;
         EL_FIELDS(Disk, store, process)
     };
-    /// What a member's program does: each waits for an answer or an event.
+    /// A member's current step. In most steps, it is waiting for a reply or a watch event.
     enum class Step : std::uint8_t {
-        out,       ///< has resigned, or closed its session
-        granting,  ///< NewSession: a lease
-        putting,   ///< Campaign: the transaction
-        looking,   ///< waitDeletes: the last key created before its own
-        waiting,   ///< ... and its deletion
+        out,       ///< has resigned or closed its session
+        granting,  ///< NewSession: is requesting a lease
+        putting,   ///< Campaign: is creating its key
+        looking,   ///< waitDeletes: is reading the last key created before its own
+        waiting,   ///< waitDeletes: is watching for the deletion of that key
         leading,
-        proclaiming,  ///< leading, and puts its key again
-        resigning,    ///< the deletion
-        returning,    ///< the same, and then it campaigns again
+        proclaiming,  ///< Proclaim: leads, and is writing its key again
+        resigning,    ///< Resign: is deleting its key
+        returning,    ///< is deleting its key, and will then campaign again
     };
     struct Member {
         Step step = Step::granting;
         kv::LeaseId lease = kv::no_lease;
-        Instant session_from;  ///< own clock: when the session's polls began
+        Instant session_from;  ///< the local time from which the session's polls count
         Instant next_keep_alive;
-        Instant deadline;             ///< the session is over, unless an answer comes
-        kv::Revision revision = 0;    ///< create revision of its key: its fencing number
-        std::string waits_for;        ///< key of the one before it in line
-        kv::Revision waits_from = 0;  ///< what of it it has not been told
-        std::int64_t requests = 0;    ///< counts them
-        std::int64_t campaign = 0;    ///< number of the campaign's request
-        std::int64_t observe = 0;     ///< number of the observer's request; 0: it watches
-        std::string observed;         ///< key, or prefix, that it watches
+        Instant deadline;             ///< the session ends then, unless a keep-alive is answered
+        kv::Revision revision = 0;    ///< the create revision of its key, used as its fencing token
+        std::string waits_for;        ///< the key of its predecessor in the queue
+        kv::Revision waits_from = 0;  ///< the revision from which it watches `waits_for`
+        std::int64_t requests = 0;    ///< how many requests it has sent since it started
+        std::int64_t campaign = 0;    ///< the number of the campaign's latest request
+        /// the number of the observer's pending read, or 0 while watching
+        std::int64_t observe = 0;
+        std::string observed;  ///< the key or prefix that the observer watches
         kv::Revision observed_from = 0;
-        NodeId leader = no_node;  ///< value of the first key
+        NodeId leader = no_node;  ///< the leader, which is the value of the oldest key
         kv::Revision leader_revision = 0;
         EL_FIELDS(Member, step, lease, session_from, next_keep_alive, deadline, revision, waits_for,
                   waits_from, requests, campaign, observe, observed, observed_from, leader,
@@ -146,7 +148,8 @@ struct EtcdRecipe {
     static std::vector<ActorKind> actors(const Options&, NodeId) {
         return {{"key-value service", 1}};
     }
-    /// The key of a lease: the prefix, and its id in hexadecimal.
+    /// Returns a lease's key, which is the election's prefix followed by the lease id in
+    /// hexadecimal.
     static std::string key_of(kv::LeaseId lease);
 
     // --- inputs ---
@@ -164,7 +167,7 @@ struct EtcdRecipe {
     static std::vector<Property<EtcdRecipe>> properties();
 
  private:
-    // the service
+    // --- the service ---
     static void on(State& s, const Context& ctx, NodeId from, const kv::LeaseGrant& m, Effects& fx);
     static void on(State& s, const Context& ctx, NodeId from, const kv::LeaseKeepAlive& m,
                    Effects& fx);
@@ -178,8 +181,8 @@ struct EtcdRecipe {
                    Effects& fx);
     static void expire_leases(State& s, const Context& ctx, Effects& effects);
     static void set_expiry(const State& s, const Context& ctx, Effects& effects);
-    static void written(State& s, Effects& effects);
-    // a member
+    static void persist_and_notify(State& s, Effects& effects);
+    // --- a member ---
     static void on(State& s, const Context& ctx, NodeId from, const kv::LeaseGrantReply& m,
                    Effects& fx);
     static void on(State& s, const Context& ctx, NodeId from, const kv::LeaseKeepAliveReply& m,
@@ -192,7 +195,7 @@ struct EtcdRecipe {
     static void set_session_timers(State& s, const Context& ctx, Effects& effects);
     static void lose_session(State& s, const Context& ctx, Effects& effects);
     static void campaign(State& s, const Context& ctx, Step step, Effects& effects);
-    static void leave(State& s, Effects& effects);
+    static void cancel_campaign(State& s, Effects& effects);
     static void observe(State& s, const Context& ctx, Effects& effects);
 };
 

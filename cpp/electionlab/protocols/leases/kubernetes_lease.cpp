@@ -14,12 +14,13 @@ using K = KubernetesLease;
 NodeId server(const K::Context& ctx) { return ctx.members + 1; }
 bool is_server(const K::Context& ctx) { return ctx.self == server(ctx); }
 
-bool is_leader(const K::State& s, const K::Context& ctx) {  // IsLeader: by the record
+// client-go's IsLeader, which checks whether the observed record names this process.
+bool is_leader(const K::State& s, const K::Context& ctx) {
     return s.memory.observed.holder == ctx.self &&
            s.memory.observed.process == (ctx.options.stable_identity ? 0 : s.disk.process);
 }
 
-// Go compares monotonic readings, so that a step of the wall clock changes nothing.
+// Go compares monotonic clock readings, so a jump of the wall clock does not affect the lease.
 bool is_lease_valid(const K::State& s, const K::Context& ctx) {
     const Duration lease = ctx.options.mutations.has(KubernetesMutation::own_lease_duration)
                                ? ctx.options.lease_duration
@@ -30,7 +31,8 @@ bool is_lease_valid(const K::State& s, const K::Context& ctx) {
     return s.memory.observed_at + lease > s.memory.tried_at;
 }
 
-// Whether the raw records are the same bytes: their times are written in whole seconds.
+// Returns whether two records would be serialised to the same bytes. Their times are stored in
+// whole seconds.
 bool same_bytes(K::Record a, K::Record b) {
     for (Instant* time : {&a.acquire_time, &a.renew_time, &b.acquire_time, &b.renew_time}) {
         time->ns -= time->ns % seconds(1).ns;
@@ -126,7 +128,7 @@ void KubernetesLease::on_start(State& s, const Context& ctx, Effects& effects) {
     }
     s.disk.process = 1;
     effects.persist();
-    if (first == ctx.self) {  // it has just created the record
+    if (first == ctx.self) {  // the initial leader starts as if it had just created the record
         s.memory.phase = Phase::renewing;
         s.memory.acts = true;
         s.memory.resource_version = 1;
@@ -139,9 +141,12 @@ void KubernetesLease::on_start(State& s, const Context& ctx, Effects& effects) {
 
 void KubernetesLease::on_restart(State& s, const Context& ctx, Effects& effects) {
     if (!is_server(ctx)) {
-        // Stands for a new random identity; the clock helps out where the disk was lost.
+        // A new process number models a new random identity. Taking the clock into account keeps it
+        // unique even if the disk was lost.
         s.disk.process = std::max(s.disk.process + 1, ctx.clock.ns / ms(1).ns);
-        s.memory.request = s.disk.process * 1'000'000;  // no answer to an earlier life counts
+        // Request numbers jump ahead, so that replies to requests from before the crash are
+        // ignored.
+        s.memory.request = s.disk.process * 1'000'000;
         effects.persist();
         run(s, ctx, effects);
     }
@@ -155,8 +160,9 @@ void KubernetesLease::on_timer(State& s, const Context& ctx, Timer timer, Effect
                 try_acquire_or_renew(s, ctx, effects);
             } else if (m.phase == Phase::renewing && !m.in_loop) {
                 renew(s, ctx, effects);
-            } else if (m.phase == Phase::renewing) {  // PollImmediateUntil: a tick that finds a try
-                                                      // in progress is dropped
+            } else if (m.phase == Phase::renewing) {
+                // As in PollImmediateUntil, a tick is skipped while an attempt is still in
+                // progress.
                 effects.set_timer(Timer::retry, TimerSpec::fixed(ctx.options.retry_period));
                 if (m.step == Step::none) {
                     try_acquire_or_renew(s, ctx, effects);
@@ -175,9 +181,9 @@ void KubernetesLease::on_timer(State& s, const Context& ctx, Timer timer, Effect
                 return get(s, ctx, effects);
             }
             if (m.step == Step::release) {
-                return stopped(s, ctx, !m.acts, effects);
+                return finish_stopping(s, ctx, !m.acts, effects);
             }
-            return try_ends(s, ctx, false, effects);
+            return finish_attempt(s, ctx, false, effects);
     }
 }
 
@@ -199,13 +205,13 @@ void KubernetesLease::on_command(State& s, const Context& ctx, const Command& co
     } else if (is_server(ctx)) {
         effects.note("is not running an elector");
     } else if (std::holds_alternative<Run>(command)) {
-        // A release that is not answered yet does not hold up the next run.
+        // An unanswered release does not delay the next run.
         if (s.memory.phase == Phase::stopped ||
             (s.memory.phase == Phase::releasing && !s.memory.acts)) {
             run(s, ctx, effects);
         }
     } else if (s.memory.phase == Phase::releasing) {
-        s.memory.acts = false;  // and so it does not run again when it has released
+        s.memory.acts = false;  // the elector will not run again after the release
     } else if (s.memory.phase != Phase::stopped) {
         effects.note("has done its work and cancels its elector");
         stop(s, ctx, true, effects);
@@ -246,7 +252,8 @@ void KubernetesLease::store(State& s, NodeId from, std::int64_t request, bool al
 
 void KubernetesLease::try_acquire_or_renew(State& s, const Context& ctx, Effects& effects) {
     s.memory.tried_at = ctx.clock;
-    if (is_leader(s, ctx) && is_lease_valid(s, ctx)) {  // 1. the fast path
+    // Step 1: the leader's fast path updates the record without reading it first.
+    if (is_leader(s, ctx) && is_lease_valid(s, ctx)) {
         Record record = own_record(ctx, s.disk.process, ctx.wall_clock());
         record.acquire_time = s.memory.observed.acquire_time;
         record.leader_transitions = s.memory.observed.leader_transitions;
@@ -255,7 +262,8 @@ void KubernetesLease::try_acquire_or_renew(State& s, const Context& ctx, Effects
     get(s, ctx, effects);
 }
 
-void KubernetesLease::get(State& s, const Context& ctx, Effects& effects) {  // 2.
+// Step 2 of tryAcquireOrRenew reads the record.
+void KubernetesLease::get(State& s, const Context& ctx, Effects& effects) {
     s.memory.step = Step::get;
     effects.send(server(ctx), Get{++s.memory.request});
     effects.set_timer(Timer::request, TimerSpec::fixed(ctx.options.request_timeout));
@@ -277,14 +285,15 @@ void KubernetesLease::update(State& s, const Context& ctx, Step step, const Reco
 void KubernetesLease::on(State& s, const Context& ctx, NodeId, const GetReply& m,
                          Effects& effects) {
     if (s.memory.step != Step::get || m.request != s.memory.request) {
-        return;  // its request was given up
+        return;  // the reply belongs to an abandoned request
     }
     Record record = own_record(ctx, s.disk.process, s.memory.tried_at + ctx.stepped);
     if (!m.found) {
         return update(s, ctx, Step::create, record, effects);
     }
     s.memory.resource_version = m.resource_version;
-    if (!same_bytes(s.memory.got, m.record)) {  // 3. its change is all that counts, not its times
+    // Step 3: the lease is timed from when the record was seen to change, not from its timestamps.
+    if (!same_bytes(s.memory.got, m.record)) {
         s.memory.got = m.record;
         set_observed(s, ctx, m.record);
     }
@@ -293,9 +302,10 @@ void KubernetesLease::on(State& s, const Context& ctx, NodeId, const GetReply& m
             effects.note("sees that node {} holds the lease, but keeps acting as leader",
                          m.record.holder);
         }
-        return try_ends(s, ctx, false, effects);
+        return finish_attempt(s, ctx, false, effects);
     }
-    record.leader_transitions = m.record.leader_transitions;  // 4.
+    // Step 4: write the record, and count a transition if the holder changes.
+    record.leader_transitions = m.record.leader_transitions;
     if (is_leader(s, ctx)) {
         record.acquire_time = m.record.acquire_time;
     } else {
@@ -315,12 +325,12 @@ void KubernetesLease::on(State& s, const Context& ctx, NodeId, const WriteReply&
         set_observed(s, ctx, s.memory.written);
     }
     if (step == Step::release) {
-        stopped(s, ctx, !s.memory.acts, effects);
+        finish_stopping(s, ctx, !s.memory.acts, effects);
     } else if (step == Step::fast_update && !m.written) {
         effects.note("cannot renew from its cached record, so it reads the record again");
         get(s, ctx, effects);
     } else {
-        try_ends(s, ctx, m.written, effects);
+        finish_attempt(s, ctx, m.written, effects);
     }
 }
 
@@ -331,14 +341,15 @@ void KubernetesLease::run(State& s, const Context& ctx, Effects& effects) {
     try_acquire_or_renew(s, ctx, effects);
 }
 
-void KubernetesLease::try_ends(State& s, const Context& ctx, bool succeeded, Effects& effects) {
+void KubernetesLease::finish_attempt(State& s, const Context& ctx, bool succeeded,
+                                     Effects& effects) {
     Memory& m = s.memory;
     m.step = Step::none;
     effects.cancel_timer(Timer::request);
     if (!succeeded) {
         if (m.phase == Phase::acquiring) {
             effects.set_timer(Timer::retry, TimerSpec::between(ctx.options.jittered()));
-        }  // else its next tick is scheduled
+        }  // a renewing leader's next tick is already scheduled
         return;
     }
     m.acts = true;
@@ -353,7 +364,8 @@ void KubernetesLease::try_ends(State& s, const Context& ctx, bool succeeded, Eff
     effects.set_timer(Timer::retry, TimerSpec::fixed(ctx.options.retry_period));
 }
 
-// One round: tries at once and at each tick until one succeeds or the deadline has come.
+// Starts a renewal. The leader tries immediately and then at every tick, until an attempt succeeds
+// or the renew deadline passes.
 void KubernetesLease::renew(State& s, const Context& ctx, Effects& effects) {
     s.memory.in_loop = true;
     effects.set_timer(Timer::deadline, TimerSpec::fixed(ctx.options.renew_deadline));
@@ -361,8 +373,8 @@ void KubernetesLease::renew(State& s, const Context& ctx, Effects& effects) {
     try_acquire_or_renew(s, ctx, effects);
 }
 
-// A program that cancels has done its work before; one that missed its deadline works on until
-// `release` has returned.
+// Stops the elector. A program that cancels it has already stopped acting as leader. A program that
+// missed its renew deadline keeps acting until client-go's `release` has returned.
 void KubernetesLease::stop(State& s, const Context& ctx, bool cancelled, Effects& effects) {
     Memory& m = s.memory;
     m.in_loop = false;
@@ -373,7 +385,7 @@ void KubernetesLease::stop(State& s, const Context& ctx, bool cancelled, Effects
     const bool led = m.phase == Phase::renewing;
     m.acts = m.acts && !cancelled;
     if (!led || !ctx.options.release_on_cancel || !is_leader(s, ctx)) {
-        return stopped(s, ctx, cancelled, effects);
+        return finish_stopping(s, ctx, cancelled, effects);
     }
     m.phase = Phase::releasing;
     update(s, ctx, Step::release,
@@ -386,7 +398,8 @@ void KubernetesLease::stop(State& s, const Context& ctx, bool cancelled, Effects
            effects);
 }
 
-void KubernetesLease::stopped(State& s, const Context& ctx, bool cancelled, Effects& effects) {
+void KubernetesLease::finish_stopping(State& s, const Context& ctx, bool cancelled,
+                                      Effects& effects) {
     s.memory.acts = false;
     s.memory.step = Step::none;
     effects.cancel_timer(Timer::request);

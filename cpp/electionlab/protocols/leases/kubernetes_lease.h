@@ -35,10 +35,10 @@ namespace electionlab {
 
 /// Documented bugs, for the museum; see docs/teaching/museum.md.
 enum class KubernetesMutation : std::uint8_t {
-    no_stop_callback,       ///< a leader that misses its deadline goes on trying, and acting
-    wall_clock_lease,       ///< trusts the time that the holder wrote, by the holder's clock
-    retry_longer_than_ttl,  ///< renew_deadline_ms may exceed lease_duration_ms
-    own_lease_duration,     ///< a candidate applies its own lease_duration_ms, not the holder's
+    no_stop_callback,       ///< bug: a leader keeps acting after its renew deadline
+    wall_clock_lease,       ///< bug: a candidate trusts the holder's wall-clock timestamp
+    retry_longer_than_ttl,  ///< bug: renew_deadline_ms may exceed lease_duration_ms
+    own_lease_duration,     ///< bug: a candidate uses its own lease duration, not the holder's
 };
 
 struct KubernetesOptions {
@@ -77,7 +77,7 @@ struct KubernetesOptions {
     }
     void validate(NodeId nodes) const;
 
-    /// A candidate's wait between two tries.
+    /// Returns the range of a candidate's wait between two attempts.
     [[nodiscard]] DurationRange jittered() const {
         return {retry_period, retry_period + Duration{retry_period.ns / 100 * jitter_percent}};
     }
@@ -86,12 +86,13 @@ struct KubernetesOptions {
 struct KubernetesLease {
     using Options = KubernetesOptions;
 
-    /// What lies on the API server. The identity is the host and, in `process`, the rest.
+    /// client-go's LeaderElectionRecord, which the API server stores. `holder` and `process`
+    /// together form the holder's identity.
     struct Record {
         NodeId holder = no_node;
         std::int64_t process = 0;
         std::int64_t lease_duration_seconds = 0;
-        Instant acquire_time;  ///< by the clock of the writer; nobody decides by it
+        Instant acquire_time;  ///< the writer's wall-clock time, which no decision depends on
         Instant renew_time;
         Epoch leader_transitions = 0;
         EL_FIELDS(Record, holder, process, lease_duration_seconds, acquire_time, renew_time,
@@ -110,13 +111,13 @@ struct KubernetesLease {
         Record record;
         EL_FIELDS(GetReply, request, found, resource_version, record)
     };
-    /// Only if there is none.
+    /// Creates the record. It fails if the record already exists.
     struct Create {
         std::int64_t request = 0;
         Record record;
         EL_FIELDS(Create, request, record)
     };
-    /// Only if it still is of this version.
+    /// Replaces the record. It fails unless `resource_version` is still the current version.
     struct Update {
         std::int64_t request = 0;
         std::int64_t resource_version = 0;
@@ -125,22 +126,22 @@ struct KubernetesLease {
     };
     struct WriteReply {
         std::int64_t request = 0;
-        bool written = false;  ///< false: a conflict
+        bool written = false;  ///< false if the write was rejected as a conflict
         std::int64_t resource_version = 0;
         EL_FIELDS(WriteReply, request, written, resource_version)
     };
     using Message = std::variant<Get, GetReply, Create, Update, WriteReply>;
 
     // --- commands ---
-    /// To a member: its program is done with its work, and cancels the elector's context.
+    /// Tells a member that its program has finished its work and cancels the elector's context.
     struct Cancel {
         EL_FIELDS(Cancel)
     };
-    /// To a member that was cancelled: it runs its elector again.
+    /// Tells a member whose elector was cancelled to run it again.
     struct Run {
         EL_FIELDS(Run)
     };
-    /// To the API server: somebody deletes the lease.
+    /// Tells the API server to delete the lease, as an operator might.
     struct DeleteLease {
         EL_FIELDS(DeleteLease)
     };
@@ -148,28 +149,28 @@ struct KubernetesLease {
 
     // --- state ---
     struct Disk {
-        bool exists = false;                ///< the API server: the record
-        std::int64_t resource_version = 0;  ///< the API server: rises with every write of anything
-        Record record;                      ///< the API server
-        std::int64_t process = 0;           ///< a member: counts its starts, for its identity
+        bool exists = false;                ///< on the API server, whether the record exists
+        std::int64_t resource_version = 0;  ///< on the API server, incremented by every write
+        Record record;                      ///< on the API server, the stored record
+        std::int64_t process = 0;  ///< on a member, counts its starts and is part of its identity
         EL_FIELDS(Disk, exists, resource_version, record, process)
     };
     enum class Phase : std::uint8_t { acquiring, renewing, releasing, stopped };
     enum class Step : std::uint8_t { none, fast_update, get, create, update, release };
-    /// A member's elector; the API server has none.
+    /// The state of a member's elector. The API server does not use it.
     struct Memory {
         Phase phase = Phase::acquiring;
-        bool acts = false;                  ///< between OnStartedLeading and OnStoppedLeading
-        Epoch epoch = 0;                    ///< the transitions that it acts, or last acted, with
-        bool in_loop = false;               ///< renewing: tries until the deadline; else it waits
-        Step step = Step::none;             ///< of a try: what was asked for
-        std::int64_t request = 0;           ///< number of the last request
-        Instant tried_at;                   ///< own clock: when this try began
-        Record observed;                    ///< observedRecord: got, or written by itself
-        Instant observed_at;                ///< observedTime, on the own clock
-        Record got;                         ///< observedRawRecord: what Get gave last
-        Record written;                     ///< what this try wants to write
-        std::int64_t resource_version = 0;  ///< of the lease as last got or written
+        bool acts = false;     ///< true between the callbacks OnStartedLeading and OnStoppedLeading
+        Epoch epoch = 0;       ///< the record's `leader_transitions` when this node last led
+        bool in_loop = false;  ///< a renewal is in progress, and is retried until the deadline
+        Step step = Step::none;    ///< the request that the current attempt is waiting for
+        std::int64_t request = 0;  ///< the number of the latest request
+        Instant tried_at;          ///< the local time at which the current attempt began
+        Record observed;           ///< client-go's observedRecord: the last record read or written
+        Instant observed_at;  ///< client-go's observedTime: the local time when `observed` was set
+        Record got;           ///< client-go's observedRawRecord: the last result of Get
+        Record written;       ///< the record that the current attempt is writing
+        std::int64_t resource_version = 0;  ///< the lease's version at the last read or write
         EL_FIELDS(Memory, phase, acts, epoch, in_loop, step, request, tried_at, observed,
                   observed_at, got, written, resource_version)
     };
@@ -194,13 +195,13 @@ struct KubernetesLease {
     static constexpr std::array<Promise<KubernetesLease>, 1> invariants();
 
  private:
-    // the API server
+    // --- the API server ---
     static void on(State& s, const Context& ctx, NodeId from, const Get& m, Effects& effects);
     static void on(State& s, const Context& ctx, NodeId from, const Create& m, Effects& effects);
     static void on(State& s, const Context& ctx, NodeId from, const Update& m, Effects& effects);
     static void store(State& s, NodeId from, std::int64_t request, bool allowed,
                       const Record& record, Effects& effects);
-    // a member
+    // --- a member ---
     static void on(State& s, const Context& ctx, NodeId from, const GetReply& m, Effects& effects);
     static void on(State& s, const Context& ctx, NodeId from, const WriteReply& m,
                    Effects& effects);
@@ -209,10 +210,10 @@ struct KubernetesLease {
     static void get(State& s, const Context& ctx, Effects& effects);
     static void update(State& s, const Context& ctx, Step step, const Record& record,
                        Effects& effects);
-    static void try_ends(State& s, const Context& ctx, bool succeeded, Effects& effects);
+    static void finish_attempt(State& s, const Context& ctx, bool succeeded, Effects& effects);
     static void renew(State& s, const Context& ctx, Effects& effects);
     static void stop(State& s, const Context& ctx, bool cancelled, Effects& effects);
-    static void stopped(State& s, const Context& ctx, bool cancelled, Effects& effects);
+    static void finish_stopping(State& s, const Context& ctx, bool cancelled, Effects& effects);
 };
 
 }  // namespace electionlab

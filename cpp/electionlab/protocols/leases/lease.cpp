@@ -69,7 +69,7 @@ constexpr std::array<Promise<Lease>, 1> Lease::invariants() {
 
 std::vector<Property<Lease>> Lease::properties() {
     return {{"leads_with_a_granted_number", [](const AllNodes<Lease>& nodes) {
-                 // Number 1 may belong to a leader from the start, before the manager has started.
+                 // An initial leader holds number 1 even before the manager has started.
                  const Epoch granted = std::max<Epoch>(1, nodes.state(nodes.actors()).disk.token);
                  const auto may_lead = [&](NodeId node) {
                      const View& v = nodes.view(node);
@@ -81,14 +81,15 @@ std::vector<Property<Lease>> Lease::properties() {
 
 void Lease::on_start(State& s, const Context& ctx, Effects& effects) {
     s.memory.since = ctx.clock;
-    if (ctx.initial_leader != no_node) {  // the first lease was asked for and granted just now
+    // Start as if the initial leader had just been granted the first lease.
+    if (ctx.initial_leader != no_node) {
         s.memory.token = 1;
         if (is_manager(ctx)) {
             s.disk.token = 1;
-            lend(s, ctx, ctx.initial_leader, effects);
+            grant(s, ctx, ctx.initial_leader, effects);
             effects.persist();
         } else {
-            believe(s, ctx, ctx.initial_leader, ctx.clock + ctx.options.held(), effects);
+            record_holder(s, ctx, ctx.initial_leader, ctx.clock + ctx.options.held(), effects);
             ask_later(s, ctx, effects);
         }
     } else if (!is_manager(ctx)) {
@@ -110,9 +111,11 @@ void Lease::on_restart(State& s, const Context& ctx, Effects& effects) {
     } else if (s.disk.holder != no_node) {
         effects.note("has restarted and assumes that node {} has just renewed its lease",
                      s.disk.holder);
-        lend(s, ctx, s.disk.holder, effects);
+        grant(s, ctx, s.disk.holder, effects);
         s.memory.asked_at =
-            Instant::never();  // it may have asked: it says again if it gives it back
+            // The time of the holder's last Ask is lost, so a Release is ignored until it asks
+            // again.
+            Instant::never();
     }
 }
 
@@ -126,7 +129,7 @@ void Lease::on_timer(State& s, const Context& ctx, Timer timer, Effects& effects
         effects.note(s.memory.holder == ctx.self
                          ? "has not renewed its lease in time, so it steps down"
                          : "has not heard who holds the lease for a whole TTL");
-        forget(s, effects);
+        forget_holder(s, effects);
     }
 }
 
@@ -143,17 +146,19 @@ void Lease::on_command(State& s, const Context& ctx, const Command&, Effects& ef
     effects.note("steps down and releases its lease");
     effects.send(manager(ctx), Release{s.memory.token, ctx.clock});
     s.memory.given_back = s.memory.token;
-    s.memory.since = ctx.clock + nanoseconds(1);  // an answer in flight would make it lead again
-    forget(s, effects);
+    // Ignore answers that are still in flight, because they would make this node leader again.
+    s.memory.since = ctx.clock + nanoseconds(1);
+    forget_holder(s, effects);
     effects.set_timer(Timer::ask, TimerSpec::fixed(ctx.options.lease_ttl));
 }
 
 // --- the manager --------------------------------------------------------------------------------
 
-// First come, first served. Who holds the lease already gets a new term of it, counted from now:
-// later than the holder sent its request, which is from when the holder counts.
+// The manager grants a free lease to the first node that asks, and renews the holder's lease. It
+// counts the lease from now, which is later than the holder's own start at sending the request.
 void Lease::on(State& s, const Context& ctx, NodeId from, const Ask& m, Effects& effects) {
-    if (ctx.clock >= s.memory.until) {  // it ends at this very instant
+    // the lease may expire at this very instant, before its timer
+    if (ctx.clock >= s.memory.until) {
         set_free(s, ctx, effects);
     }
     if (!s.memory.waits && s.memory.holder == no_node) {
@@ -161,17 +166,17 @@ void Lease::on(State& s, const Context& ctx, NodeId from, const Ask& m, Effects&
         effects.note("grants node {} a lease with number {}", from, s.disk.token);
         effects.persist();
         s.memory.asked_at = m.asked_at;
-        lend(s, ctx, from, effects);
+        grant(s, ctx, from, effects);
     } else if (s.memory.holder == from) {
         const bool known = s.memory.asked_at != Instant{} && s.memory.asked_at != Instant::never();
         s.memory.asked_at = known ? std::max(s.memory.asked_at, m.asked_at) : m.asked_at;
-        lend(s, ctx, from, effects);
+        grant(s, ctx, from, effects);
     }
     effects.send(from, Answer{m.asked_at, s.memory.holder, s.disk.token});
 }
 
-// A holder that crashes after it gave the lease back does not know so any more, and may have
-// renewed it before this arrives: then it acts.
+// A holder that crashes after a release forgets about it, and may renew the lease before the
+// Release arrives. It then acts as leader again, so the manager must ignore that Release.
 void Lease::on(State& s, const Context& ctx, NodeId from, const Release& m, Effects& effects) {
     const bool renewed = s.memory.asked_at != Instant{} && m.given_back_at < s.memory.asked_at;
     if (s.memory.holder == from && s.disk.token == m.token && !renewed) {
@@ -180,7 +185,7 @@ void Lease::on(State& s, const Context& ctx, NodeId from, const Release& m, Effe
     }
 }
 
-void Lease::lend(State& s, const Context& ctx, NodeId holder, Effects& effects) {
+void Lease::grant(State& s, const Context& ctx, NodeId holder, Effects& effects) {
     s.memory.holder = holder;
     if (ctx.options.durable_grants) {
         s.disk.holder = holder;
@@ -189,7 +194,8 @@ void Lease::lend(State& s, const Context& ctx, NodeId holder, Effects& effects) 
     effects.set_timer(Timer::expiry, TimerSpec::fixed(ctx.options.lease_ttl));
 }
 
-// Not written down on its own: a manager that crashes and forgets it only waits once more.
+// Frees the lease without persisting that. If the manager crashes and forgets it, it merely waits
+// for the old lease to expire once more.
 void Lease::set_free(State& s, const Context& ctx, Effects& effects) {
     s.memory.holder = no_node;
     s.memory.waits = false;
@@ -226,30 +232,31 @@ void Lease::on(State& s, const Context& ctx, NodeId, const Answer& m, Effects& e
     const Instant until = from + ctx.options.held();
     if (m.holder == no_node || until <= ctx.clock) {
         if (news && s.memory.holder != no_node) {
-            forget(s, effects);
+            forget_holder(s, effects);
         }
         return;
     }
-    if (!news) {  // a copy or a late answer may say less than is known
-        believe(s, ctx, m.holder, std::max(until, s.memory.until), effects);
+    if (!news) {  // a duplicated or late answer must not shorten the lease
+        record_holder(s, ctx, m.holder, std::max(until, s.memory.until), effects);
         return;
     }
     if (m.holder == ctx.self) {
         effects.note("holds the lease with number {}, so it becomes leader", m.token);
     }
-    believe(s, ctx, m.holder, until, effects);
+    record_holder(s, ctx, m.holder, until, effects);
     if (m.holder == ctx.self) {
         ask_later(s, ctx, effects);
     }
 }
 
-void Lease::believe(State& s, const Context& ctx, NodeId holder, Instant until, Effects& effects) {
+void Lease::record_holder(State& s, const Context& ctx, NodeId holder, Instant until,
+                          Effects& effects) {
     s.memory.holder = holder;
     s.memory.until = until;
     effects.set_timer(Timer::expiry, TimerSpec::fixed(until - ctx.clock));
 }
 
-void Lease::forget(State& s, Effects& effects) {
+void Lease::forget_holder(State& s, Effects& effects) {
     s.memory.holder = no_node;
     effects.cancel_timer(Timer::expiry);
 }

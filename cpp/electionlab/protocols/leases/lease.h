@@ -62,7 +62,8 @@ struct LeaseOptions {
     }
     void validate(NodeId nodes) const;
 
-    /// What a holder relies on, on its own clock: lease_ttl (1 - rho) / (1 + rho), rounded down.
+    /// Returns how long a holder relies on its lease, by its own clock. This is lease_ttl * (1 -
+    /// rho) / (1 + rho), rounded down.
     [[nodiscard]] Duration held() const;
 };
 
@@ -70,48 +71,50 @@ struct Lease {
     using Options = LeaseOptions;
 
     // --- messages ---
-    /// "Give me the lease, or renew it": to the manager.
+    /// A member asks the manager to grant or renew the lease.
     struct Ask {
-        Instant asked_at;  ///< on the asker's clock; the manager only sends it back
+        Instant asked_at;  ///< the sender's local time, which the manager only echoes
         EL_FIELDS(Ask, asked_at)
     };
-    /// Who holds the lease, to everybody who asks: the asker itself if it was granted.
+    /// The manager's answer to every Ask, which names the current holder. The request was granted
+    /// if the holder is the node that asked.
     struct Answer {
-        Instant asked_at;         ///< of the request that this answers
-        NodeId holder = no_node;  ///< nobody: the manager has crashed and waits
-        Epoch token = 0;          ///< fencing number of the holder's lease; else of the last one
+        Instant asked_at;         ///< copied from the Ask that this answers
+        NodeId holder = no_node;  ///< `no_node` while the manager waits after a crash
+        Epoch token = 0;          ///< the fencing number of the current or last lease
         EL_FIELDS(Answer, asked_at, holder, token)
     };
-    /// "I do not act any more": gives the lease of this number back.
+    /// The holder has stopped acting as leader, and releases the lease with this fencing number.
     struct Release {
         Epoch token = 0;
-        Instant given_back_at{};  ///< on the holder's clock: what it asks later is another matter
+        /// The holder's local time of the release. The manager ignores the release if it has seen a
+        /// later Ask.
+        Instant given_back_at{};
         EL_FIELDS(Release, token, given_back_at)
     };
     using Message = std::variant<Ask, Answer, Release>;
 
-    /// A member that holds the lease gives it back, and does not ask for a whole term.
+    /// Tells the holder to release the lease, and not to ask for it again for one `lease_ttl`.
     struct Resign {
         EL_FIELDS(Resign)
     };
     using Command = std::variant<Resign>;
 
     // --- state ---
-    /// The manager's; members write nothing down.
+    /// The manager's durable state. Members persist nothing.
     struct Disk {
-        Epoch token = 0;          ///< of the last grant: rises, or a number would be given twice
-        NodeId holder = no_node;  ///< with durable_grants: whose lease it was
+        Epoch token = 0;  ///< the last fencing number granted, persisted so that it is never reused
+        NodeId holder = no_node;  ///< the holder of that lease, stored only with `durable_grants`
         EL_FIELDS(Disk, token, holder)
     };
     struct Memory {
-        NodeId holder =
-            no_node;           ///< a member: whom it believes to hold the lease; the manager knows
-        Epoch token = 0;       ///< a member: the highest number that it was told
-        Instant until;         ///< own clock: when this belief, or the manager's lease, ends
-        Instant since;         ///< a member: answers to what it asked before this do not count
-        bool waits = false;    ///< the manager: grants nothing until the longest lease is over
-        Epoch given_back = 0;  ///< a member: the number of the lease that it last gave back
-        Instant asked_at;      ///< the manager: when its holder last asked, by the holder's clock
+        NodeId holder = no_node;  ///< the lease holder, as far as this node knows
+        Epoch token = 0;          ///< on a member, the highest fencing number that it has seen
+        Instant until;            ///< the local time at which `holder`'s lease is considered over
+        Instant since;            ///< a member ignores answers to requests sent before this time
+        bool waits = false;       ///< the restarted manager is waiting for any old lease to expire
+        Epoch given_back = 0;     ///< on a member, the number of the last lease that it released
+        Instant asked_at;         ///< on the manager, the timestamp in the holder's latest Ask
         EL_FIELDS(Memory, holder, token, until, since, waits, given_back, asked_at)
     };
     using State = electionlab::State<Lease>;
@@ -136,18 +139,18 @@ struct Lease {
     static std::vector<Property<Lease>> properties();
 
  private:
-    // the manager
+    // --- the manager ---
     static void on(State& s, const Context& ctx, NodeId from, const Ask& m, Effects& effects);
     static void on(State& s, const Context& ctx, NodeId from, const Release& m, Effects& effects);
-    static void lend(State& s, const Context& ctx, NodeId holder, Effects& effects);
+    static void grant(State& s, const Context& ctx, NodeId holder, Effects& effects);
     static void set_free(State& s, const Context& ctx, Effects& effects);
-    // a member
+    // --- a member ---
     static void on(State& s, const Context& ctx, NodeId from, const Answer& m, Effects& effects);
     static void ask(State& s, const Context& ctx, Effects& effects);
     static void ask_later(const State& s, const Context& ctx, Effects& effects);
-    static void believe(State& s, const Context& ctx, NodeId holder, Instant until,
-                        Effects& effects);
-    static void forget(State& s, Effects& effects);
+    static void record_holder(State& s, const Context& ctx, NodeId holder, Instant until,
+                              Effects& effects);
+    static void forget_holder(State& s, Effects& effects);
 };
 
 }  // namespace electionlab

@@ -20,24 +20,25 @@ const std::string& lock_of(LockFlavour flavour) {
     return names[static_cast<std::size_t>(flavour)];
 }
 
-std::int64_t whole(std::string_view digits) {
+std::int64_t parse_integer(std::string_view digits) {
     std::int64_t value = 0;
     std::from_chars(digits.data(), digits.data() + digits.size(), value);
     return value;
 }
-NodeId node_in(std::string_view data) { return static_cast<NodeId>(whole(data)); }
+NodeId node_in(std::string_view data) { return static_cast<NodeId>(parse_integer(data)); }
 
-// kafka: "3 7": node 3 in epoch 7; yarn: "3", and the epoch is the lock's czxid.
+// Returns the lock znode's data. For kafka, "3 7" means node 3 in epoch 7. For yarn, it is only
+// "3", because the epoch is the lock's czxid.
 std::string lock_data(LockFlavour flavour, NodeId node, Epoch epoch) {
     const std::string name = std::to_string(node);
     return flavour == LockFlavour::kafka ? name + " " + std::to_string(epoch) : name;
 }
 Epoch epoch_of(LockFlavour flavour, std::string_view data, Zxid czxid) {
-    return flavour == LockFlavour::kafka ? whole(data.substr(data.find(' ') + 1)) : czxid;
+    return flavour == LockFlavour::kafka ? parse_integer(data.substr(data.find(' ') + 1)) : czxid;
 }
 
-// How a node that resigns begins to give its lock up.
-ZkLock::Step first_step_out(LockFlavour flavour) {
+// Returns the first request that a resigning leader sends.
+ZkLock::Step first_resign_step(LockFlavour flavour) {
     return flavour == LockFlavour::yarn ? ZkLock::Step::remove_crumb : ZkLock::Step::release;
 }
 
@@ -101,12 +102,13 @@ void ZkLock::on_restart(State& s, const Context& ctx, Effects& effects) {
     }
     ++s.disk.starts;
     effects.persist();
-    ClientWork work;
-    ClientPart(s.memory.client, ctx.options.sessions, work).open(s.disk.starts);
-    carry_out<Timer>(work, service_of(ctx), effects);
+    ClientEffects work;
+    SessionClient(s.memory.client, ctx.options.sessions, work).open(s.disk.starts);
+    apply_effects<Timer>(work, service_of(ctx), effects);
 }
 
-// A warm start is the state in which the leader has the lock and everybody watches it.
+// With an initial leader, the service starts with that leader holding the lock and all members
+// watching it.
 void ZkLock::start_service(State& s, const Context& ctx, NodeId leader, Effects& effects) {
     const LockFlavour flavour = ctx.options.flavour;
     const bool warm = leader != no_node;
@@ -117,7 +119,7 @@ void ZkLock::start_service(State& s, const Context& ctx, NodeId leader, Effects&
                                 : make_database({});
         effects.persist();
     }
-    ServiceWork work;
+    ServiceEffects work;
     Service service(s.disk.service, s.memory.desk, ctx.options.sessions, work);
     service.start();
     if (warm) {
@@ -133,7 +135,7 @@ void ZkLock::start_service(State& s, const Context& ctx, NodeId leader, Effects&
             }
         }
     }
-    carry_out(work, effects);
+    apply_effects(work, effects);
     effects.set_timer(Timer::tick, TimerSpec::fixed(ctx.options.sessions.tick));
 }
 
@@ -141,14 +143,15 @@ void ZkLock::start_with_a_leader(State& s, const Context& ctx, Effects& effects)
     Memory& m = s.memory;
     s.disk.starts = 1;
     effects.persist();
-    // The leader's session and lock come first: zxids 2 and 3; then a session for each other.
+    // The leader's session and lock have zxids 2 and 3. The other members' sessions follow in
+    // order.
     const bool leads = ctx.self == ctx.initial_leader;
     const SessionId session =
         leads ? 2 : 3 + (ctx.self < ctx.initial_leader ? ctx.self : ctx.self - 1);
-    ClientWork work;
-    ClientPart(m.client, ctx.options.sessions, work)
+    ClientEffects work;
+    SessionClient(m.client, ctx.options.sessions, work)
         .admitted(session, 1, 2 + ctx.members, {{WatchKind::data, lock_of(ctx.options.flavour)}});
-    carry_out<Timer>(work, service_of(ctx), effects);
+    apply_effects<Timer>(work, service_of(ctx), effects);
     m.acts = m.holds = leads;
     m.leader = ctx.initial_leader;
     m.epoch = ctx.options.flavour == LockFlavour::kafka ? 1 : 3;
@@ -157,15 +160,15 @@ void ZkLock::start_with_a_leader(State& s, const Context& ctx, Effects& effects)
 
 void ZkLock::on_timer(State& s, const Context& ctx, Timer timer, Effects& effects) {
     if (timer == Timer::tick) {
-        ServiceWork work;
+        ServiceEffects work;
         Service(s.disk.service, s.memory.desk, ctx.options.sessions, work).tick();
-        carry_out(work, effects);
+        apply_effects(work, effects);
         effects.set_timer(Timer::tick, TimerSpec::fixed(ctx.options.sessions.tick));
         return;
     }
     Memory& m = s.memory;
-    ClientWork work;
-    ClientPart client(m.client, ctx.options.sessions, work);
+    ClientEffects work;
+    SessionClient client(m.client, ctx.options.sessions, work);
     switch (timer) {
         case Timer::ping:
             client.ping_due();
@@ -199,12 +202,12 @@ void ZkLock::on_message(State& s, const Context& ctx, NodeId from, const Message
     std::visit(
         [&]<class Kind>(const Kind& m) {
             if constexpr (ForService<Kind>) {
-                ServiceWork work;
+                ServiceEffects work;
                 Service(s.disk.service, s.memory.desk, ctx.options.sessions, work).receive(from, m);
-                carry_out(work, effects);
+                apply_effects(work, effects);
             } else if constexpr (ForClient<Kind>) {
-                ClientWork work;
-                ClientPart(s.memory.client, ctx.options.sessions, work).receive(m);
+                ClientEffects work;
+                SessionClient(s.memory.client, ctx.options.sessions, work).receive(m);
                 handle(s, ctx, work, effects);
             } else {
                 on(s, ctx, from, m, effects);
@@ -219,11 +222,11 @@ void ZkLock::on_command(State& s, const Context& ctx, const Command&, Effects& e
         effects.note("has no lock to release");
         return;
     }
-    m.acts = false;  // before the lock goes
+    m.acts = false;  // stop acting before the lock is released
     m.leader = no_node;
     m.resigns = true;
-    m.next = first_step_out(ctx.options.flavour);
-    ClientWork work;
+    m.next = first_resign_step(ctx.options.flavour);
+    ClientEffects work;
     handle(s, ctx, work, effects);
 }
 
@@ -247,34 +250,35 @@ void ZkLock::on(State& s, const Context& ctx, NodeId from, const Fenced& m, Effe
     s.memory.fencing = no_node;
     s.memory.next = Step::write_crumb;
     effects.cancel_timer(Timer::fence);
-    ClientWork work;
+    ClientEffects work;
     handle(s, ctx, work, effects);
 }
 
-// --- the race ------------------------------------------------------------------------------------
+// --- competing for the lock ----------------------------------------------------------------------
 
-void ZkLock::handle(State& s, const Context& ctx, ClientWork& work, Effects& effects) {
-    const std::vector<Happening> happenings = std::move(work.happenings);
-    work.happenings.clear();
-    for (const Happening& happening : happenings) {
-        on_happening(s, ctx, happening, work, effects);
+void ZkLock::handle(State& s, const Context& ctx, ClientEffects& work, Effects& effects) {
+    const std::vector<ClientEvent> events = std::move(work.events);
+    work.events.clear();
+    for (const ClientEvent& client_event : events) {
+        on_client_event(s, ctx, client_event, work, effects);
     }
-    go_on(s, ctx, work);
-    carry_out<Timer>(work, service_of(ctx), effects);
+    send_next_request(s, ctx, work);
+    apply_effects<Timer>(work, service_of(ctx), effects);
 }
 
-void ZkLock::on_happening(State& s, const Context& ctx, const Happening& h, ClientWork& work,
-                          Effects& effects) {
+void ZkLock::on_client_event(State& s, const Context& ctx, const ClientEvent& h,
+                             ClientEffects& work, Effects& effects) {
     Memory& m = s.memory;
     switch (h.kind) {
-        case Happening::Kind::opened:
-        case Happening::Kind::reconnected:  // its lost request may have taken the lock
+        case ClientEvent::Kind::opened:
+        // A request whose reply was lost may have taken the lock, so read it.
+        case ClientEvent::Kind::reconnected:
             m.next = Step::read_lock;
             return;
-        case Happening::Kind::disconnected:
+        case ClientEvent::Kind::disconnected:
             m.asked = m.next = Step::nothing;
             m.fencing = no_node;
-            m.stands = false;  // it may still resign
+            m.stands = false;  // `resigns` is kept, so a resignation continues after reconnecting
             effects.cancel_timer(Timer::fence);
             if (m.acts && ctx.options.step_down_on_disconnect) {
                 work.notes.push_back(
@@ -283,7 +287,7 @@ void ZkLock::on_happening(State& s, const Context& ctx, const Happening& h, Clie
                 m.leader = no_node;
             }
             return;
-        case Happening::Kind::expired: {
+        case ClientEvent::Kind::expired: {
             if (m.acts) {
                 work.notes.push_back({"stops acting as leader because its session has expired"});
             }
@@ -295,14 +299,14 @@ void ZkLock::on_happening(State& s, const Context& ctx, const Happening& h, Clie
             fresh.woken = m.woken;
             m = std::move(fresh);
             effects.cancel_timer(Timer::fence);
-            if (gave_up) {  // it closed the session itself
+            if (gave_up) {  // the node closed the session itself, so it waits before rejoining
                 effects.set_timer(Timer::rejoin, TimerSpec::fixed(ctx.options.rejoin_delay));
             } else {
-                ClientPart(m.client, ctx.options.sessions, work).open(s.disk.starts);
+                SessionClient(m.client, ctx.options.sessions, work).open(s.disk.starts);
             }
             return;
         }
-        case Happening::Kind::event:
+        case ClientEvent::Kind::event:
             ++m.woken;
             if (m.resigns) {
                 return;
@@ -314,12 +318,12 @@ void ZkLock::on_happening(State& s, const Context& ctx, const Happening& h, Clie
             }
             m.next = Step::read_lock;
             return;
-        case Happening::Kind::reply:
+        case ClientEvent::Kind::reply:
             return on_reply(s, ctx, h.reply, work, effects);
     }
 }
 
-void ZkLock::on_reply(State& s, const Context& ctx, const Reply& r, ClientWork& work,
+void ZkLock::on_reply(State& s, const Context& ctx, const Reply& r, ClientEffects& work,
                       Effects& effects) {
     Memory& m = s.memory;
     const bool kafka = ctx.options.flavour == LockFlavour::kafka;
@@ -328,12 +332,12 @@ void ZkLock::on_reply(State& s, const Context& ctx, const Reply& r, ClientWork& 
         case Step::read_lock:
             return on_lock_read(s, ctx, r, work);
         case Step::read_epoch:
-            m.lock_epoch = whole(r.data);
+            m.lock_epoch = parse_integer(r.data);
             m.version = r.stat->version;
             m.next = Step::take;
             return;
         case Step::take:
-            if (r.code != Code::ok) {  // another was faster: who?
+            if (r.code != Code::ok) {  // another node took the lock first, so find out which
                 m.stands = false;
                 m.next = Step::read_lock;
                 return;
@@ -341,7 +345,7 @@ void ZkLock::on_reply(State& s, const Context& ctx, const Reply& r, ClientWork& 
             m.holds = true;
             if (kafka) {
                 m.lock_epoch += 1;
-                act(s, ctx, work);
+                become_leader(s, ctx, work);
             } else {
                 m.lock_epoch = r.stat->czxid;
                 m.next = Step::read_crumb;
@@ -361,18 +365,18 @@ void ZkLock::on_reply(State& s, const Context& ctx, const Reply& r, ClientWork& 
             return;
         }
         case Step::write_crumb:
-            if (r.code != Code::ok) {  // written by another: the lock is lost
+            if (r.code != Code::ok) {  // another node wrote the breadcrumb, so the lock is lost
                 m.holds = m.stands = false;
                 m.next = Step::read_lock;
                 return;
             }
             m.version = m.version == any_version ? 0 : m.version + 1;
-            act(s, ctx, work);
+            become_leader(s, ctx, work);
             return;
         case Step::remove_crumb:
             m.next = Step::release;
             return;
-        case Step::release:  // kafka: the lock is gone, and the race open
+        case Step::release:  // only kafka gets here; the lock is deleted, so compete again
             m.resigns = m.holds = false;
             m.next = Step::read_lock;
             return;
@@ -381,10 +385,10 @@ void ZkLock::on_reply(State& s, const Context& ctx, const Reply& r, ClientWork& 
     }
 }
 
-void ZkLock::on_lock_read(State& s, const Context& ctx, const Reply& r, ClientWork& work) {
+void ZkLock::on_lock_read(State& s, const Context& ctx, const Reply& r, ClientEffects& work) {
     Memory& m = s.memory;
     const bool kafka = ctx.options.flavour == LockFlavour::kafka;
-    if (r.code == Code::no_node) {  // it is free
+    if (r.code == Code::no_node) {  // the lock is free
         m.stands = true;
         m.acts = m.holds = m.resigns = false;
         m.leader = no_node;
@@ -393,32 +397,34 @@ void ZkLock::on_lock_read(State& s, const Context& ctx, const Reply& r, ClientWo
     }
     const Epoch epoch = epoch_of(ctx.options.flavour, r.data, r.stat->czxid);
     m.holds = r.stat->ephemeral_owner == m.client.session;
-    if (m.holds && m.resigns) {  // asked before it resigned, or the release was lost
-        m.next = first_step_out(ctx.options.flavour);
+    // The read was sent before the node resigned, or the release was lost, so release the lock now.
+    if (m.holds && m.resigns) {
+        m.next = first_resign_step(ctx.options.flavour);
         return;
     }
     if (!m.holds) {
         m.stands = m.acts = false;
         if (std::exchange(m.resigns, false)) {
-            m.next = Step::nothing;  // the lock that it would release is another's
+            m.next = Step::nothing;  // another node holds the lock, so there is nothing to release
         }
-        m.leader = node_in(r.data) == ctx.self ? no_node : node_in(r.data);  // an earlier life's
+        // A lock with this node's id is left over from an earlier session, so it names no leader.
+        m.leader = node_in(r.data) == ctx.self ? no_node : node_in(r.data);
         m.epoch = epoch;
         return;
     }
     m.lock_epoch = epoch;
     if (m.acts) {
-        return;  // its own lock, now watched
+        return;  // the node already leads, and read the lock only to watch it
     }
     if (kafka) {
-        act(s, ctx, work);
+        become_leader(s, ctx, work);
     } else {
         m.stands = true;
         m.next = Step::read_crumb;
     }
 }
 
-void ZkLock::act(State& s, const Context& ctx, ClientWork& work) {
+void ZkLock::become_leader(State& s, const Context& ctx, ClientEffects& work) {
     Memory& m = s.memory;
     work.notes.push_back({"leads in epoch {}", m.lock_epoch});
     m.acts = true;
@@ -426,19 +432,19 @@ void ZkLock::act(State& s, const Context& ctx, ClientWork& work) {
     m.leader = ctx.self;
     m.epoch = m.lock_epoch;
     if (!m.client.watches_path(lock_of(ctx.options.flavour))) {
-        m.next = Step::read_lock;  // for the watch
+        m.next = Step::read_lock;  // read the lock to set a watch on it
     }
 }
 
-// The next request, when the last is answered.
-void ZkLock::go_on(State& s, const Context& ctx, ClientWork& work) {
+// Sends the next request, if there is one and the previous request has been answered.
+void ZkLock::send_next_request(State& s, const Context& ctx, ClientEffects& work) {
     Memory& m = s.memory;
     if (!m.client.idle() || m.next == Step::nothing) {
         return;
     }
     const LockFlavour flavour = ctx.options.flavour;
     const std::string& lock = lock_of(flavour);
-    ClientPart client(m.client, ctx.options.sessions, work);
+    SessionClient client(m.client, ctx.options.sessions, work);
     m.asked = std::exchange(m.next, Step::nothing);
     switch (m.asked) {
         case Step::read_lock:
@@ -484,7 +490,7 @@ void ZkLock::go_on(State& s, const Context& ctx, ClientWork& work) {
     }
 }
 
-// --- what must hold ------------------------------------------------------------------------------
+// --- invariants and properties -------------------------------------------------------------------
 
 constexpr std::array<Promise<ZkLock>, 2> ZkLock::invariants() {
     using Known = electionlab::Known<ZkLock>;
@@ -497,7 +503,8 @@ constexpr std::array<Promise<ZkLock>, 2> ZkLock::invariants() {
          [](const Known& before, const Known& after) {
              const Znode* const was = before.disk.service.find(epoch_znode);
              const Znode* const is = after.disk.service.find(epoch_znode);
-             return was == nullptr || (is != nullptr && whole(is->data) >= whole(was->data));
+             return was == nullptr ||
+                    (is != nullptr && parse_integer(is->data) >= parse_integer(was->data));
          }},
     }};
 }

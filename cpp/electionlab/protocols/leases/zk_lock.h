@@ -39,11 +39,11 @@
 namespace electionlab {
 
 enum class LockFlavour : std::uint8_t {
-    kafka,  ///< an epoch znode, raised with the lock
-    yarn,   ///< a breadcrumb, and the last active fenced before the next acts
+    kafka,  ///< taking the lock also increments an epoch znode
+    yarn,   ///< a breadcrumb znode names the previous leader, which is fenced first
 };
 
-/// What a new holder does when the one to be fenced does not answer.
+/// The new holder's reaction if the previous leader does not answer its Fence.
 enum class Unfenced : std::uint8_t { goes_on, gives_up };
 
 struct ZkLockOptions {
@@ -75,20 +75,20 @@ struct ZkLockOptions {
         option("rejoin_delay_ms", self.rejoin_delay,
                "For 'yarn': how long a node waits to rejoin after it releases the lock.");
     }
-    /// Throws `InvalidArgument` naming the option.
+    /// Throws `InvalidArgument`, with the option's name, if an option is invalid.
     void validate(NodeId nodes) const;
 };
 
 struct ZkLock {
     using Options = ZkLockOptions;
 
-    // --- messages, besides the service's ---
-    /// Stop acting as the active: the sender holds the lock under this czxid.
+    // --- messages, in addition to the service's ---
+    /// Tells the previous leader to stop acting. `epoch` is the czxid of the sender's lock znode.
     struct Fence {
         Epoch epoch = 0;
         EL_FIELDS(Fence, epoch)
     };
-    /// It does not act.
+    /// The answer to Fence, which confirms that the sender is not acting as leader.
     struct Fenced {
         Epoch epoch = 0;
         EL_FIELDS(Fenced, epoch)
@@ -96,7 +96,7 @@ struct ZkLock {
     using Message = coordination::Messages<Fence, Fenced>;
 
     // --- commands ---
-    /// Give the lock up, and join the race again.
+    /// Tells the leader to release the lock and then compete for it again.
     struct Resign {
         EL_FIELDS(Resign)
     };
@@ -104,36 +104,40 @@ struct ZkLock {
 
     // --- state ---
     struct Disk {
-        std::int64_t starts = 0;         ///< of a member
-        coordination::Database service;  ///< the service's
+        std::int64_t starts = 0;         ///< how often this member has started
+        coordination::Database service;  ///< used only by the service
         EL_FIELDS(Disk, starts, service)
     };
-    /// A request to the service.
+    /// The requests that a member sends to the service.
     enum class Step : std::uint8_t {
         nothing,
-        read_lock,     ///< getData and a watch: who leads?
-        read_epoch,    ///< kafka
+        read_lock,     ///< read and watch the lock, to learn who leads
+        read_epoch,    ///< kafka: read the epoch znode
         take,          ///< create the lock
-        read_crumb,    ///< yarn: who was the last active?
-        write_crumb,   ///< yarn
-        remove_crumb,  ///< yarn, resigning
-        release,       ///< resigning: the lock, or the whole session
+        read_crumb,    ///< yarn: read the breadcrumb, which names the previous leader
+        write_crumb,   ///< yarn: write this node's id to the breadcrumb
+        remove_crumb,  ///< yarn: delete the breadcrumb when resigning
+        release,       ///< delete the lock (kafka) or close the session (yarn)
     };
     struct Memory {
-        coordination::Desk desk;      ///< the service's
-        coordination::Client client;  ///< from here on a member's
-        Step asked = Step::nothing;   ///< in flight
-        Step next = Step::nothing;    ///< to be asked when that is answered
-        Epoch lock_epoch = 0;         ///< of the lock it holds; of the epoch znode as read
-        std::int64_t version = 0;  ///< of the epoch znode, or of the breadcrumb; -1: there is none
-        bool holds = false;        ///< the lock is its own
-        NodeId fencing = no_node;  ///< yarn: whose answer it waits for
+        coordination::Desk desk;      ///< used only by the service
+        coordination::Client client;  ///< this and all later fields are used only by members
+        Step asked = Step::nothing;   ///< the request in flight
+        Step next = Step::nothing;    ///< the request to send once `asked` is answered
+        /// the epoch of the lock it holds, or the one it read before taking it
+        Epoch lock_epoch = 0;
+        /// The version of the epoch znode (kafka) or the breadcrumb (yarn), or -1 if there is none.
+        std::int64_t version = 0;
+        bool holds = false;        ///< this node holds the lock
+        NodeId fencing = no_node;  ///< yarn: the node whose answer to Fence is pending
         bool resigns = false;
-        bool acts = false;    ///< as leader
-        bool stands = false;  ///< the lock is free, or taken and not yet used
+        bool acts = false;  ///< this node acts as leader
+        /// This node is a candidate, because the lock is free or the node holds it but does not act
+        /// yet.
+        bool stands = false;
         NodeId leader = no_node;
-        Epoch epoch = 0;         ///< of the leader that it knows
-        std::int64_t woken = 0;  ///< events that reached it
+        Epoch epoch = 0;         ///< the epoch of the known leader
+        std::int64_t woken = 0;  ///< how many watch events this node has received
         EL_FIELDS(Memory, desk, client, asked, next, lock_epoch, version, holds, fencing, resigns,
                   acts, stands, leader, epoch, woken)
     };
@@ -168,16 +172,16 @@ struct ZkLock {
     static void on(State& s, const Context& ctx, NodeId from, const Fence& m, Effects& effects);
     static void on(State& s, const Context& ctx, NodeId from, const Fenced& m, Effects& effects);
 
-    static void handle(State& s, const Context& ctx, coordination::ClientWork& work,
+    static void handle(State& s, const Context& ctx, coordination::ClientEffects& work,
                        Effects& effects);
-    static void on_happening(State& s, const Context& ctx, const coordination::Happening& h,
-                             coordination::ClientWork& work, Effects& effects);
+    static void on_client_event(State& s, const Context& ctx, const coordination::ClientEvent& h,
+                                coordination::ClientEffects& work, Effects& effects);
     static void on_reply(State& s, const Context& ctx, const coordination::Reply& m,
-                         coordination::ClientWork& work, Effects& effects);
+                         coordination::ClientEffects& work, Effects& effects);
     static void on_lock_read(State& s, const Context& ctx, const coordination::Reply& m,
-                             coordination::ClientWork& work);
-    static void act(State& s, const Context& ctx, coordination::ClientWork& work);
-    static void go_on(State& s, const Context& ctx, coordination::ClientWork& work);
+                             coordination::ClientEffects& work);
+    static void become_leader(State& s, const Context& ctx, coordination::ClientEffects& work);
+    static void send_next_request(State& s, const Context& ctx, coordination::ClientEffects& work);
 };
 
 }  // namespace electionlab

@@ -14,27 +14,30 @@ namespace {
 
 const std::string election = "/election";
 
-// "3.1.2-n_0000000007": node 3, its first start, its second znode; the seventh made after the
-// first.
+// Returns the prefix of a znode's name. In "3.1.2-n_0000000007", the prefix means node 3, its first
+// start and its second znode. The service appends the sequence number 7.
 std::string guid_of(NodeId node, std::int64_t life, std::int64_t attempt) {
     return std::to_string(node) + "." + std::to_string(life) + "." + std::to_string(attempt) +
            "-n_";
 }
 
-std::int64_t whole(std::string_view digits) {
+std::int64_t parse_integer(std::string_view digits) {
     std::int64_t value = -1;
     std::from_chars(digits.data(), digits.data() + digits.size(), value);
     return value;
 }
 
-std::int64_t number_of(std::string_view name) { return whole(name.substr(name.rfind('_') + 1)); }
-NodeId node_of(std::string_view name) { return static_cast<NodeId>(whole(name)); }
+std::int64_t number_of(std::string_view name) {
+    return parse_integer(name.substr(name.rfind('_') + 1));
+}
+NodeId node_of(std::string_view name) { return static_cast<NodeId>(parse_integer(name)); }
 std::string path_of(const std::string& name) { return election + "/" + name; }
 
-// A znode's number, and its place in a listing.
+// A znode's sequence number and its index in a listing.
 using Place = std::pair<std::int64_t, std::size_t>;
 
-// By number. All members of a large cluster get the same listing.
+// Sorts a listing by sequence number. The result is cached, because all members of a large cluster
+// get the same listing.
 const std::vector<Place>& in_order(const SharedList<std::string>& names) {
     static thread_local LastMade<std::string, std::vector<Place>> last;
     return last.of(names, [](const SharedList<std::string>& all) {
@@ -47,7 +50,8 @@ const std::vector<Place>& in_order(const SharedList<std::string>& names) {
     });
 }
 
-// The queue of a warm start: the leader first, then the others in ascending order.
+// With an initial leader, the queue starts with that leader, and the others follow in ascending
+// order.
 std::int64_t place_in_queue(NodeId node, NodeId leader) {
     return node == leader ? 0 : node < leader ? node : node - 1;
 }
@@ -100,7 +104,8 @@ View ZkRecipe::view(const State& s, const Context& ctx) {
         return {Role::leader, ctx.self, m.epoch};
     }
     if (m.stands) {
-        return {Role::candidate, no_node, 0};  // of no number yet: it may find another before it
+        // A candidate has no epoch yet, because it may still find a smaller znode than its own.
+        return {Role::candidate, no_node, 0};
     }
     return {Role::follower, m.leader, m.epoch};
 }
@@ -123,17 +128,18 @@ void ZkRecipe::on_restart(State& s, const Context& ctx, Effects& effects) {
     }
     ++s.disk.starts;
     effects.persist();
-    ClientWork work;
-    ClientPart(s.memory.client, ctx.options.sessions, work).open(s.disk.starts);
-    carry_out<Timer>(work, service_of(ctx), effects);
+    ClientEffects work;
+    SessionClient(s.memory.client, ctx.options.sessions, work).open(s.disk.starts);
+    apply_effects<Timer>(work, service_of(ctx), effects);
     if (ctx.options.look_interval.ns > 0) {
         effects.set_timer(Timer::look, TimerSpec::fixed(ctx.options.look_interval));
     }
 }
 
-// A warm start is the state in which everybody has joined, the leader first.
+// With an initial leader, the service starts with a session and a znode for every member, and the
+// leader's znode comes first.
 void ZkRecipe::start_service(State& s, const Context& ctx, NodeId leader, Effects& effects) {
-    ServiceWork work;
+    ServiceEffects work;
     Service service(s.disk.service, s.memory.desk, ctx.options.sessions, work);
     if (s.disk.service.znodes.empty()) {
         s.disk.service = make_database({{election, ""}});
@@ -149,7 +155,7 @@ void ZkRecipe::start_service(State& s, const Context& ctx, NodeId leader, Effect
                        .sequential = true};
         service.admit(node, {znode}, warm_watches(place, leader, ctx.options.watch));
     }
-    carry_out(work, effects);
+    apply_effects(work, effects);
     effects.set_timer(Timer::tick, TimerSpec::fixed(ctx.options.sessions.tick));
 }
 
@@ -158,11 +164,11 @@ void ZkRecipe::start_in_the_queue(State& s, const Context& ctx, Effects& effects
     s.disk.starts = 1;
     effects.persist();
     const std::int64_t place = place_in_queue(ctx.self, ctx.initial_leader);
-    ClientWork work;
-    ClientPart(m.client, ctx.options.sessions, work)
+    ClientEffects work;
+    SessionClient(m.client, ctx.options.sessions, work)
         .admitted(2 + 2 * place, 1, 1 + 2 * std::int64_t{ctx.members},
                   warm_watches(place, ctx.initial_leader, ctx.options.watch));
-    carry_out<Timer>(work, service_of(ctx), effects);
+    apply_effects<Timer>(work, service_of(ctx), effects);
     m.attempts = 1;
     m.own = warm_name(place, ctx.initial_leader);
     m.acts = place == 0;
@@ -175,14 +181,14 @@ void ZkRecipe::start_in_the_queue(State& s, const Context& ctx, Effects& effects
 
 void ZkRecipe::on_timer(State& s, const Context& ctx, Timer timer, Effects& effects) {
     if (timer == Timer::tick) {
-        ServiceWork work;
+        ServiceEffects work;
         Service(s.disk.service, s.memory.desk, ctx.options.sessions, work).tick();
-        carry_out(work, effects);
+        apply_effects(work, effects);
         effects.set_timer(Timer::tick, TimerSpec::fixed(ctx.options.sessions.tick));
         return;
     }
-    ClientWork work;
-    ClientPart client(s.memory.client, ctx.options.sessions, work);
+    ClientEffects work;
+    SessionClient client(s.memory.client, ctx.options.sessions, work);
     if (timer == Timer::ping) {
         client.ping_due();
     } else if (timer == Timer::silence) {
@@ -192,7 +198,7 @@ void ZkRecipe::on_timer(State& s, const Context& ctx, Timer timer, Effects& effe
         effects.set_timer(Timer::look, TimerSpec::fixed(ctx.options.look_interval));
     }
     handle(s, ctx, work);
-    carry_out<Timer>(work, service_of(ctx), effects);
+    apply_effects<Timer>(work, service_of(ctx), effects);
 }
 
 void ZkRecipe::on_message(State& s, const Context& ctx, NodeId from, const Message& message,
@@ -200,14 +206,14 @@ void ZkRecipe::on_message(State& s, const Context& ctx, NodeId from, const Messa
     std::visit(
         [&]<class Kind>(const Kind& m) {
             if constexpr (ForService<Kind>) {
-                ServiceWork work;
+                ServiceEffects work;
                 Service(s.disk.service, s.memory.desk, ctx.options.sessions, work).receive(from, m);
-                carry_out(work, effects);
+                apply_effects(work, effects);
             } else {
-                ClientWork work;
-                ClientPart(s.memory.client, ctx.options.sessions, work).receive(m);
+                ClientEffects work;
+                SessionClient(s.memory.client, ctx.options.sessions, work).receive(m);
                 handle(s, ctx, work);
-                carry_out<Timer>(work, service_of(ctx), effects);
+                apply_effects<Timer>(work, service_of(ctx), effects);
             }
         },
         message);
@@ -219,34 +225,36 @@ void ZkRecipe::on_command(State& s, const Context& ctx, const Command&, Effects&
         return;
     }
     s.memory.resigning = true;
-    s.memory.acts = false;  // before the znode goes
+    s.memory.acts = false;  // stop acting before the znode is deleted
     s.memory.leader = no_node;
-    ClientWork work;
+    ClientEffects work;
     handle(s, ctx, work);
-    carry_out<Timer>(work, service_of(ctx), effects);
+    apply_effects<Timer>(work, service_of(ctx), effects);
 }
 
 // --- the recipe ----------------------------------------------------------------------------------
 
-void ZkRecipe::handle(State& s, const Context& ctx, ClientWork& work) {
-    const std::vector<Happening> happenings = std::move(work.happenings);
-    work.happenings.clear();
-    for (const Happening& happening : happenings) {
-        on_happening(s, ctx, happening, work);
+void ZkRecipe::handle(State& s, const Context& ctx, ClientEffects& work) {
+    const std::vector<ClientEvent> events = std::move(work.events);
+    work.events.clear();
+    for (const ClientEvent& client_event : events) {
+        on_client_event(s, ctx, client_event, work);
     }
-    go_on(s, ctx, work);
+    send_next_request(s, ctx, work);
 }
 
-void ZkRecipe::on_happening(State& s, const Context& ctx, const Happening& h, ClientWork& work) {
+void ZkRecipe::on_client_event(State& s, const Context& ctx, const ClientEvent& h,
+                               ClientEffects& work) {
     Memory& m = s.memory;
     switch (h.kind) {
-        case Happening::Kind::opened:  // step 1: a znode of its own
+        case ClientEvent::Kind::opened:  // step 1 of the recipe: create a new znode
             ++m.attempts;
             return;
-        case Happening::Kind::reconnected:  // what happened meanwhile? Did the create succeed?
+        // List the znodes, because they may have changed and a pending create may have succeeded.
+        case ClientEvent::Kind::reconnected:
             m.must_list = true;
             return;
-        case Happening::Kind::disconnected:
+        case ClientEvent::Kind::disconnected:
             m.asked = Asked::nothing;
             m.to_watch.clear();
             if (ctx.options.mutations.has(ZkRecipeMutation::forgets_its_node)) {
@@ -260,7 +268,7 @@ void ZkRecipe::on_happening(State& s, const Context& ctx, const Happening& h, Cl
                 m.leader = no_node;
             }
             return;
-        case Happening::Kind::expired: {
+        case ClientEvent::Kind::expired: {
             if (m.acts) {
                 work.notes.push_back({"stops acting as leader because its session has expired"});
             }
@@ -270,10 +278,10 @@ void ZkRecipe::on_happening(State& s, const Context& ctx, const Happening& h, Cl
             fresh.attempts = m.attempts;
             fresh.woken = m.woken;
             m = std::move(fresh);
-            ClientPart(m.client, ctx.options.sessions, work).open(s.disk.starts);
+            SessionClient(m.client, ctx.options.sessions, work).open(s.disk.starts);
             return;
         }
-        case Happening::Kind::event:
+        case ClientEvent::Kind::event:
             ++m.woken;
             m.must_list = true;
             if (h.event.type == EventType::deleted && number_of(h.event.path) + 1 == m.epoch) {
@@ -281,25 +289,24 @@ void ZkRecipe::on_happening(State& s, const Context& ctx, const Happening& h, Cl
                 m.leader = no_node;
             }
             return;
-        case Happening::Kind::reply:
+        case ClientEvent::Kind::reply:
             return on_reply(s, ctx, h.reply, work);
     }
 }
 
-void ZkRecipe::on_reply(State& s, const Context& ctx, const Reply& m, ClientWork& work) {
+void ZkRecipe::on_reply(State& s, const Context& ctx, const Reply& m, ClientEffects& work) {
     switch (std::exchange(s.memory.asked, Asked::nothing)) {
         case Asked::create:
             s.memory.own = m.path.substr(election.size() + 1);
-            s.memory.must_list = true;  // step 2
+            s.memory.must_list = true;  // step 2 of the recipe: list the znodes
             return;
         case Asked::list:
             return on_listing(s, ctx, m.children, work);
         case Asked::exists:
             s.memory.to_watch.clear();
+            // The znode may have been deleted between the listing and exists().
             if (m.code == Code::no_node &&
-                !ctx.options.mutations.has(
-                    ZkRecipeMutation::no_recheck_after_exists)) {  // gone between the listing and
-                                                                   // exists()
+                !ctx.options.mutations.has(ZkRecipeMutation::no_recheck_after_exists)) {
                 work.notes.push_back(
                     {"finds that the znode to watch is already gone, so it lists the znodes "
                      "again"});
@@ -316,10 +323,11 @@ void ZkRecipe::on_reply(State& s, const Context& ctx, const Reply& m, ClientWork
     }
 }
 
-// Step 3: the smallest leads, the others watch the one before, or all the leader's. The names come
-// in their order, so two of them are looked up without a walk through a large listing.
+// Step 3 of the recipe. The owner of the smallest znode leads, and every other node watches its
+// predecessor or the leader. The names are sorted, so the node finds its own znode by binary
+// search.
 void ZkRecipe::on_listing(State& s, const Context& ctx, const SharedList<std::string>& names,
-                          ClientWork& work) {
+                          ClientEffects& work) {
     Memory& m = s.memory;
     const std::string guid = guid_of(ctx.self, s.disk.starts, m.attempts);
     const auto by_name = std::lower_bound(names.begin(), names.end(), m.own);
@@ -333,7 +341,9 @@ void ZkRecipe::on_listing(State& s, const Context& ctx, const SharedList<std::st
             {"finds its znode {}, which was created although the reply was lost", number_of(*own)});
         m.own = *own;
     } else if (own == names.end()) {
-        m.own.clear();  // not made yet; or deleted by somebody, as a resigning node's own request
+        // The znode is not created yet, or it was deleted, for example by this node's own
+        // resignation.
+        m.own.clear();
         if (m.resigning) {
             m.resigning = false;
             ++m.attempts;
@@ -349,7 +359,8 @@ void ZkRecipe::on_listing(State& s, const Context& ctx, const SharedList<std::st
     const std::vector<Place>& queue = in_order(names);
     const std::string& smallest = names[queue.front().second];
     m.epoch = number_of(smallest) + 1;
-    m.leader = node_of(smallest) == ctx.self ? no_node : node_of(smallest);  // an earlier life's
+    // If the smallest znode has this node's id, it may be left over from an earlier session.
+    m.leader = node_of(smallest) == ctx.self ? no_node : node_of(smallest);
     if (m.own.empty() || m.resigning) {
         return;
     }
@@ -374,13 +385,13 @@ void ZkRecipe::on_listing(State& s, const Context& ctx, const SharedList<std::st
     }
 }
 
-// The next request, when there is one to send and the last is answered.
-void ZkRecipe::go_on(State& s, const Context& ctx, ClientWork& work) {
+// Sends the next request, if there is one and the previous request has been answered.
+void ZkRecipe::send_next_request(State& s, const Context& ctx, ClientEffects& work) {
     Memory& m = s.memory;
     if (!m.client.idle()) {
         return;
     }
-    ClientPart client(m.client, ctx.options.sessions, work);
+    SessionClient client(m.client, ctx.options.sessions, work);
     if (m.resigning && !m.own.empty()) {
         m.asked = Asked::remove;
         client.ask(Delete{{}, path_of(m.own), any_version});
@@ -398,7 +409,7 @@ void ZkRecipe::go_on(State& s, const Context& ctx, ClientWork& work) {
     }
 }
 
-// --- what must hold ------------------------------------------------------------------------------
+// --- invariants and properties -------------------------------------------------------------------
 
 constexpr std::array<Promise<ZkRecipe>, 2> ZkRecipe::invariants() {
     using Known = electionlab::Known<ZkRecipe>;

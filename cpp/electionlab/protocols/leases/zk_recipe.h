@@ -3,8 +3,8 @@
 //
 // Source:      "ZooKeeper Recipes and Solutions", section Leader Election, with the notes of
 //              section Locks on exists() and on the guid; Hunt et al., USENIX ATC 2010, section 2.4
-//              (simple locks without herd effect); Apache Curator's LeaderLatch for what it leaves
-//              open.
+//              (simple locks without herd effect); Apache Curator's LeaderLatch for details that
+//              the recipe leaves open.
 // Modelled:    The queue of sequential ephemeral znodes; one watch per node, on its predecessor or
 //              on the leader (which the recipe warns against); listing again if exists() finds
 //              nothing; finding a znode by its guid after a lost reply; learning late of session
@@ -40,15 +40,15 @@ namespace electionlab {
 
 /// Which znode a waiting member watches.
 enum class WatchedZnode : std::uint8_t {
-    predecessor,  ///< the recipe: one is woken
-    leader,       ///< the herd: all are woken
+    predecessor,  ///< as in the recipe, so a leader's death wakes one member
+    leader,       ///< a leader's death wakes all members (the herd effect)
 };
 
 /// Documented bugs, for the museum; see docs/teaching/museum.md.
 enum class ZkRecipeMutation : std::uint8_t {
-    trusts_old_node,          ///< takes the znode of its own earlier session for its own
-    no_recheck_after_exists,  ///< waits for a znode that exists() did not find
-    forgets_its_node,         ///< makes another znode after a broken connection
+    trusts_old_node,          ///< bug: mistakes a znode of its earlier session for its current one
+    no_recheck_after_exists,  ///< bug: waits for a znode that exists() did not find
+    forgets_its_node,         ///< bug: creates a second znode after a broken connection
 };
 
 struct ZkRecipeOptions {
@@ -76,9 +76,10 @@ struct ZkRecipeOptions {
         option("look_interval_ms", self.look_interval,
                "How often a follower lists the znodes to find out who leads. With 0, it does so "
                "only when a watch fires.");
-        option("mutations", self.mutations, "Names of the bugs to inject; see docs/teaching/museum.md.");
+        option("mutations", self.mutations,
+               "Names of the bugs to inject; see docs/teaching/museum.md.");
     }
-    /// Throws `InvalidArgument` naming the option.
+    /// Throws `InvalidArgument`, with the option's name, if an option is invalid.
     void validate(NodeId nodes) const;
 };
 
@@ -88,7 +89,7 @@ struct ZkRecipe {
     using Message = coordination::Messages<>;
 
     // --- commands ---
-    /// Leave the queue, and join it again at its end.
+    /// Tells a member to leave the queue and rejoin it at the end.
     struct Resign {
         EL_FIELDS(Resign)
     };
@@ -96,26 +97,29 @@ struct ZkRecipe {
 
     // --- state ---
     struct Disk {
-        std::int64_t starts = 0;         ///< of a member
-        coordination::Database service;  ///< the service's
+        std::int64_t starts = 0;         ///< how often this member has started
+        coordination::Database service;  ///< used only by the service
         EL_FIELDS(Disk, starts, service)
     };
     /// The request in flight.
     enum class Asked : std::uint8_t { nothing, create, list, exists, remove };
     struct Memory {
-        coordination::Desk desk;      ///< the service's
-        coordination::Client client;  ///< from here on a member's
-        std::int64_t attempts = 0;    ///< znodes it set out to make in this life: part of the guid
-        std::string own;              ///< the name of its znode, once it knows it
+        coordination::Desk desk;      ///< used only by the service
+        coordination::Client client;  ///< this and all later fields are used only by members
+        /// Counts the znodes that this node has set out to create since it started. It is part of
+        /// the guid.
+        std::int64_t attempts = 0;
+        std::string own;  ///< the name of its znode, once it knows it
         Asked asked = Asked::nothing;
         bool must_list = false;
         bool resigning = false;
-        std::string to_watch;     ///< the znode to ask exists() for next
-        bool acts = false;        ///< as leader
-        bool stands = false;      ///< the leader's znode is gone: it looks whether it is next
-        NodeId leader = no_node;  ///< who made the smallest znode, as last listed
-        Epoch epoch = 0;          ///< the number of that znode, and 1
-        std::int64_t woken = 0;   ///< events that reached it
+        std::string to_watch;  ///< the znode to watch with the next exists() call
+        bool acts = false;     ///< this node acts as leader
+        /// the leader's znode is gone, and this node checks whether it is next
+        bool stands = false;
+        NodeId leader = no_node;  ///< the owner of the smallest znode in the last listing
+        Epoch epoch = 0;          ///< that znode's sequence number plus 1
+        std::int64_t woken = 0;   ///< how many watch events this node has received
         EL_FIELDS(Memory, desk, client, attempts, own, asked, must_list, resigning, to_watch, acts,
                   stands, leader, epoch, woken)
     };
@@ -147,14 +151,14 @@ struct ZkRecipe {
     static void start_service(State& s, const Context& ctx, NodeId leader, Effects& effects);
     static void start_in_the_queue(State& s, const Context& ctx, Effects& effects);
 
-    static void handle(State& s, const Context& ctx, coordination::ClientWork& work);
-    static void on_happening(State& s, const Context& ctx, const coordination::Happening& h,
-                             coordination::ClientWork& work);
+    static void handle(State& s, const Context& ctx, coordination::ClientEffects& work);
+    static void on_client_event(State& s, const Context& ctx, const coordination::ClientEvent& h,
+                                coordination::ClientEffects& work);
     static void on_reply(State& s, const Context& ctx, const coordination::Reply& m,
-                         coordination::ClientWork& work);
+                         coordination::ClientEffects& work);
     static void on_listing(State& s, const Context& ctx, const SharedList<std::string>& names,
-                           coordination::ClientWork& work);
-    static void go_on(State& s, const Context& ctx, coordination::ClientWork& work);
+                           coordination::ClientEffects& work);
+    static void send_next_request(State& s, const Context& ctx, coordination::ClientEffects& work);
 };
 
 }  // namespace electionlab

@@ -223,7 +223,7 @@ TEST_CASE("swim: each update is told lambda ceil(log2(n + 1)) times, the least t
     const Case c = GENERATE(Case{3, 6}, Case{4, 9}, Case{7, 9}, Case{8, 12}, Case{100, 21});
     SwimOptions options;
     options.updates_per_message = 1;
-    CHECK(Swim::times_told(options, c.n) == c.times);
+    CHECK(Swim::sends_per_update(options, c.n) == c.times);
     SwimNode node(1, c.n, options);
     node.start();
     node.receive(2, Swim::Ping{2, 0, {{c.n, Status::suspect, 3}}});
