@@ -40,8 +40,8 @@ from measure import ROOT, header, surroundings
 import electionlab as el
 from electionlab import _core
 from electionlab.cluster.cluster import make_config
-from electionlab.model.protocols import make_protocol
-from electionlab.sweeps.experiments import leader_crash
+from electionlab.experiments import leader_crash
+from electionlab.protocols.catalog import make_protocol
 
 NODES = (3, 5, 10, 30, 100, 300, 1000, 3000, 10_000)
 COLUMNS = (

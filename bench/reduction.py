@@ -33,11 +33,11 @@ def measure(row: int, reduction: str) -> str:
     began = time.process_time()
     result = el.check(
         protocol,
-        faults=el.Budget(crashes=1),
-        bounds=el.Bounds(
+        faults=el.checker.Budget(crashes=1),
+        bounds=el.checker.Bounds(
             epoch=terms, elections=elections, copies=1, states=MAX_STATES, memory_bytes=None
         ),
-        commands=[el.command("leader", "Propose", value=value) for value in range(values)],
+        commands=[el.actions.command("leader", "Propose", value=value) for value in range(values)],
         initial_leader=leader,
         network=network,
         symmetry=True,

@@ -46,10 +46,10 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 @pytest.fixture
 def only_the_catalogue_afterwards() -> Iterator[None]:
     """Forgets the protocols that a test has loaded from libraries."""
-    known = dict(el.PROTOCOLS)
+    known = dict(el.protocols.PROTOCOLS)
     yield
-    el.PROTOCOLS.clear()
-    el.PROTOCOLS.update(known)
+    el.protocols.PROTOCOLS.clear()
+    el.protocols.PROTOCOLS.update(known)
 
 
 @pytest.fixture(scope="session")

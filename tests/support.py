@@ -13,8 +13,10 @@ ROOT = Path(__file__).resolve().parents[1]
 #: The three protocols that are tried in depth in Python; the engine's own tests try each so.
 ENGINE: list[Any] = [el.Bully, el.Raft, el.Ring]
 #: Those of the catalogue that replace a crashed leader, and those that elect once.
-FAIL_OVER: list[Any] = [cls for cls in el.PROTOCOLS.values() if cls.about["fails_over"]]
-ELECT_ONCE: list[Any] = [cls for cls in el.PROTOCOLS.values() if not cls.about["fails_over"]]
+FAIL_OVER: list[Any] = [cls for cls in el.protocols.PROTOCOLS.values() if cls.about["fails_over"]]
+ELECT_ONCE: list[Any] = [
+    cls for cls in el.protocols.PROTOCOLS.values() if not cls.about["fails_over"]
+]
 
 
 def whole_state(cluster: el.Cluster) -> dict[str, Any]:
@@ -37,7 +39,7 @@ def whole_state(cluster: el.Cluster) -> dict[str, Any]:
     }
 
 
-def messages_in_flight(cluster: el.Cluster) -> list[el.PendingEvent]:
+def messages_in_flight(cluster: el.Cluster) -> list[el.types.PendingEvent]:
     return [p for p in cluster.pending if p.kind == "message"]
 
 

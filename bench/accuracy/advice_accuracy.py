@@ -208,7 +208,7 @@ def _set_outage(cluster: el.Cluster, fault: str, timeout_ms: float, begins: bool
         link = el.Link(one_way_delay_ms=CLIENT_GO["slow_ms"] if begins else 0.2)
         cluster.set_link(link, [1, 2, 3], 4, both_ways=False)
         return
-    cluster.act(el.cut([1, 2, 3], 4) if begins else el.heal())
+    cluster.act(el.actions.cut([1, 2, 3], 4) if begins else el.actions.heal())
     if fault == "refusing":  # the model has no error replies, but an instant timeout acts like one
         for node in (1, 2, 3):
             cluster.set_options(node, request_timeout_ms=1 if begins else timeout_ms)

@@ -61,12 +61,14 @@ def compare(case: Case) -> tuple[float, int]:
         stalls.append(Stalls("pause", length, 6))
         gap_ms = 600_000 / case.members
         faults.append(
-            el.at_random(el.pause("random"), every_ms=gap_ms, repair_after_ms=length.delay)
+            el.actions.at_random(
+                el.actions.pause("random"), every_ms=gap_ms, repair_after_ms=length.delay
+            )
         )
     if case.fsync_ms:
         stalls.append(Stalls("disk", fsync, 3600))
-        write = el.command("leader", "Propose", value=1)
-        faults.append(el.at_random(write, every_ms=1000, repair_after_ms=False))
+        write = el.actions.command("leader", "Propose", value=1)
+        faults.append(el.actions.at_random(write, every_ms=1000, repair_after_ms=False))
     conditions = Conditions(
         members=case.members, round_trips=place_members(case.round_trip_ms, case.members, None)[1],
         loss=case.loss, fsync=fsync, writes_per_second=1, stalls=tuple(stalls),

@@ -68,7 +68,7 @@ def one_signature(
 
 def run_of(name: str) -> el.Cluster:
     """A first election. The page is live, so the reader takes over from there."""
-    cluster = el.Cluster(el.make_protocol(name, 5), seed=7)
+    cluster = el.Cluster(el.protocols.make_protocol(name, 5), seed=7)
     cluster.run_until_leader(agreed=True)
     return cluster
 
@@ -84,7 +84,7 @@ def add_runs(app: Any) -> None:
     """Writes one page with the runs of all protocols, so that they share one engine."""
     folder = Path(app.outdir) / "runs"
     folder.mkdir(parents=True, exist_ok=True)
-    runs = {name: run_of(name).trace for name in el.PROTOCOLS}
+    runs = {name: run_of(name).trace for name in el.protocols.PROTOCOLS}
     for name, code in NOTEBOOK_RUNS.items():
         cluster = eval(code, {"el": el})
         cluster.run(until=100)
@@ -115,7 +115,7 @@ def prepare(app: Any, page: str, source: list[str]) -> None:
 def show_run(app: Any, page: str, source: list[str]) -> None:
     """Puts the run below the title of a protocol's page."""
     folder, _, name = page.rpartition("/")
-    if folder == "docs/protocols" and name in el.PROTOCOLS:
+    if folder == "docs/protocols" and name in el.protocols.PROTOCOLS:
         title, _, rest = source[0].partition("\n")
         frame = (
             f'<iframe class="run" src="../../runs/protocols.html#run={name}" '
@@ -132,11 +132,11 @@ def show_stories(app: Any, page: str, source: list[str]) -> None:
     block, address = "```{stories}\n```", "../runs/stories.html"
     if block not in source[0]:
         return
-    el.stories.write_stories(Path(app.outdir) / "runs/stories.html")
+    el.classroom.stories.write_stories(Path(app.outdir) / "runs/stories.html")
     cards = "".join(
         f":::{{grid-item-card}} Story {number}: {story().title}\n"
         f":link: {address}#{number}\n\n{story.__doc__}\n:::\n"
-        for number, story in enumerate(el.stories.STORIES.values(), 1)
+        for number, story in enumerate(el.classroom.stories.STORIES.values(), 1)
     )
     download = f'<a href="{address}" download>Download all stories as one file</a>'
     grid = f"::::{{grid}} 1 2 2 2\n:gutter: 3\n\n{cards}::::\n\n{download}"
@@ -148,8 +148,8 @@ def show_debuggers(app: Any, tree: nodes.document, page: str) -> None:
     addresses = {"el.Cluster(el.Raft(nodes=5), seed=7).debug()": "protocols.html#run=raft"}
     for name, code in NOTEBOOK_RUNS.items():
         addresses[f"{code}.debug()"] = f"protocols.html#run={name}"
-    for number, name in enumerate(el.stories.STORIES, 1):
-        addresses[f"el.stories.{name}().debug()"] = f"stories.html#{number}"
+    for number, name in enumerate(el.classroom.stories.STORIES, 1):
+        addresses[f"el.classroom.stories.{name}().debug()"] = f"stories.html#{number}"
     for cell in list(tree.findall(nodes.container)):
         if cell.get("nb_element") == "cell_code":
             last_line = cell[0].astext().strip().rpartition("\n")[2]

@@ -124,7 +124,7 @@ def stormy_run(seed: int, ms: float = 3000, same_members: bool = False) -> el.Tr
     faults = storm(protocol, nodes, [kind for kind in KINDS if kind not in spared], ms, seed)
     if same_members:
         faults = [x for x in faults if not re.search("Voter|Learner|Member", str(dict(x)))]
-    slow = [el.set_disk(node, draw.choice([0, 30])) for node in range(1, nodes + 1)]
+    slow = [el.actions.set_disk(node, draw.choice([0, 30])) for node in range(1, nodes + 1)]
     cluster = el.Cluster(
         protocol, seed=seed, actions=[*slow, *faults], initial_leader=draw.choice([None, 1]),
         write_mode=draw.choice(["blocking", "pipelined"]),
@@ -159,7 +159,7 @@ def lines_of(path: Path) -> list[str]:
     return gzip.decompress(path.read_bytes()).decode().splitlines()
 
 
-def judged(lines: list[str], folder: Path, **options: Any) -> el.Conformance:
+def judged(lines: list[str], folder: Path, **options: Any) -> el.types.Conformance:
     (folder / "record").write_text("\n".join(lines), encoding="utf-8")
     return el.conform(folder / "record", **options)
 

@@ -149,7 +149,7 @@ def simulated_failover(preset: str, fault: str, clients: int, seed: int) -> floa
     load = SimulatedLoad(preset, clients, seed)
     load.run_for(random.Random(seed).uniform(*LOAD_MS))
     cluster, began_ms = load.cluster, load.cluster.now
-    cluster.act(el.crash(1) if fault == "crash" else el.set_disk(1, STALL_MS))
+    cluster.act(el.actions.crash(1) if fault == "crash" else el.actions.set_disk(1, STALL_MS))
     load.run_for(PATIENCE_MS)
     assert not cluster.violations
     return None if cluster.leader in (1, None) else cluster.now - began_ms

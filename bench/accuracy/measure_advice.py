@@ -21,8 +21,7 @@ from typing import Any
 
 from electionlab.real.calibration.run import measure_etcd
 from electionlab.real.etcd import EtcdCluster
-from electionlab.real.harness import discovery as servers
-from electionlab.real.harness import golang
+from electionlab.real.harness import discovery, golang
 
 MEASURED = Path(__file__).parent / "data/advice"
 ELECTION_MS = (500, 1000, 2000)
@@ -110,7 +109,7 @@ def client_go(count: int = 300) -> dict[str, Any]:
     results = iter(report["took"])
     return {
         "client_go": re.findall(r"client-go (\S+)", (source / "go.mod").read_text())[0],
-        "machine": servers.machine(),
+        "machine": discovery.machine(),
         "worst_lag_ms": report["lag"],
         "outage_ms": OUTAGE_MS,
         "slow_ms": SLOW_MS,

@@ -25,13 +25,13 @@ import numpy.typing as npt
 import pandas as pd
 from matplotlib.axes import Axes
 
+from electionlab import actions
 from electionlab._util.validation import above_zero, whole_number
-from electionlab.model import actions
-from electionlab.model.network import DelayLike
-from electionlab.model.protocols import make_protocol
+from electionlab.delays import DelayLike
+from electionlab.experiments import schedule
 from electionlab.plot import sizes, style
 from electionlab.plot.sizes import Size
-from electionlab.sweeps.experiments import schedule
+from electionlab.protocols.catalog import make_protocol
 from electionlab.sweeps.formulas import split_vote_probability, swim_detection_periods
 from electionlab.sweeps.intervals import of_mean, of_quantile, of_share
 from electionlab.sweeps.run import complete, sweep

@@ -7,10 +7,10 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 import electionlab as el
-from electionlab import at
+from electionlab.actions import at
 
 #: The leader does not contact node 3 until four seconds after node 3 crashes.
-LATE_HEARTBEATS = [at(1000, el.cut(1, 3)), at(5000, el.heal(1, 3))]
+LATE_HEARTBEATS = [at(1000, el.actions.cut(1, 3)), at(5000, el.actions.heal(1, 3))]
 
 
 @dataclasses.dataclass(frozen=True)
@@ -33,7 +33,7 @@ class Case:
 
     told: str
     settings: Mapping[str, Any]
-    actions: Sequence[el.Action] = ()
+    actions: Sequence[el.actions.Action] = ()
     run_ms: float = 21_000.0
     runs: int = 21
     cluster: Mapping[str, Any] = dataclasses.field(default_factory=dict)
@@ -100,6 +100,9 @@ def timeouts(low: float, high: float, nodes: int = 3, **options: Any) -> el.Raft
     return el.Raft(nodes, election_timeout_ms=(low, high), **options)
 
 
-def writes(count: int, every_ms: float = 1000) -> list[el.Action]:
+def writes(count: int, every_ms: float = 1000) -> list[el.actions.Action]:
     """Values that a client proposes to the leader, starting at 500 ms."""
-    return [at(500 + every_ms * k, el.command("leader", "Propose", value=k)) for k in range(count)]
+    return [
+        at(500 + every_ms * k, el.actions.command("leader", "Propose", value=k))
+        for k in range(count)
+    ]

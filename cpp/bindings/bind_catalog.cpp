@@ -124,7 +124,7 @@ void bind_catalog(py::module_& m) {
         },
         py::arg("path"),
         "Loads the protocol in a library. Returns the engine's name for this build and a "
-        "dictionary as in `catalog`. See electionlab.load_protocol.");
+        "dictionary as in `catalog`. See electionlab.protocols.load_protocol.");
     m.def(
         "check_options",
         [](const std::string& protocol, NodeId nodes, const py::dict& options) {

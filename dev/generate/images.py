@@ -27,7 +27,7 @@ import electionlab as el
 from electionlab.plot.layout import fit
 from electionlab.plot.saving import save
 from electionlab.plot.style import write_title
-from electionlab.studies.comparison import plot as pictures
+from electionlab.studies.comparison import plot
 
 DOCS = Path(__file__).resolve().parents[2] / "docs"
 
@@ -64,12 +64,12 @@ def cases() -> None:
     for name in re.findall(
         r"images/case_(\w+)", (DOCS / "teaching/cases.md").read_text(encoding="utf-8")
     ):
-        keep(f"case_{name}", el.cases[name].run().plot()[0])
+        keep(f"case_{name}", el.classroom.cases[name].run().plot()[0])
 
 
 def checker() -> None:
     keep("counterexample", example("checker.md", "el.check(")["result"].counterexample.plot())
-    keep("state_graph", example("checker.md", "el.state_graph(")["graph"].plot())
+    keep("state_graph", example("checker.md", "el.checker.state_graph(")["graph"].plot())
 
 
 def measured() -> None:
@@ -98,9 +98,9 @@ def reproductions() -> None:
 
 def compare() -> None:
     result = el.compare()
-    keep("compare", pictures.plot_guarantees(result))
-    keep("compare_downtime", pictures.plot_downtimes(result))
-    keep("compare_cost", pictures.plot_costs(result))
+    keep("compare", plot.plot_guarantees(result))
+    keep("compare_downtime", plot.plot_downtimes(result))
+    keep("compare_cost", plot.plot_costs(result))
 
 
 if __name__ == "__main__":

@@ -27,7 +27,7 @@ DOCS = ROOT / "docs" / "images"
 
 def amid_a_change(name: str, nodes: int) -> Session:
     """A run that has elected, with messages under way."""
-    kind = el.PROTOCOLS[name]
+    kind = el.protocols.PROTOCOLS[name]
     cluster = el.Cluster(kind(nodes=nodes), seed=7)
     if not kind.about["fails_over"]:  # it elects once: amid that
         cluster.run(max_events=2 * nodes + 2)
@@ -141,7 +141,7 @@ def main() -> int:
     parser.add_argument("--width", type=int, default=1500)
     parser.add_argument("--docs", action="store_true")
     chosen = parser.parse_args()
-    names = chosen.names or list(el.PROTOCOLS)
+    names = chosen.names or list(el.protocols.PROTOCOLS)
     scheme = "dark" if chosen.dark else "light"
     with chromium() as browser:
         if chosen.docs:

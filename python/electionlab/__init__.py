@@ -6,62 +6,43 @@
 >>> event = cluster.crash(leader.node)
 >>> cluster.run_until_leader().epoch
 2
+
+The top of the package holds the protocols, `Cluster` and its settings, and the functions `sweep`,
+`check`, `compare`, `audit`, `advise` and `conform`. All other names are in submodules:
+
+- `actions`: faults and other actions to schedule; `delays`: distributions of delays
+- `protocols`: the catalog; `types`: what methods return or raise
+- `sweeps`, `experiments`, `checker`, `studies`: the settings and results of measurements and checks
+- `plot`: figures; `real`: real servers
+- `classroom`, `exercises`, `museum`: material for teaching
+
+A module is imported when one of its names is first used.
 """
 
-import functools
 import importlib.util
-from pathlib import Path
 from typing import Any
 
-from electionlab._util.optional import name_missing_extras
+import lazy_loader
 
-name_missing_extras(__name__)
+_load, __dir__, _names = lazy_loader.attach_stub(__name__, __file__)
 
+# A star import leaves out the submodules, because `plot` needs an extra.
+__all__ = [name for name in _names if not importlib.util.find_spec(f"{__name__}.{name}")]
 
-@functools.cache
-def _names() -> tuple[dict[str, str], list[str]]:
-    """The module that each name comes from, and ``__all__``; both as __init__.pyi says."""
-    import ast
-
-    from electionlab.model import protocols
-
-    homes: dict[str, str] = {}
-    public: list[str] = []
-    for part in ast.parse(Path(__file__).with_suffix(".pyi").read_text(encoding="utf-8")).body:
-        if isinstance(part, ast.ImportFrom):
-            homes.update((alias.name, str(part.module)) for alias in part.names)
-        elif isinstance(part, ast.Assign):
-            public = ast.literal_eval(part.value)
-    del homes["*"]  # one class for each protocol of the engine
-    homes.update(dict.fromkeys(protocols.__all__, protocols.__name__))
-    return homes, [*public, *protocols.__all__]
+# The submodules that can list their names without importing much.
+_SEARCHED = ("actions", "delays", "protocols", "sweeps", "checker", "studies", "classroom")
 
 
 def __getattr__(name: str) -> Any:
-    """Loads a room of the package when somebody first asks for one of its names."""
-    if name.startswith("__") and name not in ("__all__", "__version__"):
-        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-    if importlib.util.find_spec(f"{__name__}.{name}"):
-        return importlib.import_module(f"{__name__}.{name}")
-    homes, public = _names()
-    if name == "__all__":
-        return public
-    if name in homes:
-        from electionlab._util.call_errors import explain_calls
+    """Loads a public name. For any other name, the error suggests the closest one."""
+    if name in _names:
+        return _load(name)
+    message = f"module {__name__!r} has no attribute {name!r}"
+    if not name.startswith("_"):
+        from electionlab._core import closest
 
-        room = homes[name].split(".")[:2]
-        opened = [other for other, home in homes.items() if home.split(".")[:2] == room]
-        for other in opened:  # as `from home import other`
-            globals()[other] = getattr(__import__(homes[other], fromlist=[other]), other)
-        explain_calls(__name__, set(opened) & set(public))
-        return globals()[name]
-    from electionlab._core import closest
-
-    near = closest(name, __dir__())
-    hint = f"; did you mean {near!r}?" if near else ""
-    raise AttributeError(f"module {__name__!r} has no attribute {name!r}{hint}")
-
-
-def __dir__() -> list[str]:
-    homes, public = _names()
-    return sorted({*public, *homes})
+        paths = {each: f"{home}.{each}" for home in _SEARCHED for each in _load(home).__all__}
+        paths |= {each: each for each in _names}
+        if near := name if name in paths else closest(name, list(paths)):
+            message += f"; did you mean {paths[near]!r}?"
+    raise AttributeError(message)

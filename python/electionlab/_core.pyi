@@ -500,7 +500,7 @@ def is_quorum(quorum: typing.Any, voters: typing.SupportsInt | typing.SupportsIn
     """
 def load_protocol(path: str) -> tuple[str, typing.Any]:
     """
-    Loads the protocol in a library. Returns the engine's name for this build and a dictionary as in `catalog`. See electionlab.load_protocol.
+    Loads the protocol in a library. Returns the engine's name for this build and a dictionary as in `catalog`. See electionlab.protocols.load_protocol.
     """
 def make_session(cluster: typing.Any, options: dict[str, typing.Any]) -> Session:
     """

@@ -339,7 +339,7 @@ SERVICES = {
 
 @pytest.mark.parametrize("name", SERVICES)
 def test_what_a_service_holds_is_drawn(browser: Any, name: str) -> None:
-    cluster = el.Cluster(el.PROTOCOLS[name](nodes=3), seed=7)
+    cluster = el.Cluster(el.protocols.PROTOCOLS[name](nodes=3), seed=7)
     leader = cluster.run_until_leader(agreed=True)
     assert leader
     part, says = SERVICES[name]
@@ -369,7 +369,7 @@ def test_what_a_service_holds_is_drawn(browser: Any, name: str) -> None:
 
 def test_a_counterexample_and_a_protocol_of_ones_own_open(browser: Any) -> None:
     result = el.check(
-        el.Raft(3), "one_leader_at_a_time", bounds=el.Bounds(epoch=2, copies=1), threads=1
+        el.Raft(3), "one_leader_at_a_time", bounds=el.checker.Bounds(epoch=2, copies=1), threads=1
     )
     session = result.counterexample.debug().session
     with Watched(browser) as watched:

@@ -154,7 +154,9 @@ def test_captions_name_the_real_leader_and_what_follows_its_crash(
 ) -> None:
     """In Omega, every node leads at first. Le Lann's run has ended by the time of the crash."""
     with Watched(browser, reduced_motion="reduce") as watched:
-        watched.show(Session(el.Cluster(el.make_protocol(name, 5), seed=7)), view="simple")
+        watched.show(
+            Session(el.Cluster(el.protocols.make_protocol(name, 5), seed=7)), view="simple"
+        )
         go_on(watched.page, f"Every live node follows node {leader}.")
         watched.page.click("text=Crash the leader")
         says(watched.page, f"Node {leader} crashes.")
@@ -164,7 +166,7 @@ def test_captions_name_the_real_leader_and_what_follows_its_crash(
 @pytest.fixture(scope="module")
 def stories(tmp_path_factory: Any) -> Path:
     path = Path(tmp_path_factory.mktemp("stories"), "stories.html")
-    el.stories.write_stories(path)
+    el.classroom.stories.write_stories(path)
     return path
 
 
@@ -180,7 +182,7 @@ def test_every_sentence_of_every_story_fits(browser: Any, stories: Path, place: 
         if large:
             page.click("text=A+")
         faults, told = [], 0
-        for chapter, tell in enumerate(el.stories.STORIES.values(), 1):
+        for chapter, tell in enumerate(el.classroom.stories.STORIES.values(), 1):
             title = page.inner_text(".el-sight h2")
             for number in range(1, 12):
                 told += 1
@@ -191,7 +193,7 @@ def test_every_sentence_of_every_story_fits(browser: Any, stories: Path, place: 
                     break
                 page.click(".el-main")
             assert tell.__doc__
-            if chapter < len(el.stories.STORIES):
+            if chapter < len(el.classroom.stories.STORIES):
                 assert page.inner_text(".el-main").startswith("Next: ")
                 page.click(".el-main")
                 page.wait_for_function(
@@ -235,10 +237,10 @@ def test_in_a_notebook_it_needs_no_scrolling(browser: Any, tmp_path: Path) -> No
         assert not [c for c in watched.complaints if "el-" in c]
 
 
-@pytest.mark.parametrize("name", sorted(el.PROTOCOLS))
+@pytest.mark.parametrize("name", sorted(el.protocols.PROTOCOLS))
 def test_every_protocol_is_told(browser: Any, name: str) -> None:
     """Whatever runs, the first view is alive, has words and shows no error."""
-    cluster = el.Cluster(el.PROTOCOLS[name](nodes=5), seed=7)
+    cluster = el.Cluster(el.protocols.PROTOCOLS[name](nodes=5), seed=7)
     view = {"width": 1280, "height": 720}
     with Watched(browser, viewport=view, reduced_motion="reduce") as watched:
         watched.show(Session(cluster), view="simple")

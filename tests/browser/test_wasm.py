@@ -60,7 +60,7 @@ def header_of(cluster: el.Cluster) -> str:
 def cases() -> dict[str, tuple[str, list[Any], list[Any]]]:
     """By name: the header of a trace, requests, and the replies that the module must give."""
     found: dict[str, Any] = {}
-    for name in el.PROTOCOLS:
+    for name in el.protocols.PROTOCOLS:
         golden = json.loads((GOLDEN / f"{name}.json").read_text(encoding="utf-8"))
         for run, cluster in golden_clusters(name).items():
             digits, _, events, _ = golden[run].split()
@@ -79,7 +79,9 @@ def cases() -> dict[str, tuple[str, list[Any], list[Any]]]:
         found[name] = header, [*requests, {"do": "export"}], [opened, *replies, saved]
 
     for about in (*_core.catalog(), *_core.catalog_with_workload()):
-        converse(f"{about['name']}, session", el.make_protocol(about["name"], 4), REQUESTS)
+        converse(
+            f"{about['name']}, session", el.protocols.make_protocol(about["name"], 4), REQUESTS
+        )
     converse("film", el.Raft(3), [{"do": "settle"}, {"do": "film", "event": 2}])
     converse("large Raft", el.Raft(70), [])
     # Hashes include numbers as text, and the module formats those with code of its own. An error
@@ -277,7 +279,7 @@ def test_a_page_opens_a_trace_from_python_unless_it_was_altered(browser: Any, sa
 
 def test_a_story_can_be_broken_and_resumed(browser: Any, tmp_path: Path) -> None:
     path = tmp_path / "stories.html"
-    el.stories.write_stories(path)
+    el.classroom.stories.write_stories(path)
     with Watched(browser, reduced_motion="reduce") as watched:
         page = watched.page
         page.goto(path.as_uri())

@@ -21,7 +21,7 @@ import pytest
 import electionlab as el
 from electionlab.cli.commands import COMMANDS
 from electionlab.model import user_protocol
-from electionlab.model.protocols import PROTOCOLS
+from electionlab.protocols.catalog import PROTOCOLS
 from tests.support import ROOT
 
 MODULES = ["electionlab"] + [

@@ -21,7 +21,7 @@ from typing import Any, NamedTuple
 import numpy as np
 
 import electionlab as el
-from electionlab import conformance as conform
+from electionlab import conformance
 from electionlab._util import untrusted
 from electionlab.advice.prometheus import read_metrics
 from electionlab.classroom.submissions import read_seeds
@@ -97,7 +97,7 @@ def _read_trace(data: bytes) -> bool:
         trace.columns  # noqa: B018
     except ValueError as error:
         taken = _refused(error)
-    (grade,) = el.grade(path, "two_leaders", seeds={path.stem: 1})
+    (grade,) = el.classroom.grade(path, "two_leaders", seeds={path.stem: 1})
     text = str(grade)
     assert "cannot be judged" not in text, text
     assert text.replace("\n", "").isprintable(), ascii(text)
@@ -112,10 +112,14 @@ def _traces() -> list[bytes]:
     work = el.Cluster(el.Lease(3), resource=el.Resource(), seed=1, initial_leader=1)
     work.run(until=20)
     odd = el.Cluster(
-        el.Bully(3), seed=2, actions=[el.at(5, el.crash(3, restart_after_ms=3))],
-        network=el.Network(links={(1, 2): el.Link(one_way_delay_ms=el.exponential(4, min_ms=1))}),
+        el.Bully(3),
+        seed=2,
+        actions=[el.actions.at(5, el.actions.crash(3, restart_after_ms=3))],
+        network=el.Network(
+            links={(1, 2): el.Link(one_way_delay_ms=el.delays.exponential(4, min_ms=1))}
+        ),
         machines={2: el.Machine(clock_drift_ppm=500)},
-    )  # fmt: skip
+    )
     odd.run(until=20)
     return [_body(run.trace) for run in (split, work, odd)]
 
@@ -160,7 +164,7 @@ def _tasks() -> list[bytes]:
 
 
 def _judge_with(path: Path) -> None:
-    task = el.Task.load(path)
+    task = el.classroom.Task.load(path)
     str(task.judge(_SMALL))
 
 
@@ -352,7 +356,7 @@ def _records() -> list[bytes]:
     cluster.crash(2, restart_after_ms=1)
     cluster.run(until=30)
     return [
-        untrusted.read_bytes(conform.EXAMPLE, untrusted.MAX_TEXT),
+        untrusted.read_bytes(conformance.EXAMPLE, untrusted.MAX_TEXT),
         _body(cluster.trace),
         _VOTES,
     ]
@@ -371,7 +375,7 @@ READERS: dict[str, Reader] = {
     "record": Reader(_try("record", _conform), _records),
     "pattern": Reader(
         _try("pattern", lambda path: _conform(_file("votes", _VOTES), pattern=path)),
-        lambda: [conform.EXAMPLE.with_name("mit.pattern").read_bytes()],
+        lambda: [conformance.EXAMPLE.with_name("mit.pattern").read_bytes()],
     ),
     "logs": Reader(_read_logs, _logs),
     "audit": Reader(_try("audit.log", _audit), _incidents),
@@ -397,5 +401,5 @@ TOGETHER = Reader(
 
 def bound_replays() -> None:
     """A fuzzer has no time for replays of ten seconds."""
-    settings: Any = outside
+    settings: Any = untrusted
     settings.REPLAY_S, settings.REPLAY_MEMORY = 1.0, 200_000_000

@@ -8,7 +8,7 @@ import sys
 
 import pytest
 
-from electionlab.model.protocols import PROTOCOLS
+from electionlab.protocols.catalog import PROTOCOLS
 from tests.support import ROOT
 
 _spec = importlib.util.spec_from_file_location("mutants", ROOT / "tests/mutants/run.py")

@@ -55,9 +55,6 @@ def test_an_import_loads_little() -> None:
 
 
 def test_every_name_is_there_when_it_is_asked_for() -> None:
-    stub = (Path(el.__file__).with_suffix(".pyi")).read_text(encoding="utf-8")
-    imported = set(re.findall(r"^    (\w+),$|import (\w+)$", stub, re.MULTILINE))
-    assert imported
     assert len(set(el.__all__)) == len(el.__all__)
     for name in dir(el):
         assert getattr(el, name) is not None
@@ -133,7 +130,7 @@ for what, call in {
     "matplotlib": cluster.plot,
     "pandas": cluster.trace.to_frame,
     "scipy": lambda: result.estimate("agreed_ms", "mean"),
-    "pyarrow": lambda: el.Sweep.read_parquet("x.parquet"),
+    "pyarrow": lambda: el.sweeps.Sweep.read_parquet("x.parquet"),
 }.items():
     try:
         call()
@@ -190,16 +187,18 @@ class Highest(el.UserProtocol):
     def memory(self, node: int) -> dict[str, Any]:
         return {"leader": 0}
 
-    def view(self, ctx: el.NodeContext) -> tuple[str, int, int]:
+    def view(self, ctx: el.protocols.NodeContext) -> tuple[str, int, int]:
         leader = ctx.memory["leader"]
         return "leader" if leader == ctx.node else "follower", leader, 0
 
-    def on_start(self, ctx: el.NodeContext) -> None:
+    def on_start(self, ctx: el.protocols.NodeContext) -> None:
         if ctx.node == ctx.members:
             ctx.memory["leader"] = ctx.node
             ctx.broadcast("Lead")
 
-    def on_message(self, ctx: el.NodeContext, sender: int, message: el.Message) -> None:
+    def on_message(
+        self, ctx: el.protocols.NodeContext, sender: int, message: el.protocols.Message
+    ) -> None:
         ctx.memory["leader"] = sender
 
 

@@ -50,7 +50,7 @@ def library(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 @pytest.fixture
 def lowest(library: Path) -> Any:
-    return el.load_protocol(library)
+    return el.protocols.load_protocol(library)
 
 
 def test_library_of_another_compiler_gives_the_same_run(library: Path, tmp_path: Path) -> None:
@@ -66,7 +66,7 @@ def test_class_is_like_those_of_the_engine(lowest: Any) -> None:
     assert lowest.__name__ == "Lowest"
     assert "patience_ms: Silence after which a node leads" in lowest.__doc__
     assert repr(lowest(5, patience_ms=120)) == "Lowest(nodes=5, patience_ms=120)"
-    assert el.make_protocol("lowest", 5) == lowest(5)
+    assert el.protocols.make_protocol("lowest", 5) == lowest(5)
     with pytest.raises(ValueError, match=r"patience_ms=0\.0: must be above 0"):
         lowest(5, patience_ms=0)
     with pytest.raises(ValueError, match="patience"):
@@ -81,7 +81,7 @@ def test_runs_faults_and_traces(lowest: Any, tmp_path: Path) -> None:
     before = whole_state(cluster)
     cluster.crash("leader")
     leader = cluster.run_until_leader(agreed=True)
-    assert isinstance(leader, el.Leader)
+    assert isinstance(leader, el.types.Leader)
     assert leader.node == 2
     cluster.trace.save(tmp_path / "run.jsonl")
     assert el.Trace.load(tmp_path / "run.jsonl").hash == cluster.trace.hash
@@ -95,7 +95,7 @@ def test_runs_faults_and_traces(lowest: Any, tmp_path: Path) -> None:
 
 
 def test_checker_finds_two_leaders(lowest: Any) -> None:
-    found = el.check(lowest(2), "one_leader_at_a_time", bounds=el.Bounds(depth=6))
+    found = el.check(lowest(2), "one_leader_at_a_time", bounds=el.checker.Bounds(depth=6))
     assert found.violated
 
 
@@ -129,10 +129,12 @@ def test_trace_asks_for_its_library_and_never_loads_it_unasked(lowest: Any, tmp_
 
 
 def test_each_class_runs_the_code_that_it_was_loaded_with(lowest: Any, tmp_path: Path) -> None:
-    first = el.load_protocol(build(tmp_path, Heartbeat="Beat", silence="long_silence"))
-    again = el.load_protocol(build(tmp_path, Heartbeat="Alive"))  # the same file, built again
-    assert el.load_protocol(tmp_path / "lowest.so") is again
-    assert el.PROTOCOLS["lowest"] is again
+    first = el.protocols.load_protocol(build(tmp_path, Heartbeat="Beat", silence="long_silence"))
+    again = el.protocols.load_protocol(
+        build(tmp_path, Heartbeat="Alive")
+    )  # the same file, built again
+    assert el.protocols.load_protocol(tmp_path / "lowest.so") is again
+    assert el.protocols.PROTOCOLS["lowest"] is again
     for cls, message, timer in (
         (lowest, "Heartbeat", "silence"),
         (first, "Beat", "long_silence"),
@@ -145,7 +147,7 @@ def test_each_class_runs_the_code_that_it_was_loaded_with(lowest: Any, tmp_path:
 
 def test_name_of_one_of_the_engine_is_taken(tmp_path: Path) -> None:
     with pytest.raises(ValueError, match="called 'raft', like a built-in protocol"):
-        el.load_protocol(build(tmp_path, lowest="raft"))
+        el.protocols.load_protocol(build(tmp_path, lowest="raft"))
 
 
 def test_library_for_another_version_is_refused(library: Path, tmp_path: Path) -> None:
@@ -156,7 +158,7 @@ def test_library_for_another_version_is_refused(library: Path, tmp_path: Path) -
     for text in other:
         (tmp_path / "old.so").write_bytes(content.replace(version[0], text))
         with pytest.raises(ValueError, match="electionlab build") as error:
-            el.load_protocol(tmp_path / "old.so")
+            el.protocols.load_protocol(tmp_path / "old.so")
         assert f"was compiled for {text.decode()}, but this is {version[0].decode()};" in str(
             error.value
         )
@@ -165,9 +167,9 @@ def test_library_for_another_version_is_refused(library: Path, tmp_path: Path) -
 def test_what_is_no_library(tmp_path: Path) -> None:
     (tmp_path / "text.so").write_text("int main() {}")
     with pytest.raises(ValueError, match="contains no protocol"):
-        el.load_protocol(tmp_path / "text.so")
+        el.protocols.load_protocol(tmp_path / "text.so")
     with pytest.raises(ValueError, match=r"none\.so'.*must be a readable library"):
-        el.load_protocol(tmp_path / "none.so")
+        el.protocols.load_protocol(tmp_path / "none.so")
 
 
 def test_wrong_use_of_the_compiler(tmp_path: Path) -> None:

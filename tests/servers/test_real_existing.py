@@ -9,10 +9,10 @@ from pathlib import Path
 import pytest
 
 import electionlab as el
-from electionlab.real.harness import discovery as servers
+from electionlab.real.harness import discovery
 from electionlab.real.harness.etcd_client import Gateway, GatewayError
 from electionlab.real.harness.processes import Children, free_ports
-from electionlab.real.recipes import flawed as broken
+from electionlab.real.recipes import flawed
 from tests.servers.test_real_etcd import until
 
 PASSWORD = "correct-horse"
@@ -41,7 +41,7 @@ def test_an_etcd_with_tls_and_a_password(tmp_path: Path, monkeypatch: pytest.Mon
     with Children() as children:
         children.start(
             "guarded",
-            [servers.etcd().program, "--name", "guarded",
+            [discovery.etcd().program, "--name", "guarded",
              "--data-dir", str(children.folder / "data"),
              "--listen-client-urls", url, "--advertise-client-urls", url,
              "--listen-peer-urls", f"http://127.0.0.1:{peer}",
@@ -65,7 +65,7 @@ def test_an_etcd_with_tls_and_a_password(tmp_path: Path, monkeypatch: pytest.Mon
             gateway.call("auth/user/grant", {"user": "root", "role": "root"})
             gateway.call("auth/enable", {})
             with pytest.raises(GatewayError, match=r"denied|user name is empty"):
-                broken.keys_left(gateway, "/")
+                flawed.keys_left(gateway, "/")
             monkeypatch.setenv("ETCDCTL_USER", f"root:{PASSWORD}")
             assert cluster.wait_leader().node == 1
             with pytest.raises(el.real.ServerError, match="not started here"):
@@ -77,9 +77,9 @@ def test_an_etcd_with_tls_and_a_password(tmp_path: Path, monkeypatch: pytest.Mon
                 second = contest.wait_leader(other_than=first)
                 assert contest.leaders == [second]
                 assert len(contest.crash_takeovers) == 1
-            until(lambda: not broken.keys_left(gateway, contest.place), "its keys are gone")
+            until(lambda: not flawed.keys_left(gateway, contest.place), "its keys are gone")
             gateway._token = "of.before"
-            assert broken.keys_left(gateway, contest.place) == []  # and there is a new token
+            assert flawed.keys_left(gateway, contest.place) == []  # and there is a new token
         for trace in (cluster.trace, contest.trace):
             path = tmp_path / "trace.jsonl"
             trace.save(path)
@@ -112,7 +112,7 @@ def test_a_zookeeper_with_tls_and_a_password(
 ) -> None:
     certificate, key = make_certificate(tmp_path)
     (port,) = free_ports(1)
-    server = servers.zookeeper()
+    server = discovery.zookeeper()
     with Children() as children:
         both = children.folder / "both.pem"
         both.write_text(Path(key).read_text() + Path(certificate).read_text())

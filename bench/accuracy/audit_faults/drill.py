@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Any
 
 from electionlab.real.etcd import EtcdCluster
-from electionlab.real.harness import discovery as servers
+from electionlab.real.harness import discovery
 from electionlab.real.harness.processes import ServerError
 from electionlab.real.hashicorp import HashicorpCluster
 from electionlab.real.zookeeper import ZooKeeperEnsemble
@@ -227,7 +227,7 @@ def _client(cluster: Cluster) -> Iterator[Callable[[int], object]]:
     if not isinstance(cluster, ZooKeeperEnsemble):
         yield cluster.write
         return
-    servers.need_kazoo()
+    discovery.need_kazoo()
     from kazoo.client import KazooClient
 
     client = KazooClient(

@@ -9,26 +9,44 @@ import functools
 import inspect
 import numbers
 import re
-import sys
 import types
 import typing
-from collections.abc import Callable, Iterable, Mapping, Sequence
-from typing import Any, ParamSpec, TypeVar
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any, ParamSpec, TypeVar, cast
 
 from electionlab._util.validation import meant
 
 P = ParamSpec("P")
 T = TypeVar("T")
-
-_PACKAGE = __name__.partition(".")[0]
-_EXPLAINED: set[type] = set()
+C = TypeVar("C", bound=Callable[..., Any])
 
 
 class CallError(ValueError, TypeError):
     """A call has a missing, unknown or extra argument."""
 
 
-def explained(function: Callable[P, T], name: str, described_by: object = None) -> Callable[P, T]:
+def explained(target: C) -> C:
+    """Decorates a public function or class, so that an invalid call raises a `CallError`.
+
+    On a class it covers ``__init__`` and the public methods that the class itself defines. Put it
+    above ``@dataclass``, which writes ``__init__``.
+    """
+    if not isinstance(target, type):
+        return cast(C, _wrapped(target, target.__name__))
+    for name, method in list(vars(target).items()):
+        if name == "__init__":
+            setattr(target, name, _wrapped(method, target.__name__, target))
+        elif name.startswith("_"):
+            continue
+        elif inspect.isfunction(method):
+            setattr(target, name, _wrapped(method, f"{target.__name__}.{name}"))
+        elif isinstance(method, classmethod):
+            wrapped = _wrapped(method.__func__, f"{target.__name__}.{name}")
+            setattr(target, name, classmethod(wrapped))
+    return cast(C, target)
+
+
+def _wrapped(function: Callable[P, T], name: str, described_by: object = None) -> Callable[P, T]:
     """Wraps a function so that invalid calls raise a helpful error.
 
     Args:
@@ -147,36 +165,3 @@ def _documented(described_by: object, argument: str) -> str:
     text = inspect.getdoc(described_by) or ""
     found = re.search(rf"^ +{argument}: (.*(?:\n {{8,}}.*)*)", text, re.MULTILINE)
     return f": {' '.join(found[1].split())}" if found else ""
-
-
-def explain_calls(module: str, names: Iterable[str]) -> None:
-    """Makes every function and class of these names explain what it refuses."""
-    place = vars(sys.modules[module])
-    for name in names:
-        value = place[name]
-        if inspect.isfunction(value):
-            home = vars(sys.modules[value.__module__])  # where pickle looks for it
-            if home[value.__name__] is value:
-                home[value.__name__] = explained(value, name)
-            place[name] = home[value.__name__]
-        elif inspect.isclass(value):
-            _explain_class(value)
-
-
-def _explain_class(cls: type) -> None:
-    for base in cls.__mro__:
-        if not base.__module__.startswith(_PACKAGE) or base in _EXPLAINED:
-            continue
-        _EXPLAINED.add(base)
-        for name, method in list(vars(base).items()):
-            if name != "__init__" and name.startswith("_"):
-                continue
-            shown = base.__name__ if name == "__init__" else f"{base.__name__}.{name}"
-            if inspect.isfunction(method):
-                described_by = base if name == "__init__" else None
-                setattr(base, name, explained(method, shown, described_by))
-            elif isinstance(method, classmethod):
-                setattr(base, name, classmethod(explained(method.__func__, shown)))
-
-
-__all__: Sequence[str] = ["CallError", "explain_calls"]

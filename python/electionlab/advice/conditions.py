@@ -13,7 +13,8 @@ import numpy as np
 from electionlab import _core
 from electionlab._util.validation import no_such, whole_number
 from electionlab.advice.formatting import duration
-from electionlab.model.network import Delay, Link, Network, percentiles, plain
+from electionlab.delays import Delay, percentiles
+from electionlab.model.network import Link, Network, plain
 from electionlab.sweeps.estimates import Array
 from electionlab.sweeps.formulas import survival
 

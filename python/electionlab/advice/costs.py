@@ -10,12 +10,11 @@ from typing import Any
 
 import numpy as np
 
+from electionlab import actions, experiments
 from electionlab.advice.conditions import RETRANSMISSION_MS, Conditions, Stalls, Time
 from electionlab.advice.systems import Model
-from electionlab.model import actions
 from electionlab.model.network import Link, Machine
-from electionlab.model.protocols import make_protocol
-from electionlab.sweeps import experiments
+from electionlab.protocols.catalog import make_protocol
 from electionlab.sweeps.estimates import Array, Estimate
 from electionlab.sweeps.run import sweep
 

@@ -12,7 +12,7 @@ from typing import Any
 
 from electionlab._util.untrusted import read_text, shown
 from electionlab.advice.conditions import MAX_MEMBERS
-from electionlab.model.network import histogram, percentiles
+from electionlab.delays import histogram, percentiles
 
 MAX_BYTES = 20_000_000
 _FSYNC = "etcd_disk_wal_fsync_duration_seconds"

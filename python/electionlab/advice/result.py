@@ -8,6 +8,8 @@ import textwrap
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
+from electionlab._util.call_errors import explained
+from electionlab._util.optional import require
 from electionlab._util.untrusted import shown
 from electionlab.advice.formatting import NEGLIGIBLE, duration, rate
 from electionlab.advice.systems import SYSTEMS
@@ -74,6 +76,7 @@ def _main_cause(row: Row) -> str:
     return _CAUSES[max(row.needless_by_cause, key=row.needless_by_cause.__getitem__)]
 
 
+@explained
 @dataclasses.dataclass(frozen=True, kw_only=True, repr=False)
 class Advice:
     """What each choice of settings costs, and which one to use. Print it to see the table.
@@ -162,6 +165,7 @@ class Advice:
 
     def to_frame(self) -> pd.DataFrame:
         """Returns a row for each setting. The columns NAME_low and NAME_high hold the intervals."""
+        require("pandas")
         import pandas as pd
 
         records = []

@@ -7,6 +7,7 @@ import numbers
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+from electionlab._util.call_errors import explained
 from electionlab._util.validation import above_zero, milliseconds, no_such, whole_number
 from electionlab.advice.conditions import Conditions, Stalls, Time, place_members
 from electionlab.advice.costs import Costs
@@ -14,7 +15,7 @@ from electionlab.advice.formatting import duration
 from electionlab.advice.prometheus import read_metrics
 from electionlab.advice.result import Advice, Row
 from electionlab.advice.systems import SYSTEMS, System
-from electionlab.model.network import DelayLike
+from electionlab.delays import DelayLike
 from electionlab.sweeps.estimates import Estimate, estimate
 
 Measured = DelayLike | Mapping[Any, float] | None
@@ -23,6 +24,7 @@ _UNPROVEN = "may work, but measure your process pauses before you go below the d
 _DEFAULTS = {"round_trip_ms": 1, "fsync_ms": {50: 2, 99: 10}, "writes_per_second": 10}
 
 
+@explained
 def advise(
     system: str, *, members: int | None = None, round_trip_ms: Any = None,
     regions: Sequence[str] | None = None, loss_probability: float = 0.0, fsync_ms: Measured = None,

@@ -8,8 +8,8 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from electionlab._util.validation import no_such, whole_number
-from electionlab.model.presets import presets
-from electionlab.model.protocols import Protocol
+from electionlab.protocols.catalog import Protocol
+from electionlab.protocols.presets import presets
 
 
 @dataclasses.dataclass(frozen=True)

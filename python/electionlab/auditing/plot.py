@@ -6,6 +6,10 @@ import datetime
 import io
 from collections.abc import Callable, Sequence
 
+from electionlab._util.optional import require
+
+require("matplotlib")
+
 from matplotlib.axes import Axes
 from matplotlib.dates import AutoDateLocator, num2date
 from matplotlib.figure import Figure

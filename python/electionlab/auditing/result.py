@@ -8,6 +8,8 @@ import importlib.util
 import os
 from typing import TYPE_CHECKING, Any
 
+from electionlab._util.call_errors import explained
+from electionlab._util.optional import require
 from electionlab._util.validation import path_of, whole_number
 from electionlab.auditing.changes import Change, Member, wrapped
 from electionlab.auditing.html_report import report_of
@@ -30,6 +32,7 @@ _SOURCES = {
 }  # fmt: skip
 
 
+@explained
 @dataclasses.dataclass(frozen=True, repr=False)
 class Audit:
     """The leader changes that `audit` found. Print it for a report.
@@ -104,6 +107,7 @@ class Audit:
 
     def to_frame(self) -> pd.DataFrame:
         """One row per change, with the column names of ``--json``."""
+        require("pandas")
         import pandas as pd
 
         frame = pd.DataFrame([change.summary() for change in self.changes], columns=list(_COLUMNS))

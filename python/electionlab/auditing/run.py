@@ -10,6 +10,7 @@ import re
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 
+from electionlab._util.call_errors import explained
 from electionlab._util.untrusted import log_blocks, shown
 from electionlab._util.validation import above_zero, milliseconds, path_of, whole_number
 from electionlab.auditing.causes import after_unseen_leader, judge
@@ -34,6 +35,7 @@ EXAMPLE = Path(__file__).with_name("example")
 Paths = str | os.PathLike[str] | Iterable[str | os.PathLike[str]]
 
 
+@explained
 def audit(
     paths: Paths = (),
     *,

@@ -14,7 +14,7 @@ import numpy as np
 from electionlab.auditing.timeline import Record
 from electionlab.logs.events import Format
 from electionlab.logs.formats import ETCD, HASHICORP
-from electionlab.model.presets import etcd_options, presets
+from electionlab.protocols.presets import etcd_options, presets
 from electionlab.sweeps.failover import simulate_failovers
 
 _TRIALS = 400

@@ -9,12 +9,13 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from electionlab._core import PendingEvent, seed_that_draws
+from electionlab._util.call_errors import explained
 from electionlab._util.validation import whole_number
+from electionlab.actions import Action
 from electionlab.cluster.cluster import Cluster
-from electionlab.model.actions import Action
 from electionlab.model.network import Machine, Network
-from electionlab.model.protocols import Protocol
 from electionlab.model.user_protocol import UserProtocol
+from electionlab.protocols.catalog import Protocol
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -68,6 +69,7 @@ def state_of(cluster: Cluster) -> CheckedState:
     return CheckedState(tuple(nodes), tuple(sorted(messages, key=repr)), ", ".join(cuts))
 
 
+@explained
 class ReplayedRun:
     """A list of steps that is replayed in a cluster where nothing happens on its own."""
 
@@ -170,6 +172,7 @@ class ReplayedRun:
         self.trace.save(path)
 
 
+@explained
 class Run(ReplayedRun):
     """A run that the checker found. You can print it, draw it or replay it up to any step.
 

@@ -1,7 +1,7 @@
 """Uses the checker to find out which protocols keep a single leader under which faults.
 
 >>> import electionlab as el
->>> print(el.matrix(["bully"], ["crashes", "pause"], threads=1).cell("bully", "pause").text)
+>>> print(el.checker.matrix(["bully"], ["crashes", "pause"], threads=1).cell("bully", "pause").text)
 violated: 14 steps
 """
 
@@ -11,13 +11,15 @@ import dataclasses
 from collections.abc import Callable, Iterator, Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+from electionlab._util.call_errors import explained
+from electionlab._util.optional import require
 from electionlab._util.progress import Told, told
 from electionlab._util.validation import no_such
+from electionlab.actions import command
 from electionlab.checker.counterexample import Run, in_steps
 from electionlab.checker.search import Bounds, Budget, CheckResult, Timing, check
-from electionlab.model import protocols as p
-from electionlab.model.actions import command
-from electionlab.model.protocols import Protocol
+from electionlab.protocols import catalog
+from electionlab.protocols.catalog import Protocol
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -96,47 +98,47 @@ MAX_STATES = 600_000
 
 ROWS: dict[str, _Row] = {
     "bully": _Row(
-        protocol=lambda: p.Bully(
+        protocol=lambda: catalog.Bully(
             3, answer_timeout_ms=30, coordinator_timeout_ms=60, heartbeat_interval_ms=30,
             leader_timeout_ms=50,
         ),
         invariant=AT_A_TIME, tick_ms=5, in_time_ms=(5, 10), late_ms=(5, 40),
     ),
     "ring": _Row(
-        protocol=lambda: p.Ring(
+        protocol=lambda: catalog.Ring(
             3, ack_timeout_ms=30, round_timeout_ms=60, heartbeat_interval_ms=60,
             leader_timeout_ms=90,
         ),
         invariant=AT_A_TIME, tick_ms=10, copies=1,
     ),
     "garcia_molina": _Row(
-        protocol=lambda: p.GarciaMolina(
+        protocol=lambda: catalog.GarciaMolina(
             3, answer_timeout_ms=30, check_interval_ms=30, coordinator_timeout_ms=60
         ),
         invariant=AT_A_TIME, tick_ms=10, depth=120,
     ),
     "lease": _Row(
-        protocol=lambda: p.Lease(
+        protocol=lambda: catalog.Lease(
             2, lease_ttl_ms=80, renew_interval_ms=40, retry_interval_ms=40, drift_bound_ppm=0
         ),
         invariant=AT_A_TIME, tick_ms=20, in_time_ms=(0, 20), late_ms=(0, 80), copies=1, epoch=2,
     ),
     "raft_at_a_time": _Row(
-        protocol=lambda: p.Raft(
+        protocol=lambda: catalog.Raft(
             3, election_timeout_ms=(60, 80), heartbeat_interval_ms=40, tick_ms=20
         ),
         invariant=AT_A_TIME, tick_ms=20, in_time_ms=(20, 20), late_ms=(0, 80), copies=1, epoch=2,
     ),
-    "raft": _Row(protocol=lambda: p.Raft(3), invariant=PER_EPOCH, copies=1, epoch=1),
+    "raft": _Row(protocol=lambda: catalog.Raft(3), invariant=PER_EPOCH, copies=1, epoch=1),
     "multi_paxos": _Row(
         # Ballot 1003 is the first round of node 3: every node may run for election once.
-        protocol=lambda: p.MultiPaxos(3), invariant=PER_EPOCH, copies=1, epoch=1003,
+        protocol=lambda: catalog.MultiPaxos(3), invariant=PER_EPOCH, copies=1, epoch=1003,
     ),
     "viewstamped": _Row(
-        protocol=lambda: p.Viewstamped(3), invariant=PER_EPOCH, copies=1, epoch=2
+        protocol=lambda: catalog.Viewstamped(3), invariant=PER_EPOCH, copies=1, epoch=2
     ),
     "raft_log": _Row(
-        protocol=lambda: p.RaftLog(3), invariant="leader_completeness", epoch=2,
+        protocol=lambda: catalog.RaftLog(3), invariant="leader_completeness", epoch=2,
         search={
             "initial_leader": 1, "commands": [command(1, "Propose", value=7)],
             "network": "duplicating", "drop_stale": True, "reduction": "full",
@@ -210,6 +212,7 @@ def _judged(result: CheckResult) -> tuple[str, str]:
     return "holds", within
 
 
+@explained
 class Matrix:
     """The checker's verdict for each protocol under each condition.
 
@@ -246,6 +249,7 @@ class Matrix:
             the shortest violation, or 0), states, depth, exhausted, proved, delay_ms, tick_ms (NaN
             if time is ignored) and seconds.
         """
+        require("pandas")
         import pandas as pd
 
         return pd.DataFrame([
@@ -270,6 +274,7 @@ class Matrix:
 
     def table(self) -> pd.DataFrame:
         """Returns a DataFrame with one row per protocol and one column per condition."""
+        require("pandas")
         import pandas as pd
 
         titles = {name: condition.title for name, condition in CONDITIONS.items()}
@@ -337,6 +342,7 @@ def _chosen(name: str, given: Sequence[str] | None, known: Sequence[str]) -> lis
     return list(known) if given is None else list(given)
 
 
+@explained
 def matrix(
     rows: Sequence[str] | None = None,
     conditions: Sequence[str] | None = None,

@@ -1,7 +1,7 @@
 """State graphs small enough to be drawn.
 
 >>> import electionlab as el
->>> graph = el.state_graph(el.LeLann(2))
+>>> graph = el.checker.state_graph(el.LeLann(2))
 >>> len(graph.states), graph.complete
 (13, True)
 """
@@ -11,6 +11,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+from electionlab._util.call_errors import explained
 from electionlab.checker.counterexample import CheckedState, in_words
 
 if TYPE_CHECKING:
@@ -82,6 +83,7 @@ def label_of(step: Mapping[str, Any]) -> str:
     return f"{kind.replace('_', ' ')} {node}".strip()
 
 
+@explained
 class StateGraph:
     """A graph of reachable states and the steps between them.
 
@@ -124,7 +126,7 @@ class StateGraph:
         return plot_state_graph(self, ax=ax, **options)
 
     def _repr_svg_(self) -> str:
-        from electionlab.plot.svg import svg
+        from electionlab.plot.svg_export import svg
 
         return svg(self.plot())
 

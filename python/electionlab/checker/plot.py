@@ -5,6 +5,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
+from electionlab._util.optional import require
+
+require("matplotlib")
+
 import numpy as np
 from matplotlib.artist import Artist
 from matplotlib.axes import Axes
@@ -43,7 +47,7 @@ def plot_state_graph(
     invariant, and a red arrow marks a step that does. Three dots mark a state with further steps.
 
     Args:
-        graph: What `electionlab.state_graph` returned.
+        graph: What `electionlab.checker.state_graph` returned.
         ax: Axes to draw on, or None for a new figure.
         size: The format of a new figure: "screen" (the default), "paper" or "slide".
         labels: Whether to label the arrows. By default, only small graphs have labels.

@@ -1,7 +1,7 @@
 """Explores every order of events within bounds, to find the shortest run that breaks an invariant.
 
 >>> import electionlab as el
->>> result = el.check(el.Raft(nodes=3), bounds=el.Bounds(epoch=1, copies=1))
+>>> result = el.check(el.Raft(nodes=3), bounds=el.checker.Bounds(epoch=1, copies=1))
 >>> result.violated, result.exhausted
 (False, True)
 """
@@ -15,15 +15,17 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any
 
 from electionlab import _core
+from electionlab._util.call_errors import explained
 from electionlab._util.progress import Told, told
 from electionlab._util.validation import meant, truth, whole_number
+from electionlab.actions import Action
 from electionlab.checker.counterexample import CheckedState, Run, in_steps, in_words
 from electionlab.checker.graph import StateGraph
-from electionlab.model.actions import Action
-from electionlab.model.protocols import OptionsByNode, Protocol, options_by_node
 from electionlab.model.user_protocol import UserProtocol
+from electionlab.protocols.catalog import OptionsByNode, Protocol, options_by_node
 
 
+@explained
 @dataclasses.dataclass(frozen=True, kw_only=True)
 class Budget:
     """The faults that the checker may inject in a run. Each count may also be ``"unlimited"``.
@@ -60,6 +62,7 @@ class Budget:
     cut_from_start: bool = False
 
 
+@explained
 @dataclasses.dataclass(frozen=True, kw_only=True)
 class Bounds:
     """Limits on a search. None means no limit.
@@ -91,6 +94,7 @@ class Bounds:
     memory_bytes: int | None = 1_000_000_000
 
 
+@explained
 @dataclasses.dataclass(frozen=True, kw_only=True)
 class Timing:
     """A model of time in whole ticks, for protocols whose safety depends on timing.
@@ -120,6 +124,7 @@ class Timing:
     until_ms: float | None = None
 
 
+@explained
 class CheckError(RuntimeError):
     """A handler or a predicate failed while the checker ran it.
 
@@ -139,6 +144,7 @@ Predicate = Callable[[CheckedState], bool]
 StepPredicate = Callable[[CheckedState, CheckedState], bool]
 
 
+@explained
 class CheckResult:
     """The result of `check`.
 
@@ -461,14 +467,19 @@ def _raise(failure: Any, result: CheckResult | EventualResult) -> None:
 def _commands(commands: Iterable[Action]) -> list[dict[str, Any]]:
     given = []
     if isinstance(commands, (str, Mapping)) or not isinstance(commands, Iterable):
-        raise ValueError(f"commands={commands!r}: must be a list, such as [el.command(1, 'Read')]")
+        raise ValueError(
+            f"commands={commands!r}: must be a list, such as [el.actions.command(1, 'Read')]"
+        )
     for command in commands:
         if not isinstance(command, Mapping) or command.get("action") != "command":
-            raise ValueError(f"commands={command!r}: must be actions such as el.command(1, 'Read')")
+            raise ValueError(
+                f"commands={command!r}: must be actions such as el.actions.command(1, 'Read')"
+            )
         given.append({k: v for k, v in command.items() if k in ("node", "command", "fields")})
     return given
 
 
+@explained
 def check(
     protocol: Protocol | UserProtocol,
     invariants: Sequence[str | Predicate] | None = None,
@@ -518,9 +529,9 @@ def check(
             after it. This is the slowest kind of check, because it makes a call per step.
         sometimes: What should be reachable, as named functions of a `CheckedState`. Use it to show
             that a check is not vacuous.
-        commands: Commands that clients may issue, such as ``[el.command(1, "Propose", value=7)]``.
-            Each is issued at most once, at any moment. A command to ``"leader"`` can go to any node
-            that acts as leader.
+        commands: Commands that clients may issue, such as ``[el.actions.command(1, "Propose",
+            value=7)]``. Each is issued at most once, at any moment. A command to ``"leader"`` can
+            go to any node that acts as leader.
         initial_leader: Start as if every node had just heard from this leader.
         options: Overrides the protocol's options for some nodes, as for `Cluster`.
         symmetry: Merge states that differ only in how the nodes are numbered. The protocol must
@@ -591,6 +602,7 @@ def check(
     return result
 
 
+@explained
 class EventualResult:
     """The result of `check_eventually`: whether every fair run reaches a goal.
 
@@ -698,6 +710,7 @@ class EventualResult:
         return "\n".join(lines)
 
 
+@explained
 def check_eventually(
     protocol: Protocol | UserProtocol,
     goal: Predicate,
@@ -752,6 +765,7 @@ def check_eventually(
     return result
 
 
+@explained
 def state_graph(
     protocol: Protocol | UserProtocol,
     invariants: Any = None,

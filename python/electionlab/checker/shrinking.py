@@ -4,7 +4,7 @@
 >>> cluster = el.Cluster(el.Bully(nodes=3), one_leader_at_a_time=True, seed=1)
 >>> _ = cluster.partition([1], [2, 3])
 >>> _ = cluster.run(stop="violation")
->>> len(el.shrink(cluster)) < cluster.events
+>>> len(el.checker.shrink(cluster)) < cluster.events
 True
 """
 
@@ -13,6 +13,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any, TypeVar
 
+from electionlab._util.call_errors import explained
 from electionlab._util.validation import truth
 from electionlab.checker.counterexample import NEVER_MS, STEP_MS, ReplayedRun, in_steps, take
 from electionlab.cluster.cluster import Cluster
@@ -27,6 +28,7 @@ Holds = Callable[[Cluster], bool]
 T = TypeVar("T")
 
 
+@explained
 class ShrunkRun(ReplayedRun):
     """A minimal run that breaks an invariant. Removing any one step removes the violation.
 
@@ -209,6 +211,7 @@ def _first_violation(cluster: Cluster, holds: Holds) -> int | None:
     return None
 
 
+@explained
 def shrink(run: Trace | Cluster, invariant: str | Holds | None = None) -> ShrunkRun:
     """Reduces a run that breaks an invariant to a minimal one, by delta debugging.
 

@@ -1,1 +1,10 @@
-"""A room."""
+"""Material for a course: case studies, narrated runs, and homework with its grading.
+
+`cases` and `tasks` hold the case studies and the homework by name. `grade` judges the files that
+students submit, and the module `stories` has short runs with captions. The exercises of the
+notebooks are in `electionlab.exercises`.
+"""
+
+import lazy_loader
+
+__getattr__, __dir__, __all__ = lazy_loader.attach_stub(__name__, __file__)

@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from electionlab.cluster.cluster import Cluster
-from electionlab.model.protocols import epoch_word
+from electionlab.protocols.catalog import epoch_word
 
 if TYPE_CHECKING:
     from electionlab.traces.timeline import CutSpan
@@ -106,12 +106,12 @@ def _split_vote(cluster: Cluster, bounds: Mapping[str, Any]) -> tuple[bool, str]
 
 def _minority_refused(cluster: Cluster, bounds: Mapping[str, Any]) -> tuple[bool, str]:
     """In a partition: on a side without a majority somebody stands, and nobody wins."""
-    from electionlab.traces import timeline as history
+    from electionlab.traces import timeline
 
     views, members = _views(cluster), cluster.protocol.nodes
     said = "there is no partition"
-    for span, inside in _during(views, history.cut_spans(cluster.trace)):
-        groups = history.groups_of(span.links, members)
+    for span, inside in _during(views, timeline.cut_spans(cluster.trace)):
+        groups = timeline.groups_of(span.links, members)
         if groups is None:
             continue
         said = "no node in the minority runs for election"

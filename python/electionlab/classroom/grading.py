@@ -4,7 +4,7 @@
 >>> cluster = el.Cluster(el.Raft(5), seed=1, initial_leader=1)
 >>> event = cluster.partition([1, 2], [3, 4, 5])
 >>> done = cluster.run(until=1000)
->>> print(el.tasks["two_leaders"].judge(cluster).points)
+>>> print(el.classroom.tasks["two_leaders"].judge(cluster).points)
 1.0
 """
 
@@ -19,11 +19,12 @@ import numpy as np
 
 from electionlab import _core
 from electionlab._util import untrusted
+from electionlab._util.call_errors import explained
 from electionlab._util.untrusted import shown
 from electionlab._util.validation import Named, meant, no_such, path_of, truth
 from electionlab.classroom.goals import GOALS
 from electionlab.cluster.cluster import Cluster
-from electionlab.model.protocols import PROTOCOLS, WITH_WORKLOAD, make_protocol
+from electionlab.protocols.catalog import PROTOCOLS, WITH_WORKLOAD, make_protocol
 
 #: What repairs: these actions are free, all others count as faults.
 REPAIRS = ("restart", "resume", "heal")
@@ -50,6 +51,7 @@ class Criterion(NamedTuple):
     said: str
 
 
+@explained
 @dataclasses.dataclass(frozen=True)
 class Grade:
     """The grade of a submitted run.
@@ -95,6 +97,7 @@ class Grade:
         return "\n".join(lines)
 
 
+@explained
 @dataclasses.dataclass(frozen=True, kw_only=True)
 class Task:
     """A homework task: what a run must show, and which means are allowed.

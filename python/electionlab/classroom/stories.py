@@ -12,8 +12,8 @@ from typing import TYPE_CHECKING, Any
 
 from electionlab._util.validation import meant, path_of
 from electionlab.cluster.cluster import Cluster
-from electionlab.model import protocols
 from electionlab.model.network import Machine, Network, Resource
+from electionlab.protocols import catalog
 from electionlab.traces.trace import Trace
 
 if TYPE_CHECKING:
@@ -77,7 +77,7 @@ def bully() -> Story:
     """The live node with the highest number leads."""
     # Node 2's clock runs fast, so that it is the first to miss the leader.
     fast = {2: Machine(clock_drift_ppm=300_000)}
-    cluster = Cluster(protocols.Bully(5), seed=7, initial_leader=5, machines=fast)
+    cluster = Cluster(catalog.Bully(5), seed=7, initial_leader=5, machines=fast)
     cluster.run(until=112)
     cluster.crash(5)
     cluster.run_until_leader(agreed=True)
@@ -104,7 +104,7 @@ def bully() -> Story:
 def ring() -> Story:
     """A list travels around the ring, and the highest number on it leads."""
     fast = {2: Machine(clock_drift_ppm=300_000)}
-    cluster = Cluster(protocols.Ring(5), seed=7, initial_leader=5, machines=fast)
+    cluster = Cluster(catalog.Ring(5), seed=7, initial_leader=5, machines=fast)
     cluster.run(until=60)
     cluster.crash(5)
     cluster.run_until_leader(agreed=True)
@@ -128,7 +128,7 @@ def ring() -> Story:
 
 def raft() -> Story:
     """A majority of votes makes a leader, and a new one after a crash."""
-    cluster = Cluster(protocols.Raft(5), seed=7)
+    cluster = Cluster(catalog.Raft(5), seed=7)
     cluster.run_until_leader(agreed=True)
     cluster.run_for(140)
     cluster.crash("leader")
@@ -162,7 +162,7 @@ def raft() -> Story:
 
 def split_vote() -> Story:
     """Two candidates share the votes, and nobody wins."""
-    cluster = Cluster(protocols.Raft(4), seed=1)
+    cluster = Cluster(catalog.Raft(4), seed=1)
     cluster.run(lambda c: sorted(len(node["votes"]) for node in c.nodes) == [0, 0, 2, 2])
     tie = cluster.events
     cluster.run_until_leader(agreed=True)
@@ -188,7 +188,7 @@ def split_vote() -> Story:
 
 def partition() -> Story:
     """Two leaders at once, of which only the one with a majority may answer."""
-    cluster = Cluster(protocols.Raft(5), seed=3)
+    cluster = Cluster(catalog.Raft(5), seed=3)
     cluster.run_until_leader(agreed=True)
     cluster.run_for(60)
     old = cluster.leader or 0
@@ -230,7 +230,7 @@ def partition() -> Story:
 
 def paxos() -> Story:
     """Two nodes outbid each other, until a majority has accepted one value."""
-    protocol = protocols.Paxos(
+    protocol = catalog.Paxos(
         3, proposers=[1, 2], propose_after_ms=20, stagger_ms=5, backoff_ms=(0, 40),
         round_timeout_ms=1000,
     )  # fmt: skip
@@ -261,7 +261,7 @@ def paxos() -> Story:
 
 def zookeeper() -> Story:
     """Numbered entries in a service: the smallest number leads."""
-    cluster = Cluster(protocols.ZkRecipe(3), seed=7)
+    cluster = Cluster(catalog.ZkRecipe(3), seed=7)
     cluster.run_until_leader(agreed=True)
     cluster.run_for(60)
     cluster.crash("leader")
@@ -290,7 +290,7 @@ def zookeeper() -> Story:
 def lease() -> Story:
     """A leader sleeps past the end of its lease, and a number keeps its late write out."""
     storage = Resource(fencing="token")
-    cluster = Cluster(protocols.Lease(3), seed=18, initial_leader=1, resource=storage)
+    cluster = Cluster(catalog.Lease(3), seed=18, initial_leader=1, resource=storage)
     cluster.run(until=118)
     cluster.pause(1)
     cluster.run_for(300)

@@ -16,6 +16,8 @@ import numpy as np
 import numpy.typing as npt
 
 from electionlab._util import untrusted
+from electionlab._util.call_errors import explained
+from electionlab._util.optional import require
 from electionlab._util.untrusted import for_spreadsheet, shown
 from electionlab._util.validation import path_of
 from electionlab.classroom.grading import Criterion, Grade, Task, is_count, tasks
@@ -50,6 +52,7 @@ class Grades(list[Grade]):
         self.nothing_from = tuple(nothing_from)
 
 
+@explained
 def grade(
     paths: Iterable[str | os.PathLike[str]] | str | os.PathLike[str],
     task: Task | str,
@@ -64,7 +67,7 @@ def grade(
     Args:
         paths: Trace files or folders. Folders are searched recursively for ``*.jsonl`` and
             ``*.json``, optionally followed by ``.txt`` or ``.gz``.
-        task: A task, or the name of one in `electionlab.tasks`.
+        task: A task, or the name of one in `electionlab.classroom.tasks`.
         seeds: The required seed of each student, as a mapping or as a CSV file of names and seeds.
             A student is identified by the name of the file or its folder. By default, any seed is
             accepted.
@@ -91,6 +94,7 @@ def grade(
     )
 
 
+@explained
 def grades_frame(grades: Iterable[Grade]) -> pd.DataFrame:
     """Returns a table with one row per grade.
 
@@ -99,6 +103,7 @@ def grades_frame(grades: Iterable[Grade]) -> pd.DataFrame:
         hint and run. Text that a spreadsheet would read as a formula is prefixed with an
         apostrophe.
     """
+    require("pandas")
     import pandas as pd
 
     names = ("who", "task", "passed", "points", "missing", "same_as", "hint", "run")

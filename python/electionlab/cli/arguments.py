@@ -13,10 +13,11 @@ from typing import Annotated, Any
 
 import typer
 
-from electionlab.model import actions
-from electionlab.model.actions import Action
-from electionlab.model.network import DelayLike, Link, Network, percentiles
-from electionlab.model.protocols import PROTOCOLS, Protocol, make_protocol
+from electionlab import actions
+from electionlab.actions import Action
+from electionlab.delays import DelayLike, percentiles
+from electionlab.model.network import Link, Network
+from electionlab.protocols.catalog import PROTOCOLS, Protocol, make_protocol
 
 _UNITS = {"": 1.0, "ms": 1.0, "s": 1e3, "us": 1e-3, "min": 60e3}
 #: How long a run without --until continues after a command, so that its effect can be seen.

@@ -47,7 +47,8 @@ def build(
 ) -> None:
     """Compile your own C++ protocol into a library.
 
-    Load the library with `electionlab --load`, or with `electionlab.load_protocol` in Python.
+    Load the library with `electionlab --load`, or with `electionlab.protocols.load_protocol` in
+    Python.
 
     \b
     Examples:

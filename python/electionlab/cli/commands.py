@@ -25,7 +25,7 @@ from electionlab.cli import (
     sweep,
 )
 from electionlab.cli.options import command
-from electionlab.model.protocols import load_protocol
+from electionlab.protocols.catalog import load_protocol
 
 _USUAL = "0 success; 2 usage error"
 _INTERRUPTIBLE = f"{_USUAL}; 130 stopped by Ctrl-C"

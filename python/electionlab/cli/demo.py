@@ -11,20 +11,19 @@ from typing import Any, NamedTuple
 import numpy as np
 import numpy.typing as npt
 
-from electionlab import plot
+from electionlab import actions, plot
 from electionlab._util.validation import whole_number
 from electionlab.cluster.cluster import Cluster, NoLeader
 from electionlab.cluster.narration import failed, measure_lines, outcome_lines, outcome_of, tell
-from electionlab.model import actions
+from electionlab.experiments import leader_crash
 from electionlab.model.network import Network
-from electionlab.model.protocols import PROTOCOLS, Protocol, make_protocol
 from electionlab.museum import TEXTBOOK
 from electionlab.plot.layout import fit
 from electionlab.plot.saving import save
 from electionlab.plot.style import write_title
+from electionlab.protocols.catalog import PROTOCOLS, Protocol, make_protocol
 from electionlab.studies import fig16
 from electionlab.studies.comparison.settings import comparable
-from electionlab.sweeps.experiments import leader_crash
 from electionlab.sweeps.run import sweep
 
 WIDTH = 100

@@ -25,7 +25,7 @@ from typer.models import OptionInfo
 
 from electionlab.cli.arguments import byte_count, count, delay_like, distribution, duration_ms
 from electionlab.cli.output import reports_errors
-from electionlab.model.protocols import PROTOCOLS
+from electionlab.protocols.catalog import PROTOCOLS
 
 # --- options that several commands have -----------------------------------------------------------
 

@@ -36,7 +36,7 @@ from electionlab.cli.output import (
 from electionlab.cluster.cluster import Cluster
 from electionlab.cluster.replay import load_cluster
 from electionlab.model.network import Machine, Network
-from electionlab.model.protocols import PROTOCOLS
+from electionlab.protocols.catalog import PROTOCOLS
 
 #: Without --until, a run ends when all nodes agree, or this long after the last fault.
 SETTLE_MS = 5_000.0

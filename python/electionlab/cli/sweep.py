@@ -12,6 +12,8 @@ from typing import Annotated, Any
 
 import typer
 
+from electionlab import actions, delays, experiments
+from electionlab._util.optional import require
 from electionlab._util.untrusted import DEEPEST, UntrustedFileError, check_depth, read_text
 from electionlab._util.validation import meant, no_such, truth
 from electionlab.cli.arguments import links_between
@@ -23,10 +25,10 @@ from electionlab.cli.output import (
     save_picture,
     write_file,
 )
-from electionlab.model import actions, network
-from electionlab.model.network import Delay, Link, Machine, Network
-from electionlab.model.protocols import make_protocol
-from electionlab.sweeps import experiments, samplers
+from electionlab.delays import Delay
+from electionlab.model.network import Link, Machine, Network
+from electionlab.protocols.catalog import make_protocol
+from electionlab.sweeps import samplers
 from electionlab.sweeps.formulas import FORMULAS
 from electionlab.sweeps.result import Sweep
 from electionlab.sweeps.run import Precision, sweep
@@ -56,6 +58,7 @@ def read_toml(path: Path) -> dict[str, Any]:
     if sys.version_info >= (3, 11):
         import tomllib
     else:
+        require("tomli")
         import tomli as tomllib
     try:
         text = read_text(path).decode()
@@ -82,11 +85,11 @@ def _setting(value: Any) -> Any:
 
 def _delay(value: Mapping[str, Any]) -> Delay:
     kind = value["kind"]
-    if kind not in network.DELAY_KINDS:
-        raise no_such("kind", kind, network.DELAY_KINDS)
+    if kind not in delays.DELAY_KINDS:
+        raise no_such("kind", kind, delays.DELAY_KINDS)
     given = {name: each for name, each in value.items() if name != "kind"}
     try:
-        made = getattr(network, kind)(**given)
+        made = getattr(delays, kind)(**given)
     except TypeError as error:
         raise ValueError(f"kind={kind!r}: {error}") from None
     assert isinstance(made, Delay)

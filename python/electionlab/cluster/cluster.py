@@ -9,22 +9,22 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from copy import deepcopy
 from typing import TYPE_CHECKING, Any, Literal, SupportsIndex, SupportsInt, cast
 
-from electionlab import _core
+from electionlab import _core, actions
 from electionlab._core import Event, PendingEvent
+from electionlab._util.call_errors import explained
 from electionlab._util.validation import end_of_span, milliseconds, truth, whole_number
+from electionlab.actions import Action, NodeLike
 from electionlab.cluster.interventions import Interventions
 from electionlab.cluster.outcomes import Leader, LogEntry, Metrics, Node, NoLeader
-from electionlab.model import actions
-from electionlab.model.actions import Action, NodeLike
 from electionlab.model.network import Machine, Network, Resource, plain
-from electionlab.model.protocols import (
+from electionlab.model.user_protocol import UserProtocol, by_field
+from electionlab.protocols.catalog import (
     PROTOCOLS,
     OptionsByNode,
     Protocol,
     make_protocol,
     options_by_node,
 )
-from electionlab.model.user_protocol import UserProtocol, by_field
 from electionlab.traces.trace import Trace
 
 if TYPE_CHECKING:
@@ -54,7 +54,7 @@ def _seed_of(seed: Any) -> int:
 
 def _checked_action(action: Any) -> dict[str, Any]:
     if not isinstance(action, Mapping):
-        raise ValueError(f"action={action!r}: must be an action such as el.crash(1)")
+        raise ValueError(f"action={action!r}: must be an action such as el.actions.crash(1)")
     return dict(action)
 
 
@@ -91,7 +91,9 @@ def make_config(
     config["write_mode"] = write_mode
     config["initial_leader"] = initial_leader
     if isinstance(actions, (Mapping, str)) or not isinstance(actions, Iterable):
-        raise ValueError(f"actions={actions!r}: must be a list of actions such as el.crash(1)")
+        raise ValueError(
+            f"actions={actions!r}: must be a list of actions such as el.actions.crash(1)"
+        )
     config["actions"] = [_checked_action(action) for action in actions]
     config["one_leader_at_a_time"] = one_leader_at_a_time
     return config
@@ -103,6 +105,7 @@ def _state(name: str, text: str) -> Any:
     return property(ask, doc=text)
 
 
+@explained
 class Cluster(Interventions, _core.Cluster):
     """A cluster that runs one protocol in simulated time, with the faults that you choose.
 
@@ -350,7 +353,7 @@ class Cluster(Interventions, _core.Cluster):
         """Performs an action now. It counts as an event and appears in the trace.
 
         Args:
-            action: An action such as ``el.crash(3)``; see `electionlab.model.actions`.
+            action: An action such as ``el.actions.crash(3)``; see `electionlab.actions`.
 
         Raises:
             ValueError: The action is unknown or out of range, or its message or timer does not
@@ -462,7 +465,8 @@ class Cluster(Interventions, _core.Cluster):
                 # Never load it automatically: a trace from a stranger must not run code.
                 raise ValueError(
                     f"the run used protocol {asked['name']!r} from {asked['library']!r}: load "
-                    "that library first, with electionlab.load_protocol or electionlab --load"
+                    "that library first, with electionlab.protocols.load_protocol or "
+                    "electionlab --load"
                 )
             made = make_protocol(asked["name"], asked["nodes"], asked["options"])
             protocol = protocol if protocol == made else made  # a derived class's object is kept
@@ -488,9 +492,9 @@ class Cluster(Interventions, _core.Cluster):
             TraceError: The file is truncated, altered, not a trace, or in another format version.
             ValueError: ``path`` is not a path.
         """
-        from electionlab.cluster import replay as files
+        from electionlab.cluster import replay
 
-        return cast("Self", files.load_cluster(path, protocol=protocol, cluster_type=cls))
+        return cast("Self", replay.load_cluster(path, protocol=protocol, cluster_type=cls))
 
     def __reduce__(self) -> tuple[Any, ...]:
         if not self.records:

@@ -7,8 +7,9 @@ import inspect
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec
 
+from electionlab import actions
 from electionlab._core import Event
-from electionlab.model import actions
+from electionlab._util.call_errors import explained
 
 P = ParamSpec("P")
 
@@ -28,6 +29,7 @@ def _done(
     return method
 
 
+@explained
 class Interventions:
     """The methods of `electionlab.Cluster` that do something to it; each is one `Action`."""
 

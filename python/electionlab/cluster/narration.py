@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
-from electionlab.model.protocols import epoch_word
+from electionlab.protocols.catalog import epoch_word
 
 if TYPE_CHECKING:
     from electionlab.cluster.cluster import Cluster

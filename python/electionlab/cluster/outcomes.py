@@ -6,9 +6,11 @@ import dataclasses
 import html
 from typing import Any
 
+from electionlab._util.call_errors import explained
 from electionlab._util.validation import Named, meant
 
 
+@explained
 @dataclasses.dataclass(frozen=True)
 class Leader:
     """The outcome of a successful election. It is true in a condition.
@@ -24,6 +26,7 @@ class Leader:
     at_ms: float
 
 
+@explained
 @dataclasses.dataclass(frozen=True)
 class NoLeader:
     """The outcome when there is no leader or no agreement on one. It is false in a condition.
@@ -40,6 +43,7 @@ class NoLeader:
         return False
 
 
+@explained
 @dataclasses.dataclass(frozen=True)
 class LogEntry:
     """An entry of a node's replicated log; see docs/protocols/logs.md.
@@ -61,6 +65,7 @@ class LogEntry:
     snapshot: bool
 
 
+@explained
 @dataclasses.dataclass(frozen=True)
 class Node:
     """A node's state at one moment.

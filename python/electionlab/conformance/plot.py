@@ -4,11 +4,15 @@ from __future__ import annotations
 
 import math
 
+from electionlab._util.optional import require
+
+require("matplotlib")
+
 from matplotlib.axes import Axes
 
 from electionlab.conformance.excerpt import Excerpt
 from electionlab.plot import sizes, style
-from electionlab.traces import timeline as history
+from electionlab.traces import timeline
 
 
 @sizes.sized
@@ -20,7 +24,7 @@ def plot_excerpt(excerpt: Excerpt, title: str, *, ax: Axes | None, size: sizes.S
     places = range(len(excerpt.shown), 0, -math.ceil((len(excerpt.shown) + 1) / 10))
     ax.set_xticks(places, labels=[str(excerpt.shown[place - 1].line) for place in places])
     ax.set_xlabel("line of the record (not to scale)")
-    for node, at_ms, term in history.epoch_changes(excerpt.trace):
+    for node, at_ms, term in timeline.epoch_changes(excerpt.trace):
         if at_ms == 0:
             ax.text(0.05, node - 1.2, f"term {term}", fontsize=style.FONT_SIZE - 1)
     for place, e in enumerate(excerpt.shown, start=1):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from electionlab.conformance import spec as model
+from electionlab.conformance import spec
 from electionlab.conformance.record import NOBODY, Event, Message, Voters, in_order
 
 #: Each rule, and the promise that the checker or the museum reports once breaking it does harm.
@@ -178,9 +178,9 @@ def incomplete_leader(term: int, index: int, commit: Event) -> BrokenRuleError:
 
 def check_commit(commit: int, before: int, last: int | None) -> None:
     """Checks the range of a commit index."""
-    if commit != before and not model.moves_commit(before, commit):
+    if commit != before and not spec.moves_commit(before, commit):
         deed = f"lowers its commit index from {before} to {commit} without a restart"
         raise BrokenRuleError("commit_never_decreases", deed)
-    if last is not None and not model.may_commit(commit, last):
+    if last is not None and not spec.may_commit(commit, last):
         deed = f"has the commit index {commit}, but its log ends at entry {last}"
         raise BrokenRuleError("commit_within_log", deed)

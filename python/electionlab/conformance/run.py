@@ -13,16 +13,16 @@ from collections.abc import Iterable
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple
 
 from electionlab._util import untrusted
+from electionlab._util.call_errors import explained
 from electionlab._util.validation import no_such, path_of, whole_number
 from electionlab.conformance.complete.replay import Replay
 from electionlab.conformance.excerpt import Excerpt
 from electionlab.conformance.partial.search import explain
-from electionlab.conformance.readers import etcd, text
-from electionlab.conformance.readers import native as lab
+from electionlab.conformance.readers import etcd, native, text
 from electionlab.conformance.record import Event, Record
 from electionlab.conformance.rules import RULES, BrokenRuleError, Budget, OutOfStepsError, listed
 from electionlab.conformance.spec import MAX_SERVERS
-from electionlab.model.protocols import Protocol
+from electionlab.protocols.catalog import Protocol
 from electionlab.traces.observed import ObservedTrace
 from electionlab.traces.trace import FORMAT, Trace
 
@@ -47,6 +47,7 @@ _LIKE_GAPS = (
 )  # fmt: skip
 
 
+@explained
 @dataclasses.dataclass(frozen=True, kw_only=True)
 class Conformance:
     """Whether Raft allows a recorded run.
@@ -132,6 +133,7 @@ class Conformance:
         excerpt.trace.to_html(path, title=title, bookmarks=bookmarks, view="full")
 
 
+@explained
 def conform(
     trace: str | os.PathLike[str] | Trace,
     protocol: str | Protocol | type[Protocol] = "raft",
@@ -205,7 +207,7 @@ def _read(data: bytes, pattern: text.Pattern | None, servers: int | None) -> Rec
     if pattern is None:
         first = data[: untrusted.MAX_TEXT].partition(b"\n")[0].strip()
         if first.startswith(b"{") and json.dumps(FORMAT).encode() in first:
-            return lab.read(untrusted.parse_json(next(lines)), lines)
+            return native.read(untrusted.parse_json(next(lines)), lines)
         if first.startswith(b"{") or re.search(rb'"tag": ?"trace"', data):
             return etcd.read(lines)
     return text.read(lines, pattern or text.read_pattern("mit"), servers)

@@ -15,7 +15,7 @@ from typing import Any, NamedTuple
 
 from electionlab.cluster.cluster import Cluster
 from electionlab.conformance.record import NOBODY, Log, Message, Record, Voters
-from electionlab.model.protocols import RaftLog
+from electionlab.protocols.catalog import RaftLog
 
 MAX_SERVERS: int = RaftLog.about["max_nodes"]
 _cached = functools.lru_cache(maxsize=50_000)

@@ -4,6 +4,10 @@ from __future__ import annotations
 
 from typing import Any
 
+from electionlab._util.optional import require
+
+require("anywidget")
+
 import anywidget
 import traitlets
 

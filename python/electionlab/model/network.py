@@ -1,4 +1,4 @@
-"""What a cluster runs on: delays, links, machines, and what its leaders work on.
+"""What a cluster runs on: links, machines, and what its leaders work on.
 
 Everything here is a value with keyword arguments in milliseconds; the engine checks it.
 """
@@ -6,161 +6,13 @@ Everything here is a value with keyword arguments in milliseconds; the engine ch
 from __future__ import annotations
 
 import dataclasses
-import math
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Mapping
 from typing import Any
 
 from electionlab import _core
-from electionlab._util.validation import milliseconds, whole_number
-
-# --- delays ---------------------------------------------------------------------------------------
-
-
-@dataclasses.dataclass(frozen=True)
-class Delay:
-    """A random duration. Create one with `exponential`, `normal` or a similar function.
-
-    Attributes:
-        spec: The engine's form: ``{"kind": "exponential", "mean_ms": 3.0, "min_ms": 1.0}``.
-    """
-
-    spec: Mapping[str, Any]
-
-    def sample_ms(self, size: int, *, seed: int = 0) -> Any:
-        """Draws random samples in the same way as the engine.
-
-        Args:
-            size: The number of samples.
-            seed: The random seed, 0 or greater.
-
-        Returns:
-            A float64 array of shape (size,), in milliseconds.
-        """
-        return _core.draw_distribution(
-            dict(self.spec),
-            whole_number("size", size, 0, 10**9),
-            whole_number("seed", seed, 0, 2**63 - 1),
-        )
-
-    def __repr__(self) -> str:
-        given = {k: v for k, v in self.spec.items() if k not in ("kind", "min_ms")}
-        if self.spec.get("min_ms"):
-            given["min_ms"] = self.spec["min_ms"]
-        return f"{self.spec['kind']}({', '.join(f'{k}={v!r}' for k, v in given.items())})"
-
-
-#: A number of ms (constant), a pair (uniform, both ends included) or a distribution.
-DelayLike = float | tuple[float, float] | Delay
-
-
-def _delay(kind: str, **parameters: Any) -> Delay:
-    return Delay(_core.check_distribution({"kind": kind, **parameters}, kind))
-
-
-def exponential(mean_ms: float, *, min_ms: float = 0.0) -> Delay:
-    """A delay of ``min_ms`` plus an exponentially distributed time with mean ``mean_ms``."""
-    return _delay("exponential", mean_ms=mean_ms, min_ms=min_ms)
-
-
-def normal(mean_ms: float, deviation_ms: float, *, min_ms: float = 0.0) -> Delay:
-    """A normally distributed delay, cut off below ``min_ms``."""
-    return _delay("normal", mean_ms=mean_ms, deviation_ms=deviation_ms, min_ms=min_ms)
-
-
-def lognormal(median_ms: float, sigma: float, *, min_ms: float = 0.0) -> Delay:
-    """A delay of ``min_ms`` plus a log-normally distributed time with median ``median_ms``.
-
-    ``sigma`` is the standard deviation of the logarithm.
-    """
-    return _delay("lognormal", median_ms=median_ms, sigma=sigma, min_ms=min_ms)
-
-
-def pareto(scale_ms: float, shape: float, *, min_ms: float = 0.0) -> Delay:
-    """A heavy-tailed delay: ``min_ms + scale_ms * (U ** (-1 / shape) - 1)`` for a uniform U."""
-    return _delay("pareto", scale_ms=scale_ms, shape=shape, min_ms=min_ms)
-
-
-def hyperexponential(
-    mean_ms: float, tail_mean_ms: float, tail_probability: float, *, min_ms: float = 0.0
-) -> Delay:
-    """A delay that is usually short and occasionally long.
-
-    It is ``min_ms`` plus an exponentially distributed time. The mean of that time is
-    ``tail_mean_ms`` with probability ``tail_probability``, and ``mean_ms`` otherwise.
-    """
-    return _delay(
-        "hyperexponential",
-        mean_ms=mean_ms,
-        tail_mean_ms=tail_mean_ms,
-        tail_probability=tail_probability,
-        min_ms=min_ms,
-    )
-
-
-def empirical(quantiles_ms: Sequence[float]) -> Delay:
-    """A delay that interpolates linearly between measured quantiles.
-
-    The quantiles must be at evenly spaced probabilities, from the minimum to the maximum.
-    """
-    if isinstance(quantiles_ms, (str, bytes, Mapping)) or not isinstance(quantiles_ms, Iterable):
-        raise ValueError(f"quantiles_ms={quantiles_ms!r}: must be a list of numbers, ascending")
-    return _delay("empirical", quantiles_ms=list(quantiles_ms))
-
-
-def percentiles(times_ms: Mapping[Any, float] | Iterable[Sequence[float]]) -> Delay:
-    """A delay with the given percentiles, such as ``{50: 8, 99: 60}``.
-
-    Between two neighbouring percentiles, it is the log-normal distribution that passes through
-    both. The first and the last piece continue outwards, so the delay has no upper limit.
-    """
-    pairs = _sorted_pairs("times_ms", times_ms, "percentiles to times, such as {50: 8, 99: 60}")
-    return _delay("percentiles", times_ms=pairs)
-
-
-def histogram(buckets_ms: Mapping[Any, float] | Iterable[Sequence[float]]) -> Delay:
-    """A delay that follows a cumulative histogram, as Prometheus exports it.
-
-    ``{1: 70, 2: 95, 4: 100}`` means that 70 samples took at most 1 ms, 95 at most 2 ms, and all 100
-    at most 4 ms. The last limit may be ``math.inf``. The first bucket begins at half its limit.
-    Beyond the last sample, the tail continues as a log-normal distribution with the same median.
-    """
-    from statistics import NormalDist
-
-    wanted = "limits above 0 to cumulative counts, such as {1: 70, 2: 95, 4: 100}"
-    buckets = _sorted_pairs("buckets_ms", buckets_ms, wanted)
-    bad = ValueError(f"buckets_ms={buckets_ms!r}: must map {wanted}")
-    if not buckets or not 1 <= buckets[-1][1] <= 1e13 or not 1e-5 <= buckets[0][0] < math.inf:
-        raise bad
-    total, start, before = buckets[-1][1], buckets[0][0] / 2, 0.0
-    times = {}  # by the share of samples below
-    for limit, count in buckets:
-        if count < before or not count.is_integer():
-            raise bad
-        end = milliseconds("buckets_ms", 2 * start if limit == math.inf else limit)
-        if count > before:  # a quarter of a sample on each side bridges the empty buckets
-            times[(before + 0.25) / total] = start
-            times[(count - 0.25) / total] = end
-        start, before = end, count
-    median = next(time for share, time in reversed(times.items()) if share < 0.5)
-    last, score = max(times), NormalDist().inv_cdf
-    beyond = (1 + last) / 2
-    times[beyond] = median * (times[last] / median) ** (score(beyond) / score(last))
-    return percentiles({100 * share: time for share, time in times.items()})
-
-
-def _sorted_pairs(name: str, given: Any, wanted: str) -> list[list[float]]:
-    try:
-        pairs = given.items() if isinstance(given, Mapping) else given
-        return sorted([float(key), float(value)] for key, value in pairs)
-    except (TypeError, ValueError, OverflowError):
-        raise ValueError(f"{name}={given!r}: must map {wanted}") from None
-
-
-#: The distributions that a function of this module makes.
-DELAY_KINDS = (
-    "exponential", "normal", "lognormal", "pareto", "hyperexponential", "empirical", "percentiles",
-    "histogram",
-)  # fmt: skip
+from electionlab._util.call_errors import explained
+from electionlab._util.validation import whole_number
+from electionlab.delays import Delay, DelayLike
 
 
 def plain(value: Any) -> Any:
@@ -185,6 +37,7 @@ def plain(value: Any) -> Any:
 # --- work ----------------------------------------------------------------------------------------
 
 
+@explained
 @dataclasses.dataclass(frozen=True, kw_only=True)
 class Resource:
     """Something that leaders write to, such as storage, a job queue or a log.
@@ -223,6 +76,7 @@ class Resource:
 # --- links and machines ---------------------------------------------------------------------------
 
 
+@explained
 @dataclasses.dataclass(frozen=True, kw_only=True)
 class Link:
     """Settings for one direction of a link. A field that is None keeps the network's setting.
@@ -261,6 +115,7 @@ class Link:
 LinkEnd = int | str | tuple[int | str, ...]
 
 
+@explained
 @dataclasses.dataclass(frozen=True, kw_only=True)
 class Network(Link):
     """The `Link` settings for a whole cluster, with optional overrides for individual links.
@@ -305,6 +160,7 @@ class Network(Link):
         return config
 
 
+@explained
 @dataclasses.dataclass(frozen=True, kw_only=True)
 class Machine:
     """The machine that a node runs on. A field that is None keeps its default.

@@ -6,7 +6,10 @@ import dataclasses
 from collections.abc import Iterable, Sequence
 from typing import Any
 
+from electionlab._util.call_errors import explained
 
+
+@explained
 @dataclasses.dataclass(frozen=True)
 class Quorum:
     """Defines which sets of nodes can make a decision. Create one with a class method.

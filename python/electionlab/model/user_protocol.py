@@ -32,6 +32,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from electionlab import _core
+from electionlab._util.call_errors import explained
 from electionlab._util.validation import meant, milliseconds, no_such, whole_number
 
 _ROLES = {name: index for index, name in enumerate(_core.roles)}
@@ -110,6 +111,7 @@ def copied(value: Any, name: str) -> Any:
         raise ValueError(f"{name}={value!r}: cannot be copied ({error})") from error
 
 
+@explained
 @dataclasses.dataclass(frozen=True, init=False)
 class Message:
     """A message or command that is passed to a handler. Its fields are also attributes."""
@@ -128,6 +130,7 @@ class Message:
         )
 
 
+@explained
 class NodeContext:
     """A handler's access to its node: the state, the clock, messages and timers.
 
@@ -246,6 +249,7 @@ class NodeContext:
         self._notes.append(str(text))
 
 
+@explained
 class UserProtocol:
     """Base class of protocols written in Python.
 

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from electionlab._util.call_errors import explain_calls
+from electionlab._util.call_errors import explained
 from electionlab._util.validation import Named
 from electionlab.museum import classics as classics
 from electionlab.museum import raft as raft
@@ -39,11 +39,13 @@ EXHIBITS: Exhibits = _collect(
 )
 
 
+@explained
 def names() -> list[str]:
     """The names of all exhibits."""
     return list(EXHIBITS)
 
 
+@explained
 def run(name: str) -> Shown:
     """Checks an exhibit's protocol with and without its bug.
 
@@ -70,4 +72,3 @@ __all__: Sequence[str] = [
     "names",
     "run",
 ]
-explain_calls(__name__, __all__)

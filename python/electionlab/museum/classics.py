@@ -7,8 +7,8 @@ from typing import Any
 
 from electionlab.checker.counterexample import CheckedState
 from electionlab.checker.search import Bounds, Budget, Timing
-from electionlab.model.protocols import Bully, Paxos, Ring
 from electionlab.museum.exhibit import Exhibit, exhibit
+from electionlab.protocols.catalog import Bully, Paxos, Ring
 
 _IN_TIME = Timing(tick_ms=10, one_way_delay_ms=10)
 _EARLY_OR_LATE = Timing(tick_ms=5, one_way_delay_ms=(5, 10))

@@ -10,6 +10,8 @@ import textwrap
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
+from electionlab._util.call_errors import explained
+from electionlab.actions import Action
 from electionlab.checker.counterexample import CheckedState, Run, in_steps, in_words
 from electionlab.checker.search import (
     Bounds,
@@ -23,9 +25,8 @@ from electionlab.checker.search import (
     check_eventually,
 )
 from electionlab.cluster.cluster import Cluster
-from electionlab.model.actions import Action
-from electionlab.model.protocols import Protocol, make_protocol
 from electionlab.model.user_protocol import UserProtocol
+from electionlab.protocols.catalog import Protocol, make_protocol
 
 if TYPE_CHECKING:
     import os
@@ -37,6 +38,7 @@ if TYPE_CHECKING:
 _WIDTH = 100
 
 
+@explained
 @dataclasses.dataclass(frozen=True, kw_only=True)
 class Exhibit:
     """A documented failure of an election.
@@ -163,6 +165,7 @@ def exhibit(
     )  # fmt: skip
 
 
+@explained
 @dataclasses.dataclass(frozen=True, kw_only=True)
 class Beside:
     """The steps of a failing run, replayed with the repaired protocol as far as possible.
@@ -204,6 +207,7 @@ class Beside:
         return "\n".join(lines)
 
 
+@explained
 @dataclasses.dataclass(frozen=True)
 class Shown:
     """The result of checking an exhibit.

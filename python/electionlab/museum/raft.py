@@ -6,12 +6,12 @@ import functools
 from collections.abc import Mapping
 from typing import Any
 
+from electionlab.actions import command
 from electionlab.checker.counterexample import CheckedState
 from electionlab.checker.search import Bounds, Budget, Timing
-from electionlab.model.actions import command
-from electionlab.model.protocols import Raft
 from electionlab.model.quorums import Quorum
 from electionlab.museum.exhibit import Exhibit, exhibit
+from electionlab.protocols.catalog import Raft
 
 # --- what is asked --------------------------------------------------------------------------------
 

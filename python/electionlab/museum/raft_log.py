@@ -5,12 +5,12 @@ from __future__ import annotations
 import functools
 from typing import Any
 
+from electionlab.actions import command
 from electionlab.checker.counterexample import CheckedState
 from electionlab.checker.search import Bounds, Budget
-from electionlab.model.actions import command
-from electionlab.model.protocols import RaftLog
 from electionlab.museum.exhibit import Exhibit, exhibit
 from electionlab.museum.raft import COARSE, IN_TIME, node_1_leads
+from electionlab.protocols.catalog import RaftLog
 
 
 def _cut(*sides: set[int], **faults: Any) -> Budget:

@@ -4,12 +4,20 @@ from __future__ import annotations
 
 from typing import Any
 
+from electionlab.actions import command
 from electionlab.checker.counterexample import CheckedState
 from electionlab.checker.search import Bounds, Budget, Timing
-from electionlab.model.actions import command
 from electionlab.model.network import Resource
-from electionlab.model.protocols import Bully, KubernetesLease, Lease, Protocol, Zab, ZkLock, ZkRecipe
 from electionlab.museum.exhibit import Exhibit, exhibit
+from electionlab.protocols.catalog import (
+    Bully,
+    KubernetesLease,
+    Lease,
+    Protocol,
+    Zab,
+    ZkLock,
+    ZkRecipe,
+)
 
 #: Sessions whose pings never meet their timeouts, as long as messages take 100 ms.
 _SESSIONS: dict[str, Any] = {

@@ -5,7 +5,10 @@ from __future__ import annotations
 import dataclasses
 import re
 
+from electionlab._util.call_errors import explained
 
+
+@explained
 @dataclasses.dataclass(frozen=True, kw_only=True)
 class Mistake:
     """A claim as it is commonly taught.

@@ -5,7 +5,10 @@ figure or changes Matplotlib's global settings. The title states the picture's m
 computed from the data. To replace it, call ``ax.set_title(text, loc="left")``.
 """
 
-from electionlab._util.call_errors import explain_calls
+from electionlab._util.optional import require
+
+require("matplotlib")
+
 from electionlab.plot.animation import animation_svg
 from electionlab.plot.distributions import plot_ecdf
 from electionlab.plot.logs import plot_logs
@@ -13,7 +16,7 @@ from electionlab.plot.notebook import cluster_html, trace_html
 from electionlab.plot.ring import plot_cluster
 from electionlab.plot.roles import plot_roles
 from electionlab.plot.space_time import plot_space_time
-from electionlab.plot.svg import svg
+from electionlab.plot.svg_export import svg
 
 __all__ = [
     "animation_svg",
@@ -26,5 +29,3 @@ __all__ = [
     "svg",
     "trace_html",
 ]
-
-explain_calls(__name__, __all__)

@@ -10,10 +10,11 @@ import html
 import math
 from collections.abc import Callable, Iterable, Iterator, Sequence
 
-from electionlab.model.protocols import epoch_word
+from electionlab._util.call_errors import explained
 from electionlab.plot import lanes, style
 from electionlab.plot.titles import headline
-from electionlab.traces import timeline as history
+from electionlab.protocols.catalog import epoch_word
+from electionlab.traces import timeline
 from electionlab.traces.timeline import Flight
 from electionlab.traces.trace import Trace
 
@@ -59,6 +60,7 @@ class _Sheet:
         return "\n".join(f"@keyframes {name}{{{rule}}}" for rule, name in self._names.items())
 
 
+@explained
 def animation_svg(
     trace: Trace,
     *,
@@ -98,11 +100,11 @@ def animation_svg(
             f"trace: has {trace.actors} members and services; must be at most {MAX_NODES}"
         )
     shown = lanes.make_lanes(trace, start_ms, end_ms, None)
-    wanted = history.chosen_kinds(trace, kinds)
+    wanted = timeline.chosen_kinds(trace, kinds)
     sheet = _Sheet(shown.start_ms, shown.end_ms)
     flights = [
         f
-        for f in history.flights(trace)
+        for f in timeline.flights(trace)
         if f.kind in wanted and f.end_ms > shown.start_ms and f.sent_ms < shown.end_ms
     ]
     places = _places(trace.nodes, trace.actors)
@@ -262,11 +264,11 @@ def _links(places: Sequence[tuple[float, float]], members: int) -> list[str]:
 def _cuts(shown: lanes.Lanes, sheet: _Sheet) -> list[str]:
     """What is cut, in words, while it is."""
     found = []
-    for span in history.cut_spans(shown.trace):
+    for span in timeline.cut_spans(shown.trace):
         seen = shown.clip(span.start_ms, span.end_ms)
         if seen is None:
             continue
-        words = history.describe_cut(span.links, shown.trace.nodes)
+        words = timeline.describe_cut(span.links, shown.trace.nodes)
         still = 1.0 if seen[1] >= shown.end_ms else 0.0
         more = _animated(sheet.seen([seen]), still)
         found.append(_text(20, 62, words, size=15, colour=style.VERMILLION, more=more))
@@ -275,10 +277,10 @@ def _cuts(shown: lanes.Lanes, sheet: _Sheet) -> list[str]:
 
 def _nodes(shown: lanes.Lanes, places: Sequence[tuple[float, float]], sheet: _Sheet) -> list[str]:
     radius = _radius(len(places))
-    names = history.actor_names(shown.trace)
+    names = timeline.actor_names(shown.trace)
     spans: dict[tuple[int, str], list[tuple[float, float]]] = {}
     last: dict[int, str] = {}
-    for span in history.role_spans(shown.trace):
+    for span in timeline.role_spans(shown.trace):
         seen = shown.clip(span.start_ms, span.end_ms)
         if seen is not None:
             spans.setdefault((span.node, span.role), []).append(seen)
@@ -308,7 +310,7 @@ def _epochs(
         return []
     word = epoch_word(shown.trace.protocol)
     changes: dict[int, list[tuple[float, int]]] = {}
-    for node, at, epoch in history.epoch_changes(shown.trace):
+    for node, at, epoch in timeline.epoch_changes(shown.trace):
         if node <= shown.trace.nodes:
             changes.setdefault(node, []).append((at, epoch))
     found = []
@@ -328,7 +330,7 @@ def _epochs(
 
 
 def _refusals(trace: Trace, flights: Sequence[Flight]) -> set[Flight]:
-    said = history.answers(trace)
+    said = timeline.answers(trace)
     return {f for f in flights if said.get((f.sender, f.receiver, f.sent_ms)) is False}
 
 
@@ -371,7 +373,7 @@ def _messages(
 
 def _split_brains(shown: lanes.Lanes, across: Callable[[float], float]) -> Iterator[str]:
     """Spans in which two nodes lead."""
-    clipped = (shown.clip(*span) for span in history.split_brain_spans(shown.trace))
+    clipped = (shown.clip(*span) for span in timeline.split_brain_spans(shown.trace))
     for part in (span for span in clipped if span is not None):
         x0, x1 = across(part[0]), across(part[1])
         yield (
@@ -385,7 +387,7 @@ def _split_brains(shown: lanes.Lanes, across: Callable[[float], float]) -> Itera
 
 
 def _time_line(shown: lanes.Lanes, sheet: _Sheet) -> list[str]:
-    names = history.actor_names(shown.trace)
+    names = timeline.actor_names(shown.trace)
     high = (_BOTTOM - _TOP) / len(names)
 
     def across(at_ms: float) -> float:
@@ -403,7 +405,7 @@ def _time_line(shown: lanes.Lanes, sheet: _Sheet) -> list[str]:
             else style.plain(name if len(name) < 9 else name.split()[-1], longest=9)
         )
         found.append(_text(_LEFT - 8, down(number) + size * 0.36, said, size=size, anchor="end"))
-    for span in history.role_spans(shown.trace):
+    for span in timeline.role_spans(shown.trace):
         seen = shown.clip(span.start_ms, span.end_ms)
         if seen is None:
             continue
@@ -416,7 +418,7 @@ def _time_line(shown: lanes.Lanes, sheet: _Sheet) -> list[str]:
             f'width="{_number(x1 - x0)}" height="{_number(2 * half)}" fill="{fill}" '
             f'stroke="#555555" stroke-width="0.6"{dash}/>'
         )
-    for mark in history.marks(shown.trace):
+    for mark in timeline.marks(shown.trace):
         if shown.shows(mark.at_ms) and mark.kind in ("leader", "crash"):
             x, y = across(mark.at_ms), down(mark.node)
             small = min(7.0, high * 0.4)
@@ -437,7 +439,7 @@ def _time_line(shown: lanes.Lanes, sheet: _Sheet) -> list[str]:
 
 def _legend(trace: Trace, flights: Sequence[Flight], shown: lanes.Lanes) -> list[str]:
     roles = {
-        span.role for span in history.role_spans(trace) if shown.clip(span.start_ms, span.end_ms)
+        span.role for span in timeline.role_spans(trace) if shown.clip(span.start_ms, span.end_ms)
     }
     entries: list[tuple[str, str]] = [
         (_shape(role, 0, -5, 8), role) for role in style.ROLES if role in roles

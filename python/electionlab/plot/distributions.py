@@ -12,6 +12,8 @@ from matplotlib.axes import Axes
 from matplotlib.lines import Line2D
 from matplotlib.ticker import LogLocator, NullFormatter, StrMethodFormatter
 
+from electionlab._util.call_errors import explained
+from electionlab._util.optional import require
 from electionlab.plot import sizes, style
 from electionlab.plot.sizes import Size
 
@@ -25,6 +27,7 @@ _LINES: tuple[Any, ...] = (
 )
 
 
+@explained
 @sizes.sized
 def plot_ecdf(
     values: Any,
@@ -189,6 +192,7 @@ def _steps(
     if not happened.size:
         return np.array([left, right]), np.zeros(2)
     missing = np.full(array.size - happened.size, happened.max())
+    require("scipy")
     from scipy import stats
 
     curve = stats.ecdf(stats.CensoredData(uncensored=happened, right=missing)).cdf

@@ -17,10 +17,10 @@ from matplotlib.collections import LineCollection, PolyCollection
 from matplotlib.patches import Patch
 from matplotlib.transforms import ScaledTranslation
 
-from electionlab.model.protocols import epoch_word
 from electionlab.plot import style
 from electionlab.plot.titles import headline
-from electionlab.traces import timeline as history
+from electionlab.protocols.catalog import epoch_word
+from electionlab.traces import timeline
 from electionlab.traces.trace import Trace
 
 Entry = tuple[Artist, str]
@@ -58,7 +58,7 @@ class Lanes:
     @functools.cached_property
     def _bars(self) -> dict[int, tuple[list[float], list[float]]]:
         bars: dict[int, tuple[list[float], list[float]]] = {n: ([0.0], [0.0]) for n in self.nodes}
-        for span in history.role_spans(self.trace):
+        for span in timeline.role_spans(self.trace):
             if span.node in bars:
                 bars[span.node][0].append(span.start_ms)
                 bars[span.node][1].append(style.ROLES[span.role].height / 2)
@@ -109,7 +109,7 @@ def new_axes(ax: Axes | None, lanes: Lanes, lane_in: float) -> Axes:
 
 def draw_axes(ax: Axes, lanes: Lanes) -> None:
     """The time axis, and one named lane per node."""
-    names = history.actor_names(lanes.trace)
+    names = timeline.actor_names(lanes.trace)
     roomy = len(lanes.nodes) <= 16
     size = style.FONT_SIZE + 1 if roomy else style.FONT_SIZE - 1.5
     ax.set_yticks(
@@ -154,7 +154,7 @@ def is_real(trace: Trace) -> bool:
 def draw_bars(ax: Axes, lanes: Lanes, height: float | None = None) -> list[Entry]:
     """Bars for the roles: of equal height, or each of its role's height along a lifeline."""
     boxes: dict[str, list[Box]] = {}
-    for span in history.role_spans(lanes.trace):
+    for span in timeline.role_spans(lanes.trace):
         seen = lanes.clip(span.start_ms, span.end_ms) if span.node in lanes else None
         if seen is None:
             continue
@@ -192,14 +192,14 @@ def role_entry(role: str, height: float | None) -> Entry:
 def draw_marks(ax: Axes, lanes: Lanes) -> list[Entry]:
     """What happened to nodes, on their lanes."""
     places: dict[str, list[tuple[float, float]]] = {}
-    marks = history.marks(lanes.trace)
+    marks = timeline.marks(lanes.trace)
     known = set(marks)
     for mark in marks:
-        if mark.kind == "leader" and history.Mark(mark.node, "resume", mark.at_ms) in known:
+        if mark.kind == "leader" and timeline.Mark(mark.node, "resume", mark.at_ms) in known:
             continue  # it only woke up, and a star would hide that
         if mark.node in lanes and lanes.shows(mark.at_ms):
             above = 0.36 if mark.kind == "violation" else 0.0  # not on the event that it is about
-            if "restart" in mark.kind and history.Mark(mark.node, "crash", mark.at_ms) in known:
+            if "restart" in mark.kind and timeline.Mark(mark.node, "crash", mark.at_ms) in known:
                 above = -0.25
             places.setdefault(mark.kind, []).append((mark.at_ms, lanes.y(mark.node) - above))
     shrink = 1.0 if len(lanes.nodes) <= 12 else 0.7
@@ -229,7 +229,7 @@ def points_of(ax: Axes, at_ms: float) -> float:
 def zoom_on_elections(ax: Axes, lanes: Lanes, margin_ms: float) -> float:
     """Stretches the time axis around candidacies, and returns the factor; 1 if there is no need."""
     edges: list[float] = []
-    for span in sorted(history.role_spans(lanes.trace), key=lambda span: span.start_ms):
+    for span in sorted(timeline.role_spans(lanes.trace), key=lambda span: span.start_ms):
         seen = lanes.clip(span.start_ms - margin_ms / 4, span.end_ms + margin_ms)
         if span.role != "candidate" or seen is None:
             continue
@@ -261,9 +261,9 @@ def draw_epochs(ax: Axes, lanes: Lanes, *, above: float) -> list[Entry]:
     free: dict[int, float] = {}
     drawn = False
     marked: dict[int, list[float]] = {}
-    for mark in history.marks(lanes.trace) if above == 0.0 else ():
+    for mark in timeline.marks(lanes.trace) if above == 0.0 else ():
         marked.setdefault(mark.node, []).append(points_of(ax, mark.at_ms))
-    for node, at, epoch in reversed(history.epoch_changes(lanes.trace)):
+    for node, at, epoch in reversed(timeline.epoch_changes(lanes.trace)):
         if node not in lanes or not lanes.shows(at):
             continue
         text = str(epoch) if abs(epoch) < 10**7 else f"{epoch:.2g}"
@@ -309,11 +309,11 @@ def draw_cuts(ax: Axes, lanes: Lanes) -> list[Entry]:
     edges: set[float] = set()
     top, bottom = -0.6, len(lanes.nodes) - 0.4
     free_from = -math.inf
-    for span in history.cut_spans(lanes.trace):
+    for span in timeline.cut_spans(lanes.trace):
         seen = lanes.clip(span.start_ms, span.end_ms)
         if seen is None:
             continue
-        groups = history.groups_of(span.links, lanes.trace.nodes)
+        groups = timeline.groups_of(span.links, lanes.trace.nodes)
         if groups is not None and len(groups) <= len(_CUT_SHADES):
             for shade, group in zip(_CUT_SHADES, groups, strict=False):
                 middles = [lanes.y(node) for node in group if node in lanes]
@@ -343,13 +343,13 @@ def draw_cuts(ax: Axes, lanes: Lanes) -> list[Entry]:
 def _label_cut(
     ax: Axes,
     lanes: Lanes,
-    span: history.CutSpan,
+    span: timeline.CutSpan,
     seen: tuple[float, float],
     free_from: float,
 ) -> float:
     """Writes above the lanes what was cut, if there is room; returns where there is room next."""
     left, right, end = (points_of(ax, at) for at in (*seen, lanes.end_ms))
-    text = history.describe_cut(span.links, lanes.trace.nodes)
+    text = timeline.describe_cut(span.links, lanes.trace.nodes)
     for choice in (text, text.split(" ")[0]):
         width = 0.52 * (style.FONT_SIZE - 0.5) * len(choice)
         fits = left + width <= (end if choice == text else right)
@@ -375,7 +375,7 @@ def _add_boxes(ax: Axes, corners: Sequence[Box], *, gid: str, **look: Any) -> No
 def draw_split_brain(ax: Axes, lanes: Lanes) -> list[Entry]:
     """A striped band under the time axis' lanes while two nodes act as leader at one instant."""
     bottom = len(lanes.nodes) - 0.4
-    spans = [lanes.clip(*span) for span in history.split_brain_spans(lanes.trace)]
+    spans = [lanes.clip(*span) for span in timeline.split_brain_spans(lanes.trace)]
     seen = [span for span in spans if span is not None]
     if not seen:
         return []

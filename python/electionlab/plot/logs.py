@@ -16,12 +16,13 @@ from matplotlib.lines import Line2D
 from matplotlib.patches import FancyBboxPatch, Rectangle
 from matplotlib.transforms import Affine2D, ScaledTranslation, Transform
 
+from electionlab._util.call_errors import explained
 from electionlab.cluster.cluster import Cluster
 from electionlab.cluster.outcomes import LogEntry, Node
-from electionlab.model.protocols import Protocol, epoch_word
 from electionlab.plot import sizes, style
 from electionlab.plot.lanes import Entry, Lanes, points_of
 from electionlab.plot.sizes import Size
+from electionlab.protocols.catalog import Protocol, epoch_word
 
 Log = Sequence[LogEntry]
 #: The left edge and the width of each column, by index. A gap that begins at index i has key -i.
@@ -34,6 +35,7 @@ _OUTSIDE = "not a member"
 _SNAPSHOT, _WHITE, _NOTE = "#B8B8B8", "#FFFFFF", "#555555"
 
 
+@explained
 @sizes.sized
 def plot_logs(
     cluster: Cluster,

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import numpy as np
 
+from electionlab._util.call_errors import explained
 from electionlab.cluster.cluster import Cluster
 from electionlab.plot.ring import plot_cluster
 from electionlab.plot.roles import plot_roles
 from electionlab.plot.space_time import plot_space_time
-from electionlab.plot.svg import image_html
+from electionlab.plot.svg_export import image_html
 from electionlab.traces.trace import Trace
 
 _MAX_LANES = 16
@@ -17,6 +18,7 @@ _MAX_VIEWS = 800
 _MAX_ON_RING = 64
 
 
+@explained
 def trace_html(trace: Trace) -> str:
     """Draws a short run as a space-time diagram, and a longer one as roles over time.
 
@@ -48,6 +50,7 @@ def trace_html(trace: Trace) -> str:
     return ""
 
 
+@explained
 def cluster_html(cluster: Cluster) -> str:
     """The ring of a cluster.
 

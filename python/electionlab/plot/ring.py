@@ -14,13 +14,14 @@ from matplotlib.lines import Line2D
 from matplotlib.patches import FancyArrowPatch
 
 from electionlab._core import PendingEvent
+from electionlab._util.call_errors import explained
 from electionlab.cluster.cluster import Cluster, Node
-from electionlab.model.protocols import epoch_word
 from electionlab.model.user_protocol import UserProtocol
 from electionlab.plot import sizes, style
 from electionlab.plot.lanes import Entry
 from electionlab.plot.sizes import Size
 from electionlab.plot.titles import who_leads
+from electionlab.protocols.catalog import epoch_word
 from electionlab.traces.timeline import describe_cut
 
 _MAX_MESSAGES = 400
@@ -30,6 +31,7 @@ _VOTE = "#4D4D4D"
 _AREAS = {"h": 1.25, "X": 1.25, "s": 0.8, "D": 0.8}  # so that all shapes look equally large
 
 
+@explained
 @sizes.sized
 def plot_cluster(
     cluster: Cluster, *, ax: Axes | None = None, legend: bool = True, size: Size | None = None

@@ -6,14 +6,26 @@ from collections.abc import Iterable
 
 from matplotlib.axes import Axes
 
-from electionlab.plot import lanes as parts
+from electionlab._util.call_errors import explained
 from electionlab.plot import sizes, style
+from electionlab.plot.lanes import (
+    draw_axes,
+    draw_bars,
+    draw_cuts,
+    draw_epochs,
+    draw_marks,
+    draw_split_brain,
+    make_lanes,
+    new_axes,
+    write_headline,
+)
 from electionlab.plot.sizes import Size
 from electionlab.traces.trace import Trace
 
 _BAR = 0.56
 
 
+@explained
 @sizes.sized
 def plot_roles(
     trace: Trace,
@@ -48,15 +60,15 @@ def plot_roles(
     Raises:
         ValueError: A time or a node is out of range; the message names it.
     """
-    lanes = parts.make_lanes(trace, start_ms, end_ms, nodes)
-    ax = parts.new_axes(ax, lanes, 0.5 if len(lanes.nodes) <= 12 else 0.3)
-    parts.draw_axes(ax, lanes)
-    entries = parts.draw_bars(ax, lanes, _BAR)
-    entries += parts.draw_marks(ax, lanes)
-    entries += parts.draw_epochs(ax, lanes, above=0.0)
-    entries += parts.draw_cuts(ax, lanes)
-    entries += parts.draw_split_brain(ax, lanes)
-    parts.write_headline(ax, lanes, title=title)
+    lanes = make_lanes(trace, start_ms, end_ms, nodes)
+    ax = new_axes(ax, lanes, 0.5 if len(lanes.nodes) <= 12 else 0.3)
+    draw_axes(ax, lanes)
+    entries = draw_bars(ax, lanes, _BAR)
+    entries += draw_marks(ax, lanes)
+    entries += draw_epochs(ax, lanes, above=0.0)
+    entries += draw_cuts(ax, lanes)
+    entries += draw_split_brain(ax, lanes)
+    write_headline(ax, lanes, title=title)
     if legend:
         style.show_legend(ax, entries)
     return ax

@@ -12,12 +12,26 @@ from matplotlib.axes import Axes
 from matplotlib.collections import LineCollection
 from matplotlib.lines import Line2D
 
-from electionlab.plot import lanes as parts
+from electionlab._util.call_errors import explained
 from electionlab.plot import sizes, style
-from electionlab.plot.lanes import Entry, Lanes
+from electionlab.plot.lanes import (
+    Entry,
+    Lanes,
+    draw_axes,
+    draw_bars,
+    draw_cuts,
+    draw_epochs,
+    draw_marks,
+    draw_split_brain,
+    make_lanes,
+    new_axes,
+    segments,
+    write_headline,
+    zoom_on_elections,
+)
 from electionlab.plot.logs import draw_logs
 from electionlab.plot.sizes import Size
-from electionlab.traces import timeline as history
+from electionlab.traces import timeline
 from electionlab.traces.timeline import Flight
 from electionlab.traces.trace import Trace
 
@@ -26,6 +40,7 @@ Labels = Literal["auto", "all", "none"]
 _MAX_NAMED = 40  # messages whose names fit beside their arrows
 
 
+@explained
 @sizes.sized
 def plot_space_time(
     trace: Trace,
@@ -78,32 +93,32 @@ def plot_space_time(
 
     Source: Lamport, Time, Clocks, and the Ordering of Events in a Distributed System, 1978.
     """
-    lanes = parts.make_lanes(trace, start_ms, end_ms, nodes)
+    lanes = make_lanes(trace, start_ms, end_ms, nodes)
     if labels not in ("auto", "all", "none"):
         raise ValueError(f"labels={labels!r}: must be 'auto', 'all' or 'none'")
     if max_messages < 0:
         raise ValueError(f"max_messages={max_messages!r}: must be at least 0")
-    wanted = history.chosen_kinds(trace, kinds)
-    every = history.flights(trace)
-    late = history.late_after_ms(every) if late_after_ms is None else float(late_after_ms)
+    wanted = timeline.chosen_kinds(trace, kinds)
+    every = timeline.flights(trace)
+    late = timeline.late_after_ms(every) if late_after_ms is None else float(late_after_ms)
     seen = [f for f in every if f.kind in wanted and _visible(f, lanes)]
 
-    ax = parts.new_axes(ax, lanes, _lane_in(len(lanes.nodes)))
-    parts.draw_axes(ax, lanes)
+    ax = new_axes(ax, lanes, _lane_in(len(lanes.nodes)))
+    draw_axes(ax, lanes)
     notes = _zoom(ax, lanes, seen) if zoom else []
     cells = draw_logs(ax, lanes) if logs else []
-    entries = parts.draw_bars(ax, lanes)
+    entries = draw_bars(ax, lanes)
     entries += _draw_messages(ax, lanes, seen[:max_messages], late)
-    entries += parts.draw_marks(ax, lanes)
-    entries += parts.draw_epochs(ax, lanes, above=0.27)
-    entries += parts.draw_cuts(ax, lanes)
-    entries += parts.draw_split_brain(ax, lanes)
+    entries += draw_marks(ax, lanes)
+    entries += draw_epochs(ax, lanes, above=0.27)
+    entries += draw_cuts(ax, lanes)
+    entries += draw_split_brain(ax, lanes)
     if len(seen) > max_messages:
         notes.append(f"only the first {max_messages:,} of {len(seen):,} messages are drawn")
         ax.axvline(seen[max_messages].sent_ms, color=style.VERMILLION, linestyle=":", zorder=1)
     if labels == "all" or (labels == "auto" and len(seen) <= _MAX_NAMED):
         _write_names(ax, lanes, seen[:max_messages])
-    parts.write_headline(ax, lanes, *notes, title=title)
+    write_headline(ax, lanes, *notes, title=title)
     if legend:
         style.show_legend(ax, entries + cells)
     return ax
@@ -111,7 +126,7 @@ def plot_space_time(
 
 def _zoom(ax: Axes, lanes: Lanes, seen: Sequence[Flight]) -> list[str]:
     transits = [f.end_ms - f.sent_ms for f in seen if f.fate == "delivered"]
-    factor = parts.zoom_on_elections(ax, lanes, 1.5 * float(np.median(transits or [0.0])))
+    factor = zoom_on_elections(ax, lanes, 1.5 * float(np.median(transits or [0.0])))
     return [f"time is stretched {factor}-fold during elections (yellow)"] if factor > 1 else []
 
 
@@ -180,7 +195,7 @@ def _draw_kind(
         if not group:
             continue
         lines = LineCollection(
-            parts.segments([_ends(f, lanes) for f in group]),
+            segments([_ends(f, lanes) for f in group]),
             colors=look.colour,
             linewidths=look.width * (1.0 if group is usual else 1.3),
             linestyles=[dashes],
@@ -206,7 +221,7 @@ def _draw_kind(
     if waits:
         along = [(f.end_ms, _ends(f, lanes)[3], f.handled_ms, _ends(f, lanes)[3]) for f in waits]
         lines = LineCollection(
-            parts.segments(along), colors=look.colour, linestyles=":", linewidths=1.6, zorder=4
+            segments(along), colors=look.colour, linestyles=":", linewidths=1.6, zorder=4
         )
         lines.set_gid(f"message-waits-{kind}")
         ax.add_collection(lines, autolim=False)
@@ -214,7 +229,7 @@ def _draw_kind(
 
 def _draw_answers(ax: Axes, lanes: Lanes, seen: Sequence[Flight]) -> list[Entry]:
     """A tick in a circle or a cross in a square, where an answer that says yes or no leaves."""
-    said = history.answers(lanes.trace)
+    said = timeline.answers(lanes.trace)
     places: dict[bool, list[tuple[float, float]]] = {}
     for f in seen:
         answer = said.get((f.sender, f.receiver, f.sent_ms))

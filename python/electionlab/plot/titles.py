@@ -7,7 +7,7 @@ import itertools
 from collections.abc import Sequence
 
 from electionlab.plot import style
-from electionlab.traces import timeline as history
+from electionlab.traces import timeline
 from electionlab.traces.trace import Trace
 
 _VERBS = {"crash": "crashes", "pause": "is paused", "restart": "restarts", "resume": "resumes"}
@@ -43,12 +43,12 @@ def headline(trace: Trace, start_ms: float, end_ms: float) -> str:
     if start_ms > end_ms:
         return f"The run ends at {_ms(end_ms)}"
     periods = [period for period in _periods(trace, end_ms) if period.end_ms >= start_ms]
-    marks = [mark for mark in history.marks(trace) if start_ms <= mark.at_ms <= end_ms]
+    marks = [mark for mark in timeline.marks(trace) if start_ms <= mark.at_ms <= end_ms]
     faults = sorted(
         [(m.at_ms, f"node {m.node} {_VERBS[m.kind]}") for m in marks if m.kind in _VERBS]
         + [
             (cut.start_ms, _cut(cut, trace.nodes))
-            for cut in history.cut_spans(trace)
+            for cut in timeline.cut_spans(trace)
             if start_ms <= cut.start_ms <= end_ms
         ]
     )
@@ -79,8 +79,8 @@ def _ms(value: float) -> str:
     return f"{style.digits(value)} ms"
 
 
-def _cut(cut: history.CutSpan, members: int) -> str:
-    if history.groups_of(cut.links, members):
+def _cut(cut: timeline.CutSpan, members: int) -> str:
+    if timeline.groups_of(cut.links, members):
         return "the network splits"
     return "a link is cut" if len(set(map(frozenset, cut.links))) == 1 else "links are cut"
 

@@ -16,8 +16,7 @@ from electionlab._util.untrusted import last_words, new_lines
 from electionlab._util.validation import milliseconds, whole_number
 from electionlab.logs.events import Event, Format
 from electionlab.logs.roles import RealLeader, RoleObservation
-from electionlab.real.harness import discovery as servers
-from electionlab.real.harness import slow_disk as disk
+from electionlab.real.harness import discovery, slow_disk
 from electionlab.real.harness.processes import Children, ServerError, free_ports
 from electionlab.real.harness.proxy_client import ProxiedLinks, Way
 from electionlab.traces.observed import ObservedTrace, Recorder
@@ -68,13 +67,13 @@ class RealCluster(ABC):
         write_delay_ms: float | None = None,
     ) -> None:
         if endpoints is not None:
-            servers.check_endpoints(endpoints)
+            discovery.check_endpoints(endpoints)
             nodes, partitions = len(endpoints), False
         self.nodes = whole_number("nodes", nodes, 1, 9)
         self._partitions = bool(partitions) and self.nodes > 1
         self.exists = endpoints is not None
         self.endpoints: list[str] = list(endpoints or ())
-        self.system: dict[str, Any] = {} if self.exists else {"machine": servers.machine()}
+        self.system: dict[str, Any] = {} if self.exists else {"machine": discovery.machine()}
         if write_delay_ms is not None and not self.exists:
             self.system["write_delay_ms"] = milliseconds("write_delay_ms", write_delay_ms)
         self._running = False
@@ -234,8 +233,8 @@ class RealCluster(ABC):
         argv, delay = self._argv(node), self._delay_file(node)
         if "write_delay_ms" in self.system:
             if not delay.exists():  # a restart does not repair the disk
-                disk.set_delay(delay, self.system["write_delay_ms"])
-            script = [sys.executable, "-I", "-S", disk.__file__]
+                slow_disk.set_delay(delay, self.system["write_delay_ms"])
+            script = [sys.executable, "-I", "-S", slow_disk.__file__]
             argv = [*script, str(delay), self._slowed_suffix, *argv]
         pid = self.children.start(_name(node), argv)
         if self._links is not None:
@@ -344,7 +343,7 @@ class RealCluster(ABC):
         path = self._delay_file(node)
         if not path.exists():
             raise ValueError("write_delay_ms=None: set_disk needs a cluster with 0 or more")
-        disk.set_delay(path, delay_ms)
+        slow_disk.set_delay(path, delay_ms)
         self._note("set_disk", node=node, fields={"write_delay_ms": delay_ms})
         return node
 

@@ -44,7 +44,7 @@ def make_election(plan: dict[str, Any]) -> Any:
     """The recipe that the plan names."""
     recipe, endpoints = plan["recipe"], plan["endpoints"]
     if recipe in ("zookeeper", "kazoo", "ignored_vanishing"):
-        from electionlab.real.recipes import flawed as broken
+        from electionlab.real.recipes import flawed
         from electionlab.real.recipes.kazoo_builtin import KazooElection
         from electionlab.real.recipes.zookeeper import ZooKeeperElection
 
@@ -55,17 +55,17 @@ def make_election(plan: dict[str, Any]) -> Any:
         of_zookeeper: dict[str, Any] = {
             "zookeeper": ZooKeeperElection,
             "kazoo": KazooElection,
-            "ignored_vanishing": broken.ignored_vanishing,
+            "ignored_vanishing": flawed.ignored_vanishing,
         }
         return of_zookeeper[recipe](endpoints, plan["place"], plan["name"], plan["ttl_s"])
     from electionlab.real.harness.etcd_client import Gateway
-    from electionlab.real.recipes import flawed as broken
+    from electionlab.real.recipes import flawed
     from electionlab.real.recipes.etcd import EtcdElection
 
     recipes: dict[str, Any] = {
         "etcd": EtcdElection,
-        "unconditional_put": broken.UnconditionalPut,
-        "unread_renewal": broken.UnreadRenewal,
+        "unconditional_put": flawed.UnconditionalPut,
+        "unread_renewal": flawed.UnreadRenewal,
     }
 
     class Telling(Gateway):

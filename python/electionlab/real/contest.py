@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any
 from electionlab._util.untrusted import new_lines, parse_json
 from electionlab._util.validation import no_such, whole_number
 from electionlab.real.cluster import RealCluster
-from electionlab.real.harness import discovery as servers
+from electionlab.real.harness import discovery
 from electionlab.real.harness.discovery import check_endpoints
 from electionlab.real.harness.processes import Children, ServerError, free_ports
 from electionlab.real.harness.proxy_client import ProxiedLinks
@@ -213,7 +213,7 @@ class Contest:
         if self._children is not None:
             raise ServerError("the contest is already running")
         if RECIPES[self.recipe] == "zookeeper":
-            servers.need_kazoo()
+            discovery.need_kazoo()
         endpoints = self.endpoints
         self._children = Children()
         self._launched: dict[int, int] = {}
@@ -254,7 +254,7 @@ class Contest:
         }  # fmt: skip
         self._launched[node] = time.monotonic_ns()
         # The client library's path, and the credentials for existing servers.
-        env = {"PYTHONPATH": ":".join(p for p in sys.path if p)} | servers.credentials()
+        env = {"PYTHONPATH": ":".join(p for p in sys.path if p)} | discovery.credentials()
         self.children.start(
             f"contender{node}", [sys.executable, str(_CONTENDER), json.dumps(plan)], env=env
         )

@@ -10,7 +10,7 @@ from electionlab.logs.events import Event
 from electionlab.logs.formats import ETCD
 from electionlab.logs.roles import RoleObservation, observation_of
 from electionlab.real.cluster import RealCluster
-from electionlab.real.harness import discovery as servers
+from electionlab.real.harness import discovery
 from electionlab.real.harness.etcd_client import Gateway, GatewayError, to_json
 from electionlab.real.harness.processes import ServerError
 
@@ -67,7 +67,7 @@ class EtcdCluster(RealCluster):
         self.election_ms = whole_number("election_ms", election_ms, 5 * self.heartbeat_ms, 50_000)
         self.pre_vote = bool(pre_vote)
         self.durable = bool(durable)
-        self.server = servers.etcd(program)
+        self.server = discovery.etcd(program)
         # Older ones always wait for the disk.
         can = [int(n) for n in re.findall(r"\d+", self.server.version)[:2]] >= [3, 5]
         syncs = self.durable or write_delay_ms is not None

@@ -12,7 +12,7 @@ from electionlab.logs.events import Event
 from electionlab.logs.formats import ZOOKEEPER
 from electionlab.logs.roles import RoleObservation, observation_of
 from electionlab.real.cluster import RealCluster
-from electionlab.real.harness import discovery as servers
+from electionlab.real.harness import discovery
 from electionlab.real.harness.zookeeper_auth import connect
 
 #: The pattern is ZooKeeper's default.
@@ -75,7 +75,7 @@ class ZooKeeperEnsemble(RealCluster):
         self.sync_limit = whole_number("sync_limit", sync_limit, 1, 1000)
         self.durable = bool(durable) and write_delay_ms is None
         self._syncs = self.durable or write_delay_ms is not None
-        self.server = servers.zookeeper(folder)
+        self.server = discovery.zookeeper(folder)
         self.system |= {
             "server": f"ZooKeeper {self.server.version}",
             "java": self.server.java_version,

@@ -1,1 +1,11 @@
-"""Parameter sweeps, their statistics, and formulas to compare them with."""
+"""Parameter sweeps: their points, their results and their statistics.
+
+`electionlab.sweep` runs many trials at each point and returns a `Sweep`. `grid`, `zipped` and
+`latin_hypercube` choose the points, and `Precision` chooses the number of trials. The module
+`formulas` has closed-form results to compare with, and `electionlab.experiments` says what happens
+in a trial.
+"""
+
+import lazy_loader
+
+__getattr__, __dir__, __all__ = lazy_loader.attach_stub(__name__, __file__)

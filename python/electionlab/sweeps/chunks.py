@@ -19,7 +19,7 @@ import numpy as np
 import numpy.typing as npt
 
 from electionlab._util.validation import no_such
-from electionlab.model.protocols import loaded_class
+from electionlab.protocols.catalog import loaded_class
 from electionlab.sweeps.points import Point, Work
 
 Columns = dict[str, npt.NDArray[Any]]

@@ -12,7 +12,8 @@ from typing import Any
 import numpy as np
 import numpy.typing as npt
 
-from electionlab.sweeps import intervals as _intervals
+from electionlab._util.optional import require
+from electionlab.sweeps import intervals
 from electionlab.sweeps.chunks import FLAGS
 
 Array = npt.NDArray[Any]
@@ -103,14 +104,14 @@ def estimate(values: Array, statistic: Statistic, *, seed: int = 0) -> Estimate:
         return _quantile(sample, level, missing)
     if statistic == "share":
         hits = int(np.count_nonzero(sample > 0))
-        return Estimate(hits / size, *_intervals.of_share(hits, size), size, missing)
+        return Estimate(hits / size, *intervals.of_share(hits, size), size, missing)
     known = sample[~np.isnan(sample)] if missing else sample
     if known.size == 0:
         return Estimate(math.nan, math.nan, math.nan, size, missing)
     if callable(statistic):
         return Estimate(*_bootstrap(known, statistic, seed), size, missing)
     positive = known.min() >= 0
-    ends = _intervals.of_bounded_mean(known, 0) if positive else _intervals.of_mean(known)
+    ends = intervals.of_bounded_mean(known, 0) if positive else intervals.of_mean(known)
     return Estimate(float(known.mean()), *ends, size, missing)
 
 
@@ -119,7 +120,7 @@ def _quantile(sample: Array, level: float, missing: int) -> Estimate:
     late = np.where(np.isnan(sample), np.inf, sample) if missing else sample
     ordered = np.sort(late)
     value = float(ordered[max(0, math.ceil(level * ordered.size) - 1)])
-    low, high = _intervals.of_quantile(ordered, level)
+    low, high = intervals.of_quantile(ordered, level)
     if math.isinf(value):
         value = math.nan
     return Estimate(value, low, high, sample.size, missing)
@@ -128,6 +129,7 @@ def _quantile(sample: Array, level: float, missing: int) -> Estimate:
 def _bootstrap(
     known: Array, statistic: Callable[[Array], float], seed: int
 ) -> tuple[float, float, float]:
+    require("scipy")
     from scipy import stats
 
     value = float(statistic(known))

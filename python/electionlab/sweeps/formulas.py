@@ -20,9 +20,12 @@ import numpy as np
 import numpy.typing as npt
 
 from electionlab import _core
+from electionlab._util.call_errors import explained
+from electionlab._util.optional import require
 from electionlab._util.validation import milliseconds, truth, whole_number
-from electionlab.model.network import Delay, DelayLike, plain
-from electionlab.model.protocols import PROTOCOLS
+from electionlab.delays import Delay, DelayLike
+from electionlab.model.network import plain
+from electionlab.protocols.catalog import PROTOCOLS
 
 Array = npt.NDArray[np.float64]
 
@@ -68,6 +71,7 @@ def split_vote_probability(nodes: int, waiting: int, latency: float) -> float:
 
     Source: Ongaro, Consensus: Bridging Theory and Practice, 2014, chapter 9.
     """
+    require("scipy")
     from scipy import stats
 
     nodes = whole_number("nodes", nodes, 2)
@@ -123,6 +127,7 @@ def swim_detection_periods(nodes: int, *, round_robin: bool = False) -> float:
     return 1 / (1 - (1 - 1 / others) ** others)
 
 
+@explained
 def phi(
     silence_ms: npt.ArrayLike, *, mean_ms: npt.ArrayLike, deviation_ms: npt.ArrayLike
 ) -> Array | float:
@@ -236,6 +241,7 @@ def survival(delay: Delay) -> tuple[Callable[[Array], Array], list[float]]:
     return lambda x: (1 + np.maximum(x - low, 0.0) / scale) ** -shape, [low]
 
 
+@explained
 @dataclasses.dataclass(frozen=True, kw_only=True)
 class NfdQuality:
     """What NFD-S promises on a link whose delays and losses are independent.
@@ -266,6 +272,7 @@ class NfdQuality:
         return 1e3 / self.mistake_recurrence_ms
 
 
+@explained
 def nfd_s_quality(
     *,
     heartbeat_interval_ms: float,
@@ -349,6 +356,7 @@ def phi_timeout_ms(*, mean_ms: float, deviation_ms: float, threshold: float) -> 
 
     Source: Hayashibara, Defago, Yared and Katayama, SRDS 2004, section 4.
     """
+    require("scipy")
     from scipy import stats
 
     return float(mean_ms + deviation_ms * stats.norm.isf(10.0**-threshold))
@@ -368,7 +376,7 @@ class Setting:
     """The settings of a sweep point, in the form that formulas need.
 
     Args:
-        definition: The definition of one of `electionlab.Sweep.points`.
+        definition: The definition of one of `electionlab.sweeps.Sweep.points`.
     """
 
     def __init__(self, definition: Mapping[str, Any]) -> None:
@@ -463,8 +471,8 @@ def _phi(point: Setting) -> float:
     return silence + point.delay_ms - point.since_heartbeat_ms
 
 
-#: The formulas for `electionlab.Sweep.plot_lines`. Each predicts a point's value, or returns NaN if
-#: it does not apply. docs/guides/sweeps.md says which measure each one predicts.
+#: The formulas for `electionlab.sweeps.Sweep.plot_lines`. Each predicts a point's value, or returns
+#: NaN if it does not apply. docs/guides/sweeps.md says which measure each one predicts.
 FORMULAS: dict[str, Callable[[Setting], float]] = {
     "first_timeout": _first_timeout,
     "split_vote": _split_vote,

@@ -8,6 +8,8 @@ import math
 import numpy as np
 import numpy.typing as npt
 
+from electionlab._util.optional import require
+
 #: Level of every confidence interval.
 CONFIDENCE = 0.95
 
@@ -22,6 +24,7 @@ _FEW_TRIALS = 10
 
 @functools.lru_cache(maxsize=4096)
 def _students_t(freedom: int) -> float:
+    require("scipy")
     from scipy import stats
 
     return float(stats.t.ppf(1 - _TAIL, freedom))
@@ -45,6 +48,7 @@ def of_share(hits: int, trials: int) -> Interval:
     Raises:
         ValueError: There are no trials, or more hits than trials.
     """
+    require("scipy")
     from scipy import stats
 
     interval = stats.binomtest(hits, trials).proportion_ci(CONFIDENCE, method="wilson")
@@ -110,6 +114,7 @@ def of_quantile(values: npt.ArrayLike, level: float) -> Interval:
 
 def of_count(count: int) -> Interval:
     """The exact interval for a Poisson mean, from one count (Garwood 1936)."""
+    require("scipy")
     from scipy import stats
 
     low = float(stats.chi2.ppf(_TAIL, 2 * count)) / 2 if count else 0.0

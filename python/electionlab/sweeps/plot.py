@@ -7,6 +7,10 @@ import textwrap
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
+from electionlab._util.optional import require
+
+require("matplotlib")
+
 import numpy as np
 import numpy.typing as npt
 from matplotlib.artist import Artist

@@ -16,11 +16,12 @@ import numpy as np
 from electionlab import _core
 from electionlab._util.validation import meant, whole_number
 from electionlab.cluster.cluster import Cluster, make_config
-from electionlab.model.network import Delay, Link, Machine, Network, plain
-from electionlab.model.protocols import OptionsByNode, Protocol, make_protocol, options_by_node
+from electionlab.delays import Delay
+from electionlab.experiments import Experiment, check_parameters
+from electionlab.model.network import Link, Machine, Network, plain
 from electionlab.model.user_protocol import UserProtocol
 from electionlab.model.user_protocol import plain as plain_state
-from electionlab.sweeps.experiments import Experiment, check_parameters
+from electionlab.protocols.catalog import OptionsByNode, Protocol, make_protocol, options_by_node
 from electionlab.sweeps.samplers import points_of
 
 #: Entries of a cluster's configuration that can be swept as "config.NAME".

@@ -14,6 +14,8 @@ import numpy.typing as npt
 
 from electionlab._core import __version__, trial_measures
 from electionlab._util import untrusted
+from electionlab._util.call_errors import explained
+from electionlab._util.optional import require
 from electionlab._util.validation import no_such, path_of, whole_number
 from electionlab.sweeps.chunks import FLAGS
 from electionlab.sweeps.estimates import Estimate, Statistic, estimate, split_unit, summary
@@ -43,6 +45,7 @@ def _joined(parts: Sequence[Array], kind: Any = None) -> Array:
     return joined
 
 
+@explained
 @dataclasses.dataclass(frozen=True, eq=False, repr=False)
 class Sweep:
     """The immutable result of `sweep`.
@@ -258,6 +261,7 @@ class Sweep:
         Raises:
             ValueError: There is no such measure or statistic.
         """
+        require("pandas")
         import pandas as pd
 
         _, unit = split_unit(measure)
@@ -291,6 +295,7 @@ class Sweep:
 
     def _swept(self) -> pd.DataFrame:
         """What was swept, a line for each point."""
+        require("pandas")
         import pandas as pd
 
         return pd.DataFrame(
@@ -320,6 +325,7 @@ class Sweep:
         Raises:
             ValueError: ``per`` is none of these.
         """
+        require("pandas")
         import pandas as pd
 
         if per not in ("point", "all", "trial"):
@@ -387,6 +393,7 @@ class Sweep:
         The columns are those of ``to_frame("trial")``. Needs pyarrow (``pip install
         electionlab[parquet]``).
         """
+        require("pyarrow")
         import pyarrow as pa
         from pyarrow import parquet
 
@@ -403,6 +410,7 @@ class Sweep:
         Raises:
             ValueError: The file is damaged or is not a sweep result.
         """
+        require("pyarrow")
         import pyarrow as pa
         from pyarrow import parquet
 

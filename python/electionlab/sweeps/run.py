@@ -17,16 +17,17 @@ import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
+from electionlab import experiments
 from electionlab._core import __version__
+from electionlab._util.call_errors import explained
 from electionlab._util.progress import Counted, counted, ctrl_c
 from electionlab._util.validation import above_zero, no_such, path_of, truth, whole_number
+from electionlab.experiments import Experiment
 from electionlab.model.network import Machine, Network
-from electionlab.model.protocols import OptionsByNode, Protocol
 from electionlab.model.user_protocol import UserProtocol
-from electionlab.sweeps import experiments
+from electionlab.protocols.catalog import OptionsByNode, Protocol
 from electionlab.sweeps.chunks import FLAGS, LAST_S, POLL_S, Columns, Progress, Runner, size_of
 from electionlab.sweeps.estimates import Statistic, check_statistic, estimate
-from electionlab.sweeps.experiments import Experiment
 from electionlab.sweeps.journal import Journal
 from electionlab.sweeps.points import Base, Point, Work, make_points
 from electionlab.sweeps.result import Sweep
@@ -38,6 +39,7 @@ if TYPE_CHECKING:
 MAX_DOUBLINGS = 10
 
 
+@explained
 @dataclasses.dataclass(frozen=True)
 class Precision:
     """A stopping rule that adds trials to a point until an estimate is precise enough.
@@ -70,6 +72,7 @@ class Precision:
             whole_number("max_trials", self.max_trials, 1, 10**9)
 
 
+@explained
 def sweep(
     protocol: Protocol | UserProtocol,
     over: Mapping[str, Any] | Sequence[Mapping[str, Any]] = (),
@@ -109,8 +112,8 @@ def sweep(
         network: The links. By default they have one-way delays of 5 to 10 ms and no faults.
         machine: The disk, clock and processing settings of every node.
         options: Overrides the protocol's options for some nodes, as for `Cluster`.
-        faults: Actions to apply at the start of each trial, such as ``el.at_random``. You can also
-            pass a function that returns them, and sweep its parameters as "faults.NAME".
+        faults: Actions to apply at the start of each trial, such as ``el.actions.at_random``. You
+            can also pass a function that returns them, and sweep its parameters as "faults.NAME".
         trials: The number of trials per point, at least 1. With ``until``, it is the minimum.
         first_trial: The number of the first trial. Use it to add trials to an earlier result.
         seed: The random seed, 0 or greater. It determines every trial.
@@ -148,7 +151,7 @@ def sweep(
     if resume and save is None:
         raise ValueError("resume=True: needs save=, the journal to continue from")
     if until is not None and not isinstance(until, Precision):
-        raise ValueError(f"until={until!r}: must be an electionlab.Precision")
+        raise ValueError(f"until={until!r}: must be an electionlab.sweeps.Precision")
     base = Base(
         protocol,
         _default_experiment(protocol) if experiment is None else experiment,

@@ -18,10 +18,12 @@ from typing import Any
 
 import numpy as np
 
+from electionlab import experiments
+from electionlab._util.call_errors import explained
+from electionlab._util.optional import require
 from electionlab._util.validation import whole_number
 from electionlab.model.network import Machine, Network
-from electionlab.model.protocols import PROTOCOLS
-from electionlab.sweeps import experiments
+from electionlab.protocols.catalog import PROTOCOLS
 
 EXPERIMENTS: tuple[Any, ...] = (
     experiments.ColdStart, experiments.LeaderCrash, experiments.Partition, experiments.Pause,
@@ -68,6 +70,7 @@ def _may_be_range(name: str) -> bool:
     return any(f.name == field and re.search("tuple|DelayLike", str(f.type)) for f in fields)
 
 
+@explained
 def grid(over: Mapping[str, Iterable[Any]]) -> list[dict[str, Any]]:
     """Returns every combination of the values. The last parameter changes fastest.
 
@@ -84,6 +87,7 @@ def grid(over: Mapping[str, Iterable[Any]]) -> list[dict[str, Any]]:
     return [dict(zip(lists, each, strict=True)) for each in itertools.product(*lists.values())]
 
 
+@explained
 def zipped(over: Mapping[str, Iterable[Any]]) -> list[dict[str, Any]]:
     """Combines the first values of all parameters, then the second values, and so on.
 
@@ -100,6 +104,7 @@ def zipped(over: Mapping[str, Iterable[Any]]) -> list[dict[str, Any]]:
     return [dict(zip(lists, each, strict=True)) for each in zip(*lists.values(), strict=True)]
 
 
+@explained
 def latin_hypercube(
     ranges: Mapping[str, tuple[float, float]], points: int, *, seed: int = 0
 ) -> list[dict[str, Any]]:
@@ -115,6 +120,7 @@ def latin_hypercube(
 
     Source: McKay, Beckman and Conover, Technometrics 21(2), 1979; scipy.stats.qmc.
     """
+    require("scipy")
     from scipy.stats import qmc
 
     if not isinstance(ranges, Mapping) or not ranges:

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 import numpy as np
 
 from electionlab import _core
+from electionlab._util.optional import require
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -21,31 +22,9 @@ if TYPE_CHECKING:
 _ANSWERS = ("HeartbeatReply", "RoundHeartbeatReply")
 
 
-def acknowledged(trace: Trace, *, within_ms: float = 300.0) -> pd.DataFrame:
-    """The spans in which a leader was acknowledged by a quorum.
-
-    A Raft leader is acknowledged while a quorum, counting the leader itself, has answered a
-    heartbeat of its current term within the last ``within_ms``. The option ``quorum`` defines the
-    quorum. By default it is a majority of the voting members.
-
-    Args:
-        trace: A run of Raft, with or without a resource.
-        within_ms: The maximum age of an answer. Must be above 0.
-
-    Returns:
-        One row per span, sorted by time, with the columns from_ms, to_ms (float64), node and epoch
-        (int64; the term). Spans can overlap only if they belong to different nodes.
-
-    Raises:
-        ValueError: The trace is not from a Raft run, or ``within_ms`` is not above 0.
-
-    Example:
-        >>> import electionlab as el
-        >>> cluster = el.Cluster(el.Raft(nodes=3), seed=1, initial_leader=1)
-        >>> _ = cluster.run(until=1000), cluster.partition([1], [2, 3]), cluster.run(until=1500)
-        >>> el.acknowledged(cluster.trace)[["node", "epoch"]].values.tolist()
-        [[1, 1], [3, 2]]
-    """
+def acknowledged(trace: Trace, *, within_ms: float) -> pd.DataFrame:
+    """Computes `electionlab.Trace.acknowledged`."""
+    require("pandas")
     import pandas as pd
 
     if trace.protocol not in ("raft", "raft_with_workload"):
@@ -123,20 +102,8 @@ def acknowledged(trace: Trace, *, within_ms: float = 300.0) -> pd.DataFrame:
     return frame.astype({"from_ms": float, "to_ms": float, "node": "int64", "epoch": "int64"})
 
 
-def acknowledged_share(trace: Trace, *, within_ms: float = 300.0) -> float:
-    """The share of a run in which some leader was acknowledged by a quorum, 0 to 1.
-
-    Args:
-        trace: A run of Raft.
-        within_ms: The maximum age of an answer. Must be above 0; see `acknowledged`.
-
-    Returns:
-        The time with at least one acknowledged leader, divided by the length of the run. NaN if the
-        run has zero length.
-
-    Raises:
-        ValueError: As for `acknowledged`.
-    """
+def acknowledged_share(trace: Trace, *, within_ms: float) -> float:
+    """Computes `electionlab.Trace.acknowledged_share`."""
     total, reached = 0.0, 0.0
     for begin, end in acknowledged(trace, within_ms=within_ms)[["from_ms", "to_ms"]].to_numpy():
         total += max(end - max(begin, reached), 0.0)

@@ -12,10 +12,12 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
-from electionlab.traces.trace import Trace
+from electionlab._util.optional import require
 
 if TYPE_CHECKING:
     import pandas as pd
+
+    from electionlab.traces.trace import Trace
 
 _COLUMNS = {
     "asked_ms": "float64", "answered_ms": "float64", "node": "int64", "request": "str",
@@ -36,31 +38,8 @@ _ANSWERED = {
 
 
 def answers(trace: Trace) -> pd.DataFrame:
-    """The proposals, reads and membership changes of a run of `RaftLog`, with their outcomes.
-
-    A command that a node misses because it is down or paused does not appear.
-
-    Args:
-        trace: A run of `RaftLog`, with or without a resource.
-
-    Returns:
-        One row per request, in order. ``asked_ms`` is when the ``node`` handled it, and
-        ``answered_ms`` is NaN if the node never answered. ``request`` is "value", "change" or
-        "read". ``entry`` is the index of the request's entry, or of the last entry that a read saw.
-        ``outcome`` is "applied", "not leader", "refused" (the trace says why), "pending", or
-        "unknown" if the leader stepped down or crashed, so that the entry may or may not commit.
-
-    Raises:
-        ValueError: The trace is from another protocol.
-
-    Example:
-        >>> import electionlab as el
-        >>> cluster = el.Cluster(el.RaftLog(nodes=3), seed=1, initial_leader=1)
-        >>> _ = cluster.run(until=10), cluster.command(1, "Propose", value=7)
-        >>> _ = cluster.command(2, "Propose", value=8), cluster.run(until=100)
-        >>> el.answers(cluster.trace)[["value", "outcome"]].values.tolist()
-        [[7, 'applied'], [8, 'not leader']]
-    """
+    """Computes `electionlab.Trace.answers`."""
+    require("pandas")
     import pandas as pd
 
     if trace.protocol.removesuffix("_with_workload") != "raft_log":

@@ -18,8 +18,11 @@ from typing import TYPE_CHECKING, Any, Literal
 import numpy.typing as npt
 
 from electionlab import _core
+from electionlab._util.call_errors import explained
+from electionlab._util.optional import require
 from electionlab._util.validation import path_of
-from electionlab.model.actions import Action
+from electionlab.actions import Action
+from electionlab.traces import availability, client_history
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -39,6 +42,7 @@ class TraceError(ValueError):
     """A file is truncated, altered, not a trace, or in an unknown format version."""
 
 
+@explained
 class Trace:
     """The record of a run, up to the moment the trace was taken.
 
@@ -168,7 +172,7 @@ class Trace:
     @property
     def hash(self) -> str:
         """A hash of all rows as 16 hex digits. Equal runs have equal hashes on any machine."""
-        return self._core.hash()  # type: ignore[no-any-return]
+        return self._core.hash()
 
     def row(self, index: int) -> dict[str, Any]:
         """Returns one row as a dictionary with names instead of codes, as in a trace file.
@@ -196,6 +200,8 @@ class Trace:
             and "" in text.
         """
         import numpy as np
+
+        require("pandas")
         import pandas as pd
 
         c = self.columns
@@ -231,6 +237,73 @@ class Trace:
                 "text": pd.Series([self._core.text(i) for i in range(len(self))], dtype="str"),
             }
         )
+
+    def answers(self) -> pd.DataFrame:
+        """The proposals, reads and membership changes of a run of `RaftLog`, with their outcomes.
+
+        A command that a node misses because it is down or paused does not appear.
+
+        Returns:
+            One row per request, in order. ``asked_ms`` is when the ``node`` handled it, and
+            ``answered_ms`` is NaN if the node never answered. ``request`` is "value", "change" or
+            "read". ``entry`` is the index of the request's entry, or of the last entry that a read
+            saw. ``outcome`` is "applied", "not leader", "refused" (the trace says why), "pending",
+            or "unknown" if the leader stepped down or crashed, so that the entry may or may not
+            commit.
+
+        Raises:
+            ValueError: The trace is from another protocol.
+
+        Example:
+            >>> import electionlab as el
+            >>> cluster = el.Cluster(el.RaftLog(nodes=3), seed=1, initial_leader=1)
+            >>> _ = cluster.run(until=10), cluster.command(1, "Propose", value=7)
+            >>> _ = cluster.command(2, "Propose", value=8), cluster.run(until=100)
+            >>> cluster.trace.answers()[["value", "outcome"]].values.tolist()
+            [[7, 'applied'], [8, 'not leader']]
+        """
+        return client_history.answers(self)
+
+    def acknowledged(self, *, within_ms: float = 300.0) -> pd.DataFrame:
+        """The spans in which a leader was acknowledged by a quorum.
+
+        A Raft leader is acknowledged while a quorum, counting the leader itself, has answered a
+        heartbeat of its current term within the last ``within_ms``. The option ``quorum`` defines
+        the quorum. By default it is a majority of the voting members.
+
+        Args:
+            within_ms: The maximum age of an answer. Must be above 0.
+
+        Returns:
+            One row per span, sorted by time, with the columns from_ms, to_ms (float64), node and
+            epoch (int64; the term). Spans can overlap only if they belong to different nodes.
+
+        Raises:
+            ValueError: The trace is not from a Raft run, or ``within_ms`` is not above 0.
+
+        Example:
+            >>> import electionlab as el
+            >>> cluster = el.Cluster(el.Raft(nodes=3), seed=1, initial_leader=1)
+            >>> _ = cluster.run(until=1000), cluster.partition([1], [2, 3]), cluster.run(until=1500)
+            >>> cluster.trace.acknowledged()[["node", "epoch"]].values.tolist()
+            [[1, 1], [3, 2]]
+        """
+        return availability.acknowledged(self, within_ms=within_ms)
+
+    def acknowledged_share(self, *, within_ms: float = 300.0) -> float:
+        """The share of a run in which some leader was acknowledged by a quorum, 0 to 1.
+
+        Args:
+            within_ms: The maximum age of an answer. Must be above 0; see `acknowledged`.
+
+        Returns:
+            The time with at least one acknowledged leader, divided by the length of the run. NaN if
+            the run has zero length.
+
+        Raises:
+            ValueError: As for `acknowledged`.
+        """
+        return availability.acknowledged_share(self, within_ms=within_ms)
 
     # --- files ------------------------------------------------------------------------------------
 
@@ -287,9 +360,9 @@ class Trace:
                 the message says which.
             OSError: The file cannot be read.
         """
-        from electionlab.cluster import replay as files
+        from electionlab.cluster import replay
 
-        return files.load_trace(path, protocol=protocol)
+        return replay.load_trace(path, protocol=protocol)
 
     def replay(self) -> Cluster:
         """Replays the run and returns a new cluster at its end, ready to step or undo."""

@@ -217,5 +217,5 @@ def test_needs_no_optional_library() -> None:
         import sys
         sys.modules.update(scipy=None, pandas=None, matplotlib=None)
         import electionlab as el
-        str(el.advise("etcd", settings=[{}], trials=400, fsync_ms=el.lognormal(8, 1)))"""
+        str(el.advise("etcd", settings=[{}], trials=400, fsync_ms=el.delays.lognormal(8, 1)))"""
     subprocess.run([sys.executable, "-c", code], check=True)

@@ -16,7 +16,7 @@ from electionlab.logs.lines import first_time
 Files = dict[str, list[str]]
 
 
-def audit_of(files: Files, folder: Path) -> el.Audit:
+def audit_of(files: Files, folder: Path) -> el.types.Audit:
     """Writes the files and audits them."""
     for name, lines in files.items():
         (folder / name).write_text("".join(line + "\n" for line in lines), encoding="utf-8")

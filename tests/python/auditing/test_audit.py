@@ -55,11 +55,11 @@ def files_of(name: str) -> Files:
 
 
 @functools.cache
-def whole(name: str) -> el.Audit:
+def whole(name: str) -> el.types.Audit:
     return el.audit(paths_of(name))
 
 
-def facts(audit: el.Audit) -> list[tuple[Any, ...]]:
+def facts(audit: el.types.Audit) -> list[tuple[Any, ...]]:
     return [(change.term, change.from_, change.to, change.cause) for change in audit.changes]
 
 

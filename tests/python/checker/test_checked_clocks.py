@@ -21,7 +21,7 @@ MOMENTS = {
 OF_OTHERS = {"asked_at"}
 
 
-def somebody_leads(state: el.CheckedState) -> bool:
+def somebody_leads(state: el.checker.CheckedState) -> bool:
     return bool(state.leaders)
 
 
@@ -40,7 +40,7 @@ def from_now_on(value: Any, clock_ms: float, furthest_ms: float) -> Any:
     return value
 
 
-def assert_same_states(run: el.Run, horizon_ms: float) -> None:
+def assert_same_states(run: el.checker.Run, horizon_ms: float) -> None:
     """Each state along the run is that of a simulated cluster which takes the same steps."""
     for step, state in enumerate(run.states):
         cluster = run.cluster(step)
@@ -56,7 +56,7 @@ def assert_same_states(run: el.Run, horizon_ms: float) -> None:
             assert sorted(fields["timers_due_ms"]) == sorted(node["timers"])
 
 
-def lease(drift: float) -> el.Protocol:
+def lease(drift: float) -> el.protocols.Protocol:
     return el.Lease(
         2,
         lease_ttl_ms=100,
@@ -82,12 +82,12 @@ def test_leases_are_safe_up_to_the_rates_that_they_allow_for_and_not_beyond(drif
         result = el.check(
             lease(drift),
             "one_leader_at_a_time",
-            timing=el.Timing(
+            timing=el.checker.Timing(
                 tick_ms=10,
                 one_way_delay_ms=(10, 20),
                 rates={1: holders, 2: holders, 3: manager},
             ),
-            bounds=el.Bounds(epoch=2),
+            bounds=el.checker.Bounds(epoch=2),
         )
         case = (drift, holders, manager, str(result))
         assert "clock" not in result.bounds_hit, case
@@ -108,7 +108,7 @@ def test_a_lease_that_is_held_for_ever_is_proved_safe() -> None:
     result = el.check(
         lease(0.25),
         "one_leader_at_a_time",
-        timing=el.Timing(tick_ms=10, one_way_delay_ms=10, rates={3: 1.25}),
+        timing=el.checker.Timing(tick_ms=10, one_way_delay_ms=10, rates={3: 1.25}),
         sometimes={"both have led": lambda s: s.nodes[2]["epoch"] == 2, "one": somebody_leads},
     )
     assert result.proved, str(result)
@@ -120,8 +120,8 @@ def test_a_run_on_clocks_of_other_rates_is_the_simulators() -> None:
     run = el.check(
         lease(0.1),
         "one_leader_at_a_time",
-        timing=el.Timing(tick_ms=10, one_way_delay_ms=10, rates={1: 0.75, 3: 1.25}),
-        bounds=el.Bounds(epoch=2),
+        timing=el.checker.Timing(tick_ms=10, one_way_delay_ms=10, rates={1: 0.75, 3: 1.25}),
+        bounds=el.checker.Bounds(epoch=2),
     ).counterexample
     assert run is not None
     clocks = [run.cluster().node(node).clock_ms - run.cluster(0).node(node).clock_ms
@@ -133,7 +133,7 @@ def test_a_run_on_clocks_of_other_rates_is_the_simulators() -> None:
     assert_same_states(run, horizon_ms)
 
 
-def stale_lease(state: el.CheckedState) -> bool:
+def stale_lease(state: el.checker.CheckedState) -> bool:
     """No leader answers reads under its lease when another leads a later term."""
     leaders = [node for node in state.nodes if node["role"] == "leader"]
     return not any(
@@ -144,7 +144,7 @@ def stale_lease(state: el.CheckedState) -> bool:
     )
 
 
-def check_read_leases(drift: float, rates: tuple[float, float]) -> el.CheckResult:
+def check_read_leases(drift: float, rates: tuple[float, float]) -> el.checker.CheckResult:
     raft = el.Raft(
         3,
         reads="lease",
@@ -155,15 +155,15 @@ def check_read_leases(drift: float, rates: tuple[float, float]) -> el.CheckResul
     return el.check(
         raft,
         stale_lease,
-        timing=el.Timing(
+        timing=el.checker.Timing(
             tick_ms=10,
             one_way_delay_ms=10,
             rates={1: rates[0], 2: rates[1], 3: rates[1]},
             until_ms=140,
         ),
         initial_leader=1,
-        bounds=el.Bounds(epoch=2),
-        faults=el.Budget(partitions=1, partition_family=[[{1}, {2, 3}]], heals=False),
+        bounds=el.checker.Bounds(epoch=2),
+        faults=el.checker.Budget(partitions=1, partition_family=[[{1}, {2, 3}]], heals=False),
         sometimes={"two lead": lambda state: len(state.leaders) == 2},
     )
 
@@ -186,22 +186,22 @@ def test_read_leases_of_raft_hold_as_far_as_their_bound_on_clocks_does() -> None
     [
         (el.KubernetesLease(2, lease_duration_ms=4000, renew_deadline_ms=3000, retry_period_ms=1000,
                        request_timeout_ms=1000, jitter_percent=100),
-         el.Timing(tick_ms=500, one_way_delay_ms=500), {"states"}),
+         el.checker.Timing(tick_ms=500, one_way_delay_ms=500), {"states"}),
         (el.Raft(3, pre_vote=True, check_quorum=True, election_timeout_ms=(40, 60),
                  heartbeat_interval_ms=20),
-         el.Timing(tick_ms=20, one_way_delay_ms=(0, 20)), {"states"}),
+         el.checker.Timing(tick_ms=20, one_way_delay_ms=(0, 20)), {"states"}),
     ],
     ids=["kubernetes", "raft"],
 )  # fmt: skip
 def test_protocols_that_read_their_clocks_are_followed(
-    protocol: el.Protocol, timing: el.Timing, bounds_hit: set[str]
+    protocol: el.protocols.Protocol, timing: el.checker.Timing, bounds_hit: set[str]
 ) -> None:
     result = el.check(
         protocol,
         [],
         timing=timing,
         sometimes={"a leader": somebody_leads},
-        bounds=el.Bounds(states=20_000),
+        bounds=el.checker.Bounds(states=20_000),
     )
     assert "clock" not in result.bounds_hit
     run = result.witnesses["a leader"]
@@ -209,12 +209,12 @@ def test_protocols_that_read_their_clocks_are_followed(
     assert_same_states(run, run.cluster(0).node(1).clock_ms)
 
 
-def heartbeats(**timing: Any) -> el.CheckResult:
+def heartbeats(**timing: Any) -> el.checker.CheckResult:
     return el.check(
         el.HeartbeatElection(2, heartbeat_interval_ms=50, timeout_ms=150),
         "one_leader_at_a_time",
-        timing=el.Timing(tick_ms=50, one_way_delay_ms=(0, 50), **timing),
-        faults=el.Budget(partitions=1 if timing.get("rates") else 0),
+        timing=el.checker.Timing(tick_ms=50, one_way_delay_ms=(0, 50), **timing),
+        faults=el.checker.Budget(partitions=1 if timing.get("rates") else 0),
     )
 
 
@@ -232,12 +232,12 @@ def test_what_is_done_at_certain_times_of_a_clock_needs_clocks_that_show_them() 
 
 def test_a_horizon_that_is_too_near_is_noticed() -> None:
     settings = {"tick_ms": 10.0, "one_way_delay_ms": 10.0}
-    bounds = el.Bounds(depth=25)
+    bounds = el.checker.Bounds(depth=25)
     assert "clock" in el.check(
-        lease(0), [], timing=el.Timing(**settings, horizon_ms=5), bounds=bounds
+        lease(0), [], timing=el.checker.Timing(**settings, horizon_ms=5), bounds=bounds
     ).bounds_hit  # fmt: skip
     assert "clock" not in el.check(
-        lease(0), [], timing=el.Timing(**settings, horizon_ms=300), bounds=bounds
+        lease(0), [], timing=el.checker.Timing(**settings, horizon_ms=300), bounds=bounds
     ).bounds_hit  # fmt: skip
 
 
@@ -256,13 +256,13 @@ def test_a_horizon_that_is_too_near_is_noticed() -> None:
 )
 def test_bad_clocks_are_refused_by_name(timing: dict[str, Any], says: str) -> None:
     with pytest.raises(ValueError, match=says):
-        el.check(el.Lease(2), timing=el.Timing(**timing), bounds=el.Bounds(depth=1))
+        el.check(el.Lease(2), timing=el.checker.Timing(**timing), bounds=el.checker.Bounds(depth=1))
 
 
 # --- draws by lot ---------------------------------------------------------------------------------
 
 
-def drawn(state: el.CheckedState) -> tuple[int, ...]:
+def drawn(state: el.checker.CheckedState) -> tuple[int, ...]:
     return tuple(node["memory"]["id"] if node["memory"]["drawn"] else 0 for node in state.nodes)
 
 
@@ -270,11 +270,13 @@ def test_every_draw_of_itai_and_rodeh_is_explored() -> None:
     ids = (1, 2)
     seen: set[tuple[int, ...]] = set()
 
-    def look(state: el.CheckedState) -> bool:
+    def look(state: el.checker.CheckedState) -> bool:
         seen.add(drawn(state))
         return True
 
-    result = el.check(el.ItaiRodeh(3, ids=2), ["one_winner", look], bounds=el.Bounds(depth=14))
+    result = el.check(
+        el.ItaiRodeh(3, ids=2), ["one_winner", look], bounds=el.checker.Bounds(depth=14)
+    )
     assert not result.violated
     assert result.bounds_hit == ["depth"]
     assert seen >= set(itertools.product(ids, repeat=3))
@@ -286,7 +288,7 @@ def test_a_run_draws_the_same_in_the_simulator(draws: tuple[int, ...]) -> None:
     result = el.check(
         el.ItaiRodeh(3, ids=2),
         [],
-        bounds=el.Bounds(depth=16),
+        bounds=el.checker.Bounds(depth=16),
         sometimes={
             "they lead": lambda state: somebody_leads(state) and run_drew(state, draws),
             "they draw": lambda state: drawn(state) == draws,
@@ -303,12 +305,14 @@ def test_a_run_draws_the_same_in_the_simulator(draws: tuple[int, ...]) -> None:
         assert led.states[-1].leaders == [draws.index(max(draws)) + 1]
 
 
-def run_drew(state: el.CheckedState, draws: tuple[int, ...]) -> bool:
+def run_drew(state: el.checker.CheckedState, draws: tuple[int, ...]) -> bool:
     return drawn(state) == draws and all(n["memory"]["round"] == 1 for n in state.nodes)
 
 
 def test_a_ring_that_is_smaller_than_it_thinks_has_two_winners() -> None:
-    result = el.check(el.ItaiRodeh(4, ids=2, ring_size=2), "one_winner", bounds=el.Bounds(depth=20))
+    result = el.check(
+        el.ItaiRodeh(4, ids=2, ring_size=2), "one_winner", bounds=el.checker.Bounds(depth=20)
+    )
     run = result.counterexample
     assert run is not None
     assert [v["invariant"] for v in run.cluster().violations] == ["one_winner"]
@@ -317,5 +321,10 @@ def test_a_ring_that_is_smaller_than_it_thinks_has_two_winners() -> None:
 
 
 def test_too_many_ids_to_draw_from_are_a_bound() -> None:
-    assert "draws" in el.check(el.ItaiRodeh(3, ids=17), bounds=el.Bounds(depth=4)).bounds_hit
-    assert "draws" not in el.check(el.ItaiRodeh(3, ids=16), bounds=el.Bounds(depth=4)).bounds_hit
+    assert (
+        "draws" in el.check(el.ItaiRodeh(3, ids=17), bounds=el.checker.Bounds(depth=4)).bounds_hit
+    )
+    assert (
+        "draws"
+        not in el.check(el.ItaiRodeh(3, ids=16), bounds=el.checker.Bounds(depth=4)).bounds_hit
+    )

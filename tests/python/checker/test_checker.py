@@ -11,19 +11,19 @@ import pytest
 import electionlab as el
 
 
-def two_lead(state: el.CheckedState) -> bool:
+def two_lead(state: el.checker.CheckedState) -> bool:
     return len(state.leaders) >= 2
 
 
-def somebody_leads(state: el.CheckedState) -> bool:
+def somebody_leads(state: el.checker.CheckedState) -> bool:
     return bool(state.leaders)
 
 
 def test_raft_keeps_its_promises_within_a_term_a_crash_and_a_loss() -> None:
     result = el.check(
         el.Raft(3),
-        bounds=el.Bounds(epoch=1, copies=1),
-        faults=el.Budget(crashes=1, losses=1),
+        bounds=el.checker.Bounds(epoch=1, copies=1),
+        faults=el.checker.Budget(crashes=1, losses=1),
     )
     assert result.exhausted
     assert not result.violated
@@ -46,7 +46,9 @@ def test_a_finite_protocol_is_proved() -> None:
 
 
 def test_two_leaders_at_a_time_in_raft_are_six_steps_away() -> None:
-    result = el.check(el.Raft(3), "one_leader_at_a_time", bounds=el.Bounds(epoch=2, copies=1))
+    result = el.check(
+        el.Raft(3), "one_leader_at_a_time", bounds=el.checker.Bounds(epoch=2, copies=1)
+    )
     run = result.counterexample
     assert run is not None
     # Two elections of three steps each: time-out, request, reply.
@@ -58,7 +60,7 @@ def test_two_leaders_at_a_time_in_raft_are_six_steps_away() -> None:
         assert found == (["one_leader_at_a_time"] if last == 6 else [])
 
 
-def _same(cluster: el.Cluster, state: el.CheckedState) -> None:
+def _same(cluster: el.Cluster, state: el.checker.CheckedState) -> None:
     for node in state.nodes:
         real = cluster.node(node["node"])
         assert (real.role, real.leader or 0, real.epoch) == (
@@ -72,13 +74,13 @@ def _same(cluster: el.Cluster, state: el.CheckedState) -> None:
 
 @pytest.mark.parametrize("name", ["raft", "bully", "ring", "multi_paxos", "viewstamped", "omega"])
 def test_each_state_on_the_way_to_a_leader_is_the_simulators(name: str) -> None:
-    protocol = el.make_protocol(name, 3)
+    protocol = el.protocols.make_protocol(name, 3)
     result = el.check(
         protocol,
         [],
         sometimes={"a leader": somebody_leads},
-        bounds=el.Bounds(copies=1, states=300_000),
-        faults=el.Budget(crashes=1),
+        bounds=el.checker.Bounds(copies=1, states=300_000),
+        faults=el.checker.Budget(crashes=1),
     )
     run = result.witnesses["a leader"]
     assert run is not None, str(result)
@@ -160,8 +162,8 @@ def test_every_kind_of_step_is_the_simulators(
     result = el.check(
         Diary(3),
         [],
-        faults=el.Budget(**faults),
-        commands=[el.command(1, "Greet")],
+        faults=el.checker.Budget(**faults),
+        commands=[el.actions.command(1, "Greet")],
         sometimes={"it": shows},
     )
     run = result.witnesses["it"]
@@ -173,7 +175,9 @@ def test_every_kind_of_step_is_the_simulators(
 
 
 def test_a_run_is_saved_and_replayed(tmp_path: Path) -> None:
-    run = el.check(el.Bully(3), "one_leader_at_a_time", bounds=el.Bounds(copies=1)).counterexample
+    run = el.check(
+        el.Bully(3), "one_leader_at_a_time", bounds=el.checker.Bounds(copies=1)
+    ).counterexample
     assert run is not None
     file = tmp_path / "run.jsonl"
     run.save(file)
@@ -183,26 +187,26 @@ def test_a_run_is_saved_and_replayed(tmp_path: Path) -> None:
 
 
 def test_predicates_in_python_are_invariants_and_wishes() -> None:
-    def nobody_stands_twice(state: el.CheckedState) -> bool:
+    def nobody_stands_twice(state: el.checker.CheckedState) -> bool:
         return max(node["epoch"] for node in state.nodes) < 2
 
     result = el.check(
         el.Raft(3),
         nobody_stands_twice,
         sometimes=[two_lead],
-        bounds=el.Bounds(epoch=3, copies=1, depth=6),
+        bounds=el.checker.Bounds(epoch=3, copies=1, depth=6),
     )
     assert result.counterexample is not None
     assert result.counterexample.name == "nobody_stands_twice"
     assert len(result.counterexample) == 2
 
 
-def timed_bully() -> el.Protocol:
+def timed_bully() -> el.protocols.Protocol:
     return el.Bully(3, answer_timeout_ms=30, coordinator_timeout_ms=60,
                     heartbeat_interval_ms=30, leader_timeout_ms=50)  # fmt: skip
 
 
-IN_TIME = el.Timing(tick_ms=5, one_way_delay_ms=(5, 10))
+IN_TIME = el.checker.Timing(tick_ms=5, one_way_delay_ms=(5, 10))
 
 
 @pytest.mark.parametrize("crashes", [0, 1, 2])
@@ -211,7 +215,7 @@ def test_bully_is_safe_when_messages_come_in_time_and_nodes_only_crash(crashes: 
         timed_bully(),
         "one_leader_at_a_time",
         timing=IN_TIME,
-        faults=el.Budget(crashes=crashes, restarts=0),
+        faults=el.checker.Budget(crashes=crashes, restarts=0),
         sometimes={"the lowest leads": lambda state: state.leaders == [1]},
     )
     assert result.proved, str(result)
@@ -221,15 +225,15 @@ def test_bully_is_safe_when_messages_come_in_time_and_nodes_only_crash(crashes: 
 @pytest.mark.parametrize(
     ("delay_ms", "faults"),
     [
-        ((5, 20), el.Budget(crashes=1, restarts=0)),
-        ((5, 10), el.Budget(pauses=1)),
-        ((5, 10), el.Budget(partitions=1)),
+        ((5, 20), el.checker.Budget(crashes=1, restarts=0)),
+        ((5, 10), el.checker.Budget(pauses=1)),
+        ((5, 10), el.checker.Budget(partitions=1)),
     ],
 )
 def test_bully_is_refuted_once_an_assumption_is_dropped(
-    delay_ms: tuple[float, float], faults: el.Budget
+    delay_ms: tuple[float, float], faults: el.checker.Budget
 ) -> None:
-    timing = el.Timing(tick_ms=5, one_way_delay_ms=delay_ms)
+    timing = el.checker.Timing(tick_ms=5, one_way_delay_ms=delay_ms)
     result = el.check(timed_bully(), "one_leader_at_a_time", timing=timing, faults=faults)
     run = result.counterexample
     assert run is not None, str(result)
@@ -247,7 +251,7 @@ def test_with_time_a_timer_fires_when_its_time_has_come(drift: float, ticks: int
     run = el.check(
         Diary(2),
         [],
-        timing=el.Timing(tick_ms=0.25, one_way_delay_ms=5, clock_drift=drift),
+        timing=el.checker.Timing(tick_ms=0.25, one_way_delay_ms=5, clock_drift=drift),
         sometimes={"fired": lambda state: state.nodes[0]["memory"]["fired"] == 1},
     ).witnesses["fired"]
     assert run is not None
@@ -255,11 +259,11 @@ def test_with_time_a_timer_fires_when_its_time_has_come(drift: float, ticks: int
 
 
 def test_with_time_a_message_takes_what_it_takes() -> None:
-    def heard(state: el.CheckedState) -> bool:
+    def heard(state: el.checker.CheckedState) -> bool:
         return bool(state.nodes[1]["memory"]["heard"])
 
     for least, most in ((2, 2), (1, 3), (0, 1)):
-        timing = el.Timing(tick_ms=1, one_way_delay_ms=(least, most))
+        timing = el.checker.Timing(tick_ms=1, one_way_delay_ms=(least, most))
         result = el.check(Diary(2), [], timing=timing, sometimes={"heard": heard})
         run = result.witnesses["heard"]
         assert run is not None
@@ -274,8 +278,8 @@ def test_with_time_a_message_takes_what_it_takes() -> None:
 
 
 def test_protocols_that_read_their_clocks_are_never_called_proved() -> None:
-    assert "clock" in el.check(el.Lease(2), bounds=el.Bounds(depth=3)).bounds_hit
-    bounds = el.Bounds(epoch=1, copies=1, depth=8)
+    assert "clock" in el.check(el.Lease(2), bounds=el.checker.Bounds(depth=3)).bounds_hit
+    bounds = el.checker.Bounds(epoch=1, copies=1, depth=8)
     assert "clock" not in el.check(el.Raft(3), bounds=bounds).bounds_hit
     cautious = el.Raft(3, check_quorum=True, leader_stickiness=True)
     assert "clock" in el.check(cautious, bounds=bounds).bounds_hit
@@ -288,7 +292,7 @@ def test_progress_ends_a_search_with_what_is_known() -> None:
         told.append(p)
         return len(told) < 3
 
-    result = el.check(el.Raft(3), bounds=el.Bounds(epoch=2, copies=1), progress=progress)
+    result = el.check(el.Raft(3), bounds=el.checker.Bounds(epoch=2, copies=1), progress=progress)
     assert len(told) == 3
     assert set(told[0]) == {"states", "transitions", "depth", "frontier", "bytes", "seconds"}
     assert result.interrupted
@@ -297,16 +301,16 @@ def test_progress_ends_a_search_with_what_is_known() -> None:
 
 
 def test_a_predicate_that_raises_leaves_what_was_found() -> None:
-    def fails(state: el.CheckedState) -> bool:
+    def fails(state: el.checker.CheckedState) -> bool:
         if state.messages:
             raise RuntimeError("cannot say")
         return True
 
-    with pytest.raises(el.CheckError, match="RuntimeError: cannot say") as caught:
-        el.check(el.Raft(3), fails, bounds=el.Bounds(epoch=1))
+    with pytest.raises(el.checker.CheckError, match="RuntimeError: cannot say") as caught:
+        el.check(el.Raft(3), fails, bounds=el.checker.Bounds(epoch=1))
     assert caught.value.result.states >= 1
-    with pytest.raises(el.CheckError, match="must be True or False"):
-        el.check(el.Raft(3), lambda state: 3, bounds=el.Bounds(epoch=1))  # type: ignore[arg-type,return-value]
+    with pytest.raises(el.checker.CheckError, match="must be True or False"):
+        el.check(el.Raft(3), lambda state: 3, bounds=el.checker.Bounds(epoch=1))  # type: ignore[arg-type,return-value]
 
 
 class Lottery(el.UserProtocol):
@@ -329,9 +333,9 @@ class Lottery(el.UserProtocol):
 
 
 def test_a_handler_that_is_not_deterministic_is_told_of() -> None:
-    result = el.check(Lottery(3), debug=True, bounds=el.Bounds(depth=2))
+    result = el.check(Lottery(3), debug=True, bounds=el.checker.Bounds(depth=2))
     assert "does different things on the same input" in str(result)
-    assert el.check(el.Raft(3), debug=True, bounds=el.Bounds(depth=3)).nondeterminism == ""
+    assert el.check(el.Raft(3), debug=True, bounds=el.checker.Bounds(depth=3)).nondeterminism == ""
 
 
 @pytest.mark.parametrize(
@@ -339,24 +343,30 @@ def test_a_handler_that_is_not_deterministic_is_told_of() -> None:
     [
         ({"protocol": 3}, "protocol=3"),
         ({"invariants": ["one_king"]}, "invariants='one_king': is unknown; valid names are: one_"),
-        ({"faults": {"crashes": 1}}, "faults=.*must be an electionlab.Budget"),
-        ({"faults": el.Budget(crashes=-1)}, "faults.crashes=-1: must be a whole number from 0"),
-        ({"faults": el.Budget(losses="many")}, "faults.losses='many'"),
-        ({"faults": el.Budget(duplicates="unlimited")}, "network='duplicating'"),
-        ({"faults": el.Budget(partitions=1, partition_family=[[{1}, {1, 2}]])}, "two groups"),
-        ({"faults": el.Budget(partitions=1, partition_family=[[{1}, {9}]])}, "from 1 to 3"),
-        ({"bounds": el.Bounds(epoch=-1)}, "bounds.epoch=-1"),
-        ({"bounds": el.Bounds(seconds=float("nan"))}, "bounds.seconds=nan"),
-        ({"timing": el.Timing(tick_ms=0)}, "timing.tick_ms=0.0: must be above 0"),
-        ({"timing": el.Timing(clock_drift=2)}, "clock_drift=2"),
-        ({"timing": el.Timing(), "network": "fifo"}, "this combination is not supported"),
-        ({"timing": 5}, "timing=5: must be an electionlab.Timing"),
+        ({"faults": {"crashes": 1}}, "faults=.*must be an electionlab.checker.Budget"),
+        (
+            {"faults": el.checker.Budget(crashes=-1)},
+            "faults.crashes=-1: must be a whole number from 0",
+        ),
+        ({"faults": el.checker.Budget(losses="many")}, "faults.losses='many'"),
+        ({"faults": el.checker.Budget(duplicates="unlimited")}, "network='duplicating'"),
+        (
+            {"faults": el.checker.Budget(partitions=1, partition_family=[[{1}, {1, 2}]])},
+            "two groups",
+        ),
+        ({"faults": el.checker.Budget(partitions=1, partition_family=[[{1}, {9}]])}, "from 1 to 3"),
+        ({"bounds": el.checker.Bounds(epoch=-1)}, "bounds.epoch=-1"),
+        ({"bounds": el.checker.Bounds(seconds=float("nan"))}, "bounds.seconds=nan"),
+        ({"timing": el.checker.Timing(tick_ms=0)}, "timing.tick_ms=0.0: must be above 0"),
+        ({"timing": el.checker.Timing(clock_drift=2)}, "clock_drift=2"),
+        ({"timing": el.checker.Timing(), "network": "fifo"}, "this combination is not supported"),
+        ({"timing": 5}, "timing=5: must be an electionlab.checker.Timing"),
         ({"network": "tube"}, "network='tube': must be one of 'multiset', 'fifo', 'duplicating'"),
         ({"threads": 0}, "threads=0"),
         ({"symmetry": True}, "symmetry=true: .*does not treat all nodes alike"),
         ({"initial_leader": 7}, "initial_leader=7"),
-        ({"commands": [el.crash(1)]}, "must be actions such as el.command"),
-        ({"commands": [el.command(1, "Write")]}, "Write"),
+        ({"commands": [el.actions.crash(1)]}, "must be actions such as el.actions.command"),
+        ({"commands": [el.actions.command(1, "Write")]}, "Write"),
         ({"sometimes": {"": two_lead}}, "sometimes="),
         ({"sometimes": {"x": 3}}, "sometimes="),
     ],
@@ -365,7 +375,7 @@ def test_bad_input_is_refused_by_name(arguments: dict[str, Any], says: str) -> N
     arguments = {"protocol": el.Bully(3) if "symmetry" in arguments else el.Raft(3), **arguments}
     protocol = arguments.pop("protocol")
     with pytest.raises(ValueError, match=says):
-        el.check(protocol, **{"bounds": el.Bounds(depth=1), **arguments})
+        el.check(protocol, **{"bounds": el.checker.Bounds(depth=1), **arguments})
 
 
 # --- what happens in the end ----------------------------------------------------------------------
@@ -400,16 +410,16 @@ class Token(el.UserProtocol):
         return ("leader" if ctx.memory["ended"] else "follower"), 0, 0
 
 
-def ended(state: el.CheckedState) -> bool:
+def ended(state: el.checker.CheckedState) -> bool:
     return state.leaders == [1]
 
 
-def agreed(state: el.CheckedState) -> bool:
+def agreed(state: el.checker.CheckedState) -> bool:
     return state.nodes[0]["leader"] > 0 and len({n["leader"] for n in state.nodes}) == 1
 
 
 def test_a_circle_is_a_counterexample() -> None:
-    result = el.check_eventually(Token(4, ends=False), ended)
+    result = el.checker.check_eventually(Token(4, ends=False), ended)
     assert result.violated
     assert not result.proved
     assert result.prefix is not None
@@ -423,15 +433,15 @@ def test_a_circle_is_a_counterexample() -> None:
 
 
 def test_fairness_rules_a_circle_out_in_which_a_timer_never_fires() -> None:
-    result = el.check_eventually(Token(4, ends=True), ended)
+    result = el.checker.check_eventually(Token(4, ends=True), ended)
     assert result.proved
     assert result.cycle is None
     assert result.states == 4
 
 
 def test_a_run_that_ends_is_a_counterexample() -> None:
-    assert el.check_eventually(el.LeLann(3), agreed).proved
-    result = el.check_eventually(el.LeLann(3), agreed, faults=el.Budget(losses=1))
+    assert el.checker.check_eventually(el.LeLann(3), agreed).proved
+    result = el.checker.check_eventually(el.LeLann(3), agreed, faults=el.checker.Budget(losses=1))
     assert result.violated
     assert result.cycle == []
     assert result.prefix is not None
@@ -443,35 +453,43 @@ def test_a_run_that_ends_is_a_counterexample() -> None:
 
 @pytest.mark.parametrize("name", ["chang_roberts", "franklin", "peterson", "flood_max"])
 def test_rings_elect_in_every_fair_run_without_faults(name: str) -> None:
-    protocol = el.make_protocol(name, 3)
-    result = el.check_eventually(protocol, agreed, network="fifo")
+    protocol = el.protocols.make_protocol(name, 3)
+    result = el.checker.check_eventually(protocol, agreed, network="fifo")
     assert result.proved, str(result)
     assert result.states > 10
 
 
 def test_pauses_end_and_cuts_heal_in_fair_runs() -> None:
-    assert el.check_eventually(Token(2, ends=True), ended, faults=el.Budget(pauses=1)).proved
+    assert el.checker.check_eventually(
+        Token(2, ends=True), ended, faults=el.checker.Budget(pauses=1)
+    ).proved
     # A crash need not end: node 1 stays down.
-    result = el.check_eventually(Token(2, ends=True), ended, faults=el.Budget(crashes=1))
+    result = el.checker.check_eventually(
+        Token(2, ends=True), ended, faults=el.checker.Budget(crashes=1)
+    )
     assert result.violated
 
 
 def test_where_a_bound_cuts_off_nothing_is_claimed() -> None:
-    result = el.check_eventually(el.Raft(3), agreed, bounds=el.Bounds(epoch=1, copies=1))
+    result = el.checker.check_eventually(
+        el.Raft(3), agreed, bounds=el.checker.Bounds(epoch=1, copies=1)
+    )
     assert not result.violated
     assert not result.proved
     assert "epoch" in result.bounds_hit
-    few = el.check_eventually(el.Raft(3), agreed, bounds=el.Bounds(states=50, copies=1))
+    few = el.checker.check_eventually(
+        el.Raft(3), agreed, bounds=el.checker.Bounds(states=50, copies=1)
+    )
     assert "states" in few.bounds_hit
     assert not few.proved
 
 
 def test_a_goal_that_is_none_is_refused() -> None:
     with pytest.raises(ValueError, match="goal=3: must be a function"):
-        el.check_eventually(el.Raft(3), 3)  # type: ignore[arg-type]
+        el.checker.check_eventually(el.Raft(3), 3)  # type: ignore[arg-type]
 
-    def fails(state: el.CheckedState) -> bool:
+    def fails(state: el.checker.CheckedState) -> bool:
         raise KeyError("no")
 
-    with pytest.raises(el.CheckError, match="KeyError"):
-        el.check_eventually(el.LeLann(3), fails)
+    with pytest.raises(el.checker.CheckError, match="KeyError"):
+        el.checker.check_eventually(el.LeLann(3), fails)

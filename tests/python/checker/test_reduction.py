@@ -16,8 +16,8 @@ import pytest
 import electionlab as el
 from electionlab.checker.counterexample import state_of
 
-ONE_TERM = el.Bounds(epoch=1, copies=1)
-PROPOSE = el.command("leader", "Propose", value=1)
+ONE_TERM = el.checker.Bounds(epoch=1, copies=1)
+PROPOSE = el.actions.command("leader", "Propose", value=1)
 FAULTS = ("crashes", "reboots", "lost_disks", "losses", "duplicates", "pauses", "partitions")
 ELECTION_BUGS = ("double_vote", "vote_not_persisted", "stale_grants_counted")
 LOG_BUGS = ("truncate_on_stale_append", "match_from_log_length", "entries_not_persisted")
@@ -28,8 +28,8 @@ def random_check(seed: int) -> dict[str, Any]:
     nodes = dice.choice([2, 3])
     faults: dict[str, Any] = dict.fromkeys(dice.sample(FAULTS, dice.randint(0, 2)), 1)
     asked: dict[str, Any] = {
-        "faults": el.Budget(**faults),
-        "bounds": el.Bounds(epoch=2, elections=dice.randint(1, 2), copies=1, states=5000),
+        "faults": el.checker.Budget(**faults),
+        "bounds": el.checker.Bounds(epoch=2, elections=dice.randint(1, 2), copies=1, states=5000),
         "network": dice.choice(["multiset", "duplicating"]),
         "invariants": dice.choice([None, None, "one_leader_at_a_time"]),
         "threads": 1,
@@ -48,7 +48,7 @@ def random_check(seed: int) -> dict[str, Any]:
     }
 
 
-def assert_replays(run: el.Run) -> None:
+def assert_replays(run: el.checker.Run) -> None:
     cluster = run.cluster()
     assert run.name in [violation["invariant"] for violation in cluster.violations]
     for replayed, found in zip(state_of(cluster).nodes, run.states[-1].nodes, strict=True):
@@ -76,7 +76,7 @@ def test_random_checks_get_the_same_verdicts_and_their_runs_replay() -> None:
 
 
 def test_a_run_keeps_only_the_quiet_steps_that_it_needs() -> None:
-    def all_have_committed(state: el.CheckedState) -> bool:
+    def all_have_committed(state: el.checker.CheckedState) -> bool:
         return all(node["memory"]["commit_index"] == 1 for node in state.nodes)
 
     result = el.check(
@@ -91,7 +91,7 @@ def test_a_run_keeps_only_the_quiet_steps_that_it_needs() -> None:
 
 def test_it_saves_a_factor_of_ten_with_any_number_of_threads() -> None:
     asked: dict[str, Any] = {
-        "faults": el.Budget(crashes=1),
+        "faults": el.checker.Budget(crashes=1),
         "bounds": ONE_TERM,
         "commands": [PROPOSE],
         "symmetry": True,
@@ -100,22 +100,22 @@ def test_it_saves_a_factor_of_ten_with_any_number_of_threads() -> None:
     one, three = (el.check(el.RaftLog(3), reduction="full", threads=t, **asked) for t in (1, 3))
     assert one.exhausted
     assert (one.levels, one.transitions) == (three.levels, three.transitions)
-    asked["bounds"] = el.Bounds(epoch=1, copies=1, states=10 * one.states)
+    asked["bounds"] = el.checker.Bounds(epoch=1, copies=1, states=10 * one.states)
     assert "states" in el.check(el.RaftLog(3), **asked).bounds_hit
 
 
 @pytest.mark.parametrize(
     ("command", "merges"),
     [
-        (el.command("leader", "Propose", value=2), True),
-        (el.command(2, "Propose", value=7), False),
-        (el.command("leader", "RemoveMember", member=1), True),
-        (el.command("leader", "RemoveMember", member=2), False),
-        (el.command("leader", "ChangeVoters", voters=[1, 3]), False),
+        (el.actions.command("leader", "Propose", value=2), True),
+        (el.actions.command(2, "Propose", value=7), False),
+        (el.actions.command("leader", "RemoveMember", member=1), True),
+        (el.actions.command("leader", "RemoveMember", member=2), False),
+        (el.actions.command("leader", "ChangeVoters", voters=[1, 3]), False),
     ],
 )
 def test_symmetry_does_not_rename_the_nodes_that_are_mentioned(command: Any, merges: bool) -> None:
-    asked: dict[str, Any] = {"bounds": el.Bounds(epoch=1, depth=5), "initial_leader": 1}
+    asked: dict[str, Any] = {"bounds": el.checker.Bounds(epoch=1, depth=5), "initial_leader": 1}
     plain, merged = (
         el.check(el.RaftLog(3), commands=[command], symmetry=on, **asked) for on in (False, True)
     )
@@ -124,7 +124,9 @@ def test_symmetry_does_not_rename_the_nodes_that_are_mentioned(command: Any, mer
 
 def test_two_leaders_need_two_elections() -> None:
     one, two = (
-        el.check(el.Raft(3), "one_leader_at_a_time", bounds=el.Bounds(elections=most, copies=1))
+        el.check(
+            el.Raft(3), "one_leader_at_a_time", bounds=el.checker.Bounds(elections=most, copies=1)
+        )
         for most in (1, 2)
     )
     assert "elections <= 1" in one.verdict
@@ -136,12 +138,15 @@ def test_two_leaders_need_two_elections() -> None:
     [
         ({"reduction": "some"}, "reduction='some': must be one of 'none', 'shortest', 'full'"),
         ({"network": "fifo"}, "reduction='full': requires network='multiset' or 'duplicating'"),
-        ({"timing": el.Timing()}, "reduction='full': cannot be combined with timing"),
-        ({"bounds": el.Bounds(messages=3)}, "reduction='full': .* use bounds.copies"),
+        ({"timing": el.checker.Timing()}, "reduction='full': cannot be combined with timing"),
+        ({"bounds": el.checker.Bounds(messages=3)}, "reduction='full': .* use bounds.copies"),
         ({"search": "depth"}, "reduction='full': requires search='breadth'"),
         ({"exact": True}, "reduction='full': .* cannot be combined with exact"),
-        ({"bounds": el.Bounds(elections=13)}, "bounds.elections=13: .* at most 12"),
-        ({"commands": [el.command("random", "Read")]}, "node='random': .* 1 to 3, or 'leader'"),
+        ({"bounds": el.checker.Bounds(elections=13)}, "bounds.elections=13: .* at most 12"),
+        (
+            {"commands": [el.actions.command("random", "Read")]},
+            "node='random': .* 1 to 3, or 'leader'",
+        ),
     ],
 )
 def test_what_does_not_apply_is_refused(asked: dict[str, Any], says: str) -> None:
@@ -150,12 +155,12 @@ def test_what_does_not_apply_is_refused(asked: dict[str, Any], says: str) -> Non
 
 
 def test_a_predicate_cannot_read_the_messages() -> None:
-    with pytest.raises(el.CheckError, match="must be 'none' if a predicate reads"):
+    with pytest.raises(el.checker.CheckError, match="must be 'none' if a predicate reads"):
         el.check(el.Raft(3), [lambda state: not state.messages], bounds=ONE_TERM, reduction="full")
 
 
 def test_the_command_line_offers_it() -> None:
     words = "-m electionlab check raft --elections 1 --copies 1 --reduction full --json"
     printed = json.loads(subprocess.check_output([sys.executable, *words.split()]))
-    bounds = el.Bounds(elections=1, copies=1)
+    bounds = el.checker.Bounds(elections=1, copies=1)
     assert printed["states"] == el.check(el.Raft(3), bounds=bounds, reduction="full").states

@@ -188,10 +188,12 @@ def test_both_searches_find_the_same_states_and_transitions(name: str) -> None:
     states, transitions, levels = explore(model)
     raft = el.RaftLog(model.nodes, logs=[list(terms) for terms in model.logs])
     asked: dict[str, Any] = {
-        "faults": el.Budget(reboots=model.reboots),
-        "bounds": el.Bounds(epoch=model.last_term, copies=1),
+        "faults": el.checker.Budget(reboots=model.reboots),
+        "bounds": el.checker.Bounds(epoch=model.last_term, copies=1),
         "network": model.network,
-        "commands": [el.command("leader", "Propose", value=value) for value in model.values],
+        "commands": [
+            el.actions.command("leader", "Propose", value=value) for value in model.values
+        ],
         "initial_leader": None if model.logs else 1,
     }
     result = el.check(raft, raft.about["properties"], **asked)
@@ -203,7 +205,7 @@ def test_both_searches_find_the_same_states_and_transitions(name: str) -> None:
     # The reduction skips states, but no combination of terms, roles, logs and commit indexes.
     reached = set()
 
-    def records(state: el.CheckedState) -> bool:
+    def records(state: el.checker.CheckedState) -> bool:
         logs = [tuple((e["term"], e["value"]) for e in n["disk"]["log"]) for n in state.nodes]
         rest = [(n["epoch"], n["role"], n["memory"]["commit_index"]) for n in state.nodes]
         reached.add(tuple(zip(logs, rest, strict=True)))

@@ -216,22 +216,22 @@ class ReferenceModel(el.UserProtocol):
         return role, ctx.node if role == "leader" else 0, ctx.disk["term"]
 
 
-def one_leader_per_term(state: el.CheckedState) -> bool:
+def one_leader_per_term(state: el.checker.CheckedState) -> bool:
     leading = [node["epoch"] for node in state.nodes if node["role"] == "leader"]
     return len(set(leading)) == len(leading)
 
 
 VARIANTS: dict[str, dict[str, Any]] = {
     "base": {},
-    "loss": {"faults": el.Budget(losses="unlimited")},
+    "loss": {"faults": el.checker.Budget(losses="unlimited")},
     "dup": {"network": "duplicating"},
     "fifo": {"network": "fifo"},
-    "restart": {"faults": el.Budget(reboots=1)},
-    "amnesia": {"faults": el.Budget(reboots=1)},
-    "crash": {"faults": el.Budget(crashes=1, restarts=0)},
-    "copy": {"faults": el.Budget(duplicates=1)},
-    "pause": {"faults": el.Budget(pauses=1)},
-    "copies": {"bounds": el.Bounds(epoch=1, copies=1)},
+    "restart": {"faults": el.checker.Budget(reboots=1)},
+    "amnesia": {"faults": el.checker.Budget(reboots=1)},
+    "crash": {"faults": el.checker.Budget(crashes=1, restarts=0)},
+    "copy": {"faults": el.checker.Budget(duplicates=1)},
+    "pause": {"faults": el.checker.Budget(pauses=1)},
+    "copies": {"bounds": el.checker.Bounds(epoch=1, copies=1)},
 }
 
 
@@ -242,7 +242,7 @@ def test_both_searches_find_the_same_states(variant: str) -> None:
         ReferenceModel(amnesia=variant == "amnesia"),
         one_leader_per_term,
         stop_at_first=False,
-        **({"bounds": el.Bounds(epoch=1)} | VARIANTS[variant]),
+        **({"bounds": el.checker.Bounds(epoch=1)} | VARIANTS[variant]),
     )
     found = {name: getattr(result, name) for name in expected if hasattr(result, name)}
     assert found == {name: expected[name] for name in found}

@@ -8,7 +8,7 @@ import pytest
 
 import electionlab as el
 
-ONE_TERM = el.Bounds(epoch=1, copies=1)
+ONE_TERM = el.checker.Bounds(epoch=1, copies=1)
 BUGGY = el.Raft(3, mutations={"double_vote"})
 
 
@@ -83,8 +83,8 @@ def test_the_exact_search_sees_the_same_and_passes_over_nothing() -> None:
 )
 def test_what_raft_calls_stale_does_nothing_any_more(options: dict[str, Any]) -> None:
     """With `debug` its word is checked over every state, message and event that was seen."""
-    bounds = el.Bounds(epoch=1, copies=1, states=20_000)
-    faults = el.Budget(crashes=1, losses=1)
+    bounds = el.checker.Bounds(epoch=1, copies=1, states=20_000)
+    faults = el.checker.Budget(crashes=1, losses=1)
     protocol = el.Raft(3, **options)
     result = el.check(protocol, faults=faults, bounds=bounds, drop_stale=True, debug=True)
     assert not result.violated
@@ -92,7 +92,7 @@ def test_what_raft_calls_stale_does_nothing_any_more(options: dict[str, Any]) ->
 
 
 def test_without_stale_messages_and_names_there_are_far_fewer_states() -> None:
-    asked: dict[str, Any] = {"faults": el.Budget(crashes=1, losses=1), "bounds": ONE_TERM}
+    asked: dict[str, Any] = {"faults": el.checker.Budget(crashes=1, losses=1), "bounds": ONE_TERM}
     every = el.check(el.Raft(3), **asked)
     named = el.check(el.Raft(3), symmetry=True, **asked)
     few = el.check(el.Raft(3), drop_stale=True, **asked)

@@ -25,7 +25,7 @@ from tests.python.cli.test_cli import PNG, call, document, in_a_folder, refused
 
 __all__ = ["in_a_folder"]  # every test runs in a folder of its own
 
-ONE_TERM = el.Bounds(epoch=1, copies=1)
+ONE_TERM = el.checker.Bounds(epoch=1, copies=1)
 
 
 # --- electionlab check ----------------------------------------------------------------------------
@@ -175,7 +175,7 @@ def test_kill_leaves_nothing_behind(
 
 
 def test_progress_draws_a_line(capsys: pytest.CaptureFixture[str]) -> None:
-    el.check(el.Raft(3), bounds=el.Bounds(seconds=0.7), progress=True)
+    el.check(el.Raft(3), bounds=el.checker.Bounds(seconds=0.7), progress=True)
     assert re.search(r"states, depth \d+, frontier [\d,]+, [\d.]+ MB", capsys.readouterr().err)
     with pytest.raises(ValueError, match="progress=3: must be True, False or a function"):
         el.check(el.LeLann(2), progress=3)  # type: ignore[arg-type]
@@ -184,7 +184,9 @@ def test_progress_draws_a_line(capsys: pytest.CaptureFixture[str]) -> None:
 # --- invariants of steps --------------------------------------------------------------------------
 
 
-def stands_only_without_leader(before: el.CheckedState, after: el.CheckedState) -> bool:
+def stands_only_without_leader(
+    before: el.checker.CheckedState, after: el.checker.CheckedState
+) -> bool:
     stood = any(
         a["role"] != "candidate" and b["role"] == "candidate"
         for a, b in zip(before.nodes, after.nodes, strict=True)
@@ -192,7 +194,7 @@ def stands_only_without_leader(before: el.CheckedState, after: el.CheckedState) 
     return not (stood and before.leaders)
 
 
-def terms_do_not_fall(before: el.CheckedState, after: el.CheckedState) -> bool:
+def terms_do_not_fall(before: el.checker.CheckedState, after: el.checker.CheckedState) -> bool:
     pairs = zip(before.nodes, after.nodes, strict=True)
     return all(a["epoch"] <= b["epoch"] for a, b in pairs)
 
@@ -200,7 +202,7 @@ def terms_do_not_fall(before: el.CheckedState, after: el.CheckedState) -> bool:
 def test_an_invariant_of_steps_is_broken_by_its_last_step_and_by_no_other() -> None:
     result = el.check(
         el.Raft(3), [], between=[stands_only_without_leader, terms_do_not_fall],
-        bounds=el.Bounds(epoch=2, copies=1, depth=6), stop_at_first=False,
+        bounds=el.checker.Bounds(epoch=2, copies=1, depth=6), stop_at_first=False,
     )  # fmt: skip
     assert result.invariants == ["stands_only_without_leader", "terms_do_not_fall"]
     (run,) = result.counterexamples
@@ -217,7 +219,9 @@ def test_an_invariant_of_steps_is_broken_by_its_last_step_and_by_no_other() -> N
 def test_a_step_between_states_that_were_seen_is_judged_too() -> None:
     """A leader whose heartbeat fires again goes round in a circle: no state on it is new."""
 
-    def no_heartbeats_are_heard(before: el.CheckedState, after: el.CheckedState) -> bool:
+    def no_heartbeats_are_heard(
+        before: el.checker.CheckedState, after: el.checker.CheckedState
+    ) -> bool:
         return not (before.leaders and len(after.messages) < len(before.messages))
 
     def wrong(step: Any) -> bool:
@@ -228,7 +232,7 @@ def test_a_step_between_states_that_were_seen_is_judged_too() -> None:
     ).counterexample
     assert run is not None
     assert run.name == "quiet"
-    graph = el.state_graph(
+    graph = el.checker.state_graph(
         el.Raft(2), [], between={"quiet": no_heartbeats_are_heard}, bounds=ONE_TERM
     )
     back = [s for s in graph.steps if graph.states[s.target].depth <= graph.states[s.source].depth]
@@ -244,7 +248,7 @@ def test_a_step_between_states_that_were_seen_is_judged_too() -> None:
     ],
 )
 def test_predicates_that_fail_leave_what_was_found(given: dict[str, Any], says: str) -> None:
-    with pytest.raises(el.CheckError, match=says) as caught:
+    with pytest.raises(el.checker.CheckError, match=says) as caught:
         el.check(el.Raft(3), [], bounds=ONE_TERM, **given)
     assert caught.value.result.states == 1
     assert caught.value.result.interrupted
@@ -281,12 +285,14 @@ class Growing(el.UserProtocol):
 
 @pytest.mark.parametrize(("at_start", "states"), [(True, 0), (False, 1)])
 def test_a_state_that_cannot_be_compared_ends_a_check(at_start: bool, states: int) -> None:
-    with pytest.raises(el.CheckError, match=r"memory\.kept=<object.*must be made of") as caught:
+    with pytest.raises(
+        el.checker.CheckError, match=r"memory\.kept=<object.*must be made of"
+    ) as caught:
         el.check(Growing(2, at_start=at_start), [])
     assert caught.value.result.states == states
     assert caught.value.result.depth == 0
-    with pytest.raises(el.CheckError, match=r"memory\.kept"):
-        el.state_graph(Growing(2, at_start=at_start), [])
+    with pytest.raises(el.checker.CheckError, match=r"memory\.kept"):
+        el.checker.state_graph(Growing(2, at_start=at_start), [])
 
 
 # --- shrinking ------------------------------------------------------------------------------------
@@ -294,14 +300,14 @@ def test_a_state_that_cannot_be_compared_ends_a_check(at_start: bool, states: in
 
 def bully() -> el.Cluster:
     """A leader is cut off now and then; the rest elect another."""
-    plan = el.at_random(el.partition(), every_ms=4000)
+    plan = el.actions.at_random(el.actions.partition(), every_ms=4000)
     return el.Cluster(el.Bully(5), seed=1, actions=[plan], one_leader_at_a_time=True)
 
 
 def raft(seed: int) -> el.Cluster:
     plans = [
-        el.at_random(el.crash("random"), every_ms=1400),
-        el.at_random(el.partition(), every_ms=1800),
+        el.actions.at_random(el.actions.crash("random"), every_ms=1400),
+        el.actions.at_random(el.actions.partition(), every_ms=1800),
     ]
     return el.Cluster(
         el.Raft(5, mutations={"double_vote"}), seed=seed, actions=plans,
@@ -311,7 +317,7 @@ def raft(seed: int) -> el.Cluster:
 
 def lease() -> el.Cluster:
     """Holders wake up as leaders of a lease that is another's."""
-    plan = el.at_random(el.pause("leader"), every_ms=4000)
+    plan = el.actions.at_random(el.actions.pause("leader"), every_ms=4000)
     return el.Cluster(el.Lease(3), seed=1, actions=[plan], one_leader_at_a_time=True)
 
 
@@ -330,7 +336,7 @@ def test_a_long_run_becomes_a_few_steps_none_of_which_can_go(
     broken = lambda c: any(v["invariant"] == invariant for v in c.violations)  # noqa: E731
     cluster.run(until=broken, max_events=5000)
     trace = cluster.trace.hash
-    run = el.shrink(cluster, invariant)
+    run = el.checker.shrink(cluster, invariant)
     assert (run.steps_before, len(run)) == (before, after)
     assert cluster.trace.hash == trace
     # It breaks the same invariant with its last step, and not before.
@@ -351,9 +357,9 @@ def test_a_long_run_becomes_a_few_steps_none_of_which_can_go(
 def test_a_run_by_hand_and_a_trace_are_shrunk_alike() -> None:
     cluster = bully()
     cluster.run(stop="violation")
-    first, second = el.shrink(cluster), el.shrink(cluster.trace)
+    first, second = el.checker.shrink(cluster), el.checker.shrink(cluster.trace)
     assert first.steps == second.steps
-    again = el.shrink(first.cluster())
+    again = el.checker.shrink(first.cluster())
     assert [s["step"] for s in again.steps] == [s["step"] for s in first.steps]
 
 
@@ -371,7 +377,7 @@ def test_faults_commands_and_clocks_are_steps() -> None:
         done = at.fault_report["actions"]
         return not all(name in done and done[name]["effective"] for name in ("command", "restart"))
 
-    run = el.shrink(cluster, nobody_restarts_after_a_proposal)
+    run = el.checker.shrink(cluster, nobody_restarts_after_a_proposal)
     assert {"command", "crash", "restart"} <= {step["step"] for step in run.steps}
     assert "pause" not in {step["step"] for step in run.steps}
     assert "Propose(value 7)" in str(run)
@@ -380,7 +386,7 @@ def test_faults_commands_and_clocks_are_steps() -> None:
 def test_an_unlucky_start_needs_no_steps() -> None:
     cluster = el.Cluster(el.Omega(3), seed=1, one_leader_at_a_time=True)
     cluster.run_for(10)
-    run = el.shrink(cluster)
+    run = el.checker.shrink(cluster)
     assert len(run) == 0
     assert run.cluster().violations
 
@@ -389,15 +395,15 @@ def test_what_cannot_be_shrunk_is_refused_by_name() -> None:
     cluster = el.Cluster(el.Raft(3), seed=1)
     cluster.run_until_leader()
     with pytest.raises(ValueError, match="invariant=None: the run does not break it"):
-        el.shrink(cluster)
+        el.checker.shrink(cluster)
     with pytest.raises(ValueError, match=r"invariant='peace': .* it breaks nothing"):
-        el.shrink(cluster, "peace")
+        el.checker.shrink(cluster, "peace")
     with pytest.raises(ValueError, match=r"run=3: must be an electionlab.Cluster or a Trace"):
-        el.shrink(3)  # type: ignore[arg-type]
+        el.checker.shrink(3)  # type: ignore[arg-type]
     with pytest.raises(ValueError, match="record=True"):
-        el.shrink(el.Cluster(el.Raft(3), record=False))
+        el.checker.shrink(el.Cluster(el.Raft(3), record=False))
     with pytest.raises(ValueError, match="must be True or False"):
-        el.shrink(cluster, lambda c: 3)  # type: ignore[arg-type,return-value]
+        el.checker.shrink(cluster, lambda c: 3)  # type: ignore[arg-type,return-value]
 
 
 def test_in_a_run_by_hand_nothing_comes_by_itself() -> None:
@@ -425,7 +431,7 @@ def test_a_state_graph_has_the_states_of_the_check() -> None:
 
 
 def test_a_state_graph_marks_what_breaks_something() -> None:
-    graph = el.state_graph(el.Raft(2, mutations={"double_vote"}), bounds=ONE_TERM, limit=40)
+    graph = el.checker.state_graph(el.Raft(2, mutations={"double_vote"}), bounds=ONE_TERM, limit=40)
     assert len(graph.states) == 40
     assert not graph.complete
     assert graph.broken == ["one_vote_per_term", "one_leader_per_epoch"]
@@ -435,13 +441,15 @@ def test_a_state_graph_marks_what_breaks_something() -> None:
     assert shortest == len(run)
     for step in graph.steps:
         assert set(step.broken) <= set(graph.states[step.target].broken)
-    at_once = el.state_graph(el.Bully(2), "one_leader_at_a_time", bounds=el.Bounds(copies=1))
+    at_once = el.checker.state_graph(
+        el.Bully(2), "one_leader_at_a_time", bounds=el.checker.Bounds(copies=1)
+    )
     for state in at_once.states:
         assert bool(state.broken) == (len(state.leaders) > 1)
 
 
 def test_a_state_graph_is_drawn_and_told() -> None:
-    graph = el.state_graph(el.Raft(2), bounds=ONE_TERM)
+    graph = el.checker.state_graph(el.Raft(2), bounds=ONE_TERM)
     axes = graph.plot()
     drawn = {artist.get_gid() for artist in axes.findobj(lambda a: a.get_gid() is not None)}
     assert {f"state-{n}" for n in range(len(graph.states))} <= drawn
@@ -470,9 +478,9 @@ def test_labels_are_short_and_tell_steps_apart() -> None:
 
 def test_state_graphs_refuse_by_name() -> None:
     with pytest.raises(ValueError, match="limit=0: must be a whole number from 1 to 100000"):
-        el.state_graph(el.LeLann(2), limit=0)
+        el.checker.state_graph(el.LeLann(2), limit=0)
     with pytest.raises(ValueError, match="threads=3: must be one of faults, bounds"):
-        el.state_graph(el.LeLann(2), threads=3)
+        el.checker.state_graph(el.LeLann(2), threads=3)
     result = pickle.loads(pickle.dumps(el.check(el.LeLann(2))))
     assert result.states == 13
     with pytest.raises(ValueError, match="was pickled"):
@@ -483,7 +491,7 @@ def test_state_graphs_refuse_by_name() -> None:
 
 
 def test_the_matrix_tells_what_holds() -> None:
-    matrix = el.matrix(["bully", "raft"], threads=2)
+    matrix = el.checker.matrix(["bully", "raft"], threads=2)
     assert {cell.condition: cell.text for cell in matrix if cell.row == "bully"} == {
         "crashes": "holds: proof",
         "restart": "violated: 32 steps",
@@ -503,7 +511,7 @@ def test_the_matrix_tells_what_holds() -> None:
 
 
 def test_a_cell_that_was_not_explored_says_so() -> None:
-    cell = el.matrix(["raft"], ["pause"], states=1000, threads=1).cell("raft", "pause")
+    cell = el.checker.matrix(["raft"], ["pause"], states=1000, threads=1).cell("raft", "pause")
     assert cell.verdict == "open"
     assert re.fullmatch(r"no violation to depth \d+", cell.note)
     assert not cell.result.exhausted
@@ -511,7 +519,9 @@ def test_a_cell_that_was_not_explored_says_so() -> None:
 
 def test_the_row_of_raft_log_would_catch_a_stale_leader(monkeypatch: pytest.MonkeyPatch) -> None:
     def verdict() -> str:
-        return el.matrix(["raft_log"], ["delay"], threads=1).cell("raft_log", "delay").verdict
+        return (
+            el.checker.matrix(["raft_log"], ["delay"], threads=1).cell("raft_log", "delay").verdict
+        )
 
     assert verdict() == "holds"
     broken = el.RaftLog(3, mutations={"no_log_check"})
@@ -520,7 +530,7 @@ def test_the_row_of_raft_log_would_catch_a_stale_leader(monkeypatch: pytest.Monk
 
 
 def test_the_matrix_as_a_table() -> None:
-    matrix = el.matrix(["bully"], ["crashes", "pause"], threads=1)
+    matrix = el.checker.matrix(["bully"], ["crashes", "pause"], threads=1)
     frame = matrix.to_frame()
     assert frame["steps"].tolist() == [0, 14]
     assert frame["delay_ms"].tolist() == ["5 to 10", "5 to 10"]
@@ -541,11 +551,11 @@ def test_the_matrix_as_a_table() -> None:
 
 def test_the_matrix_refuses_by_name() -> None:
     with pytest.raises(ValueError, match="rows='ravt': did you mean 'raft'"):
-        el.matrix(["ravt"])
+        el.checker.matrix(["ravt"])
     with pytest.raises(ValueError, match="conditions='luck': must be one of crashes, restart"):
-        el.matrix(conditions=["luck"])
+        el.checker.matrix(conditions=["luck"])
     with pytest.raises(ValueError, match="row='raft', condition='pause': must be among rows bully"):
-        el.matrix(["bully"], ["pause"], threads=1).cell("raft", "pause")
+        el.checker.matrix(["bully"], ["pause"], threads=1).cell("raft", "pause")
 
 
 def test_the_matrix_as_a_command() -> None:
@@ -563,7 +573,7 @@ def test_the_matrix_as_a_command() -> None:
 def test_every_row_of_the_matrix_is_a_protocol_and_what_it_can_be_asked() -> None:
     for row in ROWS.values():
         protocol = row.protocol()
-        el.check(protocol, row.invariant, bounds=el.Bounds(depth=0), threads=1)
+        el.check(protocol, row.invariant, bounds=el.checker.Bounds(depth=0), threads=1)
 
 
 @pytest.mark.parametrize("where", ["progress", "predicate"])
@@ -571,7 +581,7 @@ def test_ctrl_c_may_come_while_python_code_runs(where: str) -> None:
     def pressed(*_: object) -> bool:
         raise KeyboardInterrupt
 
-    bounds = el.Bounds(seconds=20)
+    bounds = el.checker.Bounds(seconds=20)
     if where == "progress":
         result = el.check(el.Raft(3), bounds=bounds, progress=pressed)
     else:

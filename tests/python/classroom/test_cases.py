@@ -24,8 +24,8 @@ RUNS = 30
 
 
 @functools.cache
-def result(name: str, seed: int = 1) -> el.CaseResult:
-    return el.cases[name].run(seed=seed, runs=RUNS)
+def result(name: str, seed: int = 1) -> el.classroom.CaseResult:
+    return el.classroom.cases[name].run(seed=seed, runs=RUNS)
 
 
 def fact(name: str, label: str, seed: int = 1) -> float:
@@ -138,7 +138,7 @@ def test_the_spans_of_partition_leaders_tile_the_run() -> None:
 def test_the_two_countings_of_a_configuration_that_goes_back_agree() -> None:
     """The resource counts writes of lower tokens, the case reads them off the trace."""
     for seed in (1, 5, 9):
-        found = el.cases["configuration"].run(seed=seed, runs=1)
+        found = el.classroom.cases["configuration"].run(seed=seed, runs=1)
         resource = found.clusters["any_write"].resource
         assert resource is not None
         times = found.facts["any_write_configuration_went_back_times"]
@@ -331,16 +331,16 @@ def test_what_a_lagging_replica_in_sync_lacks_is_not_acknowledged() -> None:
 
 
 def test_the_cases_have_what_it_says() -> None:
-    kinds = [case.kind for case in el.cases.values()]
+    kinds = [case.kind for case in el.classroom.cases.values()]
     assert kinds.count("use") == 7
     assert kinds.count("hard") == 12
-    for name, case in el.cases.items():
+    for name, case in el.classroom.cases.items():
         assert case.name == name
         assert case.question.endswith("?")
         assert min(len(case.story), len(case.title), len(case.source)) > 5
 
 
-@pytest.mark.parametrize("name", list(el.cases))
+@pytest.mark.parametrize("name", list(el.classroom.cases))
 def test_a_result_tells_its_facts_and_is_the_same_again(name: str) -> None:
     found = result(name)
     text = str(found)
@@ -350,13 +350,13 @@ def test_a_result_tells_its_facts_and_is_the_same_again(name: str) -> None:
     assert found.case.title in text
     assert "seed 1" in text
     assert found.clusters
-    again = el.cases[name].run(seed=1, runs=RUNS)
+    again = el.classroom.cases[name].run(seed=1, runs=RUNS)
     assert again.facts == found.facts
     for label, cluster in found.clusters.items():
         assert again.clusters[label].trace.hash == cluster.trace.hash, label
 
 
-@pytest.mark.parametrize("name", list(el.cases))
+@pytest.mark.parametrize("name", list(el.classroom.cases))
 def test_a_picture_has_a_panel_for_each_thing_to_see(name: str) -> None:
     found = result(name)
     axes = found.plot()
@@ -397,12 +397,12 @@ def test_given_axes_are_drawn_on_and_counted() -> None:
 
 def test_wrong_use_is_refused() -> None:
     with pytest.raises(ValueError, match=r"case='kafak': .*ust be one of database, .*lost_vote"):
-        el.cases["kafak"]
+        el.classroom.cases["kafak"]
     with pytest.raises(ValueError, match="runs=0: must be"):
-        el.cases["herd"].run(runs=0)
+        el.classroom.cases["herd"].run(runs=0)
     with pytest.raises(ValueError, match="seed=-1: must be"):
-        el.cases["herd"].run(seed=-1)
-    assert "kafak" not in el.cases
+        el.classroom.cases["herd"].run(seed=-1)
+    assert "kafak" not in el.classroom.cases
 
 
 # --- the command ----------------------------------------------------------------------------------
@@ -416,11 +416,11 @@ def call(*arguments: str, code: int = 0) -> Result:
 
 def test_the_command_lists() -> None:
     text = call("cases").output
-    for name, case in el.cases.items():
+    for name, case in el.classroom.cases.items():
         assert f"  {name} " in text
         assert case.title in text
     listed = json.loads(call("cases", "--json").output)
-    assert [one["name"] for one in listed] == list(el.cases)
+    assert [one["name"] for one in listed] == list(el.classroom.cases)
 
 
 def test_the_command_runs_a_case(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -443,7 +443,7 @@ def test_the_command_refuses() -> None:
 
 def test_the_page_says_what_the_cases_say() -> None:
     page = " ".join((ROOT / "docs/teaching/cases.md").read_text(encoding="utf-8").split())
-    for name, case in el.cases.items():
+    for name, case in el.classroom.cases.items():
         assert f"electionlab show {name}" in page
         for text in (case.title, case.question, case.story):
             assert text in page, (name, text)

@@ -7,7 +7,7 @@ import re
 import pytest
 
 import electionlab as el
-from electionlab.classroom import exercises
+from electionlab import exercises
 from tests.support import ROOT
 
 SOLUTIONS = ROOT / "docs/teaching/solutions"

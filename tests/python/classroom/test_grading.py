@@ -82,21 +82,21 @@ SOLUTIONS: dict[str, Callable[[], el.Cluster]] = {
 }
 
 
-def missing(grade: el.Grade) -> list[str]:
+def missing(grade: el.classroom.Grade) -> list[str]:
     return [one.name for one in grade.criteria if not one.met]
 
 
 def test_every_task_has_a_solution_here() -> None:
-    assert list(SOLUTIONS) == list(el.tasks)
+    assert list(SOLUTIONS) == list(el.classroom.tasks)
 
 
 @pytest.mark.parametrize("name", SOLUTIONS)
 def test_a_solution_passes_its_task_and_a_quiet_run_does_not(name: str) -> None:
-    solved = el.tasks[name].judge(SOLUTIONS[name]())
+    solved = el.classroom.tasks[name].judge(SOLUTIONS[name]())
     assert missing(solved) == [], str(solved)
     assert solved.passed
     assert solved.points == 1.0
-    task = el.tasks[name]
+    task = el.classroom.tasks[name]
     resource = None if task.resource is None else el.Resource(fencing=task.resource)
     quiet = el.Cluster(
         getattr(el, task.protocol.capitalize())(5), seed=3, initial_leader=5, resource=resource
@@ -110,12 +110,14 @@ def test_a_solution_passes_its_task_and_a_quiet_run_does_not(name: str) -> None:
 @pytest.mark.parametrize("name", SOLUTIONS)
 def test_a_solution_of_one_task_does_not_pass_another(name: str) -> None:
     cluster = SOLUTIONS[name]()
-    passed = [other for other in el.tasks if el.tasks[other].judge(cluster).passed]
+    passed = [
+        other for other in el.classroom.tasks if el.classroom.tasks[other].judge(cluster).passed
+    ]
     assert passed == [name]
 
 
 def test_rules_are_kept() -> None:
-    task = el.tasks["two_leaders"]
+    task = el.classroom.tasks["two_leaders"]
     assert missing(task.judge(_split({"pre_vote": True}))) == ["options"]
     assert missing(task.judge(_split({"mutations": {"vote_not_persisted"}}))) == ["options"]
     assert missing(task.judge(_bully())) == ["protocol"]
@@ -139,7 +141,7 @@ def test_rules_are_kept() -> None:
     odd.partition([1, 2], [3, 4, 5])
     odd.run(until=1000)
     assert missing(task.judge(odd)) == ["machines"]
-    short = el.Task(
+    short = el.classroom.Task(
         name="long", title="Longer than it was.", protocol="raft",
         goals={"two_leaders_at_once": {"at_least_ms": 5000}},
     )  # fmt: skip
@@ -152,16 +154,21 @@ def test_faults_of_every_kind_are_counted() -> None:
     """Those that were planned, those of chance, and those before the first event."""
     network = el.Network(loss_probability=0.2, duplicate_probability=0.2)
     cluster = el.Cluster(
-        el.Raft(5), seed=5, network=network,
-        actions=[el.partition([1], [2, 3, 4, 5]), el.at(400, el.crash("random"))],
-    )  # fmt: skip
+        el.Raft(5),
+        seed=5,
+        network=network,
+        actions=[
+            el.actions.partition([1], [2, 3, 4, 5]),
+            el.actions.at(400, el.actions.crash("random")),
+        ],
+    )
     cluster.run(until=700)
     report = cluster.fault_report
     assert report["messages_lost"] > 0
     assert report["messages_duplicated"] > 0
     total = 2 + report["messages_lost"] + report["messages_duplicated"]
     for most, met in ((total, True), (total - 1, False)):
-        task = el.Task(
+        task = el.classroom.Task(
             name="t", title="t", protocol="raft", goals={"nobody_leads": {"at_least_ms": 0}},
             faults_at_most=most,
         )  # fmt: skip
@@ -170,7 +177,9 @@ def test_faults_of_every_kind_are_counted() -> None:
     lost = el.Cluster(el.Raft(3), seed=1, initial_leader=1)
     lost.crash(2)
     lost.restart(2, lose_disk=True)
-    (faults,) = (c for c in el.tasks["failover"].judge(lost).criteria if c.name == "faults")
+    (faults,) = (
+        c for c in el.classroom.tasks["failover"].judge(lost).criteria if c.name == "faults"
+    )
     assert not faults.met
     assert "1 lost disk" in faults.said
 
@@ -180,25 +189,25 @@ def test_files_and_folders(tmp_path: Path) -> None:
         (tmp_path / student).mkdir()
         _split().trace.save(tmp_path / student / "run.jsonl")
     _refused().trace.save(tmp_path / "carl.jsonl")
-    ann, bob, carl = el.grade(tmp_path, "two_leaders")
+    ann, bob, carl = el.classroom.grade(tmp_path, "two_leaders")
     assert (ann.who, bob.who, carl.who) == ("ann/run", "bob/run", "carl")
     assert (ann.same_as, bob.same_as, carl.same_as) == (("bob/run",), ("ann/run",), ())
     assert ann.hint == "all 479 rows match those of bob/run; they may follow one example"
     assert (ann.passed, carl.passed) == (True, False)
-    frame = el.grades_frame([ann, bob, carl])
+    frame = el.classroom.grades_frame([ann, bob, carl])
     assert frame["passed"].tolist() == [True, True, False]
     assert frame["missing"].str.startswith("two_leaders_at_once").tolist() == [False, False, True]
-    one, other = el.grade(
+    one, other = el.classroom.grade(
         [tmp_path / "ann" / "run.jsonl", tmp_path / "bob" / "run.jsonl"], "failover"
     )
     assert one.who != other.who
     with pytest.raises(ValueError, match="no such file"):
-        el.grade(tmp_path / "nobody.jsonl", "failover")
+        el.classroom.grade(tmp_path / "nobody.jsonl", "failover")
     (tmp_path / "empty").mkdir()
     with pytest.raises(ValueError, match="no trace"):
-        el.grade(tmp_path / "empty", "failover")
+        el.classroom.grade(tmp_path / "empty", "failover")
     with pytest.raises(ValueError, match="task='nothing': must be one of failover"):
-        el.grade(tmp_path, "nothing")
+        el.classroom.grade(tmp_path, "nothing")
 
 
 def _seal(lines: list[str]) -> str:
@@ -229,7 +238,7 @@ def test_what_was_made_by_hand_earns_nothing(
     made = forge(path.read_text(encoding="utf-8").splitlines())
     text = made if isinstance(made, str) else "\n".join(made)
     path.write_bytes(text.encode("utf-8", "surrogateescape"))
-    (judged,) = el.grade(path, "two_leaders")
+    (judged,) = el.classroom.grade(path, "two_leaders")
     assert not judged.passed
     assert judged.points == 0.0
     (criterion,) = judged.criteria
@@ -244,7 +253,7 @@ def test_a_header_that_asks_for_too_much_is_not_replayed(tmp_path: Path) -> None
     header = json.loads(lines[0])
     header["protocol"]["nodes"] = 1_000_000
     path.write_text(_seal([json.dumps(header), *lines[1:-1]]), encoding="utf-8")
-    (judged,) = el.grade(path, "two_leaders")
+    (judged,) = el.classroom.grade(path, "two_leaders")
     assert missing(judged) == ["protocol"]
 
 
@@ -294,7 +303,7 @@ def test_a_task_that_makes_no_sense_is_refused(
     path = tmp_path / "task.json"
     path.write_text(json.dumps({**FIELDS, **change}), encoding="utf-8")
     with pytest.raises(ValueError, match=said):
-        el.Task.load(path)
+        el.classroom.Task.load(path)
 
 
 def test_a_task_needs_its_entries(tmp_path: Path) -> None:
@@ -302,10 +311,10 @@ def test_a_task_needs_its_entries(tmp_path: Path) -> None:
     for name in FIELDS:
         path.write_text(json.dumps({k: v for k, v in FIELDS.items() if k != name}), "utf-8")
         with pytest.raises(ValueError, match=f"'{name}' is missing"):
-            el.Task.load(path)
+            el.classroom.Task.load(path)
     path.write_text('{"name": ' + "[" * 10_000, encoding="utf-8")
     with pytest.raises(ValueError, match="nested deeper"):
-        el.Task.load(path)
+        el.classroom.Task.load(path)
 
 
 # --- files that are more than a run ---------------------------------------------------------------
@@ -341,10 +350,10 @@ def _hidden_faults() -> dict[str, el.Cluster]:
 
 def test_a_network_of_ones_own_is_no_solution() -> None:
     for task, cluster in _hidden_faults().items():
-        judged = el.tasks[task].judge(cluster)
+        judged = el.classroom.tasks[task].judge(cluster)
         assert "network" in missing(judged), str(judged)
         assert judged.points == 0.0
-        own = dataclasses.replace(el.tasks[task], own_network=True)
+        own = dataclasses.replace(el.classroom.tasks[task], own_network=True)
         assert "network" not in missing(own.judge(cluster))
 
 
@@ -354,7 +363,7 @@ def test_failover_wants_a_crash() -> None:
     cut_off.run(until=1000)
     cut_off.heal()
     cut_off.run_until_leader(agreed=True)
-    assert missing(el.tasks["failover"].judge(cut_off)) == ["leader_crashes"]
+    assert missing(el.classroom.tasks["failover"].judge(cut_off)) == ["leader_crashes"]
 
 
 def _resealed(path: Path, change: Callable[[dict[str, Any]], object]) -> None:
@@ -386,7 +395,7 @@ def test_each_file_is_judged_alone(tmp_path: Path) -> None:
     (tmp_path / "circle.jsonl").symlink_to("circle.jsonl")
     (tmp_path / "folder.jsonl").mkdir()
     _split().trace.save(tmp_path / "folder.jsonl" / "ann.jsonl")
-    grades = el.grade(tmp_path, "two_leaders")
+    grades = el.classroom.grade(tmp_path, "two_leaders")
     assert {one.who: one.passed for one in grades} == {
         "=HYPERLINK(1)": True, "circle": False, "deep": False, "eve\\n\\x1b[8m\\u202e": True,
         "folder.jsonl/ann": True, "forged": False, "long": False, "nowhere": False, "pipe": False,
@@ -418,7 +427,7 @@ def test_names_that_editors_and_browsers_give_are_known(tmp_path: Path) -> None:
     for name in ("notes.pdf", "._a.jsonl"):
         (folder / name).write_bytes(b"")
     (folder / "empty").mkdir()
-    grades = el.grade(folder, "two_leaders")
+    grades = el.classroom.grade(folder, "two_leaders")
     assert all(one.passed for one in grades)
     ann = [f"{folder}/ann.json", f"{folder}/ann.jsonl"]
     assert sorted(one.who for one in grades) == sorted(["a", "b", "c", "d (1)", *ann])
@@ -440,7 +449,7 @@ def test_a_common_beginning_is_a_hint(tmp_path: Path) -> None:
     runs = {"ann": (1, 50, 900), "bob": (1, 50, 960), "carl": (1, 90, 900), "dora": (2, 50, 900)}
     for name, (seed, cut_at, until) in runs.items():
         _student(seed, cut_at, until).trace.save(tmp_path / f"{name}.jsonl")
-    ann, bob, carl, dora = el.grade(tmp_path, "two_leaders")
+    ann, bob, carl, dora = el.classroom.grade(tmp_path, "two_leaders")
     assert ann.passed
     assert bob.passed
     assert (ann.same_as, bob.same_as) == (("bob",), ("ann",))
@@ -451,7 +460,7 @@ def test_a_common_beginning_is_a_hint(tmp_path: Path) -> None:
     for name, until in (("x", 300), ("y", 360)):
         quiet.run(until=until)
         quiet.trace.save(tmp_path / f"{name}.jsonl")
-    *_, x, y = el.grade(tmp_path, "split_vote")
+    *_, x, y = el.classroom.grade(tmp_path, "split_vote")
     assert (x.same_as, y.same_as) == (("y",), ("x",))
 
 
@@ -463,7 +472,7 @@ def test_each_student_has_a_seed(tmp_path: Path) -> None:
     seeds.write_text(
         "name;seed;mail\r\nAnn;101\r\nbob;102\r\nJ\u00f6rg;103\r\nzoe;104\r\n", "utf-8"
     )
-    grades = el.grade(folder, "two_leaders", seeds=seeds)
+    grades = el.classroom.grade(folder, "two_leaders", seeds=seeds)
     assert {one.who: missing(one) for one in grades} == {
         "Jo\u0308rg/bob": [], "ann": [], "bob": ["seed"], "eve": ["seed"],
     }  # fmt: skip
@@ -472,7 +481,7 @@ def test_each_student_has_a_seed(tmp_path: Path) -> None:
     assert "NO  seed: 101; it must be 102" in said
     assert "NO  seed: this name is not in the list of seeds" in said
     assert said.endswith("2 of 4 passed\nhanded in nothing: zoe\n")
-    (ann,) = el.grade(folder / "ann.jsonl", "two_leaders", seeds={"ann": 101})
+    (ann,) = el.classroom.grade(folder / "ann.jsonl", "two_leaders", seeds={"ann": 101})
     assert ann.passed
 
 
@@ -494,7 +503,7 @@ def test_a_list_of_seeds_that_is_none(text: str, said: str, tmp_path: Path) -> N
     path = tmp_path / "class.csv"
     path.write_text(text, encoding="utf-8")
     with pytest.raises(ValueError, match=said):
-        el.grade(tmp_path, "two_leaders", seeds=path)
+        el.classroom.grade(tmp_path, "two_leaders", seeds=path)
 
 
 def call(*arguments: str | Path, code: int) -> Result:
@@ -505,7 +514,7 @@ def call(*arguments: str | Path, code: int) -> Result:
 
 def test_the_command(tmp_path: Path) -> None:
     listed = call(code=0).stdout
-    assert all(name in listed for name in (*el.tasks, *GOALS))
+    assert all(name in listed for name in (*el.classroom.tasks, *GOALS))
     assert set(json.loads(call("--json", code=0).stdout)["tasks"][0]) >= {"name", "goals"}
     good, bad = tmp_path / "ann.jsonl", tmp_path / "bob.jsonl"
     _split().trace.save(good)
@@ -537,7 +546,7 @@ def test_the_command(tmp_path: Path) -> None:
 
 
 def test_neither_the_initial_leader_nor_a_forged_state_solves_a_task() -> None:
-    task = el.tasks["bully_split"]
+    task = el.classroom.tasks["bully_split"]
     cluster = el.Cluster(el.Bully(5), seed=1, initial_leader=1)
     cluster.run(until=500)
     assert missing(task.judge(cluster)) == ["two_leaders_at_once"]
@@ -550,14 +559,14 @@ def test_neither_the_initial_leader_nor_a_forged_state_solves_a_task() -> None:
 
 def test_a_scheduled_fault_counts_once() -> None:
     cluster = el.Cluster(el.Raft(3), seed=1, initial_leader=1)
-    cluster.at(100, el.crash("leader"))
+    cluster.at(100, el.actions.crash("leader"))
     cluster.run(until=1500)
-    assert el.tasks["failover"].judge(cluster).passed
+    assert el.classroom.tasks["failover"].judge(cluster).passed
 
 
 def test_the_first_election_is_not_downtime_and_manual_delays_count() -> None:
     goals = {"nobody_leads": {"at_least_ms": 100}}
-    task = el.Task(name="t", title="t", protocol="raft", goals=goals, delay_at_most_ms=20)
+    task = el.classroom.Task(name="t", title="t", protocol="raft", goals=goals, delay_at_most_ms=20)
     cluster = el.Cluster(el.Raft(3), seed=1)
     cluster.run_until_leader()
     assert missing(task.judge(cluster)) == ["nobody_leads"]
@@ -569,6 +578,6 @@ def test_the_first_election_is_not_downtime_and_manual_delays_count() -> None:
 def test_folders_that_are_nested_too_deeply_are_left_out(tmp_path: Path) -> None:
     _split().trace.save(tmp_path / "ann.jsonl")
     (tmp_path / ("x/" * 60)).mkdir(parents=True)
-    grades = el.grade(tmp_path, "two_leaders")
+    grades = el.classroom.grade(tmp_path, "two_leaders")
     assert grades[0].passed
     assert "nested too deeply" in grades.left_out[0]

@@ -17,10 +17,10 @@ import pytest
 from typer.testing import CliRunner, Result
 
 import electionlab as el
+from electionlab import actions
 from electionlab.cli import app
 from electionlab.cli.commands import COMMANDS
-from electionlab.model import actions
-from electionlab.model.protocols import PROTOCOLS
+from electionlab.protocols.catalog import PROTOCOLS
 from electionlab.studies import fig16
 from tests.support import ELECT_ONCE, ENGINE, ROOT
 
@@ -91,7 +91,7 @@ def test_run_json_equals_the_library(protocol: str) -> None:
     )
     cluster.run(until=500)
     leader = cluster.run_until_leader(5_000, agreed=True)
-    assert isinstance(leader, el.Leader)
+    assert isinstance(leader, el.types.Leader)
     assert got["outcome"]["leader"] == leader.node
     assert got["outcome"]["at_ms"] == leader.at_ms
     assert got["outcome"]["agreed"] is True
@@ -425,7 +425,7 @@ def test_program_exit_codes_and_no_traceback() -> None:
     assert (done.returncode, done.stderr) == (1, "")
     done = program("run", "rafft")
     assert done.returncode == 2
-    names = ", ".join(el.PROTOCOLS)
+    names = ", ".join(el.protocols.PROTOCOLS)
     assert done.stderr == f"error: protocol='rafft': did you mean 'raft'? Must be one of {names}\n"
 
 

@@ -10,7 +10,7 @@ import pytest
 from typer.testing import CliRunner
 
 from electionlab.cli import app, demo
-from electionlab.model.protocols import PROTOCOLS
+from electionlab.protocols.catalog import PROTOCOLS
 from electionlab.studies.fig16 import CURVES
 from tests.support import ROOT
 

@@ -19,7 +19,7 @@ CLOCKS = dict(
     )
 )
 #: Those whose rules compare times, with all that makes them do so.
-READERS: dict[str, list[el.Protocol]] = {
+READERS: dict[str, list[el.protocols.Protocol]] = {
     "raft_log": [el.RaftLog(3, reads="lease", leader_stickiness=True)],
     "raft": [el.Raft(3, reads="lease", leader_stickiness=True)],
     "lease": [el.Lease(3)],
@@ -31,14 +31,14 @@ READERS: dict[str, list[el.Protocol]] = {
 
 
 def test_the_table_of_clocks_says_what_the_engine_says() -> None:
-    told = {name: protocol.about["clock"] for name, protocol in el.PROTOCOLS.items()}
+    told = {name: protocol.about["clock"] for name, protocol in el.protocols.PROTOCOLS.items()}
     assert {name: clock for name, clock in told.items() if clock != "none"} == CLOCKS
     assert set(READERS) == set(CLOCKS)
 
 
-@pytest.mark.parametrize("name", el.PROTOCOLS)
+@pytest.mark.parametrize("name", el.protocols.PROTOCOLS)
 def test_a_step_of_the_wall_clock_changes_a_run_only_if_rules_read_it(name: str) -> None:
-    def trace_of(protocol: el.Protocol, step_ms: float, monotonic: bool) -> list[Any]:
+    def trace_of(protocol: el.protocols.Protocol, step_ms: float, monotonic: bool) -> list[Any]:
         machine = el.Machine(monotonic_clock=monotonic)
         cluster = el.Cluster(protocol, seed=1, machine=machine)
         for number in range(1, 13):
@@ -57,7 +57,7 @@ def test_a_step_of_the_wall_clock_changes_a_run_only_if_rules_read_it(name: str)
             if row["kind"] in kinds
         ]
 
-    for protocol in READERS.get(name, [el.make_protocol(name, 3)]):
+    for protocol in READERS.get(name, [el.protocols.make_protocol(name, 3)]):
         still = trace_of(protocol, 0.001, True)
         assert trace_of(protocol, 20_000.0, True) == still
         differs = trace_of(protocol, 20_000.0, False) != trace_of(protocol, 0.001, False)

@@ -47,12 +47,12 @@ def test_step_is_one_event_with_names() -> None:
     assert (drop.kind, drop.reason) == ("drop", "by_hand")
     crash = cluster.crash(2)
     assert (crash.kind, crash.action, crash.role, crash.node) == ("action", "crash", "down", 2)
-    for name in dir(el.Event):
+    for name in dir(el.types.Event):
         if not name.startswith("_"):
-            assert getattr(el.Event, name).__doc__, name
-    for name in dir(el.PendingEvent):
+            assert getattr(el.types.Event, name).__doc__, name
+    for name in dir(el.types.PendingEvent):
         if not name.startswith("_"):
-            assert getattr(el.PendingEvent, name).__doc__, name
+            assert getattr(el.types.PendingEvent, name).__doc__, name
 
 
 def test_run_to_a_time() -> None:
@@ -118,7 +118,7 @@ def test_run_to_an_outcome() -> None:
     assert cluster.run(stop="agreement")
     assert cluster.agreed
     assert [n.leader for n in cluster.nodes] == 3 * [cluster.leader]
-    cluster.at(cluster.now + 100, el.crash("leader"))
+    cluster.at(cluster.now + 100, el.actions.crash("leader"))
     assert cluster.run_for(1000, stop="no_leader")
     assert cluster.acting_leaders == 0
     assert not cluster.run(cluster.now + 500, stop="violation")
@@ -135,7 +135,7 @@ def test_run_until_leader(protocol: Any) -> None:
     assert cluster.leader is None
     assert "no leader" in repr(cluster)
     leader = cluster.run_until_leader()
-    assert isinstance(leader, el.Leader)
+    assert isinstance(leader, el.types.Leader)
     assert leader
     assert leader.node == cluster.leader
     assert leader.at_ms == cluster.now
@@ -150,7 +150,7 @@ def test_run_until_leader(protocol: Any) -> None:
     for node in range(1, 5):
         cluster.crash(node)
     nobody = cluster.run_until_leader(250)
-    assert isinstance(nobody, el.NoLeader)
+    assert isinstance(nobody, el.types.NoLeader)
     assert not nobody
     assert nobody.reason == "no leader is possible: no node is up"
     assert nobody.at_ms == cluster.now == now + 250
@@ -178,7 +178,7 @@ def in_flight() -> el.Cluster:
 
 def test_pending_tells_what_comes() -> None:
     cluster = in_flight()
-    cluster.at(900, el.crash(2))
+    cluster.at(900, el.actions.crash(2))
     pending = cluster.pending
     assert [p.at_ms for p in pending] == sorted(p.at_ms for p in pending)
     assert {p.kind for p in pending} == {"message", "timer", "action"}
@@ -207,7 +207,7 @@ def test_deliver_drop_duplicate_delay(given: str) -> None:
     cluster = in_flight()
     first, second = messages_in_flight(cluster)
 
-    def name(entry: el.PendingEvent) -> Any:
+    def name(entry: el.types.PendingEvent) -> Any:
         return entry if given == "entry" else entry.message
 
     now = cluster.now
@@ -341,7 +341,7 @@ def test_observers_hear_every_event_until_they_leave() -> None:
 def test_observer_may_act_but_not_go_back() -> None:
     cluster = el.Cluster(el.Raft(5), seed=1)
 
-    def assassin(event: el.Event) -> None:
+    def assassin(event: el.types.Event) -> None:
         if event.kind != "action" and event.role == "leader":
             cluster.crash(event.node, restart_after_ms=100)
 
@@ -393,63 +393,74 @@ def test_names_for_a_shell() -> None:
         "Raft(nodes=3, election_timeout_ms=(10, 20), heartbeat_interval_ms=5)"
     )
     assert "election_timeout_ms: Range of the election timeout" in (el.Raft.__doc__ or "")
-    assert repr(el.crash(3)) == "crash(node=3)"
-    assert repr(el.exponential(3)) == "exponential(mean_ms=3.0)"
-    assert repr(el.normal(9, 2, min_ms=1)) == "normal(mean_ms=9.0, deviation_ms=2.0, min_ms=1.0)"
+    assert repr(el.actions.crash(3)) == "crash(node=3)"
+    assert repr(el.delays.exponential(3)) == "exponential(mean_ms=3.0)"
+    assert (
+        repr(el.delays.normal(9, 2, min_ms=1))
+        == "normal(mean_ms=9.0, deviation_ms=2.0, min_ms=1.0)"
+    )
 
 
 ACTIONS = [
-    el.crash(3),
-    el.crash("leader", restart_after_ms=5.5, lose_disk=True),
-    el.restart("random", lose_disk=True),
-    el.pause(1, resume_after_ms=3),
-    el.resume(1),
-    el.partition([1, 2], [3]),
-    el.cut(1, 2),
-    el.cut([1, 2], 3, both_ways=True),
-    el.heal(1, [2, 3]),
-    el.heal(),
-    el.set_link(el.Link(loss_probability=0.5, one_way_delay_ms=(1, 2), fifo=True)),
-    el.set_link(el.Link(one_way_delay_ms=el.lognormal(6, 0.5)), 1, 2, both_ways=False),
-    el.set_clock(2, offset_ms=-3.5, drift_ppm=100),
-    el.slow(1, 2.5),
-    el.slow("leader", (1, 2)),
-    el.set_disk(1, el.normal(9, 2, min_ms=1)),
-    el.set_disk(1, el.empirical([1, 2, 5])),
-    el.deliver(4),
-    el.drop(4),
-    el.duplicate(4),
-    el.delay(4, 2.5),
-    el.fire(1, "election"),
-    el.fire(1, "suspect", about=2),
-    el.deliver("VoteRequest", 1, [2, 3]),
-    el.drop("VoteRequest", receiver="leader"),
-    el.delay("VoteReply", 5, 1),
-    el.duplicate(4, copy=1),
-    el.send("VoteRequest", "leader", [1, 2], term=3),
-    el.isolate("leader"),
-    el.isolate([1, 2, "leader"]),
-    el.tick("leader", 30),
-    el.set_timer(1, "election", 5),
-    el.set_options(2, pre_vote=True),
-    el.set_state(2, current_term=3, voted_for=1),
-    el.start(3, after_ms=5),
-    el.command(1, "Write"),
-    el.command("leader", "Write", value=[1, {"a": None}], text="x'y"),
-    el.command(1, "Write", **{"class": 1, "two words": 2}),
-    el.at(5, el.crash(3)),
-    el.at(5, el.when(el.pause("trigger"), role="candidate", node=2, occurrence=3)),
-    el.when(el.drop(3), message="VoteReply"),
-    el.at_random(el.crash("random"), every_ms=400, repair_after_ms=(1, 2), keep_up=3, seed=4),
-    el.at_random(el.partition(), every_ms=el.pareto(3, 1.5), repair_after_ms=False),
-    el.at_random(el.cut(), every_ms=(5, 9), from_ms=1, until_ms=100),
+    el.actions.crash(3),
+    el.actions.crash("leader", restart_after_ms=5.5, lose_disk=True),
+    el.actions.restart("random", lose_disk=True),
+    el.actions.pause(1, resume_after_ms=3),
+    el.actions.resume(1),
+    el.actions.partition([1, 2], [3]),
+    el.actions.cut(1, 2),
+    el.actions.cut([1, 2], 3, both_ways=True),
+    el.actions.heal(1, [2, 3]),
+    el.actions.heal(),
+    el.actions.set_link(el.Link(loss_probability=0.5, one_way_delay_ms=(1, 2), fifo=True)),
+    el.actions.set_link(
+        el.Link(one_way_delay_ms=el.delays.lognormal(6, 0.5)), 1, 2, both_ways=False
+    ),
+    el.actions.set_clock(2, offset_ms=-3.5, drift_ppm=100),
+    el.actions.slow(1, 2.5),
+    el.actions.slow("leader", (1, 2)),
+    el.actions.set_disk(1, el.delays.normal(9, 2, min_ms=1)),
+    el.actions.set_disk(1, el.delays.empirical([1, 2, 5])),
+    el.actions.deliver(4),
+    el.actions.drop(4),
+    el.actions.duplicate(4),
+    el.actions.delay(4, 2.5),
+    el.actions.fire(1, "election"),
+    el.actions.fire(1, "suspect", about=2),
+    el.actions.deliver("VoteRequest", 1, [2, 3]),
+    el.actions.drop("VoteRequest", receiver="leader"),
+    el.actions.delay("VoteReply", 5, 1),
+    el.actions.duplicate(4, copy=1),
+    el.actions.send("VoteRequest", "leader", [1, 2], term=3),
+    el.actions.isolate("leader"),
+    el.actions.isolate([1, 2, "leader"]),
+    el.actions.tick("leader", 30),
+    el.actions.set_timer(1, "election", 5),
+    el.actions.set_options(2, pre_vote=True),
+    el.actions.set_state(2, current_term=3, voted_for=1),
+    el.actions.start(3, after_ms=5),
+    el.actions.command(1, "Write"),
+    el.actions.command("leader", "Write", value=[1, {"a": None}], text="x'y"),
+    el.actions.command(1, "Write", **{"class": 1, "two words": 2}),
+    el.actions.at(5, el.actions.crash(3)),
+    el.actions.at(
+        5, el.actions.when(el.actions.pause("trigger"), role="candidate", node=2, occurrence=3)
+    ),
+    el.actions.when(el.actions.drop(3), message="VoteReply"),
+    el.actions.at_random(
+        el.actions.crash("random"), every_ms=400, repair_after_ms=(1, 2), keep_up=3, seed=4
+    ),
+    el.actions.at_random(
+        el.actions.partition(), every_ms=el.delays.pareto(3, 1.5), repair_after_ms=False
+    ),
+    el.actions.at_random(el.actions.cut(), every_ms=(5, 9), from_ms=1, until_ms=100),
 ]
 
 
 @pytest.mark.parametrize("action", ACTIONS, ids=repr)
-def test_repr_of_an_action_is_the_call_that_makes_it(action: el.Action) -> None:
-    again = eval(repr(action), {name: getattr(el, name) for name in el.__all__})
-    assert type(again) is el.Action
+def test_repr_of_an_action_is_the_call_that_makes_it(action: el.actions.Action) -> None:
+    again = eval(repr(action), {**vars(el.actions), **vars(el.delays), "Link": el.Link})
+    assert type(again) is el.actions.Action
     assert again == action
 
 

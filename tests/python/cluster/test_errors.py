@@ -114,19 +114,30 @@ def test_seeds_that_are_good(seed: Any) -> None:
         ({"initial_leader": True}, "initial_leader=true"),
         ({"initial_leader": "leader"}, "initial_leader='leader'"),
         ({"actions": [3]}, "action=3: must be an action such as"),
-        ({"actions": el.crash(1)}, "actions=crash.*must be a list"),
+        ({"actions": el.actions.crash(1)}, "actions=crash.*must be a list"),
         ({"actions": 3}, "actions=3: must be a list"),
         ({"actions": "crash"}, "actions='crash': must be a list"),
-        ({"actions": [el.crash(6)]}, "crash.node=6"),
-        ({"actions": [el.crash("trigger")]}, "crash.node='trigger': .*that 'when' applies"),
-        ({"actions": [el.at(5, el.pause("trigger"))]}, "pause.node='trigger'"),
-        ({"actions": [el.when(el.at(5, el.crash("trigger")), role="leader")]}, "crash.node='trig"),
+        ({"actions": [el.actions.crash(6)]}, "crash.node=6"),
+        ({"actions": [el.actions.crash("trigger")]}, "crash.node='trigger': .*that 'when' applies"),
+        ({"actions": [el.actions.at(5, el.actions.pause("trigger"))]}, "pause.node='trigger'"),
         (
-            {"actions": [el.at_random(el.crash("trigger"), every_ms=5)]},
+            {
+                "actions": [
+                    el.actions.when(el.actions.at(5, el.actions.crash("trigger")), role="leader")
+                ]
+            },
+            "crash.node='trig",
+        ),
+        (
+            {"actions": [el.actions.at_random(el.actions.crash("trigger"), every_ms=5)]},
             "crash.node='trigger': must be a node from 1 to 5",
         ),
         (
-            {"actions": [el.at_random(el.heal(), every_ms=5, from_ms=50, until_ms=10)]},
+            {
+                "actions": [
+                    el.actions.at_random(el.actions.heal(), every_ms=5, from_ms=50, until_ms=10)
+                ]
+            },
             "plan.until_ms=10: must not be below plan.from_ms=50",
         ),
         ({"actions": [AN_ACTION]}, "must not be nested deeper"),
@@ -148,16 +159,16 @@ def test_what_is_no_protocol(protocol: Any) -> None:
 
 @pytest.mark.parametrize("name", ["rafft", "", None, ["raft"], 3])
 def test_unknown_protocol_names(name: Any) -> None:
-    names = ", ".join(el.PROTOCOLS)
+    names = ", ".join(el.protocols.PROTOCOLS)
     with pytest.raises(ValueError, match=rf"protocol=.*ust be one of {names}"):
-        el.make_protocol(name, 3)
+        el.protocols.make_protocol(name, 3)
 
 
-def first_message(c: el.Cluster) -> el.PendingEvent:
+def first_message(c: el.Cluster) -> el.types.PendingEvent:
     return messages_in_flight(c)[0]
 
 
-def a_timer(c: el.Cluster) -> el.PendingEvent:
+def a_timer(c: el.Cluster) -> el.types.PendingEvent:
     return next(p for p in c.pending if p.kind == "timer")
 
 
@@ -214,31 +225,67 @@ CALLS: list[tuple[str, Callable[[Any], Any], str]] = [
     ("fire", lambda c: c.fire(1, "bogus"), "fire.timer='bogus': must be one of 'election'"),
     ("fire unarmed", lambda c: c.fire(c.leader, "election"), "timer='election': is not armed at"),
     ("fire node", lambda c: c.fire(9, "election"), "fire.node=9"),
-    ("at past", lambda c: c.at(0, el.crash(1)), "at_ms=0.0: must not be in the past"),
-    ("at nan", lambda c: c.at(NAN, el.crash(1)), "at.at_ms=nan"),
-    ("at None", lambda c: c.at(None, el.crash(1)), "at.at_ms=None"),
+    ("at past", lambda c: c.at(0, el.actions.crash(1)), "at_ms=0.0: must not be in the past"),
+    ("at nan", lambda c: c.at(NAN, el.actions.crash(1)), "at.at_ms=nan"),
+    ("at None", lambda c: c.at(None, el.actions.crash(1)), "at.at_ms=None"),
     ("at action", lambda c: c.at(1e4, 3), "action=3"),
-    ("at inner", lambda c: c.at(1e4, el.crash(9)), "crash.node=9"),
-    ("when", lambda c: c.when(el.crash(1)), "when=.*needs a 'role'"),
-    ("when role", lambda c: c.when(el.crash(1), role="boss"), "when.role='boss'"),
-    ("when node", lambda c: c.when(el.crash(1), node=8, role="leader"), "when.node=8"),
-    ("when message", lambda c: c.when(el.crash(1), message="X"), "when.message='X'"),
-    ("when none", lambda c: c.when(el.crash(1), role="leader", occurrence=0), "occurrence=0"),
-    ("when epoch", lambda c: c.when(el.crash(1), epoch=-1), "when.epoch=-1"),
-    ("random 0", lambda c: c.at_random(el.heal(), every_ms=0), "every_ms=0: must be above 0"),
-    ("random neg", lambda c: c.at_random(el.heal(), every_ms=-5), "every_ms=-5: must be above 0"),
-    ("random None", lambda c: c.at_random(el.heal(), every_ms=None), "every_ms=None: must be a n"),
-    ("random True", lambda c: c.at_random(el.heal(), every_ms=True), "every_ms=True: must be a n"),
+    ("at inner", lambda c: c.at(1e4, el.actions.crash(9)), "crash.node=9"),
+    ("when", lambda c: c.when(el.actions.crash(1)), "when=.*needs a 'role'"),
+    ("when role", lambda c: c.when(el.actions.crash(1), role="boss"), "when.role='boss'"),
+    ("when node", lambda c: c.when(el.actions.crash(1), node=8, role="leader"), "when.node=8"),
+    ("when message", lambda c: c.when(el.actions.crash(1), message="X"), "when.message='X'"),
+    (
+        "when none",
+        lambda c: c.when(el.actions.crash(1), role="leader", occurrence=0),
+        "occurrence=0",
+    ),
+    ("when epoch", lambda c: c.when(el.actions.crash(1), epoch=-1), "when.epoch=-1"),
+    (
+        "random 0",
+        lambda c: c.at_random(el.actions.heal(), every_ms=0),
+        "every_ms=0: must be above 0",
+    ),
+    (
+        "random neg",
+        lambda c: c.at_random(el.actions.heal(), every_ms=-5),
+        "every_ms=-5: must be above 0",
+    ),
+    (
+        "random None",
+        lambda c: c.at_random(el.actions.heal(), every_ms=None),
+        "every_ms=None: must be a n",
+    ),
+    (
+        "random True",
+        lambda c: c.at_random(el.actions.heal(), every_ms=True),
+        "every_ms=True: must be a n",
+    ),
     (
         "random span",
-        lambda c: c.at_random(el.heal(), every_ms=5, from_ms=1e6, until_ms=9e5),
+        lambda c: c.at_random(el.actions.heal(), every_ms=5, from_ms=1e6, until_ms=9e5),
         r"plan.until_ms=9e\+05: must not be below plan.from_ms=1e\+06",
     ),
-    ("random nan", lambda c: c.at_random(el.heal(), every_ms=NAN), "every_ms=nan: must be above 0"),
-    ("random up", lambda c: c.at_random(el.heal(), every_ms=5, keep_up=9), "plan.keep_up=9"),
-    ("random seed", lambda c: c.at_random(el.heal(), every_ms=5, seed=-1), "plan.seed=-1"),
-    ("random at", lambda c: c.at_random(el.at(5, el.heal()), every_ms=5), "plan.do=at"),
-    ("random until", lambda c: c.at_random(el.heal(), every_ms=5, until_ms=NAN), "until_ms=nan"),
+    (
+        "random nan",
+        lambda c: c.at_random(el.actions.heal(), every_ms=NAN),
+        "every_ms=nan: must be above 0",
+    ),
+    (
+        "random up",
+        lambda c: c.at_random(el.actions.heal(), every_ms=5, keep_up=9),
+        "plan.keep_up=9",
+    ),
+    ("random seed", lambda c: c.at_random(el.actions.heal(), every_ms=5, seed=-1), "plan.seed=-1"),
+    (
+        "random at",
+        lambda c: c.at_random(el.actions.at(5, el.actions.heal()), every_ms=5),
+        "plan.do=at",
+    ),
+    (
+        "random until",
+        lambda c: c.at_random(el.actions.heal(), every_ms=5, until_ms=NAN),
+        "until_ms=nan",
+    ),
     ("undo neg", lambda c: c.undo(-1), "events=-1: must be a whole number from 0 to"),
     ("undo far", lambda c: c.undo(10**9), "events=1000000000"),
     ("undo half", lambda c: c.undo(1.5), "events=1.5"),
@@ -292,10 +339,10 @@ CALLS: list[tuple[str, Callable[[Any], Any], str]] = [
     ("act 3", lambda c: c.act(3), "action=3"),
     ("act text", lambda c: c.act("crash"), "action='crash'"),
     ("act unknown", lambda c: c.act({"action": "explode"}), "action.action='explode'"),
-    ("act extra", lambda c: c.act({**el.crash(1), "x": 2}), "crash.x=2: is unknown"),
+    ("act extra", lambda c: c.act({**el.actions.crash(1), "x": 2}), "crash.x=2: is unknown"),
     ("act deep", lambda c: c.act(AN_ACTION), "must not be nested deeper"),
     ("peek 3", lambda c: c.peek(3), "action=3"),
-    ("peek", lambda c: c.peek(el.crash(9)), "crash.node=9"),
+    ("peek", lambda c: c.peek(el.actions.crash(9)), "crash.node=9"),
     ("observe", lambda c: c.observe(3), "observer=3: must be a function"),
     ("replay", lambda c: c.replay([], 0, 0), "only a fresh cluster"),
     ("is_cut", lambda c: c.is_cut(1, 99), "receiver=99"),
@@ -328,20 +375,20 @@ def test_calls_change_nothing(
 @pytest.mark.parametrize(
     ("make", "says"),
     [
-        (lambda: el.exponential(-1), "exponential.mean_ms=-1"),
-        (lambda: el.exponential(NAN), "exponential.mean_ms=nan"),
-        (lambda: el.normal(1, INF), "normal.deviation_ms=inf"),
-        (lambda: el.lognormal(1, -1), "lognormal.sigma=-1"),
-        (lambda: el.pareto(1, 0), "pareto.shape=0.0: must be above 0"),
-        (lambda: el.hyperexponential(1, 2, 3), "tail_probability=3"),
-        (lambda: el.empirical([]), "quantiles_ms=.*two or more ascending"),
-        (lambda: el.empirical([3, 1]), "quantiles_ms=.*two or more ascending"),
-        (lambda: el.empirical(5), "quantiles_ms=5: must be a list"),  # type: ignore[arg-type]
-        (lambda: el.empirical("12"), "quantiles_ms='12': must be a list"),  # type: ignore[arg-type]
-        (lambda: el.normal(1, 1).sample_ms(-1), "size=-1"),
-        (lambda: el.normal(1, 1).sample_ms(1.5), "size=1.5"),  # type: ignore[arg-type]
-        (lambda: el.normal(1, 1).sample_ms(10**15), "size=1000000000000000"),
-        (lambda: el.normal(1, 1).sample_ms(3, seed=-1), "seed=-1"),
+        (lambda: el.delays.exponential(-1), "exponential.mean_ms=-1"),
+        (lambda: el.delays.exponential(NAN), "exponential.mean_ms=nan"),
+        (lambda: el.delays.normal(1, INF), "normal.deviation_ms=inf"),
+        (lambda: el.delays.lognormal(1, -1), "lognormal.sigma=-1"),
+        (lambda: el.delays.pareto(1, 0), "pareto.shape=0.0: must be above 0"),
+        (lambda: el.delays.hyperexponential(1, 2, 3), "tail_probability=3"),
+        (lambda: el.delays.empirical([]), "quantiles_ms=.*two or more ascending"),
+        (lambda: el.delays.empirical([3, 1]), "quantiles_ms=.*two or more ascending"),
+        (lambda: el.delays.empirical(5), "quantiles_ms=5: must be a list"),  # type: ignore[arg-type]
+        (lambda: el.delays.empirical("12"), "quantiles_ms='12': must be a list"),  # type: ignore[arg-type]
+        (lambda: el.delays.normal(1, 1).sample_ms(-1), "size=-1"),
+        (lambda: el.delays.normal(1, 1).sample_ms(1.5), "size=1.5"),  # type: ignore[arg-type]
+        (lambda: el.delays.normal(1, 1).sample_ms(10**15), "size=1000000000000000"),
+        (lambda: el.delays.normal(1, 1).sample_ms(3, seed=-1), "seed=-1"),
     ],
 )
 def test_delays(make: Callable[[], Any], says: str) -> None:
@@ -351,12 +398,12 @@ def test_delays(make: Callable[[], Any], says: str) -> None:
 
 def test_delays_draw_what_they_say() -> None:
     for delay, mean in [
-        (el.exponential(10, min_ms=2), 12.0),
-        (el.normal(20, 2), 20.0),
-        (el.lognormal(10, 0.5), 10 * math.exp(0.125)),
-        (el.pareto(10, 3), 5.0),
-        (el.hyperexponential(5, 50, 0.1), 9.5),
-        (el.empirical([0, 10, 30]), 12.5),
+        (el.delays.exponential(10, min_ms=2), 12.0),
+        (el.delays.normal(20, 2), 20.0),
+        (el.delays.lognormal(10, 0.5), 10 * math.exp(0.125)),
+        (el.delays.pareto(10, 3), 5.0),
+        (el.delays.hyperexponential(5, 50, 0.1), 9.5),
+        (el.delays.empirical([0, 10, 30]), 12.5),
     ]:
         draws = delay.sample_ms(20_000, seed=3)
         assert draws.shape == (20_000,)
@@ -392,7 +439,7 @@ def test_numpy_numbers_are_numbers() -> None:
 @pytest.mark.parametrize("value", [float("nan"), float("inf")])
 def test_commands_say_finite_numbers(value: float) -> None:
     with pytest.raises(ValueError, match=r"Propose\.value=(nan|inf): must be finite"):
-        el.command(1, "Propose", value=value)
+        el.actions.command(1, "Propose", value=value)
 
 
 @pytest.mark.parametrize(
@@ -406,7 +453,10 @@ def test_commands_say_finite_numbers(value: float) -> None:
             lambda: el.Bully(3, heartbeat_interval_ms=500),
             "=500.0: not below leader_timeout_ms=200.0",
         ),
-        (lambda: el.make_protocol("ring", 3, {"leader_timeout_ms": 10}), "leader_timeout_ms=10"),
+        (
+            lambda: el.protocols.make_protocol("ring", 3, {"leader_timeout_ms": 10}),
+            "leader_timeout_ms=10",
+        ),
     ],
 )
 def test_a_heartbeat_that_is_not_more_frequent_than_the_timeout_warns(make: Any, said: str) -> None:
@@ -415,23 +465,23 @@ def test_a_heartbeat_that_is_not_more_frequent_than_the_timeout_warns(make: Any,
 
 
 def test_usual_heartbeats_do_not_warn(recwarn: pytest.WarningsRecorder) -> None:
-    for name in el.PROTOCOLS:
-        el.make_protocol(name, 3)
-        el.comparable(name, 3)
+    for name in el.protocols.PROTOCOLS:
+        el.protocols.make_protocol(name, 3)
+        el.studies.comparable(name, 3)
     assert len(recwarn) == 0
 
 
 WITHOUT_EPOCHS = [
     name
-    for name, cls in el.PROTOCOLS.items()
+    for name, cls in el.protocols.PROTOCOLS.items()
     if not cls.about["epochs"] and not cls.about["loose_epochs"]
 ]
 
 
 @pytest.mark.parametrize("name", WITHOUT_EPOCHS)
 def test_a_condition_on_an_epoch_that_never_comes(name: str) -> None:
-    protocol = el.make_protocol(name, 3)
-    condition = el.when(el.heal(), epoch=2, role="leader")
+    protocol = el.protocols.make_protocol(name, 3)
+    condition = el.actions.when(el.actions.heal(), epoch=2, role="leader")
     with pytest.raises(ValueError, match=f"when.epoch=2: must be left out: {name} has no epochs"):
         el.Cluster(protocol, actions=[condition])
     cluster = el.Cluster(protocol, seed=1)
@@ -444,12 +494,15 @@ def test_a_condition_on_an_epoch_that_never_comes(name: str) -> None:
 
 
 def test_a_condition_on_an_epoch_that_comes() -> None:
-    for name in el.PROTOCOLS:
+    for name in el.protocols.PROTOCOLS:
         if name not in WITHOUT_EPOCHS:
-            el.Cluster(el.make_protocol(name, 3), actions=[el.when(el.heal(), epoch=2)])
+            el.Cluster(
+                el.protocols.make_protocol(name, 3),
+                actions=[el.actions.when(el.actions.heal(), epoch=2)],
+            )
 
 
-@pytest.mark.parametrize("kind", [el.Event, el.PendingEvent, _core.Trace])
+@pytest.mark.parametrize("kind", [el.types.Event, el.types.PendingEvent, _core.Trace])
 def test_what_only_a_cluster_makes(kind: Any) -> None:
     for make in (kind, lambda: kind.__new__(kind), lambda: object.__new__(kind)):
         with pytest.raises(TypeError, match=r"only a cluster can create|is not safe"):

@@ -105,7 +105,7 @@ def test_three_sided_and_one_node_partitions() -> None:
 def test_cut_and_mend_are_one_way_unless_told() -> None:
     for make in (
         lambda c, *a, **k: c.cut(*a, **k),
-        lambda c, *a, **k: c.act(el.cut(*a, **k)),
+        lambda c, *a, **k: c.act(el.actions.cut(*a, **k)),
     ):
         cluster = settled(el.Raft(4))
         make(cluster, 1, 2)
@@ -114,7 +114,7 @@ def test_cut_and_mend_are_one_way_unless_told() -> None:
         assert all(cluster.is_cut(*ends) for ends in [(3, 1), (1, 3), (3, 4), (4, 3)])
         cluster.heal(3, 1)
         assert (cluster.is_cut(3, 1), cluster.is_cut(1, 3)) == (False, True)
-        cluster.act(el.heal(3, {1, 4}, both_ways=True))
+        cluster.act(el.actions.heal(3, {1, 4}, both_ways=True))
         assert not cluster.is_cut(1, 3)
         assert cluster.is_cut(1, 2)
 
@@ -219,7 +219,7 @@ def test_a_clock_is_set_in_part() -> None:
     cluster.set_clock(2, offset_ms=0)
     cluster.run_for(10)
     assert cluster.node(2).clock_ms == pytest.approx(now + 115)
-    cluster.act(el.set_clock(2, drift_ppm=0))
+    cluster.act(el.actions.set_clock(2, drift_ppm=0))
     cluster.run_for(10)
     assert cluster.node(2).clock_ms == pytest.approx(now + 125)
     with pytest.raises(ValueError, match="offset_ms, a drift_ppm or both"):
@@ -255,7 +255,7 @@ def test_pending_tells_what_waits_and_why() -> None:
 
 
 def test_faults_before_the_start() -> None:
-    cluster = el.Cluster(el.Raft(3), seed=1, actions=[el.crash(3), el.pause(2)])
+    cluster = el.Cluster(el.Raft(3), seed=1, actions=[el.actions.crash(3), el.actions.pause(2)])
     assert took(cluster, "crash") == took(cluster, "pause") == 1
     cluster.run_for(2000)
     assert [n.role for n in cluster.nodes[1:]] == ["down", "down"]
@@ -268,7 +268,12 @@ def test_faults_before_the_start() -> None:
     assert cluster.run_until_leader(agreed=True)
     assert cluster.live_members == 3
     assert whole_state(cluster.trace.replay()) == whole_state(cluster)
-    for action in (el.crash("leader"), el.pause("random"), el.fire(1, "election"), el.restart(1)):
+    for action in (
+        el.actions.crash("leader"),
+        el.actions.pause("random"),
+        el.actions.fire(1, "election"),
+        el.actions.restart(1),
+    ):
         with pytest.raises(ValueError, match=r"actions=.*before the first event"):
             el.Cluster(el.Raft(3), actions=[action])
 
@@ -296,23 +301,23 @@ def test_crash_in_a_write_loses_it() -> None:
 
 # --- at a time, at a condition, at random ---------------------------------------------------------
 
-FAULTS: dict[str, Callable[[], el.Action]] = {
-    "crash": lambda: el.crash(2),
-    "pause": lambda: el.pause(2),
-    "partition": lambda: el.partition([1], [2, 3]),
-    "cut": lambda: el.cut(1, 2),
-    "set_link": lambda: el.set_link(el.Link(loss_probability=0.9)),
-    "set_clock": lambda: el.set_clock(2, drift_ppm=1000.0),
-    "slow": lambda: el.slow(2, 5),
-    "set_disk": lambda: el.set_disk(2, 5),
-    "fire": lambda: el.fire(2, "election"),
+FAULTS: dict[str, Callable[[], el.actions.Action]] = {
+    "crash": lambda: el.actions.crash(2),
+    "pause": lambda: el.actions.pause(2),
+    "partition": lambda: el.actions.partition([1], [2, 3]),
+    "cut": lambda: el.actions.cut(1, 2),
+    "set_link": lambda: el.actions.set_link(el.Link(loss_probability=0.9)),
+    "set_clock": lambda: el.actions.set_clock(2, drift_ppm=1000.0),
+    "slow": lambda: el.actions.slow(2, 5),
+    "set_disk": lambda: el.actions.set_disk(2, 5),
+    "fire": lambda: el.actions.fire(2, "election"),
 }
 
 
 @pytest.mark.parametrize("kind", FAULTS)
 @pytest.mark.parametrize("start", ["argument", "method"])
 def test_fault_at_a_time(kind: str, start: str) -> None:
-    action = el.at(123.5, FAULTS[kind]())
+    action = el.actions.at(123.5, FAULTS[kind]())
     cluster = el.Cluster(el.Raft(3), seed=1, actions=[action] if start == "argument" else [])
     if start == "method":
         cluster.run_for(10)
@@ -344,32 +349,32 @@ def test_fault_at_a_condition(kind: str) -> None:
 def test_conditions_of_each_kind() -> None:
     base = {"seed": 1, "network": el.Network(one_way_delay_ms=5)}
     cluster = el.Cluster(
-        el.Raft(3), actions=[el.when(el.crash("trigger"), role="candidate")], **base
+        el.Raft(3), actions=[el.actions.when(el.actions.crash("trigger"), role="candidate")], **base
     )
     cluster.run_for(400)
     first = rows(cluster.trace, kind="action")[0]
     assert first["node"] == next(r["node"] for r in rows(cluster.trace, kind="view",
                                                          role="candidate"))  # fmt: skip
     second = el.Cluster(el.Raft(3), seed=1)
-    second.when(el.pause("leader"), message="Heartbeat", occurrence=5)
+    second.when(el.actions.pause("leader"), message="Heartbeat", occurrence=5)
     second.run(lambda c: took(c, "pause") == 1, max_events=10_000)
     assert len(rows(second.trace, kind="send", message_kind="Heartbeat")) >= 5
     third = el.Cluster(el.Raft(3), seed=1)
-    third.when(el.crash("leader", restart_after_ms=10), role="leader")
-    third.when(el.partition([1], [2, 3]), epoch=2, node=2)
+    third.when(el.actions.crash("leader", restart_after_ms=10), role="leader")
+    third.when(el.actions.partition([1], [2, 3]), epoch=2, node=2)
     third.run_for(2000)
     assert third.is_cut(1, 2)
     assert third.node(2)["current_term"] >= 2
 
 
 RANDOM: dict[str, tuple[Any, str]] = {
-    "crash": (lambda: el.crash("random"), "restart"),
-    "pause": (lambda: el.pause("random"), "resume"),
-    "partition": (el.partition, "heal"),
-    "cut": (el.cut, "heal"),
-    "set_clock": (lambda: el.set_clock("random", drift_ppm=1e5), "set_clock"),
-    "slow": (lambda: el.slow("random", 3), "slow"),
-    "set_link": (lambda: el.set_link(el.Link(loss_probability=0.5)), "set_link"),
+    "crash": (lambda: el.actions.crash("random"), "restart"),
+    "pause": (lambda: el.actions.pause("random"), "resume"),
+    "partition": (el.actions.partition, "heal"),
+    "cut": (el.actions.cut, "heal"),
+    "set_clock": (lambda: el.actions.set_clock("random", drift_ppm=1e5), "set_clock"),
+    "slow": (lambda: el.actions.slow("random", 3), "slow"),
+    "set_link": (lambda: el.actions.set_link(el.Link(loss_probability=0.5)), "set_link"),
 }
 
 
@@ -403,7 +408,7 @@ def test_fault_at_random_and_its_repair(kind: str) -> None:
 
 def test_random_faults_without_repair_stop_at_keep_up() -> None:
     cluster = el.Cluster(el.Bully(5), seed=1)
-    cluster.at_random(el.crash("random"), every_ms=50, repair_after_ms=False, keep_up=2)
+    cluster.at_random(el.actions.crash("random"), every_ms=50, repair_after_ms=False, keep_up=2)
     cluster.run_for(3000)
     assert cluster.live_members == 2
     assert took(cluster, "crash") == 3

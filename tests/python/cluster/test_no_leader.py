@@ -13,7 +13,7 @@ FAR = el.Network(one_way_delay_ms=700)
 
 def reason(cluster: el.Cluster, within_ms: float = 5_000.0) -> str:
     found = cluster.run_until_leader(within_ms)
-    assert isinstance(found, el.NoLeader), found
+    assert isinstance(found, el.types.NoLeader), found
     return found.reason
 
 
@@ -55,7 +55,9 @@ def test_two_near_nodes_of_three_are_enough_for_an_election() -> None:
 
 
 @pytest.mark.parametrize(
-    "protocol", [el.ZkLock(3), el.ZkRecipe(3), el.Lease(3), el.KubernetesLease(3), el.EtcdRecipe(3)], ids=repr
+    "protocol",
+    [el.ZkLock(3), el.ZkRecipe(3), el.Lease(3), el.KubernetesLease(3), el.EtcdRecipe(3)],
+    ids=repr,
 )
 def test_a_service_that_nobody_can_use(protocol: Any) -> None:
     down = el.Cluster(protocol, seed=1)
@@ -135,6 +137,9 @@ def test_a_leader_needs_no_excuse() -> None:
 
 
 def test_protocols_without_a_majority_give_a_reason_too() -> None:
-    for fault, said in ((el.crash(2), "1 of 4 nodes is down"), (el.cut(2, 3), "links are cut")):
+    for fault, said in (
+        (el.actions.crash(2), "1 of 4 nodes is down"),
+        (el.actions.cut(2, 3), "links are cut"),
+    ):
         assert said in reason(el.Cluster(el.ChangRoberts(4), seed=1, actions=[fault]))
     assert "nobody won" in reason(el.Cluster(el.Paxos(40), seed=1), 1000)

@@ -23,32 +23,40 @@ def caught(call: Callable[[], Any]) -> Exception:
     return raised.value
 
 
-def boom(state: el.CheckedState) -> bool:
+def boom(state: el.checker.CheckedState) -> bool:
     raise RuntimeError("boom")
 
 
-FEW = el.Bounds(depth=3, copies=1)
+FEW = el.checker.Bounds(depth=3, copies=1)
 HELD: dict[str, Callable[[], Any]] = {
     "cluster": led,
     "cluster with a resource": lambda: led(resource=el.Resource()),
     "protocol at work": lambda: el.Bully(3).with_workload(el.Resource(fencing="none")),
     "trace": lambda: led(resource=el.Resource()).trace,
     "leader": lambda: led().run_until_leader(),
-    "no leader": lambda: el.NoLeader("why", 1.0),
+    "no leader": lambda: el.types.NoLeader("why", 1.0),
     "node": lambda: led().node(1),
     "metrics": lambda: led().metrics,
     "resource": lambda: led(resource=el.Resource()).resource,
-    "actions": lambda: [el.crash(1), el.at(5, el.heal()), el.at_random(el.crash(1), every_ms=5)],
-    "settings": lambda: [el.Network(links={(1, 2): el.Link()}), el.Machine(), el.exponential(3)],
+    "actions": lambda: [
+        el.actions.crash(1),
+        el.actions.at(5, el.actions.heal()),
+        el.actions.at_random(el.actions.crash(1), every_ms=5),
+    ],
+    "settings": lambda: [
+        el.Network(links={(1, 2): el.Link()}),
+        el.Machine(),
+        el.delays.exponential(3),
+    ],
     "presets": lambda: dict(el.presets),
-    "cases": lambda: dict(el.cases),
-    "case result": lambda: el.cases["herd"].run(runs=1),
+    "cases": lambda: dict(el.classroom.cases),
+    "case result": lambda: el.classroom.cases["herd"].run(runs=1),
     "sweep": lambda: el.sweep(el.Raft(3), trials=3),
     "sweep at work": lambda: el.sweep(el.Raft(3).with_workload(el.Resource()), trials=3),
     "check": lambda: el.check(el.Raft(3), bounds=FEW),
-    "eventual": lambda: el.check_eventually(el.Raft(3), lambda state: True, bounds=FEW),
-    "state graph": lambda: el.state_graph(el.LeLann(2)),
-    "requirements": lambda: el.requirements(el.Raft(3), "crash", runs=1, seconds=1),
+    "eventual": lambda: el.checker.check_eventually(el.Raft(3), lambda state: True, bounds=FEW),
+    "state graph": lambda: el.checker.state_graph(el.LeLann(2)),
+    "requirements": lambda: el.studies.requirements(el.Raft(3), "crash", runs=1, seconds=1),
     "call error": lambda: caught(el.Raft),
     "check error": lambda: caught(lambda: el.check(el.Raft(3), boom, bounds=FEW)),
 }

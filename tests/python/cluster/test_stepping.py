@@ -12,9 +12,8 @@ from typing import Any
 import pytest
 
 import electionlab as el
-from electionlab import _core
+from electionlab import _core, actions
 from electionlab.debugger.session import ACTIONS, Session
-from electionlab.model import actions
 from tests.support import ROOT, messages_in_flight, settled, whole_state
 
 # --- one name everywhere --------------------------------------------------------------------------
@@ -44,7 +43,7 @@ def test_an_action_has_one_name() -> None:
     }
     assert functions == {*_core.action_kinds, "isolate"}
     for name in functions:
-        assert callable(getattr(el, name)), name
+        assert name in el.actions.__all__
         assert callable(getattr(el.Cluster, name)), name
     assert {*ACTIONS, "at", "when", "at_random"} == functions
 
@@ -68,14 +67,14 @@ DONE: dict[str, Callable[[el.Cluster], Any]] = {
     "cut": lambda c: c.cut("leader", [1, 2, 3]),
     "set_link": lambda c: c.set_link(el.Link(one_way_delay_ms=90), "leader", "follower"),
     "run": lambda c: c.run({"role": "candidate"}, within_ms=200),
-    "at": lambda c: (c.at(c.now + 5, el.isolate("leader")), c.run_for(50)),
+    "at": lambda c: (c.at(c.now + 5, el.actions.isolate("leader")), c.run_for(50)),
     "when": lambda c: (
-        c.when(el.isolate("trigger"), node="leader", message="Heartbeat"),
+        c.when(el.actions.isolate("trigger"), node="leader", message="Heartbeat"),
         c.run_for(500),
     ),
     "at_random": lambda c: (
-        c.at_random(el.isolate("random"), every_ms=100, repair_after_ms=30),
-        c.at_random(el.tick("random", 50), every_ms=100),
+        c.at_random(el.actions.isolate("random"), every_ms=100, repair_after_ms=30),
+        c.at_random(el.actions.tick("random", 50), every_ms=100),
         c.run_for(900),
     ),
 }
@@ -118,9 +117,9 @@ def test_rows_tell_what_was_done_as_data_that_can_be_done_again() -> None:
     assert shown[0] == f"partition([{leader}], {others})"
     assert shown[1] == f"send('VoteRequest', {others[0]}, {others[1]}, term=9)"
     assert re.fullmatch(r"deliver\(message=\d+, copy=0\)", shown[2])
-    assert repr(el.at(5, el.isolate("leader"))) == "at(5, isolate('leader'))"
-    assert repr(el.drop("VoteReply", receiver=2)) == "drop('VoteReply', receiver=2)"
-    assert repr(el.set_state(2, current_term=3)) == "set_state(2, current_term=3)"
+    assert repr(el.actions.at(5, el.actions.isolate("leader"))) == "at(5, isolate('leader'))"
+    assert repr(el.actions.drop("VoteReply", receiver=2)) == "drop('VoteReply', receiver=2)"
+    assert repr(el.actions.set_state(2, current_term=3)) == "set_state(2, current_term=3)"
 
 
 def test_a_violation_that_was_brought_about_by_hand_shrinks() -> None:
@@ -135,7 +134,7 @@ def test_a_violation_that_was_brought_about_by_hand_shrinks() -> None:
     cluster.send("VoteReply", 6 - old - other, other, term=term, granted=True)
     cluster.settle()
     assert cluster.violations
-    run = el.shrink(cluster)
+    run = el.checker.shrink(cluster)
     assert len(run) < cluster.events
     assert run.cluster().violations
 
@@ -143,11 +142,11 @@ def test_a_violation_that_was_brought_about_by_hand_shrinks() -> None:
 # --- each call ------------------------------------------------------------------------------------
 
 
-@pytest.mark.parametrize("name", el.PROTOCOLS)
+@pytest.mark.parametrize("name", el.protocols.PROTOCOLS)
 def test_settle_lets_no_time_pass_and_does_not_depend_on_delays(name: str) -> None:
     outcomes = set()
     for seed in range(3):
-        cluster = el.Cluster(el.make_protocol(name, 3), seed=seed, initial_leader=3)
+        cluster = el.Cluster(el.protocols.make_protocol(name, 3), seed=seed, initial_leader=3)
         assert cluster.settle()
         assert cluster.now == 0
         assert not messages_in_flight(cluster)
@@ -160,13 +159,15 @@ def test_settle_ends_when_messages_do_not() -> None:
     class Echo(el.UserProtocol):
         messages = ("Ping",)
 
-        def view(self, ctx: el.NodeContext) -> tuple[str, int, int]:
+        def view(self, ctx: el.protocols.NodeContext) -> tuple[str, int, int]:
             return "follower", 0, 0
 
-        def on_start(self, ctx: el.NodeContext) -> None:
+        def on_start(self, ctx: el.protocols.NodeContext) -> None:
             ctx.broadcast("Ping")
 
-        def on_message(self, ctx: el.NodeContext, sender: int, message: el.Message) -> None:
+        def on_message(
+            self, ctx: el.protocols.NodeContext, sender: int, message: el.protocols.Message
+        ) -> None:
             ctx.send(sender, "Ping")
 
     cluster = el.Cluster(Echo(2), seed=1)
@@ -218,7 +219,7 @@ def test_set_state_counts_as_written_and_blames_nobody() -> None:
 
 
 def test_every_field_of_every_protocol_can_be_set() -> None:
-    for name, protocol in el.PROTOCOLS.items():
+    for name, protocol in el.protocols.PROTOCOLS.items():
         cluster = el.Cluster(protocol(3), seed=1)
         cluster.run_for(300)
         for node in cluster.nodes:
@@ -234,7 +235,7 @@ def test_every_field_of_every_protocol_can_be_set() -> None:
 
 
 def test_a_message_that_nobody_would_send_breaks_no_engine() -> None:
-    for name, protocol in el.PROTOCOLS.items():
+    for name, protocol in el.protocols.PROTOCOLS.items():
         cluster = el.Cluster(protocol(3), seed=1)
         cluster.run_for(300)
         for kind in protocol.about["messages"]:
@@ -247,7 +248,7 @@ def test_a_message_that_nobody_would_send_breaks_no_engine() -> None:
 
 
 def test_a_node_starts_when_it_is_told_to() -> None:
-    cluster = el.Cluster(el.Raft(3), seed=1, actions=[el.start(3, after_ms=60_000)])
+    cluster = el.Cluster(el.Raft(3), seed=1, actions=[el.actions.start(3, after_ms=60_000)])
     assert cluster.run_until_leader()
     assert cluster.node(3).role == "down"
     cluster.run_for(100)
@@ -365,7 +366,7 @@ def test_what_is_done_to_a_copy_is_done_to_that_copy(how: str, which: int) -> No
     cluster = settled(el.Raft(3), network=twice)
     cluster.tick("leader", 60)
 
-    def copies() -> list[el.PendingEvent]:
+    def copies() -> list[el.types.PendingEvent]:
         return [p for p in messages_in_flight(cluster) if p.message == number]
 
     number = max(p.message for p in cluster.pending if p.message_kind == "Heartbeat")
@@ -392,20 +393,22 @@ class Counter(el.UserProtocol):
     messages = ("Add",)
     timers = ("beat",)
 
-    def view(self, ctx: el.NodeContext) -> tuple[str, int, int]:
+    def view(self, ctx: el.protocols.NodeContext) -> tuple[str, int, int]:
         return "follower", 0, 0
 
     def disk(self, node: int) -> dict[str, Any]:
         return {"sum": 0}
 
-    def on_start(self, ctx: el.NodeContext) -> None:
+    def on_start(self, ctx: el.protocols.NodeContext) -> None:
         ctx.set_timer("beat", 50)
 
-    def on_timer(self, ctx: el.NodeContext, timer: str, about: int = 0) -> None:
+    def on_timer(self, ctx: el.protocols.NodeContext, timer: str, about: int = 0) -> None:
         ctx.broadcast("Add", by=1)
         ctx.set_timer("beat", 50)
 
-    def on_message(self, ctx: el.NodeContext, sender: int, message: el.Message) -> None:
+    def on_message(
+        self, ctx: el.protocols.NodeContext, sender: int, message: el.protocols.Message
+    ) -> None:
         ctx.disk["sum"] += message.by
 
 
@@ -448,15 +451,20 @@ def test_a_very_long_tick_leaves_no_timer_in_the_past() -> None:
 @pytest.mark.parametrize(
     ("protocol", "action"),
     [
-        (el.MultiPaxos, el.send("Accept", 1, 2, ballot={"round": 9, "node": 1}, slot=0)),
-        (el.MultiPaxos, el.send("AcceptReply", 2, 1, ballot={"round": 1, "node": 1}, slot=10**9)),
-        (el.Viewstamped, el.set_state(1, committed=-1)),
-        (el.Swim, el.set_state(2, order=[1, 3], next=10**9)),
-        (el.Omega, el.set_state(2, leader=0)),
-        (el.Lease, el.set_timer(4, "ask", 0)),
+        (el.MultiPaxos, el.actions.send("Accept", 1, 2, ballot={"round": 9, "node": 1}, slot=0)),
+        (
+            el.MultiPaxos,
+            el.actions.send("AcceptReply", 2, 1, ballot={"round": 1, "node": 1}, slot=10**9),
+        ),
+        (el.Viewstamped, el.actions.set_state(1, committed=-1)),
+        (el.Swim, el.actions.set_state(2, order=[1, 3], next=10**9)),
+        (el.Omega, el.actions.set_state(2, leader=0)),
+        (el.Lease, el.actions.set_timer(4, "ask", 0)),
     ],
 )
-def test_an_impossible_state_is_an_error_and_not_a_crash(protocol: Any, action: el.Action) -> None:
-    cluster = el.Cluster(protocol(3), seed=1, initial_leader=1, actions=[el.at(1, action)])
+def test_an_impossible_state_is_an_error_and_not_a_crash(
+    protocol: Any, action: el.actions.Action
+) -> None:
+    cluster = el.Cluster(protocol(3), seed=1, initial_leader=1, actions=[el.actions.at(1, action)])
     with pytest.raises(ValueError, match="a state that its protocol cannot handle"):
         cluster.run_for(1000)

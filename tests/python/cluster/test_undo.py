@@ -18,7 +18,7 @@ from tests.support import ENGINE, messages_in_flight, settled, whole_state
 NETWORKS = [
     el.Network(),
     el.Network(loss_probability=0.1, duplicate_probability=0.1),
-    el.Network(one_way_delay_ms=el.exponential(8), fifo=True),
+    el.Network(one_way_delay_ms=el.delays.exponential(8), fifo=True),
     el.Network(reorder_probability=0.3, reorder_delay_ms=(5, 40)),
 ]
 MACHINES = [el.Machine(), el.Machine(write_delay_ms=(1, 4)), el.Machine(processing_ms=0.5)]
@@ -34,50 +34,54 @@ def some_cluster(rng: random.Random) -> el.Cluster:
     )
 
 
-def some_action(cluster: el.Cluster, rng: random.Random) -> el.Action:
+def some_action(cluster: el.Cluster, rng: random.Random) -> el.actions.Action:
     """Any action that is allowed now."""
     node = rng.randint(1, cluster.actors)
     other = rng.randint(1, cluster.actors - 1)
     other += other >= node
     actions: list[Any] = [
-        lambda: el.crash(node),
-        lambda: el.crash("leader", restart_after_ms=rng.uniform(0, 200)),
-        lambda: el.crash("random", restart_after_ms=50, lose_disk=True),
-        lambda: el.restart(node),
-        lambda: el.restart(node, lose_disk=True),
-        lambda: el.pause(node),
-        lambda: el.pause("leader", resume_after_ms=rng.uniform(0, 200)),
-        lambda: el.resume(node),
-        lambda: el.partition([node], [other]),
-        lambda: el.cut(node, other),
-        lambda: el.heal(node, other),
-        el.heal,
-        lambda: el.set_link(el.Link(loss_probability=0.5, duplicate_probability=0.2)),
-        lambda: el.set_link(el.Link(one_way_delay_ms=(1, 60)), node, other),
-        lambda: el.set_clock(
+        lambda: el.actions.crash(node),
+        lambda: el.actions.crash("leader", restart_after_ms=rng.uniform(0, 200)),
+        lambda: el.actions.crash("random", restart_after_ms=50, lose_disk=True),
+        lambda: el.actions.restart(node),
+        lambda: el.actions.restart(node, lose_disk=True),
+        lambda: el.actions.pause(node),
+        lambda: el.actions.pause("leader", resume_after_ms=rng.uniform(0, 200)),
+        lambda: el.actions.resume(node),
+        lambda: el.actions.partition([node], [other]),
+        lambda: el.actions.cut(node, other),
+        lambda: el.actions.heal(node, other),
+        el.actions.heal,
+        lambda: el.actions.set_link(el.Link(loss_probability=0.5, duplicate_probability=0.2)),
+        lambda: el.actions.set_link(el.Link(one_way_delay_ms=(1, 60)), node, other),
+        lambda: el.actions.set_clock(
             node, offset_ms=rng.uniform(-50, 50), drift_ppm=rng.uniform(-1e4, 1e4)
         ),
-        lambda: el.slow(node, rng.uniform(0, 3)),
-        lambda: el.set_disk(node, rng.uniform(0, 5)),
-        lambda: el.at(cluster.now + rng.uniform(0, 100), el.crash(node, restart_after_ms=30)),
-        lambda: el.when(el.pause("trigger", resume_after_ms=20), role="candidate"),
-        lambda: el.at_random(el.crash("random"), every_ms=300, repair_after_ms=50, keep_up=1),
-        lambda: el.at_random(el.cut(), every_ms=200, repair_after_ms=(10, 50)),
+        lambda: el.actions.slow(node, rng.uniform(0, 3)),
+        lambda: el.actions.set_disk(node, rng.uniform(0, 5)),
+        lambda: el.actions.at(
+            cluster.now + rng.uniform(0, 100), el.actions.crash(node, restart_after_ms=30)
+        ),
+        lambda: el.actions.when(el.actions.pause("trigger", resume_after_ms=20), role="candidate"),
+        lambda: el.actions.at_random(
+            el.actions.crash("random"), every_ms=300, repair_after_ms=50, keep_up=1
+        ),
+        lambda: el.actions.at_random(el.actions.cut(), every_ms=200, repair_after_ms=(10, 50)),
     ]
     pending = cluster.pending
     flying = [p.message for p in pending if p.kind == "message" and p.sent_ms <= cluster.now]
     if flying:
         message = rng.choice(flying)
         actions += 2 * [
-            lambda: el.deliver(message),
-            lambda: el.drop(message),
-            lambda: el.duplicate(message),
-            lambda: el.delay(message, rng.uniform(0, 50)),
+            lambda: el.actions.deliver(message),
+            lambda: el.actions.drop(message),
+            lambda: el.actions.duplicate(message),
+            lambda: el.actions.delay(message, rng.uniform(0, 50)),
         ]
     armed = [(n.node, t) for n in cluster.nodes for t in n.timers_due_ms]
     if armed:
-        actions += 3 * [lambda: el.fire(*rng.choice(armed))]
-    action: el.Action = rng.choice(actions)()
+        actions += 3 * [lambda: el.actions.fire(*rng.choice(armed))]
+    action: el.actions.Action = rng.choice(actions)()
     return action
 
 
@@ -328,7 +332,7 @@ def test_copies_are_equal_and_independent(protocol: Any, copied: Any) -> None:
     cluster = settled(protocol(5), network=el.Network(loss_probability=0.02))
     cluster.crash("leader", restart_after_ms=300)
     cluster.run_for(100)
-    seen: list[el.Event] = []
+    seen: list[el.types.Event] = []
     cluster.observe(seen.append)
     state = whole_state(cluster)
     other = copied(cluster)
@@ -396,20 +400,23 @@ def test_peek_of_a_message_a_timer_and_an_action() -> None:
     assert cluster.peek()[0].endswith("node 1 starts")
     while not messages_in_flight(cluster):
         cluster.step()
-    cluster.at(900, el.crash(2))
+    cluster.at(900, el.actions.crash(2))
     state = whole_state(cluster)
     message = messages_in_flight(cluster)[-1]
     timer = next(p for p in cluster.pending if p.kind == "timer")
     planned = next(p for p in cluster.pending if p.kind == "action")
     assert f"node {message.node} receives {message.message_kind}" in cluster.peek(message)[1]
-    assert cluster.peek(message) == cluster.peek(el.deliver(message.message))
+    assert cluster.peek(message) == cluster.peek(el.actions.deliver(message.message))
     assert f"node {timer.node}: its {timer.timer} timer expires" in cluster.peek(timer)[1]
-    assert cluster.peek(timer) == cluster.peek(el.fire(timer.node, timer.timer))
+    assert cluster.peek(timer) == cluster.peek(el.actions.fire(timer.node, timer.timer))
     assert "node 2: crash" in cluster.peek(planned)[0]
-    assert "is lost because it was dropped by hand" in cluster.peek(el.drop(message.message))[1]
+    assert (
+        "is lost because it was dropped by hand"
+        in cluster.peek(el.actions.drop(message.message))[1]
+    )
     assert whole_state(cluster) == state
     with pytest.raises(ValueError, match="is not in flight"):
-        cluster.peek(el.deliver(10**9))
+        cluster.peek(el.actions.deliver(10**9))
     assert whole_state(cluster) == state
 
 

@@ -14,8 +14,7 @@ from typer.testing import CliRunner
 
 import electionlab as el
 from electionlab.cli import app
-from electionlab.conformance import EXAMPLE
-from electionlab.conformance import spec as model
+from electionlab.conformance import EXAMPLE, spec
 from electionlab.conformance.rules import RULES, Budget
 from tests.support import ROOT
 
@@ -25,7 +24,7 @@ MUSEUM = {
     for rule, names in re.findall(r"^\| `(\w+)`.*\| (.*) \|", PAGE.split("# The museum")[1], re.M)
     for name in names.split(", ")
 }
-Judge = Callable[..., el.Conformance]
+Judge = Callable[..., el.types.Conformance]
 
 
 @pytest.fixture
@@ -158,9 +157,9 @@ def test_the_page_lists_every_rule() -> None:
 
 
 def test_the_engine_decides(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(model, "_grants", model._grants.__wrapped__)
+    monkeypatch.setattr(spec, "_grants", spec._grants.__wrapped__)
     monkeypatch.setattr(
-        model, "RaftLog", lambda n, **more: el.RaftLog(n, mutations=["double_vote"], **more)
+        spec, "RaftLog", lambda n, **more: el.RaftLog(n, mutations=["double_vote"], **more)
     )
     assert el.conform(TRACES / "double_vote.ndjson.gz").verdict == "valid"
 

@@ -38,9 +38,9 @@ def ask(s: Session, do: str, **request: Any) -> dict[str, Any]:
     return reply
 
 
-@pytest.mark.parametrize("name", sorted(el.PROTOCOLS))
+@pytest.mark.parametrize("name", sorted(el.protocols.PROTOCOLS))
 def test_steps_and_takes_them_back_with_every_protocol(name: str) -> None:
-    s = session(el.PROTOCOLS[name](nodes=3))
+    s = session(el.protocols.PROTOCOLS[name](nodes=3))
     first = ask(s, "hello")
     assert first["about"]["actors"] == s.cluster.actors
     seen = [first["snapshot"]]
@@ -302,7 +302,7 @@ def test_refuses_what_it_cannot_show() -> None:
 
 def test_a_counterexample_opens_at_its_start_and_nothing_comes_by_itself_after_it() -> None:
     result = el.check(
-        el.Raft(3), "one_leader_at_a_time", bounds=el.Bounds(epoch=2, copies=1), threads=1
+        el.Raft(3), "one_leader_at_a_time", bounds=el.checker.Bounds(epoch=2, copies=1), threads=1
     )
     s = result.counterexample.debug().session
     reply = ask(s, "hello")
@@ -361,18 +361,20 @@ class Talker(el.UserProtocol):
         super().__init__(nodes=2)
         self.text = text
 
-    def view(self, ctx: el.NodeContext) -> tuple[str, int, int]:
+    def view(self, ctx: el.protocols.NodeContext) -> tuple[str, int, int]:
         return ("follower", 0, 0)
 
     def memory(self, node: int) -> dict[str, Any]:
         return {self.text: self.text}
 
-    def on_start(self, ctx: el.NodeContext) -> None:
+    def on_start(self, ctx: el.protocols.NodeContext) -> None:
         ctx.broadcast(self.word, **{self.text: self.text})
         ctx.set_timer(self.word, 5)
         ctx.note(self.text)
 
-    def on_message(self, ctx: el.NodeContext, sender: int, message: el.Message) -> None:
+    def on_message(
+        self, ctx: el.protocols.NodeContext, sender: int, message: el.protocols.Message
+    ) -> None:
         ctx.note(self.text)
 
 

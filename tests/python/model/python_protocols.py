@@ -23,13 +23,13 @@ class PythonBully(el.UserProtocol):
     def memory(self, node: int) -> dict[str, Any]:
         return {"phase": "idle", "leader": 0, "missed": 0}
 
-    def view(self, ctx: el.NodeContext) -> tuple[str, int, int]:
+    def view(self, ctx: el.protocols.NodeContext) -> tuple[str, int, int]:
         if ctx.memory["phase"] != "idle":
             return "candidate", ctx.memory["leader"], 0
         leads = ctx.memory["leader"] == ctx.node
         return "leader" if leads else "follower", ctx.memory["leader"], 0
 
-    def on_start(self, ctx: el.NodeContext) -> None:
+    def on_start(self, ctx: el.protocols.NodeContext) -> None:
         if ctx.initial_leader == 0:
             self.hold_election(ctx, 0)
         elif ctx.initial_leader == ctx.node:
@@ -38,10 +38,10 @@ class PythonBully(el.UserProtocol):
         else:
             self.follow(ctx, ctx.initial_leader)
 
-    def on_restart(self, ctx: el.NodeContext) -> None:
+    def on_restart(self, ctx: el.protocols.NodeContext) -> None:
         self.hold_election(ctx, 0)
 
-    def on_timer(self, ctx: el.NodeContext, timer: str) -> None:
+    def on_timer(self, ctx: el.protocols.NodeContext, timer: str) -> None:
         if timer == "answer":
             self.become_leader(ctx)
         elif timer == "heartbeat":
@@ -52,7 +52,9 @@ class PythonBully(el.UserProtocol):
         else:
             self.hold_election(ctx, ctx.memory["missed"])
 
-    def on_message(self, ctx: el.NodeContext, sender: int, message: el.Message) -> None:
+    def on_message(
+        self, ctx: el.protocols.NodeContext, sender: int, message: el.protocols.Message
+    ) -> None:
         if message.kind == "Election":
             ctx.send(sender, "Ok")
             idle, leader = ctx.memory["phase"] == "idle", ctx.memory["leader"]
@@ -75,7 +77,7 @@ class PythonBully(el.UserProtocol):
             if sender >= ctx.memory["leader"]:
                 self.follow(ctx, sender)
 
-    def hold_election(self, ctx: el.NodeContext, missed: int) -> None:
+    def hold_election(self, ctx: el.protocols.NodeContext, missed: int) -> None:
         for timer in ("leader", "heartbeat", "coordinator"):
             ctx.cancel_timer(timer)
         ctx.memory.update(leader=0, missed=missed)
@@ -87,13 +89,13 @@ class PythonBully(el.UserProtocol):
         ctx.set_timer("answer", self.options["answer_timeout_ms"])
         return None
 
-    def become_leader(self, ctx: el.NodeContext) -> None:
+    def become_leader(self, ctx: el.protocols.NodeContext) -> None:
         ctx.memory.update(phase="idle", leader=ctx.node, missed=0)
         for lower in range(1, ctx.node):
             ctx.send(lower, "Coordinator")
         ctx.set_timer("heartbeat", self.options["heartbeat_interval_ms"])
 
-    def follow(self, ctx: el.NodeContext, leader: int) -> None:
+    def follow(self, ctx: el.protocols.NodeContext, leader: int) -> None:
         for timer in ("answer", "coordinator", "heartbeat"):
             ctx.cancel_timer(timer)
         ctx.memory.update(phase="idle", leader=leader)
@@ -114,15 +116,15 @@ class PythonRaft(el.UserProtocol):
     def memory(self, node: int) -> dict[str, Any]:
         return {"role": "follower", "leader": 0, "votes": set()}
 
-    def view(self, ctx: el.NodeContext) -> tuple[str, int, int]:
+    def view(self, ctx: el.protocols.NodeContext) -> tuple[str, int, int]:
         # A disk that was lost is None.
         term = ctx.disk["current_term"] if ctx.disk else 0
         return ctx.memory["role"], ctx.memory["leader"], term
 
-    def wait_for_leader(self, ctx: el.NodeContext) -> None:
+    def wait_for_leader(self, ctx: el.protocols.NodeContext) -> None:
         ctx.set_timer("election", 150, 300)
 
-    def on_start(self, ctx: el.NodeContext) -> None:
+    def on_start(self, ctx: el.protocols.NodeContext) -> None:
         if ctx.initial_leader:
             ctx.disk.update(current_term=1, voted_for=ctx.initial_leader)
             ctx.memory["leader"] = ctx.initial_leader
@@ -133,12 +135,12 @@ class PythonRaft(el.UserProtocol):
         else:
             self.wait_for_leader(ctx)
 
-    def on_restart(self, ctx: el.NodeContext) -> None:
+    def on_restart(self, ctx: el.protocols.NodeContext) -> None:
         if ctx.disk is None:
             ctx.disk = self.disk(ctx.node)
         self.wait_for_leader(ctx)
 
-    def on_timer(self, ctx: el.NodeContext, timer: str) -> None:
+    def on_timer(self, ctx: el.protocols.NodeContext, timer: str) -> None:
         if timer == "heartbeat":
             return self.send_heartbeats(ctx)
         ctx.disk.update(current_term=ctx.disk["current_term"] + 1, voted_for=ctx.node)
@@ -151,7 +153,9 @@ class PythonRaft(el.UserProtocol):
             "VoteRequest", term=ctx.disk["current_term"], last_log=ctx.disk["last_log"]
         )
 
-    def on_message(self, ctx: el.NodeContext, sender: int, message: el.Message) -> None:
+    def on_message(
+        self, ctx: el.protocols.NodeContext, sender: int, message: el.protocols.Message
+    ) -> None:
         if message.term > ctx.disk["current_term"]:
             if ctx.memory["role"] == "leader":
                 ctx.cancel_timer("heartbeat")
@@ -161,7 +165,9 @@ class PythonRaft(el.UserProtocol):
             ctx.memory.update(role="follower", leader=0)
         getattr(self, "on_" + message.kind)(ctx, sender, message)
 
-    def on_VoteRequest(self, ctx: el.NodeContext, sender: int, message: el.Message) -> None:
+    def on_VoteRequest(
+        self, ctx: el.protocols.NodeContext, sender: int, message: el.protocols.Message
+    ) -> None:
         disk = ctx.disk
         granted = message.term == disk["current_term"] and disk["voted_for"] in (0, sender)
         if granted:
@@ -171,7 +177,9 @@ class PythonRaft(el.UserProtocol):
             self.wait_for_leader(ctx)
         ctx.send(sender, "VoteReply", term=disk["current_term"], granted=granted)
 
-    def on_VoteReply(self, ctx: el.NodeContext, sender: int, message: el.Message) -> None:
+    def on_VoteReply(
+        self, ctx: el.protocols.NodeContext, sender: int, message: el.protocols.Message
+    ) -> None:
         memory = ctx.memory
         in_time = memory["role"] == "candidate" and message.term == ctx.disk["current_term"]
         if in_time and message.granted:
@@ -179,7 +187,9 @@ class PythonRaft(el.UserProtocol):
             if len(memory["votes"]) >= ctx.quorum:
                 self.become_leader(ctx)
 
-    def on_Heartbeat(self, ctx: el.NodeContext, sender: int, message: el.Message) -> None:
+    def on_Heartbeat(
+        self, ctx: el.protocols.NodeContext, sender: int, message: el.protocols.Message
+    ) -> None:
         if message.term == ctx.disk["current_term"]:
             if ctx.memory["role"] != "follower":
                 ctx.cancel_timer("heartbeat")
@@ -187,15 +197,17 @@ class PythonRaft(el.UserProtocol):
             self.wait_for_leader(ctx)
         ctx.send(sender, "HeartbeatReply", term=ctx.disk["current_term"])
 
-    def on_HeartbeatReply(self, ctx: el.NodeContext, sender: int, message: el.Message) -> None:
+    def on_HeartbeatReply(
+        self, ctx: el.protocols.NodeContext, sender: int, message: el.protocols.Message
+    ) -> None:
         """A newer term in the answer has already made a stale leader step down."""
 
-    def become_leader(self, ctx: el.NodeContext) -> None:
+    def become_leader(self, ctx: el.protocols.NodeContext) -> None:
         ctx.memory.update(role="leader", leader=ctx.node)
         ctx.cancel_timer("election")
         self.send_heartbeats(ctx)
 
-    def send_heartbeats(self, ctx: el.NodeContext) -> None:
+    def send_heartbeats(self, ctx: el.protocols.NodeContext) -> None:
         ctx.broadcast("Heartbeat", term=ctx.disk["current_term"])
         ctx.set_timer("heartbeat", 50)
 
@@ -216,7 +228,7 @@ class LeaseElection(el.UserProtocol):
         super().__init__(nodes)
         self.fencing = fencing
 
-    def kind(self, ctx: el.NodeContext) -> str:
+    def kind(self, ctx: el.protocols.NodeContext) -> str:
         return ("member", "lock", "storage")[max(0, ctx.node - ctx.members)]
 
     def disk(self, node: int) -> dict[str, Any]:
@@ -229,19 +241,19 @@ class LeaseElection(el.UserProtocol):
     def memory(self, node: int) -> dict[str, Any]:
         return {"token": 0, "leader": 0}
 
-    def view(self, ctx: el.NodeContext) -> tuple[str, int, int]:
+    def view(self, ctx: el.protocols.NodeContext) -> tuple[str, int, int]:
         if self.kind(ctx) != "member":
             return "service", 0, 0
         leads = ctx.memory["token"] > 0
         return "leader" if leads else "follower", ctx.memory["leader"], ctx.memory["token"]
 
-    def on_start(self, ctx: el.NodeContext) -> None:
+    def on_start(self, ctx: el.protocols.NodeContext) -> None:
         if self.kind(ctx) == "member":
             ctx.set_timer("retry", 0, 20)
         elif self.kind(ctx) == "lock" and ctx.disk["holder"]:
             ctx.set_timer("lease", self.LEASE_MS)  # it may have been renewed just before a crash
 
-    def on_timer(self, ctx: el.NodeContext, timer: str) -> None:
+    def on_timer(self, ctx: el.protocols.NodeContext, timer: str) -> None:
         lock, storage = ctx.members + 1, ctx.members + 2
         if timer in ("retry", "renew"):
             ctx.send(lock, "Acquire")
@@ -257,7 +269,9 @@ class LeaseElection(el.UserProtocol):
             ctx.memory.update(token=0, leader=0)
             ctx.cancel_timer("work")
 
-    def on_message(self, ctx: el.NodeContext, sender: int, message: el.Message) -> None:
+    def on_message(
+        self, ctx: el.protocols.NodeContext, sender: int, message: el.protocols.Message
+    ) -> None:
         if message.kind == "Acquire":
             if ctx.disk["holder"] in (0, sender):
                 if ctx.disk["holder"] == 0:

@@ -52,14 +52,14 @@ def test_a_saved_run_keeps_a_plain_link_in_a_tcp_network(tmp_path: Path) -> None
 
 
 def test_samples_have_the_given_percentiles_and_a_lognormal_tail() -> None:
-    drawn = el.percentiles({99: 60, 50: 8, 10: 7}).sample_ms(400_000)
+    drawn = el.delays.percentiles({99: 60, 50: 8, 10: 7}).sample_ms(400_000)
     beyond = 8 * (60 / 8) ** (3.0902 / 2.3263)
     assert np.percentile(drawn, [10, 50, 99, 99.9]) == pytest.approx([7, 8, 60, beyond], rel=0.04)
 
 
 def test_samples_fill_the_buckets_of_a_histogram() -> None:
     buckets = {1: 0, 2: 7000, 4: 9000, 8: 9000, 16: 9900, math.inf: 10_000}
-    drawn = el.histogram(buckets).sample_ms(200_000)
+    drawn = el.delays.histogram(buckets).sample_ms(200_000)
     for limit, count in buckets.items():
         assert np.mean(drawn <= limit) == pytest.approx(count / 10_000, abs=0.003)
 
@@ -67,9 +67,9 @@ def test_samples_fill_the_buckets_of_a_histogram() -> None:
 @pytest.mark.parametrize("bad", [{}, {50: 8, 99: 7}, {0: 1, 50: 2}, {50: 0, 99: 0}, {1: math.nan}])
 def test_bad_measurements_are_refused(bad: Any) -> None:
     with pytest.raises(ValueError, match=r"times_ms=.*must"):
-        el.percentiles(bad)
+        el.delays.percentiles(bad)
     with pytest.raises(ValueError, match=r"buckets_ms=.*must"):
-        el.histogram(bad)
+        el.delays.histogram(bad)
 
 
 def test_sweep_files_and_options_describe_the_same_links(tmp_path: Path) -> None:

@@ -87,7 +87,7 @@ def test_resources(values: dict[str, Any], says: str) -> None:
 
 
 def test_what_is_good_is_kept_as_it_was_given() -> None:
-    delay = el.lognormal(5, 0.5)
+    delay = el.delays.lognormal(5, 0.5)
     network = el.Network(one_way_delay_ms=delay, links={(1, 2): el.Link(loss_probability=1)})
     assert network.one_way_delay_ms is delay
     assert network.links == {(1, 2): el.Link(loss_probability=1)}

@@ -53,7 +53,7 @@ def other_values(option: dict[str, Any], value: Any) -> list[Any]:
 @pytest.mark.parametrize("name", sorted(about["name"] for about in _core.catalog()))
 def test_every_option_works_node_by_node_or_is_refused(name: str) -> None:
     """Giving a value to every node is the same as giving it to the protocol."""
-    make = el.PROTOCOLS[name]
+    make = el.protocols.PROTOCOLS[name]
     base = make(3)
     everyone = range(1, el.Cluster(base).actors + 1)
     for option in make.about["options"]:
@@ -72,7 +72,7 @@ def test_every_option_works_node_by_node_or_is_refused(name: str) -> None:
                 continue
             mixed = el.Cluster(base, options={2: change}, seed=1)
             for cluster in (whole, each, mixed):
-                cluster.at(600, el.crash(1, restart_after_ms=500))
+                cluster.at(600, el.actions.crash(1, restart_after_ms=500))
                 cluster.run(until=2000, max_events=5000)
             assert each.trace.hash == whole.trace.hash, change
 
@@ -103,7 +103,7 @@ def test_some_options_change_only_while_the_node_is_down(change: dict[str, Any])
         with pytest.raises(ValueError, match="only while the node is down"):
             cluster.set_options(node, **change)
     assert cluster.fingerprint == before
-    cluster.at(600, el.set_options(2, **change))
+    cluster.at(600, el.actions.set_options(2, **change))
     with pytest.raises(ValueError, match="only while the node is down"):
         cluster.run_for(500)
     cluster.crash(2)
@@ -115,7 +115,7 @@ def test_a_service_has_options_by_name() -> None:
     short = {"lease manager": {"lease_ttl_ms": 200}}
     lease = el.Lease(2, lease_ttl_ms=5000, renew_interval_ms=50)
     cluster = el.Cluster(lease, options=short, initial_leader=1, seed=1)
-    cluster.at(100, el.isolate(1))
+    cluster.at(100, el.actions.isolate(1))
     cluster.run_for(3000)
     assert cluster.metrics["split_brain_ms"] > 1000
 
@@ -131,7 +131,7 @@ def test_a_sweep_varies_them_and_each_trial_starts_afresh() -> None:
         {"options.3.election_timeout_ms": [40, 80]},
         experiment=el.experiments.cold_start(),
         network=el.Network(one_way_delay_ms=5),
-        faults=[el.at(10, el.set_options(2, election_timeout_ms=20))],
+        faults=[el.actions.at(10, el.actions.set_options(2, election_timeout_ms=20))],
         trials=3,
     )
     assert list(result.column("elected_ms")) == [50] * 3 + [90] * 3
@@ -139,7 +139,7 @@ def test_a_sweep_varies_them_and_each_trial_starts_afresh() -> None:
 
 def test_the_checker_explores_them_and_its_run_replays() -> None:
     buggy = {2: {"mutations": ["double_vote"]}}
-    result = el.check(el.Raft(3), options=buggy, bounds=el.Bounds(epoch=1))
+    result = el.check(el.Raft(3), options=buggy, bounds=el.checker.Bounds(epoch=1))
     assert [v["node"] for v in result.counterexample.trace.replay().violations] == [2]
     with pytest.raises(ValueError, match="does not treat all nodes alike"):
         el.check(el.Raft(3), options=buggy, symmetry=True)
@@ -152,10 +152,10 @@ class Alarm(el.UserProtocol):
         super().__init__(nodes)
         self.wait_ms = wait_ms
 
-    def on_start(self, ctx: el.NodeContext) -> None:
+    def on_start(self, ctx: el.protocols.NodeContext) -> None:
         ctx.set_timer("ring", self.wait_ms)
 
-    def view(self, ctx: el.NodeContext) -> tuple[str, int, int]:
+    def view(self, ctx: el.protocols.NodeContext) -> tuple[str, int, int]:
         return "follower", 0, 0
 
 
@@ -184,7 +184,7 @@ def test_a_worker_that_does_not_stop_needs_fencing() -> None:
     def writes(**settings: Any) -> tuple[int, int]:
         resource = el.Resource(**settings)
         cluster = el.Cluster(el.Lease(2), resource=resource, initial_leader=1, seed=1)
-        cluster.at(100, el.cut(1, "lease manager"))
+        cluster.at(100, el.actions.cut(1, "lease manager"))
         cluster.run_for(10_000)
         return cluster.resource["stale"], cluster.resource["refused"]
 
@@ -201,11 +201,14 @@ SWITCHES = (
 
 @pytest.mark.parametrize("name", ["raft", "raft_log"])
 def test_raft_stays_safe_and_recovers_with_any_mix_of_options(name: str) -> None:
-    faults = [el.crash("random"), el.partition()]
-    faults += [el.set_options("random", pre_vote=on) for on in (False, True)]
-    faults += [el.command("leader", "Propose", value=1)] * (name == "raft_log")
-    storm = [el.at_random(f, every_ms=400, repair_after_ms=(1, 400), until_ms=5000) for f in faults]
-    raft = el.PROTOCOLS[name](3, priorities=[1, 2, 3], backoff_limit_ms=1000)
+    faults = [el.actions.crash("random"), el.actions.partition()]
+    faults += [el.actions.set_options("random", pre_vote=on) for on in (False, True)]
+    faults += [el.actions.command("leader", "Propose", value=1)] * (name == "raft_log")
+    storm = [
+        el.actions.at_random(f, every_ms=400, repair_after_ms=(1, 400), until_ms=5000)
+        for f in faults
+    ]
+    raft = el.protocols.PROTOCOLS[name](3, priorities=[1, 2, 3], backoff_limit_ms=1000)
     for seed in range(60):
         coin = random.Random(seed)
         mix = {node: {switch: coin.random() < 0.5 for switch in SWITCHES} for node in (1, 2, 3)}

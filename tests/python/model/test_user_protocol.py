@@ -45,7 +45,7 @@ def second_leaders(cluster: el.Cluster) -> list[dict[str, Any]]:
 NETWORKS = [
     el.Network(),
     el.Network(loss_probability=0.1, duplicate_probability=0.1, one_way_delay_ms=(1, 30)),
-    el.Network(one_way_delay_ms=el.lognormal(6, 0.5), fifo=True),
+    el.Network(one_way_delay_ms=el.delays.lognormal(6, 0.5), fifo=True),
 ]
 MACHINES = [el.Machine(), el.Machine(write_delay_ms=(1, 5), clock_drift_ppm=(-300, 300))]
 
@@ -148,7 +148,7 @@ def test_history_works_as_for_the_engine(make: Any, tmp_path: Path) -> None:
 def test_file_of_a_python_protocol_needs_that_protocol(protocol: Any, tmp_path: Path) -> None:
     cluster = settled(PythonBully(3))
     cluster.trace.save(tmp_path / "run.jsonl")
-    with pytest.raises(el.TraceError, match="'pythonbully' written in Python with 3 nodes"):
+    with pytest.raises(el.types.TraceError, match="'pythonbully' written in Python with 3 nodes"):
         el.Trace.load(tmp_path / "run.jsonl", protocol=protocol)
 
 
@@ -157,7 +157,7 @@ def test_protocol_named_like_one_of_the_engine_is_still_itself(tmp_path: Path) -
         name = "bully"
 
     settled(Impostor(3)).trace.save(tmp_path / "run.jsonl")
-    with pytest.raises(el.TraceError, match="written in Python"):
+    with pytest.raises(el.types.TraceError, match="written in Python"):
         el.Trace.load(tmp_path / "run.jsonl")
     assert el.Trace.load(tmp_path / "run.jsonl", protocol=Impostor(3)).protocol == "bully"
 
@@ -168,19 +168,28 @@ def test_protocol_named_like_one_of_the_engine_is_still_itself(tmp_path: Path) -
 def test_every_fault_works_on_it() -> None:
     cluster = el.Cluster(
         PythonRaft(5),
-        network=el.Network(loss_probability=0.05, duplicate_probability=0.1,
-                           reorder_probability=0.2),
+        network=el.Network(
+            loss_probability=0.05, duplicate_probability=0.1, reorder_probability=0.2
+        ),
         machine=el.Machine(write_delay_ms=2, processing_ms=0.3, timer_lateness_ms=(0, 1)),
         seed=4,
         actions=[
-            el.at_random(el.crash("random"), every_ms=400, repair_after_ms=150, keep_up=3),
-            el.at_random(el.pause("random"), every_ms=500, repair_after_ms=50, keep_up=3),
-            el.at_random(el.partition(), every_ms=600, repair_after_ms=200),
-            el.at_random(el.set_clock("random", drift_ppm=4e5), every_ms=900, repair_after_ms=100),
-            el.when(el.crash("trigger", restart_after_ms=50), role="candidate"),
-            el.when(el.crash("trigger", restart_after_ms=50, lose_disk=True), role="leader"),
+            el.actions.at_random(
+                el.actions.crash("random"), every_ms=400, repair_after_ms=150, keep_up=3
+            ),
+            el.actions.at_random(
+                el.actions.pause("random"), every_ms=500, repair_after_ms=50, keep_up=3
+            ),
+            el.actions.at_random(el.actions.partition(), every_ms=600, repair_after_ms=200),
+            el.actions.at_random(
+                el.actions.set_clock("random", drift_ppm=4e5), every_ms=900, repair_after_ms=100
+            ),
+            el.actions.when(el.actions.crash("trigger", restart_after_ms=50), role="candidate"),
+            el.actions.when(
+                el.actions.crash("trigger", restart_after_ms=50, lose_disk=True), role="leader"
+            ),
         ],
-    )  # fmt: skip
+    )
     cluster.run_for(8000)
     report = dict(cluster.fault_report)
     actions = report.pop("actions")
@@ -204,12 +213,12 @@ class Watching(el.UserProtocol):
     def memory(self, node: int) -> dict[str, Any]:
         return {"suspected": [], "told": []}
 
-    def on_start(self, ctx: el.NodeContext) -> None:
+    def on_start(self, ctx: el.protocols.NodeContext) -> None:
         ctx.set_timer("beat", 20)
         for peer in ctx.peers:
             ctx.set_timer("suspect", 50, 60, about=peer)
 
-    def on_timer(self, ctx: el.NodeContext, timer: str) -> None:
+    def on_timer(self, ctx: el.protocols.NodeContext, timer: str) -> None:
         ctx.memory["told"].append([timer, ctx.about])
         if timer == "suspect":
             ctx.memory["suspected"] = sorted({*ctx.memory["suspected"], ctx.about})
@@ -217,13 +226,15 @@ class Watching(el.UserProtocol):
             ctx.broadcast("Alive")
             ctx.set_timer("beat", 20)
 
-    def on_message(self, ctx: el.NodeContext, sender: int, message: el.Message) -> None:
+    def on_message(
+        self, ctx: el.protocols.NodeContext, sender: int, message: el.protocols.Message
+    ) -> None:
         assert ctx.about == 0
         ctx.memory["suspected"] = [n for n in ctx.memory["suspected"] if n != sender]
         ctx.cancel_timer("suspect", about=sender)
         ctx.set_timer("suspect", 50, 60, about=sender)
 
-    def view(self, ctx: el.NodeContext) -> tuple[str, int, int]:
+    def view(self, ctx: el.protocols.NodeContext) -> tuple[str, int, int]:
         trusted = [n for n in range(1, ctx.members + 1) if n not in ctx.memory["suspected"]]
         return ("leader" if trusted[0] == ctx.node else "follower", trusted[0], 0)
 
@@ -285,7 +296,7 @@ def test_detector_with_one_timer_for_each_peer(tmp_path: Path) -> None:
 )
 def test_timer_about_nobody_or_the_wrong_one_is_named(call: Any, says: str) -> None:
     class Bad(Watching):
-        def on_start(self, ctx: el.NodeContext) -> None:
+        def on_start(self, ctx: el.protocols.NodeContext) -> None:
             call(ctx)
 
     with pytest.raises(ValueError, match=says):
@@ -307,22 +318,26 @@ class Register(el.UserProtocol):
     def empty_disk(self, node: int) -> dict[str, Any]:
         return {"value": None, "blank": True}
 
-    def on_command(self, ctx: el.NodeContext, command: el.Message) -> None:
+    def on_command(self, ctx: el.protocols.NodeContext, command: el.protocols.Message) -> None:
         ctx.disk["value"] = command.fields.get("value")
         ctx.persist()
         if command.kind == "Write":
             ctx.broadcast("Value", value=command.value)
 
-    def on_message(self, ctx: el.NodeContext, sender: int, message: el.Message) -> None:
+    def on_message(
+        self, ctx: el.protocols.NodeContext, sender: int, message: el.protocols.Message
+    ) -> None:
         ctx.disk["value"] = message.value
         ctx.persist()
 
-    def view(self, ctx: el.NodeContext) -> tuple[str, int, int]:
+    def view(self, ctx: el.protocols.NodeContext) -> tuple[str, int, int]:
         return "follower", 0, 0
 
 
 def test_command_reaches_its_handler_and_a_replay(tmp_path: Path) -> None:
-    cluster = el.Cluster(Register(3), seed=1, actions=[el.at(50, el.command(3, "Forget"))])
+    cluster = el.Cluster(
+        Register(3), seed=1, actions=[el.actions.at(50, el.actions.command(3, "Forget"))]
+    )
     cluster.run(10)
     event = cluster.command(2, "Write", value=[7, {"a": None}])
     assert (event.kind, event.action, event.node) == ("action", "command", 2)
@@ -334,7 +349,7 @@ def test_command_reaches_its_handler_and_a_replay(tmp_path: Path) -> None:
     assert 'node 2: command Write(value [7, {"a": null}])' in str(cluster.trace)
     assert "node 3: command Forget" in str(cluster.trace)
     assert cluster.fault_report["actions"]["command"] == {"asked": 2, "effective": 2}
-    assert any("command Forget" in line for line in cluster.peek(el.command(1, "Forget")))
+    assert any("command Forget" in line for line in cluster.peek(el.actions.command(1, "Forget")))
     cluster.undo()
     cluster.trace.save(tmp_path / "run.jsonl")
     again = el.Cluster.load(tmp_path / "run.jsonl", protocol=Register(3))
@@ -427,7 +442,7 @@ def test_services_come_in_the_order_they_are_written_in() -> None:
     class Actors(el.UserProtocol):
         services: Mapping[str, int] = {"zebra": 2, "ant": 1}
 
-        def view(self, ctx: el.NodeContext) -> tuple[str, int, int]:
+        def view(self, ctx: el.protocols.NodeContext) -> tuple[str, int, int]:
             return "service", 0, 0
 
     cluster = el.Cluster(Actors(1), seed=1)
@@ -470,7 +485,7 @@ class Fragile(el.UserProtocol):
     messages = ("Ping",)
     timers = ("tick",)
 
-    def __init__(self, nodes: int, spoil: Callable[[el.NodeContext], Any]) -> None:
+    def __init__(self, nodes: int, spoil: Callable[[el.protocols.NodeContext], Any]) -> None:
         super().__init__(nodes)
         self.spoil = spoil
         self.armed_at_ms = math.inf
@@ -481,16 +496,16 @@ class Fragile(el.UserProtocol):
     def disarm(self) -> None:
         self.armed_at_ms = math.inf
 
-    def armed(self, ctx: el.NodeContext) -> bool:
+    def armed(self, ctx: el.protocols.NodeContext) -> bool:
         return ctx.node == 2 and ctx.clock_ms >= self.armed_at_ms
 
     def memory(self, node: int) -> dict[str, Any]:
         return {"pings": 0}
 
-    def on_start(self, ctx: el.NodeContext) -> None:
+    def on_start(self, ctx: el.protocols.NodeContext) -> None:
         ctx.set_timer("tick", 10)
 
-    def on_timer(self, ctx: el.NodeContext, timer: str) -> None:
+    def on_timer(self, ctx: el.protocols.NodeContext, timer: str) -> None:
         ctx.memory["pings"] += 1000
         if self.armed(ctx):
             ctx.broadcast("Ping")
@@ -498,12 +513,14 @@ class Fragile(el.UserProtocol):
         ctx.broadcast("Ping")
         ctx.set_timer("tick", 10)
 
-    def on_message(self, ctx: el.NodeContext, sender: int, message: el.Message) -> None:
+    def on_message(
+        self, ctx: el.protocols.NodeContext, sender: int, message: el.protocols.Message
+    ) -> None:
         ctx.memory["pings"] += 1
         if self.armed(ctx):
             self.spoil(ctx)
 
-    def view(self, ctx: el.NodeContext) -> tuple[str, int, int]:
+    def view(self, ctx: el.protocols.NodeContext) -> tuple[str, int, int]:
         return "follower", 0, 0
 
 
@@ -511,7 +528,7 @@ class Mishap(Exception):
     pass
 
 
-def mishap(ctx: el.NodeContext) -> None:
+def mishap(ctx: el.protocols.NodeContext) -> None:
     raise Mishap("the handler's own trouble")
 
 
@@ -526,8 +543,8 @@ DRIVES: dict[str, Callable[[el.Cluster], Any]] = {
         next(p for p in c.pending if p.kind == "message" and p.node == 2)
     ),
     "restart": lambda c: c.restart(2),
-    "at": lambda c: (c.at(c.now + 0.001, el.fire(2, "tick")), c.run_for(500)),
-    "peek": lambda c: c.peek(el.fire(2, "tick")),
+    "at": lambda c: (c.at(c.now + 0.001, el.actions.fire(2, "tick")), c.run_for(500)),
+    "peek": lambda c: c.peek(el.actions.fire(2, "tick")),
 }
 
 
@@ -555,7 +572,7 @@ def test_exception_propagates_and_nothing_is_lost(drive: str) -> None:
         assert whole_state(cluster) == state
         assert cluster.last_event == last
     elif drive == "at":
-        twin.at(twin.now + 0.001, el.fire(2, "tick"))
+        twin.at(twin.now + 0.001, el.actions.fire(2, "tick"))
     assert len(cluster.trace.columns["step"]) == len(cluster.trace)
     twin.run(max_events=cluster.events - twin.events)
     if twin.now < cluster.now:
@@ -599,7 +616,7 @@ def test_unrecorded_cluster_refuses_to_go_on_after_half_an_event() -> None:
 def test_observers_exception_comes_after_a_whole_event() -> None:
     cluster = el.Cluster(PythonRaft(3), seed=1)
 
-    def stumble(event: el.Event) -> None:
+    def stumble(event: el.types.Event) -> None:
         if event.step == 20:
             raise Mishap
 
@@ -613,7 +630,7 @@ def test_observers_exception_comes_after_a_whole_event() -> None:
     assert whole_state(cluster) == whole_state(twin)
 
 
-BAD: dict[str, tuple[Callable[[el.NodeContext], Any], str]] = {
+BAD: dict[str, tuple[Callable[[el.protocols.NodeContext], Any], str]] = {
     "nobody": (lambda ctx: ctx.send(9, "Ping"), "to=9: must be a whole number from 1 to 3"),
     "zero": (lambda ctx: ctx.send(0, "Ping"), "to=0: must"),
     "negative": (lambda ctx: ctx.send(-1, "Ping"), "to=-1: must"),
@@ -661,7 +678,7 @@ def test_bad_effects_are_named(case: str) -> None:
 
 def showing(answer: Any) -> el.UserProtocol:
     class Shows(el.UserProtocol):
-        def view(self, ctx: el.NodeContext) -> Any:
+        def view(self, ctx: el.protocols.NodeContext) -> Any:
             return answer
 
     return Shows(3)
@@ -742,7 +759,7 @@ def test_bad_number_of_nodes_is_named(nodes: Any) -> None:
 
 
 def test_message_without_such_a_field_says_what_it_has() -> None:
-    message = el.Message("Ping", {"term": 3})
+    message = el.protocols.Message("Ping", {"term": 3})
     assert message.term == 3
     with pytest.raises(AttributeError, match="Ping has no field 'trem'; it has term"):
         message.trem  # noqa: B018
@@ -781,18 +798,20 @@ class Meddler(el.UserProtocol):
     def memory(self, node: int) -> Memory:
         return Memory()
 
-    def on_start(self, ctx: el.NodeContext) -> None:
+    def on_start(self, ctx: el.protocols.NodeContext) -> None:
         ctx.memory.best["x"] = {3, 1, 2}
         if ctx.node == 1:
             mine = ctx.memory.seen
             ctx.broadcast("Take", seen=mine)
             mine.append(1)
 
-    def on_message(self, ctx: el.NodeContext, sender: int, message: el.Message) -> None:
+    def on_message(
+        self, ctx: el.protocols.NodeContext, sender: int, message: el.protocols.Message
+    ) -> None:
         message.seen.append(ctx.node)
         ctx.memory.seen = message.seen
 
-    def view(self, ctx: el.NodeContext) -> tuple[str, int, int]:
+    def view(self, ctx: el.protocols.NodeContext) -> tuple[str, int, int]:
         ctx.memory.seen.append(99)
         return "follower", 0, 0
 
@@ -833,18 +852,18 @@ class Remembering(el.UserProtocol):
             Memory(numbers, {"x": set(numbers)}, twice),
         ])  # fmt: skip
 
-    def on_start(self, ctx: el.NodeContext) -> None:
+    def on_start(self, ctx: el.protocols.NodeContext) -> None:
         ctx.memory = self.left = self.value(3)
         ctx.set_timer("tick", 1)
 
-    def on_timer(self, ctx: el.NodeContext, timer: str) -> None:
+    def on_timer(self, ctx: el.protocols.NodeContext, timer: str) -> None:
         expected = copy.deepcopy(self.left)
         assert repr(ctx.memory) == repr(expected)  # also the order in a set
         assert pickle.dumps(ctx.memory) == pickle.dumps(expected)  # also what is one object
         self.compared += 1
         self.on_start(ctx)
 
-    def view(self, ctx: el.NodeContext) -> tuple[str, int, int]:
+    def view(self, ctx: el.protocols.NodeContext) -> tuple[str, int, int]:
         return "follower", 0, 0
 
 
@@ -876,11 +895,11 @@ def test_event_takes_few_calls_in_python_and_no_deepcopy() -> None:
 
 def test_notes_are_told_as_they_are() -> None:
     class Noted(el.UserProtocol):
-        def on_start(self, ctx: el.NodeContext) -> None:
+        def on_start(self, ctx: el.protocols.NodeContext) -> None:
             ctx.note("a {} and a {0} of {{}} 100 % \\n ü")
             ctx.note(7)  # type: ignore[arg-type]
 
-        def view(self, ctx: el.NodeContext) -> tuple[str, int, int]:
+        def view(self, ctx: el.protocols.NodeContext) -> tuple[str, int, int]:
             return "follower", 0, 0
 
     cluster = el.Cluster(Noted(1), seed=1)
@@ -894,12 +913,12 @@ def test_messages_are_told_like_those_of_the_engine() -> None:
     class Talker(el.UserProtocol):
         messages = ("Empty", "Full")
 
-        def on_start(self, ctx: el.NodeContext) -> None:
+        def on_start(self, ctx: el.protocols.NodeContext) -> None:
             if ctx.node == 1:
                 ctx.send(2, "Empty")
                 ctx.send(2, "Full", term=3, ids=[1, 2], last={"term": 1}, text="{}", none=None)
 
-        def view(self, ctx: el.NodeContext) -> tuple[str, int, int]:
+        def view(self, ctx: el.protocols.NodeContext) -> tuple[str, int, int]:
             return "follower", 0, 0
 
     cluster = el.Cluster(Talker(2), seed=1)
@@ -918,14 +937,14 @@ def test_non_determinism_is_found_by_a_replay(tmp_path: Path) -> None:
     class Fickle(Fragile):
         counter = 0
 
-        def on_timer(self, ctx: el.NodeContext, timer: str) -> None:
+        def on_timer(self, ctx: el.protocols.NodeContext, timer: str) -> None:
             Fickle.counter += 1
             ctx.set_timer("tick", 10 + Fickle.counter)
 
     cluster = el.Cluster(Fickle(2, mishap), seed=1)
     cluster.run_for(200)
     cluster.trace.save(tmp_path / "run.jsonl")
-    with pytest.raises(el.TraceError, match=r"altered|does not match the replay"):
+    with pytest.raises(el.types.TraceError, match=r"altered|does not match the replay"):
         el.Trace.load(tmp_path / "run.jsonl", protocol=Fickle(2, mishap))
 
 
@@ -936,15 +955,15 @@ def test_own_clock_and_timers() -> None:
         def memory(self, node: int) -> list[float]:
             return []
 
-        def on_start(self, ctx: el.NodeContext) -> None:
+        def on_start(self, ctx: el.protocols.NodeContext) -> None:
             assert ctx.peers == [n for n in range(1, ctx.members + 1) if n != ctx.node]
             assert ctx.quorum == ctx.members // 2 + 1
             ctx.set_timer("tick", 100)
 
-        def on_timer(self, ctx: el.NodeContext, timer: str) -> None:
+        def on_timer(self, ctx: el.protocols.NodeContext, timer: str) -> None:
             ctx.memory.append(ctx.clock_ms)
 
-        def view(self, ctx: el.NodeContext) -> tuple[str, int, int]:
+        def view(self, ctx: el.protocols.NodeContext) -> tuple[str, int, int]:
             return "follower", 0, 0
 
     fast = el.Machine(clock_offset_ms=1000, clock_drift_ppm=250_000)
@@ -966,15 +985,15 @@ def test_notes_that_nobody_records_do_not_pile_up() -> None:
         def memory(self, node: int) -> list[int]:
             return [0]
 
-        def on_start(self, ctx: el.NodeContext) -> None:
+        def on_start(self, ctx: el.protocols.NodeContext) -> None:
             ctx.set_timer("tick", 1)
 
-        def on_timer(self, ctx: el.NodeContext, timer: str) -> None:
+        def on_timer(self, ctx: el.protocols.NodeContext, timer: str) -> None:
             ctx.memory[0] += 1
             ctx.note(f"{ctx.memory[0]} " + "x" * 1_000_000)
             ctx.set_timer("tick", 1)
 
-        def view(self, ctx: el.NodeContext) -> tuple[str, int, int]:
+        def view(self, ctx: el.protocols.NodeContext) -> tuple[str, int, int]:
             return "follower", 0, 0
 
     cluster = el.Cluster(Talker(1), seed=1, record=False)
@@ -991,16 +1010,18 @@ class Restless(el.UserProtocol):
 
     timers = ("honest", "restless")
 
-    def on_start(self, ctx: el.NodeContext) -> None:
+    def on_start(self, ctx: el.protocols.NodeContext) -> None:
         ctx.set_timer("honest", 5)
 
-    def on_timer(self, ctx: el.NodeContext, timer: str) -> None:
+    def on_timer(self, ctx: el.protocols.NodeContext, timer: str) -> None:
         ctx.set_timer("restless", 0)
 
-    def on_message(self, ctx: el.NodeContext, sender: int, message: el.Message) -> None:
+    def on_message(
+        self, ctx: el.protocols.NodeContext, sender: int, message: el.protocols.Message
+    ) -> None:
         raise AssertionError("there are none")
 
-    def view(self, ctx: el.NodeContext) -> tuple[str, int, int]:
+    def view(self, ctx: el.protocols.NodeContext) -> tuple[str, int, int]:
         return "follower", 0, 0
 
 
@@ -1059,17 +1080,19 @@ class Sends(el.UserProtocol):
     def memory(self, node: int) -> dict[str, Any]:
         return {"own": SENT, "came": {}}
 
-    def on_start(self, ctx: el.NodeContext) -> None:
+    def on_start(self, ctx: el.protocols.NodeContext) -> None:
         if ctx.node == 1:
             later = copy.deepcopy(SENT)
             ctx.send(2, "Table", **later)
             later["deep"].append("too late")
             later["beats"].clear()
 
-    def on_message(self, ctx: el.NodeContext, sender: int, message: el.Message) -> None:
+    def on_message(
+        self, ctx: el.protocols.NodeContext, sender: int, message: el.protocols.Message
+    ) -> None:
         ctx.memory["came"] = dict(message.fields)
 
-    def view(self, ctx: el.NodeContext) -> tuple[str, int, int]:
+    def view(self, ctx: el.protocols.NodeContext) -> tuple[str, int, int]:
         return ("follower", 0, 0)
 
 
@@ -1089,7 +1112,7 @@ def test_messages_and_states_keep_the_types_of_their_values() -> None:
 
 
 class Bad(Sends):
-    def on_start(self, ctx: el.NodeContext) -> None:
+    def on_start(self, ctx: el.protocols.NodeContext) -> None:
         if ctx.node == 1:
             ctx.send(2, "Table", row=self.value)
 

@@ -29,8 +29,8 @@ def shown(name: str) -> museum.Shown:
     return museum.run(name)
 
 
-def length_of(result: el.CheckResult | el.EventualResult) -> int | tuple[int, int]:
-    if isinstance(result, el.CheckResult):
+def length_of(result: el.checker.CheckResult | el.checker.EventualResult) -> int | tuple[int, int]:
+    if isinstance(result, el.checker.CheckResult):
         assert result.counterexample is not None, result
         return len(result.counterexample)
     assert result.prefix is not None, result
@@ -38,13 +38,13 @@ def length_of(result: el.CheckResult | el.EventualResult) -> int | tuple[int, in
     return len(result.prefix), len(result.cycle)
 
 
-def searched_through(result: el.CheckResult | el.EventualResult) -> bool:
+def searched_through(result: el.checker.CheckResult | el.checker.EventualResult) -> bool:
     """Whether every state within the bounds was seen; a bound on the depth is one as well."""
     ends_early = {"states", "seconds", "memory"} & set(result.bounds_hit)
     return result.exhausted or ("depth" in result.bounds_hit and not ends_early)
 
 
-def broken_steps(exhibit: museum.Exhibit, run: el.Run) -> list[int]:
+def broken_steps(exhibit: museum.Exhibit, run: el.checker.Run) -> list[int]:
     """After which steps of a run in the simulator that is broken which the exhibit asks."""
     asked: Any = exhibit.breaks
     if isinstance(asked, str):
@@ -66,7 +66,7 @@ def test_with_the_flag_it_breaks_in_as_many_steps_as_it_says(name: str) -> None:
     result = shown(name).broken
     assert result.violated, result
     assert length_of(result) == exhibit.length
-    assert isinstance(result, el.EventualResult) or result.shortest
+    assert isinstance(result, el.checker.EventualResult) or result.shortest
 
 
 @EVERY
@@ -149,13 +149,13 @@ def test_states_of_a_cluster_are_those_of_the_checker() -> None:
 
 
 def test_a_lasso_is_told_once_round() -> None:
-    def agreed(state: el.CheckedState) -> bool:
+    def agreed(state: el.checker.CheckedState) -> bool:
         return state.nodes[0]["leader"] > 0 and len({n["leader"] for n in state.nodes}) == 1
 
     exhibit = museum.Exhibit(
         name="lost", title="Lost", group="B", story="A lost message ends it.", sources=("none",),
         flag="losses", broken=el.LeLann(3), repaired=el.LeLann(3), breaks=agreed, eventually=True,
-        faults=el.Budget(losses=1), length=(7, 0),
+        faults=el.checker.Budget(losses=1), length=(7, 0),
     )  # fmt: skip
     result = exhibit.run()
     assert length_of(result.broken) == exhibit.length

@@ -39,7 +39,7 @@ def test_without_dedupe_bully_sends_a_message_for_each_ascending_chain(nodes: in
     assert elections_sent(nodes, "no_dedupe") == 2**nodes - nodes - 1
 
 
-def bully(minimum_nodes: int) -> el.Protocol:
+def bully(minimum_nodes: int) -> el.protocols.Protocol:
     return el.Bully(
         3,
         answer_timeout_ms=30,
@@ -52,15 +52,17 @@ def bully(minimum_nodes: int) -> el.Protocol:
 
 @pytest.mark.parametrize("initial_leader", [None, 3])
 @pytest.mark.parametrize(
-    "faults", [el.Budget(partitions=1), el.Budget(crashes=2, restarts=0)], ids=["cut", "crashes"]
+    "faults",
+    [el.checker.Budget(partitions=1), el.checker.Budget(crashes=2, restarts=0)],
+    ids=["cut", "crashes"],
 )
 def test_bully_that_asks_for_followers_is_safe_in_a_partition(
-    faults: el.Budget, initial_leader: int | None
+    faults: el.checker.Budget, initial_leader: int | None
 ) -> None:
     result = el.check(
         bully(2),
         "one_leader_at_a_time",
-        timing=el.Timing(tick_ms=10, one_way_delay_ms=10),
+        timing=el.checker.Timing(tick_ms=10, one_way_delay_ms=10),
         faults=faults,
         initial_leader=initial_leader,
         sometimes={"node 2 leads": lambda state: state.leaders == [2]},
@@ -74,8 +76,8 @@ def test_a_pause_breaks_bully_whatever_it_asks_for(minimum_nodes: int) -> None:
     result = el.check(
         bully(minimum_nodes),
         "one_leader_at_a_time",
-        timing=el.Timing(tick_ms=10, one_way_delay_ms=10),
-        faults=el.Budget(pauses=1),
+        timing=el.checker.Timing(tick_ms=10, one_way_delay_ms=10),
+        faults=el.checker.Budget(pauses=1),
         initial_leader=3,
     )
     assert result.violated, result

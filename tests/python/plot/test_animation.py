@@ -11,7 +11,7 @@ import pytest
 import electionlab as el
 from electionlab import plot
 from electionlab.plot import style
-from electionlab.traces import timeline as history
+from electionlab.traces import timeline
 
 SVG = "{http://www.w3.org/2000/svg}"
 Rules = dict[str, list[tuple[float, str]]]
@@ -65,7 +65,7 @@ def test_nodes_look_as_they_are_at_every_moment(trace: el.Trace) -> None:
         for group in root.iter(f"{SVG}g")
         if group.get("class") == "a"
     ]
-    spans = history.role_spans(trace)
+    spans = timeline.role_spans(trace)
     for percent in (1, 30, 65, 78, 85, 99):
         at_ms = trace.end_ms * percent / 100
         truth = {(s.node, s.role) for s in spans if s.start_ms <= at_ms < s.end_ms}
@@ -82,7 +82,7 @@ def test_every_message_travels_from_its_sender_to_its_receiver(trace: el.Trace) 
     root, rules = read(trace.animate())
     marks = (f"{SVG}circle", f"{SVG}polygon")
     dots = [mark for mark in root.iter() if mark.get("class") == "a m" and mark.tag in marks]
-    flights = [f for f in history.flights(trace) if f.end_ms > 0]
+    flights = [f for f in timeline.flights(trace) if f.end_ms > 0]
     assert len(dots) == len(flights) > 50
     members = plot.animation._places(5, 5)
     for dot, flight in zip(dots, flights, strict=True):
@@ -136,13 +136,13 @@ class Hostile(el.UserProtocol):
     def memory(self, node: int) -> dict[str, int]:
         return {}
 
-    def on_start(self, ctx: el.NodeContext) -> None:
+    def on_start(self, ctx: el.protocols.NodeContext) -> None:
         ctx.set_timer("go", 5, 6)
 
-    def on_timer(self, ctx: el.NodeContext, timer: str) -> None:
+    def on_timer(self, ctx: el.protocols.NodeContext, timer: str) -> None:
         ctx.broadcast(self.messages[0])
 
-    def view(self, ctx: el.NodeContext) -> tuple[str, int, int]:
+    def view(self, ctx: el.protocols.NodeContext) -> tuple[str, int, int]:
         return "follower", 0, 0
 
 

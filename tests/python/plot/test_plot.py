@@ -26,7 +26,7 @@ import electionlab as el
 from electionlab import plot
 from electionlab.plot import style
 from electionlab.plot.titles import headline
-from electionlab.traces import timeline as history
+from electionlab.traces import timeline
 
 
 @pytest.fixture(autouse=True)
@@ -41,7 +41,7 @@ def nothing_else_is_touched(capfd: pytest.CaptureFixture[str]) -> Iterator[None]
 
 def failover(seed: int = 7) -> el.Cluster:
     """Five nodes; the leader crashes at 330 ms and is back at 580 ms."""
-    crash = el.at(330.0, el.crash("leader", restart_after_ms=250.0))
+    crash = el.actions.at(330.0, el.actions.crash("leader", restart_after_ms=250.0))
     cluster = el.Cluster(el.Raft(nodes=5), seed=seed, actions=[crash])
     cluster.run(650.0)
     return cluster
@@ -72,11 +72,17 @@ def trouble(protocol: Any, seed: int) -> el.Cluster:
         ),
         machine=el.Machine(write_delay_ms=2.0, processing_ms=0.5),
         actions=[
-            el.cut(1, 2),
-            el.at_random(el.crash("random"), every_ms=300.0, repair_after_ms=80.0, keep_up=up),
-            el.at_random(el.pause("random"), every_ms=300.0, repair_after_ms=80.0, keep_up=up),
-            el.at_random(el.partition(), every_ms=250.0, repair_after_ms=60.0),
-            el.at_random(el.cut(both_ways=False), every_ms=200.0, repair_after_ms=70.0),
+            el.actions.cut(1, 2),
+            el.actions.at_random(
+                el.actions.crash("random"), every_ms=300.0, repair_after_ms=80.0, keep_up=up
+            ),
+            el.actions.at_random(
+                el.actions.pause("random"), every_ms=300.0, repair_after_ms=80.0, keep_up=up
+            ),
+            el.actions.at_random(el.actions.partition(), every_ms=250.0, repair_after_ms=60.0),
+            el.actions.at_random(
+                el.actions.cut(both_ways=False), every_ms=200.0, repair_after_ms=70.0
+            ),
         ],
     )
     cluster.run(1500.0)
@@ -138,7 +144,7 @@ def test_a_yes_and_a_no_look_different_and_what_is_broken_covers_nothing() -> No
     ax = plot.plot_space_time(cluster.trace, start_ms=170)
     assert (points(ax, "answer-yes"), points(ax, "answer-no")) == (2, 4)
     run = el.check(
-        el.Raft(3), "one_leader_at_a_time", bounds=el.Bounds(epoch=2, copies=1), threads=1
+        el.Raft(3), "one_leader_at_a_time", bounds=el.checker.Bounds(epoch=2, copies=1), threads=1
     ).counterexample
     ax = plot.plot_space_time(run.trace)
     (broken,) = artists(ax, "mark-violation")[0].get_offsets()
@@ -171,7 +177,7 @@ def test_every_delivery_is_an_arrow_and_every_loss_a_cross(protocol: Any, seed: 
 def test_arrows_begin_and_end_where_the_messages_did(protocol: Any, seed: int) -> None:
     trace = trouble(protocol, seed).trace
     frame = trace.to_frame()
-    found = [f for f in history.flights(trace) if f.fate == "delivered"]
+    found = [f for f in timeline.flights(trace) if f.fate == "delivered"]
     drawn = sorted((f.receiver, f.sender, f.sent_ms, f.handled_ms) for f in found)
     rows = frame[frame["kind"] == "deliver"]
     told = sorted(zip(rows["node"], rows["peer"], rows["sent_ms"], rows["time_ms"], strict=True))
@@ -189,7 +195,7 @@ def test_arrows_begin_and_end_where_the_messages_did(protocol: Any, seed: int) -
 def test_messages_on_their_way_at_the_end_are_those_that_are_pending() -> None:
     cluster = failover()
     for _ in range(40):
-        flying = [f for f in history.flights(cluster.trace) if f.fate == "flying"]
+        flying = [f for f in timeline.flights(cluster.trace) if f.fate == "flying"]
         pending = [p for p in cluster.pending if p.kind == "message"]
         drawn = sorted((f.sender, f.receiver, f.sent_ms, f.end_ms) for f in flying)
         told = sorted((p.peer, p.node, p.sent_ms or 0.0, p.at_ms) for p in pending)
@@ -221,7 +227,7 @@ def test_a_space_time_diagram_says_what_it_shows() -> None:
 
 @pytest.mark.parametrize("name", ["raft", "bully", "ring", "zab", "lease", "multi_paxos"])
 def test_the_title_agrees_with_the_measured_failover(name: str) -> None:
-    cluster = el.Cluster(el.comparable(name, 5, 1000), seed=7)
+    cluster = el.Cluster(el.studies.comparable(name, 5, 1000), seed=7)
     cluster.run(until=5000)
     old = cluster.leader
     cluster.crash("leader")
@@ -243,7 +249,7 @@ def test_a_given_title_replaces_the_default() -> None:
 
 def test_the_title_reports_two_leaders() -> None:
     trace = two_leaders().trace
-    ((start, end),) = history.split_brain_spans(trace)
+    ((start, end),) = timeline.split_brain_spans(trace)
     assert trace.plot_roles().get_title(loc="left") == (
         f"The network splits at 60 ms; nodes 3 and 5 both lead from {start:.0f} ms to {end:.0f} ms"
     )
@@ -355,7 +361,7 @@ def test_a_message_dropped_by_hand_ends_where_it_was() -> None:
     message = [p for p in cluster.pending if p.kind == "message"][-1]
     cluster.run_for(2.0)
     cluster.drop(message)
-    lost = [f for f in history.flights(cluster.trace) if f.fate == "by_hand"]
+    lost = [f for f in timeline.flights(cluster.trace) if f.fate == "by_hand"]
     assert [(f.sent_ms, f.end_ms) for f in lost] == [(message.sent_ms, message.at_ms)]
     assert lost[0].way == pytest.approx((cluster.now - message.sent_ms) / 8.0)
     ax = plot.plot_space_time(cluster.trace)
@@ -434,7 +440,7 @@ def test_bars_are_the_roles_that_the_rows_tell(protocol: Any, seed: int) -> None
 @pytest.mark.parametrize(("protocol", "seed"), TROUBLES)
 def test_cut_links_are_those_that_the_cluster_has_cut(protocol: Any, seed: int) -> None:
     cluster = trouble(protocol, seed)
-    spans = history.cut_spans(cluster.trace)
+    spans = timeline.cut_spans(cluster.trace)
     pairs = list(itertools.permutations(range(1, cluster.actors + 1), 2))
     rng = np.random.default_rng(seed)
     for event in sorted(rng.integers(0, cluster.events, 25).tolist()):
@@ -470,7 +476,7 @@ def test_split_brain_is_marked_as_long_as_it_lasts() -> None:
 @pytest.mark.parametrize(("protocol", "seed"), TROUBLES)
 def test_split_brain_spans_add_up_to_the_measure(protocol: Any, seed: int) -> None:
     cluster = trouble(protocol, seed)
-    spans = history.split_brain_spans(cluster.trace)
+    spans = timeline.split_brain_spans(cluster.trace)
     measured = cluster.metrics["split_brain_ms"]
     assert sum(end - start for start, end in spans) == pytest.approx(measured, abs=1e-6)
     assert all(a[1] < b[0] for a, b in itertools.pairwise(spans))
@@ -478,12 +484,12 @@ def test_split_brain_spans_add_up_to_the_measure(protocol: Any, seed: int) -> No
 
 def test_cuts_are_told_in_words() -> None:
     both = frozenset({(1, 2), (2, 1), (1, 3)})
-    assert history.describe_cut(both, 4) == "cut 1↔2, 1→3"
+    assert timeline.describe_cut(both, 4) == "cut 1↔2, 1→3"
     many = frozenset((1, n) for n in range(2, 9))
-    assert history.describe_cut(many, 9) == "cut 1→2, 1→3, 1→4, 1→5 and 3 more"
+    assert timeline.describe_cut(many, 9) == "cut 1→2, 1→3, 1→4, 1→5 and 3 more"
     sides = frozenset(itertools.permutations([1, 2, 3], 2))
-    assert history.describe_cut(sides, 3) == "partition {1} | {2} | {3}"
-    assert history.groups_of(both, 4) is None
+    assert timeline.describe_cut(sides, 3) == "partition {1} | {2} | {3}"
+    assert timeline.groups_of(both, 4) is None
 
 
 def test_roles_differ_by_more_than_colour() -> None:
@@ -742,20 +748,22 @@ class Hostile(el.UserProtocol):
     def memory(self, node: int) -> dict[str, int]:
         return {"leader": 0}
 
-    def on_start(self, ctx: el.NodeContext) -> None:
+    def on_start(self, ctx: el.protocols.NodeContext) -> None:
         ctx.set_timer("go", 10, 50)
 
-    def on_timer(self, ctx: el.NodeContext, timer: str) -> None:
+    def on_timer(self, ctx: el.protocols.NodeContext, timer: str) -> None:
         if ctx.node <= ctx.members:
             ctx.memory["leader"] = ctx.node
             ctx.send(ctx.actors, "$x$")
             for kind in self.messages:
                 ctx.broadcast(kind)
 
-    def on_message(self, ctx: el.NodeContext, sender: int, message: el.Message) -> None:
+    def on_message(
+        self, ctx: el.protocols.NodeContext, sender: int, message: el.protocols.Message
+    ) -> None:
         ctx.memory["leader"] = max(sender, ctx.memory["leader"])
 
-    def view(self, ctx: el.NodeContext) -> tuple[str, int, int]:
+    def view(self, ctx: el.protocols.NodeContext) -> tuple[str, int, int]:
         if ctx.node > ctx.members:
             return ("service", 0, 0)
         leads = ctx.memory["leader"] == ctx.node

@@ -60,7 +60,7 @@ def test_colour_is_the_term_and_solid_is_committed(protocol: Any) -> None:
 
 def test_long_logs_keep_their_ends_and_their_first_difference() -> None:
     logs = [[1] * 100 + [2] * 200, [1] * 150, [1] * 20]
-    ax = started(el.RaftLog(3, logs=logs), actions=[el.isolate(1)]).plot_logs(ax=axes())
+    ax = started(el.RaftLog(3, logs=logs), actions=[el.actions.isolate(1)]).plot_logs(ax=axes())
     assert {"log-1-101", "log-2-101", "log-1-301", "log-2-150", "log-3-20"} <= set(cells(ax))
     assert all(cell.get_window_extent().x1 <= ax.bbox.x1 for cell in cells(ax).values())
     assert ax.get_title(loc="left").startswith("The logs first differ at index 101;")

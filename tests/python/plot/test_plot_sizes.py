@@ -48,7 +48,7 @@ def first(drawn: Any) -> Axes:
 
 
 @functools.cache
-def swept(*nodes: int) -> el.Sweep:
+def swept(*nodes: int) -> el.sweeps.Sweep:
     over = {"nodes": list(nodes), "heartbeat_interval_ms": [20, 40]}
     return el.sweep(el.Raft(5), over, trials=10, seed=1)
 
@@ -60,12 +60,12 @@ DRAW: dict[str, Callable[[el.Cluster, Any], Any]] = {
     "ecdf": lambda cluster, size: plot.plot_ecdf([1.0, 2.0], size=size),
     "lines": lambda cluster, size: swept(3, 5).plot_lines("nodes", "agreed_ms", size=size),
     "sweep_ecdf": lambda cluster, size: swept(3, 5).plot_ecdf("agreed_ms", size=size),
-    "graph": lambda cluster, size: el.state_graph(el.LeLann(2)).plot(size=size),
+    "graph": lambda cluster, size: el.checker.state_graph(el.LeLann(2)).plot(size=size),
     "museum": lambda cluster, size: el.museum.run("bully-asks-lower").plot(size=size),
-    "case": lambda cluster, size: el.cases["herd"].run(runs=1).plot(size=size),
-    "detectors": lambda cluster, size: el.detector_curve({"fixed": [100, 200]}, trials=3).plot(
-        size=size
-    ),
+    "case": lambda cluster, size: el.classroom.cases["herd"].run(runs=1).plot(size=size),
+    "detectors": lambda cluster, size: el.studies.detector_curve(
+        {"fixed": [100, 200]}, trials=3
+    ).plot(size=size),
 }
 
 
@@ -99,7 +99,7 @@ ALL = {
 
 
 @functools.cache
-def compared() -> el.Comparison:
+def compared() -> el.studies.Comparison:
     return el.compare(["bully", "raft"], runs=1, trials=5, hours=1)
 
 

@@ -24,7 +24,7 @@ def test_writes_join_a_queued_write_but_not_a_running_one(crash_ms: int, kept: i
     cluster.settle()
     cluster.set_disk(1, 10)
     for at_ms in (1, 2, 3, 12):
-        cluster.at(at_ms, el.command(1, "Propose", value=at_ms))
+        cluster.at(at_ms, el.actions.command(1, "Propose", value=at_ms))
     cluster.run(until=1 + crash_ms)
     cluster.crash(1)
     assert len(cluster.node(1).disk["log"]) == 1 + kept

@@ -74,13 +74,13 @@ class Group(el.Cluster):
         return [each["match_index"] for each in self.node("leader")["progress"]]
 
     def outcomes(self) -> list[str]:
-        return list(el.answers(self.trace)["outcome"])
+        return list(self.trace.answers()["outcome"])
 
     def can_campaign(self, node: int) -> bool:
         return any(p.node == node and p.timer == "election" for p in self.pending)
 
 
-def started(protocol: el.Protocol) -> Group:
+def started(protocol: el.protocols.Protocol) -> Group:
     network = el.Network(one_way_delay_ms=1)
     group = Group(protocol, network=network, write_mode="pipelined", seed=1)
     group.settle()
@@ -293,7 +293,7 @@ def test_async_storage_writes() -> None:
         g.run_for(9)
     g.run_for(40)
     # Differs (4): the first entry takes two writes in a row. Each further one takes one more.
-    assert list(el.answers(g.trace)["answered_ms"]) == [22, 32, 42, 52]
+    assert list(g.trace.answers()["answered_ms"]) == [22, 32, 42, 52]
     assert (g.matches(), g.violations) == ([5, 5, 5], [])
 
 

@@ -91,12 +91,12 @@ def test_each_promise_is_on_its_page_and_none_is_missing(page: object) -> None:
     ids=["lease", "kubernetes"],
 )
 def test_a_released_lease_is_taken_over_within_the_bound(
-    protocol: el.Protocol, command: str, delays: int
+    protocol: el.protocols.Protocol, command: str, delays: int
 ) -> None:
     """The bound is one wait plus `delays` delays, and one delay fewer would not be enough."""
     wait_ms, delay_ms, slowest_ms = 60, 10, 0.0
     # In the worst case, one fast request overtakes the release and all other messages are slow.
-    network = el.Network(one_way_delay_ms=el.empirical([1, delay_ms, delay_ms, delay_ms]))
+    network = el.Network(one_way_delay_ms=el.delays.empirical([1, delay_ms, delay_ms, delay_ms]))
     for seed in range(500):
         cluster = el.Cluster(protocol, seed=seed, initial_leader=1, network=network, record=False)
         cluster.run(until=1000 + seed)
@@ -129,8 +129,8 @@ def test_a_release_during_a_renewal_is_refused_in_kubernetes() -> None:
 @pytest.mark.parametrize("name", ["zk_recipe", "zk_lock"])
 @pytest.mark.parametrize("steps_down", [True, False])
 def test_stepping_down_on_disconnect_prevents_a_second_leader(name: str, steps_down: bool) -> None:
-    found = el.soak(
-        el.make_protocol(name, 3, {"step_down_on_disconnect": steps_down}),
+    found = el.studies.soak(
+        el.protocols.make_protocol(name, 3, {"step_down_on_disconnect": steps_down}),
         kinds=["crash", "partition", "one-way cut", "isolation", "loss"],
         one_leader_at_a_time=True,
         faults=2000,

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 import electionlab as el
-from electionlab.model.protocols import PROTOCOLS
+from electionlab.protocols.catalog import PROTOCOLS
 
 PROMISES = [
     "leader_append_only",
@@ -25,14 +25,14 @@ with_and_without_work = pytest.mark.parametrize("work", [False, True], ids=["alo
 def protocol(name: str, nodes: int = 3, work: bool = False) -> Any:
     # By default, a Raft node that has lost its disk stays out of the cluster.
     options = {"mutations": ["lost_disk_votes"]} if name == "raft_log" else {}
-    made = el.make_protocol(name, nodes, options)
+    made = el.protocols.make_protocol(name, nodes, options)
     return made.with_workload(el.Resource(fencing="none", jobs=1)) if work else made
 
 
-def proposal(name: str, node: Any, value: int) -> el.Action:
+def proposal(name: str, node: Any, value: int) -> el.actions.Action:
     if name == "viewstamped":
-        return el.command(node, "Request", operation=value)
-    return el.command(node, "Propose", value=value)
+        return el.actions.command(node, "Request", operation=value)
+    return el.actions.command(node, "Propose", value=value)
 
 
 def broken(cluster: el.Cluster) -> set[str]:
@@ -111,15 +111,15 @@ def test_a_leader_that_overwrites_an_entry_is_noticed(work: bool) -> None:
 @with_and_without_work
 def test_the_checker_and_the_simulator_ask_the_same_list(name: str, work: bool) -> None:
     subject = protocol(name, 2, work)
-    asked = el.check(subject, bounds=el.Bounds(depth=1)).invariants
+    asked = el.check(subject, bounds=el.checker.Bounds(depth=1)).invariants
     assert [each for each in asked if each in PROMISES] == PROMISES
     found = el.check(
         subject,
         ["no_committed_entry_lost"],
         initial_leader=1,
         commands=[proposal(name, 1, 71)],
-        faults=el.Budget(crashes=2, lost_disks=2),
-        bounds=el.Bounds(depth=10, copies=1),
+        faults=el.checker.Budget(crashes=2, lost_disks=2),
+        bounds=el.checker.Bounds(depth=10, copies=1),
         threads=1,
     )
     assert found.counterexample is not None
@@ -190,11 +190,16 @@ def test_logs_converge_after_faults_under_load(name: str, seed: int) -> None:
     for value in range(400):
         node = draw.choice(nodes)
         if value % 10 == 0:
-            faults = [el.heal(), el.heal(), el.isolate("leader"), el.set_disk(node, (0, 8))]
+            faults = [
+                el.actions.heal(),
+                el.actions.heal(),
+                el.actions.isolate("leader"),
+                el.actions.set_disk(node, (0, 8)),
+            ]
             if name != "viewstamped":
-                faults.append(el.crash(node, restart_after_ms=draw.uniform(1, 300)))
-            cluster.act(el.at(cluster.now, draw.choice(faults)))
-        cluster.act(el.at(cluster.now, proposal(name, node, value)))
+                faults.append(el.actions.crash(node, restart_after_ms=draw.uniform(1, 300)))
+            cluster.act(el.actions.at(cluster.now, draw.choice(faults)))
+        cluster.act(el.actions.at(cluster.now, proposal(name, node, value)))
         cluster.run_for(draw.uniform(0, 60))
     cluster.heal()
     cluster.run_for(5000)

@@ -107,19 +107,19 @@ def test_rings_of_ids_take_an_order_and_initiators(protocol: Any) -> None:
 
 
 def test_catalogue_describes_every_protocol() -> None:
-    assert list(el.PROTOCOLS)[:3] == ["raft", "bully", "ring"]
-    for name, cls in el.PROTOCOLS.items():
+    assert list(el.protocols.PROTOCOLS)[:3] == ["raft", "bully", "ring"]
+    for name, cls in el.protocols.PROTOCOLS.items():
         assert getattr(el, cls.__name__) is cls
         assert cls.name == name
         about = cls.about
         for key in ("title", "source", "assumptions", "cost", "weaknesses"):
             assert about[key]
             assert about[key] in (cls.__doc__ or "")
-        protocol = el.make_protocol(name, 3)
+        protocol = el.protocols.make_protocol(name, 3)
         assert protocol == cls(3)
         assert protocol != cls(4)
         assert set(protocol.options) == {o["name"] for o in about["options"]}
-        assert el.make_protocol(name, 3, protocol.options) == protocol
+        assert el.protocols.make_protocol(name, 3, protocol.options) == protocol
         cluster = settled(protocol)
         assert cluster.options == protocol.options
         fields = [f["name"] for part in ("disk", "memory") for f in about[part]]
@@ -137,17 +137,23 @@ def golden_clusters(name: str) -> dict[str, el.Cluster]:
     clusters = {}
     for nodes, faults in [(1, False), (3, False), (5, True), (9, True)]:
         cluster = el.Cluster(
-            el.make_protocol(name, nodes),
+            el.protocols.make_protocol(name, nodes),
             seed=2014 + nodes,
             network=el.Network(
-                one_way_delay_ms=el.lognormal(7, 0.4),
+                one_way_delay_ms=el.delays.lognormal(7, 0.4),
                 loss_probability=0.02 * faults,
                 duplicate_probability=0.02 * faults,
             ),
-            machine=el.Machine(write_delay_ms=el.exponential(1), clock_drift_ppm=(-100, 100)),
+            machine=el.Machine(
+                write_delay_ms=el.delays.exponential(1), clock_drift_ppm=(-100, 100)
+            ),
             actions=[
-                el.at_random(el.crash("random"), every_ms=700, repair_after_ms=200, keep_up=2),
-                el.at_random(el.partition(), every_ms=900, repair_after_ms=(100, 300)),
+                el.actions.at_random(
+                    el.actions.crash("random"), every_ms=700, repair_after_ms=200, keep_up=2
+                ),
+                el.actions.at_random(
+                    el.actions.partition(), every_ms=900, repair_after_ms=(100, 300)
+                ),
             ]
             * faults,
         )
@@ -171,7 +177,7 @@ WITHOUT_TIMERS = {
 def run_with_every_fault(name: str) -> el.Cluster:
     """Each kind of docs/guides/faults.md at least once."""
     cluster = el.Cluster(
-        el.make_protocol(name, 5),
+        el.protocols.make_protocol(name, 5),
         seed=1982,
         network=el.Network(
             one_way_delay_ms=(3, 9),
@@ -179,26 +185,39 @@ def run_with_every_fault(name: str) -> el.Cluster:
             duplicate_probability=0.03,
             reorder_probability=0.05,
             reorder_delay_ms=(10, 40),
-            links={(1, 2): el.Link(one_way_delay_ms=el.pareto(4, 2.5)), (2, 1): el.Link(fifo=True)},
+            links={
+                (1, 2): el.Link(one_way_delay_ms=el.delays.pareto(4, 2.5)),
+                (2, 1): el.Link(fifo=True),
+            },
         ),
         machine=el.Machine(write_delay_ms=(0, 2), timer_lateness_ms=(0, 1), clock_offset_ms=70),
         machines={4: el.Machine(processing_ms=0.5, start_ms=30, clock_drift_ppm=2000)},
         write_mode="pipelined",
         actions=[
-            el.at_random(el.crash("random"), every_ms=1200, repair_after_ms=(50, 300), keep_up=3),
-            el.at_random(el.pause("random"), every_ms=900, repair_after_ms=(50, 400), keep_up=3),
-            el.at_random(el.cut(), every_ms=700, repair_after_ms=(100, 400)),
-            el.at_random(el.partition(), every_ms=1500, repair_after_ms=(100, 400)),
-            el.at_random(el.slow("random", (2, 12)), every_ms=1000, repair_after_ms=300),
-            el.at_random(el.set_disk("random", (5, 60)), every_ms=1000, repair_after_ms=300),
-            el.at_random(el.set_clock("random", offset_ms=400), every_ms=900, repair_after_ms=500),
-            el.at_random(el.set_clock("random", drift_ppm=-40_000), every_ms=900),
-            el.at(300, el.partition([1, 2], [3, 4, 5])),
-            el.at(450, el.heal()),
-            el.at(600, el.crash(3)),
-            el.at(800, el.restart(3, lose_disk=True)),
-            el.at(1500, el.set_link(el.Link(loss_probability=0.2, fifo=True))),
-            el.at(2500, el.set_link(el.Link(loss_probability=0.01, fifo=False))),
+            el.actions.at_random(
+                el.actions.crash("random"), every_ms=1200, repair_after_ms=(50, 300), keep_up=3
+            ),
+            el.actions.at_random(
+                el.actions.pause("random"), every_ms=900, repair_after_ms=(50, 400), keep_up=3
+            ),
+            el.actions.at_random(el.actions.cut(), every_ms=700, repair_after_ms=(100, 400)),
+            el.actions.at_random(el.actions.partition(), every_ms=1500, repair_after_ms=(100, 400)),
+            el.actions.at_random(
+                el.actions.slow("random", (2, 12)), every_ms=1000, repair_after_ms=300
+            ),
+            el.actions.at_random(
+                el.actions.set_disk("random", (5, 60)), every_ms=1000, repair_after_ms=300
+            ),
+            el.actions.at_random(
+                el.actions.set_clock("random", offset_ms=400), every_ms=900, repair_after_ms=500
+            ),
+            el.actions.at_random(el.actions.set_clock("random", drift_ppm=-40_000), every_ms=900),
+            el.actions.at(300, el.actions.partition([1, 2], [3, 4, 5])),
+            el.actions.at(450, el.actions.heal()),
+            el.actions.at(600, el.actions.crash(3)),
+            el.actions.at(800, el.actions.restart(3, lose_disk=True)),
+            el.actions.at(1500, el.actions.set_link(el.Link(loss_probability=0.2, fifo=True))),
+            el.actions.at(2500, el.actions.set_link(el.Link(loss_probability=0.01, fifo=False))),
         ],
     )
     if name not in WITHOUT_TIMERS:
@@ -223,7 +242,7 @@ def soonest(cluster: el.Cluster, kind: str) -> Any:
         assert cluster.now_ns < 10**9
 
 
-@pytest.mark.parametrize("name", el.PROTOCOLS)
+@pytest.mark.parametrize("name", el.protocols.PROTOCOLS)
 def test_the_golden_run_has_every_kind_of_fault(name: str) -> None:
     cluster = run_with_every_fault(name)
     report = cluster.fault_report
@@ -235,7 +254,7 @@ def test_the_golden_run_has_every_kind_of_fault(name: str) -> None:
     assert wanted <= {kind for kind, count in report["actions"].items() if count["effective"]}
 
 
-@pytest.mark.parametrize("name", el.PROTOCOLS)
+@pytest.mark.parametrize("name", el.protocols.PROTOCOLS)
 def test_golden_runs(name: str) -> None:
     """ELECTIONLAB_REWRITE_GOLDEN=1 writes the files anew; the commit must say why they changed."""
     runs = golden_runs(name)
@@ -246,7 +265,7 @@ def test_golden_runs(name: str) -> None:
 
 
 def test_golden_files_are_of_protocols_that_exist() -> None:
-    assert {file.stem for file in GOLDEN.iterdir()} == set(el.PROTOCOLS)
+    assert {file.stem for file in GOLDEN.iterdir()} == set(el.protocols.PROTOCOLS)
 
 
 def test_same_run_in_another_process_thread_fork_and_unrecorded(tmp_path: Path) -> None:
@@ -339,7 +358,7 @@ def test_signs_of_life_that_come_too_late_are_allowed_with_a_warning(name: str) 
     """One rule for all: it is seen what happens, safety holds, and time goes on."""
     ((option, value),) = LATE[name].items()
     with pytest.warns(UserWarning, match=rf"{option}={value}(\.0)?: not below \w+="):
-        protocol = el.make_protocol(name, 5, LATE[name])
+        protocol = el.protocols.make_protocol(name, 5, LATE[name])
     cluster = el.Cluster(protocol, seed=4)
     cluster.run(until=20_000)
     assert cluster.events < 100_000
@@ -353,7 +372,7 @@ def test_every_protocol_with_signs_of_life_and_a_silence_is_held_to_that_rule() 
     signs = {"heartbeat_interval_ms", "check_interval_ms", "ping_timeout_ms"}
     with_both = {
         name
-        for name, cls in el.PROTOCOLS.items()
+        for name, cls in el.protocols.PROTOCOLS.items()
         if signs & {option["name"] for option in cls.about["options"]}
     }
     assert with_both == set(LATE)
@@ -368,10 +387,12 @@ WITHOUT_SUSPICION = {
 }  # fmt: skip
 
 
-@pytest.mark.parametrize("name", el.PROTOCOLS)
+@pytest.mark.parametrize("name", el.protocols.PROTOCOLS)
 def test_a_comparison_sets_the_time_outs_of_every_protocol_that_has_some(name: str) -> None:
     """A protocol that was forgotten would silently run with its own time-outs."""
-    fast, slow = (el.comparable(name, timeout_ms=t).options for t in (500, 1000))
+    fast, slow = (el.studies.comparable(name, timeout_ms=t).options for t in (500, 1000))
     changed = {option for option in fast if fast[option] != slow[option]}
     assert bool(changed) == (name not in WITHOUT_SUSPICION)
-    assert {name for name in WITHOUT_SUSPICION if el.PROTOCOLS[name].about["fails_over"]} == set()
+    assert {
+        name for name in WITHOUT_SUSPICION if el.protocols.PROTOCOLS[name].about["fails_over"]
+    } == set()

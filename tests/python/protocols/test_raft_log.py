@@ -17,19 +17,19 @@ def warm(nodes: int, **options: Any) -> el.Cluster:
 
 
 def outcomes(cluster: el.Cluster) -> list[str]:
-    return list(el.answers(cluster.trace).outcome)
+    return list(cluster.trace.answers().outcome)
 
 
 @pytest.mark.parametrize(
     ("then", "expected"),
     [
-        (el.heal(), ["applied"] * 3),
-        (el.pause(1), ["pending"] * 3),
-        (el.crash(1), ["unknown"] * 3),
-        (el.command(1, "Resign"), ["unknown", "unknown", "not leader"]),
+        (el.actions.heal(), ["applied"] * 3),
+        (el.actions.pause(1), ["pending"] * 3),
+        (el.actions.crash(1), ["unknown"] * 3),
+        (el.actions.command(1, "Resign"), ["unknown", "unknown", "not leader"]),
     ],
 )
-def test_every_request_has_an_outcome(then: el.Action, expected: list[str]) -> None:
+def test_every_request_has_an_outcome(then: el.actions.Action, expected: list[str]) -> None:
     cluster = warm(3)
     for node in (2, 1):
         cluster.command(node, "Propose", value=-7)
@@ -39,13 +39,13 @@ def test_every_request_has_an_outcome(then: el.Action, expected: list[str]) -> N
     cluster.act(then)
     cluster.run_for(100)
     assert outcomes(cluster) == [*["not leader"] * 3, *expected, "refused"]
-    assert el.answers(cluster.trace)[["value", "entry"]].iloc[3].tolist() == [-7, 2]
+    assert cluster.trace.answers()[["value", "entry"]].iloc[3].tolist() == [-7, 2]
 
 
 def test_answers_need_a_run_with_a_log() -> None:
     assert outcomes(warm(1)) == []
     with pytest.raises(ValueError, match="must be 'raft_log'"):
-        el.answers(el.Cluster(el.Raft(3), seed=1).trace)
+        el.Cluster(el.Raft(3), seed=1).trace.answers()
 
 
 def test_a_new_change_replaces_one_that_waits_for_a_dead_learner() -> None:
@@ -62,7 +62,7 @@ def test_a_new_change_replaces_one_that_waits_for_a_dead_learner() -> None:
 
 def test_a_spare_node_replaces_one_that_lost_its_disk() -> None:
     cluster = warm(4, voters=[1, 2, 3])
-    cluster.act(el.crash(3, restart_after_ms=1, lose_disk=True))
+    cluster.act(el.actions.crash(3, restart_after_ms=1, lose_disk=True))
     cluster.run_for(500)
     assert not cluster.run_until_leader(100, agreed=True)
     cluster.command(1, "ChangeVoters", voters=[1, 2, 4])
@@ -80,7 +80,7 @@ def test_a_read_sees_every_value_that_was_applied_before_it(reads: str) -> None:
             cluster.command(node, "Propose", value=value)
             cluster.command(node, "Read")
         cluster.run_for(20)
-    done = el.answers(cluster.trace).query("outcome == 'applied'")
+    done = cluster.trace.answers().query("outcome == 'applied'")
     pairs = done[done.request == "read"].merge(done[done.request == "value"], how="cross")
     later = pairs[pairs.asked_ms_x > pairs.answered_ms_y]
     assert len(later) > 100
@@ -89,7 +89,7 @@ def test_a_read_sees_every_value_that_was_applied_before_it(reads: str) -> None:
 
 def test_symmetry_and_stale_messages_shrink_the_search() -> None:
     def states(**options: Any) -> int:
-        bounds = el.Bounds(epoch=1, depth=9, copies=1)
+        bounds = el.checker.Bounds(epoch=1, depth=9, copies=1)
         result = el.check(el.RaftLog(3), bounds=bounds, threads=1, **options)
         assert not result.violated
         return int(result.states)
@@ -155,8 +155,10 @@ def test_events_can_be_pickled() -> None:
 
 
 def test_the_checker_finds_endless_elections() -> None:
-    bounds = el.Bounds(epoch=2, copies=1)
-    result = el.check_eventually(el.RaftLog(2), lambda state: bool(state.leaders), bounds=bounds)
+    bounds = el.checker.Bounds(epoch=2, copies=1)
+    result = el.checker.check_eventually(
+        el.RaftLog(2), lambda state: bool(state.leaders), bounds=bounds
+    )
     assert result.shift > 0
 
 
@@ -166,6 +168,8 @@ def test_the_terms_of_entries_shift_with_all_others() -> None:
 
     # The bound counts from the oldest entry, so it allows the election in term 6.
     raft = el.RaftLog(1, logs=[[5]])
-    result = el.check_eventually(raft, has_committed, bounds=el.Bounds(epoch=2, copies=1))
+    result = el.checker.check_eventually(
+        raft, has_committed, bounds=el.checker.Bounds(epoch=2, copies=1)
+    )
     assert result.prefix is None
     assert not result.bounds_hit

@@ -63,7 +63,7 @@ def test_partial_networks_are_judged_by_changes_and_by_acknowledged_time(
     changes = cluster.metrics["leaderships"]
     assert (changes <= 6) if stable else (changes >= 20)
     if of_use is not None:
-        share = el.acknowledged_share(cluster.trace)
+        share = cluster.trace.acknowledged_share()
         assert (share > 0.9) if of_use else (share < 0.05)
 
 
@@ -81,7 +81,7 @@ def test_acknowledged_spans_are_what_a_hand_count_gives() -> None:
     cluster.run(until=402)
     cluster.partition([1], [2, 3])
     cluster.run(until=900)
-    spans = el.acknowledged(cluster.trace, within_ms=100)
+    spans = cluster.trace.acknowledged(within_ms=100)
     first = spans.iloc[0]
     # The heartbeat of 400 ms is lost; that of 350 ms was answered at 360.
     assert (first.from_ms, first.to_ms, first.node, first.epoch) == (60.0, 460.0, 1, 1)
@@ -90,8 +90,8 @@ def test_acknowledged_spans_are_what_a_hand_count_gives() -> None:
     assert spans.iloc[1].to_ms == 900.0
     assert spans.iloc[1].from_ms > 460.0
     length = (spans["to_ms"] - spans["from_ms"]).sum()
-    assert el.acknowledged_share(cluster.trace, within_ms=100) == pytest.approx(length / 900)
-    gaps = el.acknowledged(cluster.trace, within_ms=20)
+    assert cluster.trace.acknowledged_share(within_ms=100) == pytest.approx(length / 900)
+    gaps = cluster.trace.acknowledged(within_ms=20)
     of_1 = gaps[gaps["node"] == 1]
     np.testing.assert_allclose(of_1["from_ms"], np.arange(60, 361, 50))
     np.testing.assert_allclose(of_1["to_ms"] - of_1["from_ms"], 20)
@@ -99,13 +99,13 @@ def test_acknowledged_spans_are_what_a_hand_count_gives() -> None:
 
 def test_the_share_counts_a_moment_once_though_two_leaders_are_acknowledged() -> None:
     cluster = played(*CHAIN)
-    spans = el.acknowledged(cluster.trace)
+    spans = cluster.trace.acknowledged()
     assert (spans["to_ms"] - spans["from_ms"]).sum() > END_MS
     grid = np.arange(0.5, END_MS, 1.0)
     covered = np.zeros(grid.size, dtype=bool)
     for begin, end in spans[["from_ms", "to_ms"]].to_numpy():
         covered |= (grid >= begin) & (grid < end)
-    assert el.acknowledged_share(cluster.trace) == pytest.approx(covered.mean(), abs=0.01)
+    assert cluster.trace.acknowledged_share() == pytest.approx(covered.mean(), abs=0.01)
 
 
 def test_acknowledged_counts_voters_only_and_refuses_what_it_cannot_judge() -> None:
@@ -114,13 +114,13 @@ def test_acknowledged_counts_voters_only_and_refuses_what_it_cannot_judge() -> N
     cluster.run(until=10)
     cluster.partition([1, 4, 5], [2, 3])
     cluster.run(until=100)
-    assert el.acknowledged(cluster.trace).empty
+    assert cluster.trace.acknowledged().empty
     with pytest.raises(ValueError, match="within_ms=0: must be above 0"):
-        el.acknowledged(cluster.trace, within_ms=0)
+        cluster.trace.acknowledged(within_ms=0)
     bully = el.Cluster(el.Bully(nodes=3), seed=1)
     bully.run(until=10)
     with pytest.raises(ValueError, match=r"trace.protocol='bully': must be 'raft' or"):
-        el.acknowledged(bully.trace)
+        bully.trace.acknowledged()
 
 
 @pytest.mark.parametrize(
@@ -147,20 +147,20 @@ def test_acknowledged_asks_the_quorum_of_the_run(
     for n in others:  # nobody else is elected
         cluster.cut(n, [m for m in others if m != n])
     cluster.run(until=2000)
-    found = el.acknowledged(cluster.trace)
+    found = cluster.trace.acknowledged()
     assert set(found["node"]) == ({1} if share else set())
-    assert el.acknowledged_share(cluster.trace) == pytest.approx(share, abs=0.04)
+    assert cluster.trace.acknowledged_share() == pytest.approx(share, abs=0.04)
 
 
 def test_who_is_down_or_paused_is_not_acknowledged() -> None:
-    for done in (el.crash(1), el.pause(1)):
+    for done in (el.actions.crash(1), el.actions.pause(1)):
         cluster = el.Cluster(
             el.Raft(nodes=5, quorum=el.Quorum.weighted([5, 1, 1, 1, 1])), seed=1, initial_leader=1
         )
         cluster.run(until=100)
         cluster.act(done)
         cluster.run(until=400)
-        assert el.acknowledged(cluster.trace)[["from_ms", "to_ms"]].to_numpy().tolist() == [
+        assert cluster.trace.acknowledged()[["from_ms", "to_ms"]].to_numpy().tolist() == [
             [0.0, 100.0]
         ]
 
@@ -172,7 +172,7 @@ def test_a_workload_does_not_change_when_leaders_are_acknowledged() -> None:
         cluster.run(until=300)
         cluster.partition([1], [2, 3])
         cluster.run(until=1000)
-        shares.append(el.acknowledged_share(cluster.trace))
+        shares.append(cluster.trace.acknowledged_share())
     assert 0.5 < shares[0] < 1.0
     assert shares[1] == pytest.approx(shares[0], abs=0.1)
 
@@ -293,7 +293,7 @@ def test_disks_may_have_a_term_at_first() -> None:
 
 def test_what_bugs_break_is_not_assumed_where_states_are_saved() -> None:
     buggy = el.Raft(3, mutations={"double_vote"})
-    bounds = el.Bounds(epoch=1, copies=1, depth=8)
+    bounds = el.checker.Bounds(epoch=1, copies=1, depth=8)
     whole = el.check(buggy, [], bounds=bounds)
     fewer = el.check(buggy, [], bounds=bounds, drop_stale=True)
     assert fewer.states == whole.states

@@ -51,7 +51,7 @@ def test_a_granted_pre_vote_of_a_higher_term_counts() -> None:
     cluster.run(until=0)
     cluster.fire(3, "election")
     found = cluster.run_until_leader()
-    assert isinstance(found, el.Leader)
+    assert isinstance(found, el.types.Leader)
     assert found.node == 3
     assert cluster.now < 50
 
@@ -237,7 +237,7 @@ def test_who_gave_its_lease_back_leads_again_only_with_a_new_one() -> None:
     cluster.command(1, "Resign")
     cluster.crash(2, restart_after_ms=50)  # the manager never hears of it
     found = cluster.run_until_leader(5000)
-    assert isinstance(found, el.Leader)
+    assert isinstance(found, el.types.Leader)
     assert found.epoch == 2
 
 
@@ -270,7 +270,7 @@ def test_who_campaigns_in_etcd_while_it_resigns_campaigns_after_it() -> None:
     cluster.run_for(100)
     cluster.command(1, "Campaign")
     found = cluster.run_until_leader(10_000, agreed=True)
-    assert isinstance(found, el.Leader)
+    assert isinstance(found, el.types.Leader)
     assert found.epoch > epoch  # with a new key
 
 
@@ -336,7 +336,9 @@ def test_a_step_of_the_wall_clock_ends_no_session_in_etcd() -> None:
     ],
     ids=repr,
 )
-def test_a_step_of_a_wall_clock_changes_no_leader(protocol: el.Protocol, step_ms: float) -> None:
+def test_a_step_of_a_wall_clock_changes_no_leader(
+    protocol: el.protocols.Protocol, step_ms: float
+) -> None:
     for node in range(1, 5 if protocol.name in ("lease", "etcd_recipe") else 4):
         cluster = el.Cluster(protocol, seed=1, initial_leader=1)
         cluster.run(until=1000)
@@ -351,7 +353,9 @@ def test_a_step_of_a_wall_clock_changes_no_leader(protocol: el.Protocol, step_ms
 
 @pytest.mark.parametrize("down_from_ms", [0, 1])
 def test_agreement_does_not_wait_for_a_node_that_is_down(down_from_ms: float) -> None:
-    cluster = el.Cluster(el.Raft(5), seed=1, actions=[el.at(down_from_ms, el.crash(1))])
+    cluster = el.Cluster(
+        el.Raft(5), seed=1, actions=[el.actions.at(down_from_ms, el.actions.crash(1))]
+    )
     assert cluster.run_until_leader(5000, agreed=True)
     cluster.crash("leader")
     cluster.run_for(3000)
@@ -364,7 +368,7 @@ def test_who_keeps_all_from_agreement_is_named() -> None:
     late = {3: el.Machine(start_ms=10_000)}
     cluster = el.Cluster(el.Raft(5), seed=1, machines=late)
     found = cluster.run_until_leader(5000, agreed=True)
-    assert isinstance(found, el.NoLeader)
+    assert isinstance(found, el.types.NoLeader)
     assert "node 3 has never started" in found.reason
     assert "no leader" not in found.reason
     assert cluster.run_until_leader(10_000, agreed=True)
@@ -444,7 +448,7 @@ def test_a_leader_has_sent_a_heartbeat_before_it_crashes() -> None:
 
 def test_a_worse_vote_cannot_silence_the_best_one() -> None:
     """Node 1 repeats its vote every 400 ms, and each repetition travels faster than the last."""
-    cluster = el.Cluster(el.Zab(2), seed=1, actions=[el.at(0, el.isolate(1))])
+    cluster = el.Cluster(el.Zab(2), seed=1, actions=[el.actions.at(0, el.actions.isolate(1))])
     cluster.run(until=3000)
     cluster.fire(1, "notification")
     cluster.run_for(100)
@@ -462,7 +466,7 @@ def test_two_worse_votes_cannot_take_turns_to_silence_the_best_one(shortest_ms: 
     cluster = el.Cluster(
         el.Zab(5, min_notification_interval_ms=shortest_ms),
         seed=1,
-        actions=[el.at(0, el.partition([1, 2], [3], [4], [5]))],
+        actions=[el.actions.at(0, el.actions.partition([1, 2], [3], [4], [5]))],
     )
     cluster.run(until=3000)
     for node in (3, 4, 5):
@@ -490,7 +494,9 @@ def test_a_busy_node_takes_commands_in_the_order_in_which_they_came(between: str
     cluster = el.Cluster(el.KubernetesLease(1), seed=1, machines={1: el.Machine(processing_ms=100)})
     cluster.run(until=50)  # the node is busy with the API server's first reply
     (free_ms,) = (event.at_ms for event in cluster.pending if event.kind == "waiting")
-    cluster.act(el.at(free_ms if between == "nothing" else 60, el.command(1, "Run")))
+    cluster.act(
+        el.actions.at(free_ms if between == "nothing" else 60, el.actions.command(1, "Run"))
+    )
     cluster.command(1, "Cancel")
     if between == "pause":
         cluster.pause(1, resume_after_ms=1)
@@ -506,13 +512,13 @@ def test_a_busy_node_takes_commands_in_the_order_in_which_they_came(between: str
 @pytest.mark.parametrize(
     "action",
     [
-        el.at_random(el.command("leader", "Read"), every_ms=50),
-        el.at_random(el.set_clock("leader", offset_ms=5), every_ms=50),
-        el.when(el.command(1, "Read"), role="leader"),
+        el.actions.at_random(el.actions.command("leader", "Read"), every_ms=50),
+        el.actions.at_random(el.actions.set_clock("leader", offset_ms=5), every_ms=50),
+        el.actions.when(el.actions.command(1, "Read"), role="leader"),
     ],
     ids=["command", "clock", "when"],
 )
-def test_a_run_with_random_actions_shrinks(action: el.Action) -> None:
+def test_a_run_with_random_actions_shrinks(action: el.actions.Action) -> None:
     cluster = el.Cluster(
         el.Raft(3), seed=1, initial_leader=1, one_leader_at_a_time=True, actions=[action]
     )
@@ -520,4 +526,4 @@ def test_a_run_with_random_actions_shrinks(action: el.Action) -> None:
     cluster.isolate(1)
     cluster.run_for(2000)
     assert cluster.violations
-    assert len(el.shrink(cluster)) < cluster.events
+    assert len(el.checker.shrink(cluster)) < cluster.events

@@ -13,7 +13,8 @@ import pytest
 from typer.testing import CliRunner
 
 import electionlab as el
-from electionlab import FAULTS, Comparison, cli, comparable, compare, requirements
+from electionlab import cli, compare
+from electionlab.studies import FAULTS, Comparison, comparable, requirements
 from electionlab.studies.comparison.costs import fitted_order, measure_election, orders_to_try
 from electionlab.studies.comparison.faults import FaultContext, cuts
 from electionlab.studies.comparison.run import FAMILIAR, share_text
@@ -27,7 +28,11 @@ def three() -> Comparison:
 
 
 #: Protocols that promise one leader, or one of an epoch, and replace one that is cut off.
-UNIQUE = [n for n, cls in el.PROTOCOLS.items() if cls.about["fails_over"] and cls.about["epochs"]]
+UNIQUE = [
+    n
+    for n, cls in el.protocols.PROTOCOLS.items()
+    if cls.about["fails_over"] and cls.about["epochs"]
+]
 T = 5000.0
 
 
@@ -74,7 +79,7 @@ def test_an_order_needs_three_figures() -> None:
 def test_comparable_timeouts_are_the_timeouts() -> None:
     assert comparable("raft", 3, 100).options["election_timeout_ms"] == [100, 200]
     assert comparable("bully", 3, 100).options["leader_timeout_ms"] == 100
-    for name in el.PROTOCOLS:
+    for name in el.protocols.PROTOCOLS:
         assert comparable(name, 5).nodes == 5
 
 
@@ -142,7 +147,7 @@ def test_a_pause_counts_the_instants_in_which_the_old_leader_acts_on() -> None:
 
 def test_kubernetes_at_the_tables_timeouts_is_not_an_artefact_of_whole_seconds() -> None:
     def late(_: int) -> dict[str, Any]:
-        tail = el.hyperexponential(3, 2 * T, 0.03, min_ms=5)
+        tail = el.delays.hyperexponential(3, 2 * T, 0.03, min_ms=5)
         return {"network": el.Network(one_way_delay_ms=tail)}
 
     found = requirements(comparable("kubernetes_lease"), {"late": late}, runs=20, seconds=300,

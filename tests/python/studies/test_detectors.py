@@ -20,16 +20,16 @@ from electionlab.cli import app
 from electionlab.studies.detectors.curve import DEFAULT_VALUES, PARAMETERS
 from electionlab.sweeps.formulas import survival
 
-DELAYS: dict[str, el.Delay] = {
-    "constant": el.Delay(_core.check_distribution(20.0, "delay")),
-    "uniform": el.Delay(_core.check_distribution((5.0, 60.0), "delay")),
-    "exponential": el.exponential(20.0, min_ms=3.0),
-    "hyperexponential": el.hyperexponential(5.0, 80.0, 0.1, min_ms=2.0),
-    "normal": el.normal(30.0, 15.0, min_ms=10.0),
-    "lognormal": el.lognormal(20.0, 1.0, min_ms=4.0),
-    "pareto": el.pareto(10.0, 1.5, min_ms=5.0),
-    "percentiles": el.percentiles({10: 2, 50: 8, 90: 12, 99: 60}),
-    "empirical": el.empirical([1.0, 4.0, 4.0, 9.0, 30.0, 90.0]),
+DELAYS: dict[str, el.delays.Delay] = {
+    "constant": el.delays.Delay(_core.check_distribution(20.0, "delay")),
+    "uniform": el.delays.Delay(_core.check_distribution((5.0, 60.0), "delay")),
+    "exponential": el.delays.exponential(20.0, min_ms=3.0),
+    "hyperexponential": el.delays.hyperexponential(5.0, 80.0, 0.1, min_ms=2.0),
+    "normal": el.delays.normal(30.0, 15.0, min_ms=10.0),
+    "lognormal": el.delays.lognormal(20.0, 1.0, min_ms=4.0),
+    "pareto": el.delays.pareto(10.0, 1.5, min_ms=5.0),
+    "percentiles": el.delays.percentiles({10: 2, 50: 8, 90: 12, 99: 60}),
+    "empirical": el.delays.empirical([1.0, 4.0, 4.0, 9.0, 30.0, 90.0]),
 }
 
 
@@ -40,17 +40,23 @@ def test_phi_is_the_normal_tail_to_1e_9_far_into_the_tail() -> None:
     z = np.concatenate([np.linspace(-8, 40, 4801), np.geomspace(40, 1e6, 200)])
     silence = 100 + 7 * z
     reference = -stats.norm.logsf(z) / math.log(10)
-    assert np.max(np.abs(el.phi(silence, mean_ms=100, deviation_ms=7) / reference - 1)) < 1e-9
+    assert (
+        np.max(np.abs(el.sweeps.formulas.phi(silence, mean_ms=100, deviation_ms=7) / reference - 1))
+        < 1e-9
+    )
 
 
 def test_phi_takes_arrays_and_refuses_what_is_no_deviation() -> None:
-    assert isinstance(el.phi(120, mean_ms=100, deviation_ms=10), float)
-    assert np.shape(el.phi([[1, 2, 3]], mean_ms=[[1], [2]], deviation_ms=1)) == (2, 3)
+    assert isinstance(el.sweeps.formulas.phi(120, mean_ms=100, deviation_ms=10), float)
+    assert np.shape(el.sweeps.formulas.phi([[1, 2, 3]], mean_ms=[[1], [2]], deviation_ms=1)) == (
+        2,
+        3,
+    )
     for bad in (0, -1, math.nan, [1, 0]):
         with pytest.raises(ValueError, match=r"deviation_ms=.*must be above 0"):
-            el.phi(1, mean_ms=1, deviation_ms=bad)
+            el.sweeps.formulas.phi(1, mean_ms=1, deviation_ms=bad)
     with pytest.raises(ValueError, match="silence_ms=inf: must be finite"):
-        el.phi(math.inf, mean_ms=1, deviation_ms=1)
+        el.sweeps.formulas.phi(math.inf, mean_ms=1, deviation_ms=1)
 
 
 # --- NFD-S ----------------------------------------------------------------------------------------
@@ -72,7 +78,7 @@ def test_survival_is_that_of_the_engines_draws(kind: str) -> None:
 def test_closed_form_by_another_road(kind: str, delta: float) -> None:
     """Theorem 5 written down a second time, with another integrator."""
     eta, loss = 50.0, 0.1
-    quality = el.nfd_s_quality(
+    quality = el.sweeps.formulas.nfd_s_quality(
         heartbeat_interval_ms=eta,
         freshness_shift_ms=delta,
         one_way_delay_ms=DELAYS[kind],
@@ -100,9 +106,9 @@ def test_closed_form_by_another_road(kind: str, delta: float) -> None:
 
 
 def test_degenerate_links() -> None:
-    def quality(**changes: float) -> el.NfdQuality:
+    def quality(**changes: float) -> el.sweeps.formulas.NfdQuality:
         given = {"heartbeat_interval_ms": 50, "freshness_shift_ms": 30, "one_way_delay_ms": 10}
-        return el.nfd_s_quality(**{**given, **changes})
+        return el.sweeps.formulas.nfd_s_quality(**{**given, **changes})
 
     perfect = quality()
     assert perfect.mistake_recurrence_ms == math.inf
@@ -128,14 +134,14 @@ def test_degenerate_links() -> None:
 def test_closed_form_refuses_by_name(changes: dict[str, float], message: str) -> None:
     given = {"heartbeat_interval_ms": 50, "freshness_shift_ms": 30, "one_way_delay_ms": 10}
     with pytest.raises(ValueError, match=message):
-        el.nfd_s_quality(**{**given, **changes})
+        el.sweeps.formulas.nfd_s_quality(**{**given, **changes})
 
 
 @pytest.mark.parametrize("kind", ["uniform", "exponential", "normal", "pareto"])
 def test_the_engine_agrees_with_theorem_5(kind: str) -> None:
     """Within 99.99 % confidence intervals, for three shifts."""
     network = el.Network(one_way_delay_ms=DELAYS[kind], loss_probability=0.05)
-    curve = el.detector_curve(
+    curve = el.studies.detector_curve(
         {"nfd_s": [12, 40, 65]}, network=network, trials=100, observe_ms=20_000, seed=11, threads=2
     )
     widen = stats.norm.ppf(0.99995) / stats.norm.ppf(0.975)
@@ -155,7 +161,7 @@ def test_the_engine_agrees_with_theorem_5(kind: str) -> None:
 
 
 def test_closed_form_is_not_offered_where_it_does_not_apply() -> None:
-    base = el.detector_curve("nfd_s", trials=1, observe_ms=10)
+    base = el.studies.detector_curve("nfd_s", trials=1, observe_ms=10)
     assert base.nfd_s(100) is not None
     for network in (
         el.Network(duplicate_probability=0.1),
@@ -163,7 +169,7 @@ def test_closed_form_is_not_offered_where_it_does_not_apply() -> None:
         el.Network(fifo=True),
         el.Network(links={(1, 2): el.Link(loss_probability=0.5)}),
     ):
-        other = el.detector_curve("nfd_s", network=network, trials=1, observe_ms=10)
+        other = el.studies.detector_curve("nfd_s", network=network, trials=1, observe_ms=10)
         assert other.nfd_s(100) is None
 
 
@@ -171,15 +177,15 @@ def test_closed_form_is_not_offered_where_it_does_not_apply() -> None:
 
 
 @pytest.fixture(scope="module")
-def curve() -> el.DetectorCurve:
-    return el.detector_curve(
+def curve() -> el.studies.DetectorCurve:
+    return el.studies.detector_curve(
         {"fixed": [60, 100, 150, 600], "nfd_s": [40, 100, 600], "phi": [1, 2, 30]},
         trials=40, observe_ms=10_000, seed=3, threads=2,
     )  # fmt: skip
 
 
-def test_the_same_from_any_number_of_threads(curve: el.DetectorCurve) -> None:
-    again = el.detector_curve(
+def test_the_same_from_any_number_of_threads(curve: el.studies.DetectorCurve) -> None:
+    again = el.studies.detector_curve(
         {"nfd_s": [100], "fixed": [150]}, trials=40, observe_ms=10_000, seed=3, threads=1
     )
     for _, line in again.figures.iterrows():
@@ -190,7 +196,7 @@ def test_the_same_from_any_number_of_threads(curve: el.DetectorCurve) -> None:
         assert line.equals(same), (line, same)
 
 
-def test_patience_trades_speed_for_rightness(curve: el.DetectorCurve) -> None:
+def test_patience_trades_speed_for_rightness(curve: el.studies.DetectorCurve) -> None:
     for detector in curve.detectors:
         lines = curve.figures[curve.figures["detector"] == detector]
         assert lines["mistakes_per_s"].is_monotonic_decreasing, detector
@@ -199,7 +205,7 @@ def test_patience_trades_speed_for_rightness(curve: el.DetectorCurve) -> None:
         assert lines["mistakes"].iloc[0] > 50 * max(lines["mistakes"].iloc[-1], 1), detector
 
 
-def test_frame_adds_up(curve: el.DetectorCurve) -> None:
+def test_frame_adds_up(curve: el.studies.DetectorCurve) -> None:
     f = curve.figures
     assert (f["parameter"] == f["detector"].map(PARAMETERS)).all()
     assert (f["observed_s"] == 400).all()
@@ -226,7 +232,7 @@ def test_frame_adds_up(curve: el.DetectorCurve) -> None:
 def test_a_crash_at_once_is_seen_at_once() -> None:
     # Without jitter or loss nothing is random but the moment of the crash: delta + eta minus a
     # uniform part of eta.
-    c = el.detector_curve(
+    c = el.studies.detector_curve(
         {"nfd_s": [100]}, network=el.Network(one_way_delay_ms=5), trials=400, observe_ms=100, seed=2
     )
     line = c.figures.iloc[0]
@@ -259,7 +265,7 @@ def test_a_crash_at_once_is_seen_at_once() -> None:
 )
 def test_curve_refuses_by_name(arguments: dict[str, object], message: str) -> None:
     with pytest.raises(ValueError, match=message):
-        el.detector_curve(**arguments)  # type: ignore[arg-type]
+        el.studies.detector_curve(**arguments)  # type: ignore[arg-type]
 
 
 def test_engine_refuses_nodes_that_are_not_there() -> None:
@@ -289,8 +295,8 @@ def test_any_protocol_can_be_watched(protocol: str) -> None:
 # --- pictures and the command ---------------------------------------------------------------------
 
 
-def test_picture(curve: el.DetectorCurve) -> None:
-    ax = el.plot_detector_curve(curve)
+def test_picture(curve: el.studies.DetectorCurve) -> None:
+    ax = el.studies.plot_detector_curve(curve)
     assert ax.get_xscale() == ax.get_yscale() == "log"
     assert ax.get_xlabel() == "mean detection time of a crash (ms)"
     assert ax.get_ylabel() == "mistakes per second (1 / T_MR)"
@@ -312,7 +318,7 @@ def test_picture(curve: el.DetectorCurve) -> None:
     plt.close("all")
 
 
-def test_table_is_for_people(curve: el.DetectorCurve) -> None:
+def test_table_is_for_people(curve: el.studies.DetectorCurve) -> None:
     lines = str(curve).splitlines()
     assert len(lines) == 2 + len(curve.figures)
     assert all(len(line) <= 100 for line in lines)

@@ -18,7 +18,7 @@ import numpy as np
 import pytest
 
 from electionlab.cluster.cluster import Cluster
-from electionlab.model.protocols import make_protocol
+from electionlab.protocols.catalog import make_protocol
 from electionlab.studies import fig16
 
 #: KS distance of the fitted model itself to each published curve, at 100,000 trials (10,000 for

@@ -10,7 +10,7 @@ import pytest
 
 import electionlab as el
 from electionlab._core import run_scenario
-from electionlab.studies.soak_testing import configurations as soaked
+from electionlab.studies.soak_testing import configurations
 from electionlab.studies.soak_testing.nemesis import KINDS
 from electionlab.studies.soak_testing.recovery_bounds import PROMISED
 from electionlab.studies.soak_testing.run import _play, _storms
@@ -19,10 +19,10 @@ from electionlab.studies.soak_testing.run import _play, _storms
 SEED = 1
 
 
-@pytest.mark.parametrize("line", soaked.SUBJECTS)
+@pytest.mark.parametrize("line", configurations.SUBJECTS)
 def test_all_agree_after_every_storm(line: str) -> None:
     told = []
-    soaked.soaked([line], each=lambda _, found: told.append(found), faults=4000, seed=SEED)
+    configurations.soaked([line], each=lambda _, found: told.append(found), faults=4000, seed=SEED)
     (found,) = told
     print(f"seed {SEED}: {found}")
     assert not found.broken, "\n".join(failure.scenario for failure in found.failures)
@@ -30,14 +30,14 @@ def test_all_agree_after_every_storm(line: str) -> None:
 
 
 def test_every_kind_of_fault_is_injected() -> None:
-    found = el.soak(el.Swim(5), faults=10_000, kinds=list(KINDS), seed=SEED, max_failures=0)
+    found = el.studies.soak(el.Swim(5), faults=10_000, kinds=list(KINDS), seed=SEED, max_failures=0)
     assert all(count for name, count in found.faults.items() if name != "commands"), found
-    assert el.soak(el.Raft(5), faults=3000, kinds=["command"]).faults["commands"] >= 3000
+    assert el.studies.soak(el.Raft(5), faults=3000, kinds=["command"]).faults["commands"] >= 3000
 
 
 def test_a_broken_promise_becomes_a_short_scenario(tmp_path: Path) -> None:
     forgetful = el.Raft(3, mutations=["vote_not_persisted"])
-    found = el.soak(forgetful, faults=50_000, seed=SEED, save=tmp_path, max_failures=1)
+    found = el.studies.soak(forgetful, faults=50_000, seed=SEED, save=tmp_path, max_failures=1)
     assert found.broken
     (failure,) = found.failures
     assert failure.broken == failure.cluster.violations[0]["invariant"]
@@ -49,7 +49,7 @@ def test_a_broken_promise_becomes_a_short_scenario(tmp_path: Path) -> None:
 
 
 def test_no_agreement_in_time_is_a_failure() -> None:
-    found = el.soak(el.Raft(3), faults=2000, seed=SEED, within_ms=0.001)
+    found = el.studies.soak(el.Raft(3), faults=2000, seed=SEED, within_ms=0.001)
     assert {failure.broken for failure in found.failures} == {"agreement"}
     assert "no agreement within the time" in found.failures[0].scenario
 
@@ -59,7 +59,7 @@ def test_only_a_later_epoch_excuses_a_zab_node_from_following() -> None:
     assert limited is not None
     for epoch in (0, 1, 2):
         zab = el.Zab(3, histories=[(epoch, 0, 0), (0, 0, 0), (0, 0, 0)])
-        cluster = el.Cluster(zab, seed=1, actions=[el.at(0, el.isolate(1))])
+        cluster = el.Cluster(zab, seed=1, actions=[el.actions.at(0, el.actions.isolate(1))])
         assert not limited(cluster)  # no leader
         cluster.run(until=1000)
         assert limited(cluster) == (epoch == 2)
@@ -71,39 +71,41 @@ def test_only_a_later_epoch_excuses_a_zab_node_from_following() -> None:
 def test_a_known_limit_is_counted_apart_from_failures() -> None:
     zab = el.Zab(3, histories=[(2, 0, 0), (0, 0, 0), (0, 0, 0)])
     storm = next(_storms([zab], None, None, SEED, False))
-    storm = dataclasses.replace(storm, faults=(el.at(0, el.crash(1)),), initial_leader=None)
+    storm = dataclasses.replace(
+        storm, faults=(el.actions.at(0, el.actions.crash(1)),), initial_leader=None
+    )
     found = _play(iter([storm]), 1, 1, 1, lambda *_: None)
     assert (found.runs, found.broken, found.limited) == (1, 0, 1)
     assert "1 did not agree because of a known limit" in str(found)
 
 
 def test_a_seed_fixes_a_soak() -> None:
-    one, same, other = (el.soak(el.Zab(3), faults=1000, seed=seed) for seed in (5, 5, 6))
+    one, same, other = (el.studies.soak(el.Zab(3), faults=1000, seed=seed) for seed in (5, 5, 6))
     assert one == same != other
 
 
 def test_a_function_that_makes_protocols_gets_all_sizes() -> None:
     sizes = set()
 
-    def make(nodes: int) -> el.Protocol:
+    def make(nodes: int) -> el.protocols.Protocol:
         sizes.add(nodes)
         return el.Raft(nodes)
 
-    el.soak(make, faults=5000)
+    el.studies.soak(make, faults=5000)
     assert sizes == {2, 3, 4, 5, 6, 7}
 
 
 def test_what_is_wrong_is_named() -> None:
     with pytest.raises(ValueError, match="protocol='raft'"):
-        el.soak("raft")  # type: ignore[arg-type]
+        el.studies.soak("raft")  # type: ignore[arg-type]
     with pytest.raises(ValueError, match=r"kinds=\['crsh'\]: must be some of crash, lost disk"):
-        el.soak(el.Raft(3), kinds=["crsh"])
+        el.studies.soak(el.Raft(3), kinds=["crsh"])
     with pytest.raises(ValueError, match="faults=0"):
-        el.soak(el.Raft(3), faults=0)
+        el.studies.soak(el.Raft(3), faults=0)
     with pytest.raises(ValueError, match="protocol='rft'"):
-        soaked.soaked(["rft"], each=print)
+        configurations.soaked(["rft"], each=print)
     with pytest.raises(ValueError, match="none of these faults has any effect"):
-        el.soak(el.Raft(1), kinds=["partition"])
+        el.studies.soak(el.Raft(1), kinds=["partition"])
 
 
 def test_the_counts_are_those_of_the_trace() -> None:

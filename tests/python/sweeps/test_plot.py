@@ -30,7 +30,7 @@ def _close_figures() -> Any:
 
 
 @pytest.fixture(scope="module")
-def result() -> el.Sweep:
+def result() -> el.sweeps.Sweep:
     return el.sweep(
         el.Raft(nodes=5),
         {"nodes": [3, 5, 9], "election_timeout_ms": [(150, 200), (150, 300)]},
@@ -53,7 +53,7 @@ def test_closed_forms_by_hand() -> None:
     assert formulas.split_vote_probability(5, 4, 3) == 1
     assert formulas.chang_roberts_messages(3) == pytest.approx(3 + 1.5 + 1 + 3)
     phi_at = formulas.phi_timeout_ms(mean_ms=100, deviation_ms=10, threshold=6.5)
-    assert el.phi(phi_at, mean_ms=100, deviation_ms=10) == pytest.approx(6.5)
+    assert el.sweeps.formulas.phi(phi_at, mean_ms=100, deviation_ms=10) == pytest.approx(6.5)
     for bad in (
         lambda: formulas.first_timeout_ms(0, (1, 2)),
         lambda: formulas.first_timeout_ms(1, (2, 1)),
@@ -65,7 +65,7 @@ def test_closed_forms_by_hand() -> None:
             bad()
 
 
-def agrees(result: el.Sweep, formula: str, measure: str, statistic: str) -> None:
+def agrees(result: el.sweeps.Sweep, formula: str, measure: str, statistic: str) -> None:
     """Every point's figure is as the formula says: within 4 of what 95 % intervals say is 2."""
     for number, point in enumerate(result.points):
         expected = FORMULAS[formula](Setting(point.definition))
@@ -75,7 +75,7 @@ def agrees(result: el.Sweep, formula: str, measure: str, statistic: str) -> None
         assert half > 0
 
 
-def test_measured_curves_are_those_of_the_closed_forms(result: el.Sweep) -> None:
+def test_measured_curves_are_those_of_the_closed_forms(result: el.sweeps.Sweep) -> None:
     agrees(result, "split_vote", "split_votes", "share")
     agrees(result, "first_timeout", "detection_ms", "mean")
     five = el.Network(one_way_delay_ms=5)
@@ -100,7 +100,7 @@ def test_closed_forms_are_left_out_where_they_do_not_hold() -> None:
 # --- pictures -------------------------------------------------------------------------------------
 
 
-def test_lines_show_figures_intervals_and_the_closed_form(result: el.Sweep) -> None:
+def test_lines_show_figures_intervals_and_the_closed_form(result: el.sweeps.Sweep) -> None:
     ax = result.plot_lines("nodes", "split_votes", "share", formula="split_vote")
     assert (ax.get_xlabel(), ax.get_ylabel()) == ("nodes", "share of trials with split votes")
     measured, expected = ax.containers[0], ax.lines[3]
@@ -118,7 +118,7 @@ def test_lines_show_figures_intervals_and_the_closed_form(result: el.Sweep) -> N
     np.testing.assert_allclose(by_function.lines[3].get_ydata(), [3, 5, 9])
 
 
-def test_ranges_stand_side_by_side(result: el.Sweep) -> None:
+def test_ranges_stand_side_by_side(result: el.sweeps.Sweep) -> None:
     ax = result.plot_lines("election_timeout_ms", "agreed_ms", "p99")
     assert [text.get_text() for text in ax.get_xticklabels()] == ["150-200", "150-300"]
     assert ax.get_ylabel() == "99 % quantile of time to agreement (ms)"
@@ -140,7 +140,7 @@ def test_trials_of_pooled_points_are_taken_together() -> None:
         orders.plot_lines("nodes", "messages")
 
 
-def test_map_has_a_cell_for_every_pair(result: el.Sweep) -> None:
+def test_map_has_a_cell_for_every_pair(result: el.sweeps.Sweep) -> None:
     ax = result.plot_heatmap("nodes", "election_timeout_ms", "agreed_ms", "median")
     values = ax.images[0].get_array()
     assert values.shape == (2, 3)
@@ -158,7 +158,7 @@ def test_map_has_a_cell_for_every_pair(result: el.Sweep) -> None:
     assert np.isnan(np.asarray(cells)).sum() == 12 - 7
 
 
-def test_distributions_are_labelled_by_their_point(result: el.Sweep) -> None:
+def test_distributions_are_labelled_by_their_point(result: el.sweeps.Sweep) -> None:
     ax = result.plot_ecdf("agreed_ms", confidence=0.95)
     assert ax.get_xlabel() == "time to agreement (ms)"
     legend = ax.get_legend()
@@ -178,7 +178,9 @@ def test_distributions_are_labelled_by_their_point(result: el.Sweep) -> None:
         (lambda r: r.plot_ecdf("agreed_ms", ax=3), "ax=3"),
     ],
 )
-def test_bad_names_in_pictures_are_refused(result: el.Sweep, draw: Any, message: str) -> None:
+def test_bad_names_in_pictures_are_refused(
+    result: el.sweeps.Sweep, draw: Any, message: str
+) -> None:
     with pytest.raises(ValueError, match=message):
         draw(result)
 
@@ -223,11 +225,11 @@ def test_sweep_command_does_what_python_does(file: Path, tmp_path: Path) -> None
     out = tmp_path / "r.parquet"
     done = call("sweep", file, "--out", out, "--json")
     assert done.exit_code == 0, done.output
-    found = el.Sweep.read_parquet(out)
+    found = el.sweeps.Sweep.read_parquet(out)
     same = el.sweep(
         el.Raft(nodes=5, heartbeat_interval_ms=40),
         {"nodes": [3, 5], "election_timeout_ms": [(150, 200), (150, 300)]},
-        network=el.Network(one_way_delay_ms=el.exponential(5), loss_probability=0.01),
+        network=el.Network(one_way_delay_ms=el.delays.exponential(5), loss_probability=0.01),
         experiment=el.experiments.leader_crash(at=(0, 1)),
         measures=["agreed_ms", "split_votes"],
         trials=60,

@@ -22,7 +22,7 @@ SWEEP: dict[str, Any] = {
 }
 
 
-def run(**options: Any) -> el.Sweep:
+def run(**options: Any) -> el.sweeps.Sweep:
     return el.sweep(el.Raft(nodes=5), **{**SWEEP, **options})
 
 

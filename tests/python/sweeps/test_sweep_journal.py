@@ -35,7 +35,7 @@ SWEEP: dict[str, Any] = {
 }
 
 
-def run(**options: Any) -> el.Sweep:
+def run(**options: Any) -> el.sweeps.Sweep:
     return el.sweep(el.Raft(nodes=5), **{**SWEEP, **options})
 
 
@@ -89,14 +89,14 @@ def test_cut_anywhere_and_resumed_it_is_the_same(
     places += [rng.randrange(len(data)) for _ in range(CUTS - len(places))]
     assert len(places) >= CUTS
     ran: list[int] = []
-    from electionlab.sweeps import chunks as _sweep_chunks
+    from electionlab.sweeps import chunks
 
     def counting(work: Any, seed: int, first: int, trials: int, *rest: Any) -> Any:
         ran.append(trials)
         return original(work, seed, first, trials, *rest)
 
-    original = _sweep_chunks.run_chunk
-    monkeypatch.setattr(_sweep_chunks, "run_chunk", counting)
+    original = chunks.run_chunk
+    monkeypatch.setattr(chunks, "run_chunk", counting)
     for cut in places:
         journal.write_bytes(data[:cut])
         kept = len(trials_in(journal)) if cut >= ends[1] else 0
@@ -185,7 +185,10 @@ def test_interrupted_run_is_in_the_journal(tmp_path: Path, reference: tuple[byte
 
 def test_adaptive_sweep_resumes_to_the_same_number_of_trials(tmp_path: Path) -> None:
     path = tmp_path / "run.journal"
-    options = {"until": el.Precision("agreed_ms", "median", 0.02, max_trials=2000), "trials": 50}
+    options = {
+        "until": el.sweeps.Precision("agreed_ms", "median", 0.02, max_trials=2000),
+        "trials": 50,
+    }
     whole = run(save=path, **options)
     data = path.read_bytes()
     for share in (0.1, 0.5, 0.9):

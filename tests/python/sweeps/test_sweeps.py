@@ -20,7 +20,7 @@ from hypothesis import settings as hypothesis_settings
 from hypothesis import strategies as st
 
 import electionlab as el
-from electionlab.sweeps import experiments
+from electionlab import experiments
 from electionlab.sweeps.estimates import estimate
 from electionlab.sweeps.points import canonical_json
 from tests.python.model.python_protocols import PythonBully, PythonRaft
@@ -37,13 +37,15 @@ class Highest(el.UserProtocol):
     def memory(self, node: int) -> dict[str, int]:
         return {"leader": node}
 
-    def on_start(self, ctx: el.NodeContext) -> None:
+    def on_start(self, ctx: el.protocols.NodeContext) -> None:
         ctx.broadcast("Claim")
 
-    def on_message(self, ctx: el.NodeContext, sender: int, message: el.Message) -> None:
+    def on_message(
+        self, ctx: el.protocols.NodeContext, sender: int, message: el.protocols.Message
+    ) -> None:
         ctx.memory["leader"] = max(ctx.memory["leader"], sender)
 
-    def view(self, ctx: el.NodeContext) -> tuple[str, int, int]:
+    def view(self, ctx: el.protocols.NodeContext) -> tuple[str, int, int]:
         leads = ctx.memory["leader"] == ctx.node
         return ("leader" if leads else "follower", ctx.memory["leader"], 0)
 
@@ -55,7 +57,7 @@ def second_leader(cluster: el.Cluster, patience_ms: float = 5000) -> dict[str, A
     return {"first_ms": first.at_ms, "second_ms": second.at_ms if second else None}
 
 
-def raft(over: Any = (), **options: Any) -> el.Sweep:
+def raft(over: Any = (), **options: Any) -> el.sweeps.Sweep:
     given = {"experiment": CRASH, "trials": 40, "seed": 5, **options}
     return el.sweep(el.Raft(nodes=5), over, **given)
 
@@ -64,7 +66,7 @@ def raft(over: Any = (), **options: Any) -> el.Sweep:
 
 
 @pytest.fixture(scope="module")
-def whole() -> el.Sweep:
+def whole() -> el.sweeps.Sweep:
     return raft({"election_timeout_ms": RANGES, "nodes": [3, 5]})
 
 
@@ -76,7 +78,7 @@ def whole() -> el.Sweep:
     threads=st.integers(1, 5),
 )
 def test_point_and_trial_come_out_the_same_in_any_company(
-    whole: el.Sweep, picked: list[int], first: int, count: int, threads: int
+    whole: el.sweeps.Sweep, picked: list[int], first: int, count: int, threads: int
 ) -> None:
     count = min(count, 40 - first)
     points = [whole.points[k].values for k in picked]
@@ -90,7 +92,7 @@ def test_point_and_trial_come_out_the_same_in_any_company(
 
 
 def test_chunks_threads_and_executors_change_nothing(
-    whole: el.Sweep, monkeypatch: pytest.MonkeyPatch
+    whole: el.sweeps.Sweep, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     over = {"election_timeout_ms": RANGES, "nodes": [3, 5]}
     for size in (1, 7, 1000):
@@ -139,7 +141,7 @@ def test_common_random_numbers_give_every_point_the_same_seed() -> None:
         ({"nodes": [3, 4]}, "nodes"),
         ({"heartbeat_interval_ms": [50, 60]}, "options"),
         ({"network.loss_probability": [0, 0.1]}, "config"),
-        ({"network.one_way_delay_ms": [el.exponential(5), (5, 10)]}, "config"),
+        ({"network.one_way_delay_ms": [el.delays.exponential(5), (5, 10)]}, "config"),
         ({"machine.write_delay_ms": [0.5, 1]}, "config"),
         ({"config.write_mode": ["blocking", "pipelined"]}, "config"),
         ({"experiment.at": [0, (0, 1), 1]}, "experiment"),
@@ -149,7 +151,10 @@ def test_common_random_numbers_give_every_point_the_same_seed() -> None:
         ),
         ({"protocol": ["raft", "bully"]}, "protocol"),
         ({"protocol": [el.Raft(nodes=3), el.Bully(nodes=3)]}, "protocol"),
-        ({"faults": [[], [el.at_random(el.crash("random"), every_ms=500)]]}, "config"),
+        (
+            {"faults": [[], [el.actions.at_random(el.actions.crash("random"), every_ms=500)]]},
+            "config",
+        ),
     ],
     ids=str,
 )
@@ -161,8 +166,8 @@ def test_every_kind_of_name_is_swept(over: dict[str, Any], changes: str) -> None
 
 
 def test_fault_plans_of_a_function_are_swept_by_its_parameters() -> None:
-    def crashes(every_ms: float) -> list[el.Action]:
-        return [el.at_random(el.crash("random"), every_ms=every_ms)]
+    def crashes(every_ms: float) -> list[el.actions.Action]:
+        return [el.actions.at_random(el.actions.crash("random"), every_ms=every_ms)]
 
     cold = experiments.cold_start(until="horizon", horizon_ms=3000)
     result = raft({"faults.every_ms": [200, 2000]}, faults=crashes, experiment=cold)
@@ -176,10 +181,12 @@ def test_fault_plans_of_a_function_are_swept_by_its_parameters() -> None:
 
 def test_grids_pairs_and_latin_hypercubes() -> None:
     over = {"nodes": [3, 5], "network.loss_probability": [0, 0.1]}
-    assert len(el.grid(over)) == 4
-    assert el.zipped(over)[1] == {"nodes": 5, "network.loss_probability": 0.1}
-    cube = el.latin_hypercube({"nodes": (3, 7), "network.loss_probability": (0, 0.5)}, 10, seed=2)
-    assert cube == el.latin_hypercube(
+    assert len(el.sweeps.grid(over)) == 4
+    assert el.sweeps.zipped(over)[1] == {"nodes": 5, "network.loss_probability": 0.1}
+    cube = el.sweeps.latin_hypercube(
+        {"nodes": (3, 7), "network.loss_probability": (0, 0.5)}, 10, seed=2
+    )
+    assert cube == el.sweeps.latin_hypercube(
         {"nodes": (3, 7), "network.loss_probability": (0, 0.5)}, 10, seed=2
     )
     cells = sorted(int(20 * point["network.loss_probability"]) for point in cube)
@@ -218,8 +225,8 @@ def test_grids_pairs_and_latin_hypercubes() -> None:
         ({"threads": 2.5}, "threads=2.5"),
         ({"measures": ["agreed"]}, "measures='agreed': did you mean 'agreed_ms'"),
         ({"measures": "agreed_ms"}, "must be a list of names"),
-        ({"until": 0.01}, "until=0.01: must be an electionlab.Precision"),
-        ({"until": el.Precision("agreed")}, "measures='agreed'"),
+        ({"until": 0.01}, "until=0.01: must be an electionlab.sweeps.Precision"),
+        ({"until": el.sweeps.Precision("agreed")}, "measures='agreed'"),
         ({"resume": True}, "resume=True: needs save="),
         ({"executor": 3}, "executor=3: must be a concurrent.futures.Executor"),
         ({"experiment": "crash"}, "experiment='crash': must be an experiment"),
@@ -283,7 +290,9 @@ def test_protocol_rewritten_in_python_has_the_same_trials(engine: Any, python: A
         experiments.pause(lasting_ms=400, horizon_ms=2000, **beat),
         experiments.partition(lasting_ms=(300, 500), **beat),
         experiments.rolling_restart(horizon_ms=9000),
-        experiments.schedule([((10, 90), el.crash(2)), (200, el.restart(2))], measure_from=0),
+        experiments.schedule(
+            [((10, 90), el.actions.crash(2)), (200, el.actions.restart(2))], measure_from=0
+        ),
     ):
         fast, slow = (
             el.sweep(p, experiment=experiment, trials=4, seed=3, common_random_numbers=True)
@@ -300,10 +309,12 @@ def test_trial_in_which_time_stands_still_ends_with_an_error() -> None:
     class Restless(Highest):
         timers = ("restless",)
 
-        def on_timer(self, ctx: el.NodeContext, timer: str) -> None:
+        def on_timer(self, ctx: el.protocols.NodeContext, timer: str) -> None:
             ctx.set_timer("restless", 0)
 
-        def on_message(self, ctx: el.NodeContext, sender: int, message: el.Message) -> None:
+        def on_message(
+            self, ctx: el.protocols.NodeContext, sender: int, message: el.protocols.Message
+        ) -> None:
             ctx.set_timer("restless", 0)
 
     with pytest.raises(RuntimeError, match=r"time stands still\. Does a timer of 0 ms"):
@@ -351,7 +362,7 @@ def test_experiments_are_frozen_values() -> None:
         lambda: experiments.rolling_restart(down_ms=10, every_ms=10),
         lambda: experiments.leader_crash(leader=0),
         lambda: experiments.schedule([(1, 2)]),
-        lambda: experiments.schedule([(1, el.heal())], measure_from=1),
+        lambda: experiments.schedule([(1, el.actions.heal())], measure_from=1),
     ):
         with pytest.raises(ValueError, match="must be"):
             bad()
@@ -363,7 +374,7 @@ def test_experiments_are_frozen_values() -> None:
 def test_precision_is_reached_at_checkpoints_whatever_the_chunks(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    until = el.Precision("agreed_ms", "median", 0.02, max_trials=6000)
+    until = el.sweeps.Precision("agreed_ms", "median", 0.02, max_trials=6000)
     over = {"election_timeout_ms": [(150, 300), (150, 155)]}
     result = raft(over, until=until, trials=100)
     counts = result.trials
@@ -376,13 +387,13 @@ def test_precision_is_reached_at_checkpoints_whatever_the_chunks(
     alone = raft({"election_timeout_ms": [(150, 300)]}, until=until, trials=100)
     assert alone.trials == counts[:1]
     with pytest.raises(ValueError, match="max_trials=50: must be at least trials=100"):
-        raft(until=el.Precision("agreed_ms", max_trials=50), trials=100)
+        raft(until=el.sweeps.Precision("agreed_ms", max_trials=50), trials=100)
 
 
 # --- the result -----------------------------------------------------------------------------------
 
 
-def test_columns_are_read_only_and_not_copied(whole: el.Sweep) -> None:
+def test_columns_are_read_only_and_not_copied(whole: el.sweeps.Sweep) -> None:
     column = whole.column("agreed_ms")
     assert column is whole.column("agreed_ms")
     assert column.shape == (240,)
@@ -394,7 +405,7 @@ def test_columns_are_read_only_and_not_copied(whole: el.Sweep) -> None:
         whole.column("agreed")
 
 
-def test_tables_have_units_seeds_and_intervals(whole: el.Sweep) -> None:
+def test_tables_have_units_seeds_and_intervals(whole: el.sweeps.Sweep) -> None:
     points = whole.to_frame("all")
     assert list(points["election_timeout_ms"].unique()) == ["150-155", "150-200", "150-300"]
     assert (points["trials"] == 40).all()
@@ -414,7 +425,7 @@ def test_tables_have_units_seeds_and_intervals(whole: el.Sweep) -> None:
         whole.to_frame("row")
 
 
-def test_a_table_shows_what_was_swept_and_what_was_asked_for(whole: el.Sweep) -> None:
+def test_a_table_shows_what_was_swept_and_what_was_asked_for(whole: el.sweeps.Sweep) -> None:
     def figures(*names: str) -> list[str]:
         return [f"{name}{end}_ms" for name in names for end in ("", "_low", "_high")]
 
@@ -463,7 +474,7 @@ def test_intervals_hold_as_often_as_they_say(statistic: Any) -> None:
     assert held >= 0.88 * runs  # 95 % would fall below this once in 500 at the most
 
 
-def test_ecdf_steps_at_every_value(whole: el.Sweep) -> None:
+def test_ecdf_steps_at_every_value(whole: el.sweeps.Sweep) -> None:
     x, share = whole.ecdf("agreed_ms", point=2)
     assert (np.diff(x) > 0).all()
     assert share[-1] == 1
@@ -471,7 +482,7 @@ def test_ecdf_steps_at_every_value(whole: el.Sweep) -> None:
     assert share[10] == np.mean(values <= x[10])
 
 
-def test_results_add_up_where_they_fit(whole: el.Sweep) -> None:
+def test_results_add_up_where_they_fit(whole: el.sweeps.Sweep) -> None:
     over = {"election_timeout_ms": RANGES, "nodes": [3, 5]}
     halves = raft(over, trials=25) + raft(over, trials=15, first_trial=25)
     assert halves.digest == whole.digest
@@ -492,10 +503,10 @@ def test_results_add_up_where_they_fit(whole: el.Sweep) -> None:
             whole + other
 
 
-def test_parquet_keeps_everything(whole: el.Sweep, tmp_path: Path) -> None:
+def test_parquet_keeps_everything(whole: el.sweeps.Sweep, tmp_path: Path) -> None:
     path = tmp_path / "a.parquet"
     whole.to_parquet(path)
-    back = el.Sweep.read_parquet(path)
+    back = el.sweeps.Sweep.read_parquet(path)
     assert back.digest == whole.digest
     assert back.points[0].values == whole.points[0].values
     assert (back.seed, back.version) == (5, el.__version__)
@@ -506,10 +517,10 @@ def test_parquet_keeps_everything(whole: el.Sweep, tmp_path: Path) -> None:
     for damage in (b"", path.read_bytes()[:200], b"x" * 500):
         (tmp_path / "c.parquet").write_bytes(damage)
         with pytest.raises(ValueError, match="is not a sweep result"):
-            el.Sweep.read_parquet(tmp_path / "c.parquet")
+            el.sweeps.Sweep.read_parquet(tmp_path / "c.parquet")
     whole.to_frame("trial").to_parquet(tmp_path / "d.parquet")
     with pytest.raises(ValueError, match="is not a sweep result"):
-        el.Sweep.read_parquet(tmp_path / "d.parquet")
+        el.sweeps.Sweep.read_parquet(tmp_path / "d.parquet")
 
 
 def test_only_the_measures_asked_for_are_kept() -> None:
@@ -538,7 +549,7 @@ def test_ctrl_c_returns_what_is_finished_at_once(nodes: int) -> None:
         pressed.append(time.monotonic())
         os.kill(os.getpid(), signal.SIGINT)
 
-    def run() -> tuple[el.Sweep, float]:
+    def run() -> tuple[el.sweeps.Sweep, float]:
         pressed.clear()
         thread = threading.Thread(target=press)
 

@@ -31,11 +31,11 @@ def busy_cluster(protocol: Any = el.Raft, seed: int = 3) -> el.Cluster:
         network=el.Network(
             loss_probability=0.05,
             duplicate_probability=0.05,
-            links={(1, 2): el.Link(one_way_delay_ms=el.exponential(4, min_ms=1))},
+            links={(1, 2): el.Link(one_way_delay_ms=el.delays.exponential(4, min_ms=1))},
         ),
         machine=el.Machine(write_delay_ms=(1, 3), processing_ms=0.2),
         machines={2: el.Machine(clock_drift_ppm=500)},
-        actions=[el.at(400, el.pause("leader", resume_after_ms=300))],
+        actions=[el.actions.at(400, el.actions.pause("leader", resume_after_ms=300))],
         one_leader_at_a_time=True,
     )
     rng = random.Random(seed)
@@ -61,7 +61,7 @@ def with_checksum(body: bytes) -> bytes:
 
 def refused(path: Path, data: bytes) -> str:
     path.write_bytes(data)
-    with pytest.raises(el.TraceError) as error:
+    with pytest.raises(el.types.TraceError) as error:
         el.Trace.load(path)
     message = str(error.value)
     name = str(path).replace("\n", "\\n")
@@ -210,7 +210,7 @@ def test_flipped_byte_is_refused_or_means_the_same(tmp_path: Path) -> None:
         path.write_bytes(flipped)
         try:
             trace = el.Trace.load(path)
-        except el.TraceError:
+        except el.types.TraceError:
             continue
         same += 1
         assert (trace.hash, trace.recipe) == (good.hash, good.recipe), at
@@ -230,7 +230,7 @@ def test_flipped_byte_under_a_new_checksum(tmp_path: Path) -> None:
         path.write_bytes(with_checksum(flipped))
         try:
             trace = el.Trace.load(path)
-        except el.TraceError:
+        except el.types.TraceError:
             continue
         assert trace.hash == good.hash, at
         assert at < len(lines[0]), "a row was altered and not noticed"
@@ -324,7 +324,7 @@ def test_altered_header_is_refused(change: Any, says: str, tmp_path: Path) -> No
     lines = small_file(tmp_path / "good")
     path = tmp_path / "bad"
     path.write_bytes(altered(lines, change))
-    with pytest.raises(el.TraceError, match=says):
+    with pytest.raises(el.types.TraceError, match=says):
         el.Trace.load(path)
     path.write_bytes(altered(lines, lambda header: None))
     assert el.Trace.load(path).nodes == 3
@@ -439,7 +439,7 @@ def test_random_values_anywhere_in_the_header_never_crash(tmp_path: Path) -> Non
             path.write_bytes(altered(lines, put(*place, value)))
             try:
                 assert el.Trace.load(path).hash == good
-            except el.TraceError as error:
+            except el.types.TraceError as error:
                 said = str(error)
             else:
                 said = ""
@@ -590,10 +590,10 @@ def test_html_of_a_trace_is_escaped() -> None:
     class Hostile(el.UserProtocol):
         name = "<b>"
 
-        def on_start(self, ctx: el.NodeContext) -> None:
+        def on_start(self, ctx: el.protocols.NodeContext) -> None:
             ctx.note("<script>alert(1)</script>")
 
-        def view(self, ctx: el.NodeContext) -> tuple[str, int, int]:
+        def view(self, ctx: el.protocols.NodeContext) -> tuple[str, int, int]:
             return ("follower", 0, 0)
 
     cluster = el.Cluster(Hostile(2), seed=1)

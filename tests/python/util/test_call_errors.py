@@ -19,8 +19,8 @@ from electionlab import plot
 from electionlab.studies import fig16
 
 RAFT = el.Raft(3)
-CRASH = el.crash(1)
-FEW = el.Bounds(depth=2, copies=1)
+CRASH = el.actions.crash(1)
+FEW = el.checker.Bounds(depth=2, copies=1)
 
 
 def cluster() -> el.Cluster:
@@ -35,17 +35,17 @@ def trace() -> el.Trace:
 
 
 @cache
-def swept() -> el.Sweep:
+def swept() -> el.sweeps.Sweep:
     over = {"nodes": [3, 5], "heartbeat_interval_ms": [20, 40]}
     return el.sweep(RAFT, over, trials=5, seed=1)
 
 
 class Quiet(el.UserProtocol):
-    def view(self, ctx: el.NodeContext) -> tuple[str, int, int]:
+    def view(self, ctx: el.protocols.NodeContext) -> tuple[str, int, int]:
         return ("follower", 0, 0)
 
 
-def done(make: Callable[..., el.Action]) -> Callable[..., Any]:
+def done(make: Callable[..., el.actions.Action]) -> Callable[..., Any]:
     """What does to a new cluster what is made; it has the maker's signature."""
 
     def do(*args: Any, **named: Any) -> Any:
@@ -83,36 +83,36 @@ CALLS: dict[str, tuple[Callable[..., Any], tuple[Any, ...], dict[str, Any]]] = {
     "Raft": (el.Raft, (3,), {}),
     "ZkLock": (el.ZkLock, (3,), {}),
     "UserProtocol": (Quiet, (3,), {}),
-    "make_protocol": (el.make_protocol, ("raft", 3), {}),
+    "make_protocol": (el.protocols.make_protocol, ("raft", 3), {}),
     "Preset.make": (el.presets["etcd"].make, (3,), {}),
-    "comparable": (el.comparable, ("raft", 3), {}),
+    "comparable": (el.studies.comparable, ("raft", 3), {}),
     "Cluster": (el.Cluster, (RAFT,), {"seed": 1}),
     "Network": (el.Network, (), {}),
     "Link": (el.Link, (), {}),
     "Machine": (el.Machine, (), {}),
     "Resource": (el.Resource, (), {}),
-    "exponential": (el.exponential, (1,), {}),
-    "normal": (el.normal, (1, 1), {}),
-    "lognormal": (el.lognormal, (1, 1), {}),
-    "pareto": (el.pareto, (1, 2), {}),
-    "hyperexponential": (el.hyperexponential, (1, 2, 0.1), {}),
-    "empirical": (el.empirical, ([1, 2],), {}),
-    "percentiles": (el.percentiles, ({50: 1, 99: 2},), {}),
-    "histogram": (el.histogram, ({1: 5, 2: 9},), {}),
-    "sample_ms": (el.exponential(1).sample_ms, (2,), {}),
-    "crash": (done(el.crash), (1,), {}),
-    "restart": (done(el.restart), (1,), {}),
-    "pause": (done(el.pause), (1,), {}),
-    "resume": (done(el.resume), (1,), {}),
-    "cut": (done(el.cut), (1, 2), {}),
-    "heal": (done(el.heal), (), {}),
-    "set_link": (done(el.set_link), (el.Link(),), {}),
-    "set_clock": (done(el.set_clock), (1,), {}),
-    "set_disk": (done(el.set_disk), (1, 5), {}),
-    "slow": (done(el.slow), (1, 5), {}),
-    "at": (done(el.at), (900, CRASH), {}),
-    "when": (done(el.when), (CRASH,), {"role": "leader"}),
-    "at_random": (done(el.at_random), (CRASH,), {"every_ms": 50}),
+    "exponential": (el.delays.exponential, (1,), {}),
+    "normal": (el.delays.normal, (1, 1), {}),
+    "lognormal": (el.delays.lognormal, (1, 1), {}),
+    "pareto": (el.delays.pareto, (1, 2), {}),
+    "hyperexponential": (el.delays.hyperexponential, (1, 2, 0.1), {}),
+    "empirical": (el.delays.empirical, ([1, 2],), {}),
+    "percentiles": (el.delays.percentiles, ({50: 1, 99: 2},), {}),
+    "histogram": (el.delays.histogram, ({1: 5, 2: 9},), {}),
+    "sample_ms": (el.delays.exponential(1).sample_ms, (2,), {}),
+    "crash": (done(el.actions.crash), (1,), {}),
+    "restart": (done(el.actions.restart), (1,), {}),
+    "pause": (done(el.actions.pause), (1,), {}),
+    "resume": (done(el.actions.resume), (1,), {}),
+    "cut": (done(el.actions.cut), (1, 2), {}),
+    "heal": (done(el.actions.heal), (), {}),
+    "set_link": (done(el.actions.set_link), (el.Link(),), {}),
+    "set_clock": (done(el.actions.set_clock), (1,), {}),
+    "set_disk": (done(el.actions.set_disk), (1, 5), {}),
+    "slow": (done(el.actions.slow), (1, 5), {}),
+    "at": (done(el.actions.at), (900, CRASH), {}),
+    "when": (done(el.actions.when), (CRASH,), {"role": "leader"}),
+    "at_random": (done(el.actions.at_random), (CRASH,), {"every_ms": 50}),
     "Cluster.run": (asked("run"), (500,), {}),
     "Cluster.run_for": (asked("run_for"), (5,), {}),
     "Cluster.run_until_leader": (asked("run_until_leader"), (), {}),
@@ -123,20 +123,24 @@ CALLS: dict[str, tuple[Callable[..., Any], tuple[Any, ...], dict[str, Any]]] = {
     "Cluster.observe": (asked("observe"), (print,), {}),
     "Cluster.crash": (asked("crash"), (1,), {}),
     "Cluster.isolate": (asked("isolate"), (1,), {}),
-    "Bounds": (checked("bounds", el.Bounds, depth=2), (), {}),
-    "Budget": (checked("faults", el.Budget), (), {}),
-    "Timing": (checked("timing", el.Timing), (), {}),
+    "Bounds": (checked("bounds", el.checker.Bounds, depth=2), (), {}),
+    "Budget": (checked("faults", el.checker.Budget), (), {}),
+    "Timing": (checked("timing", el.checker.Timing), (), {}),
     "check": (el.check, (RAFT,), {"bounds": FEW}),
-    "check_eventually": (el.check_eventually, (RAFT, lambda state: True), {"bounds": FEW}),
-    "state_graph": (el.state_graph, (el.LeLann(2),), {}),
-    "matrix": (el.matrix, (["bully"], ["crashes"]), {"states": 10}),
-    "grid": (el.grid, ({"a": [1]},), {}),
-    "zipped": (el.zipped, ({"a": [1]},), {}),
-    "latin_hypercube": (el.latin_hypercube, ({"a": (1, 2)}, 2), {}),
-    "Precision": (el.Precision, ("agreed_ms",), {}),
+    "check_eventually": (el.checker.check_eventually, (RAFT, lambda state: True), {"bounds": FEW}),
+    "state_graph": (el.checker.state_graph, (el.LeLann(2),), {}),
+    "matrix": (el.checker.matrix, (["bully"], ["crashes"]), {"states": 10}),
+    "grid": (el.sweeps.grid, ({"a": [1]},), {}),
+    "zipped": (el.sweeps.zipped, ({"a": [1]},), {}),
+    "latin_hypercube": (el.sweeps.latin_hypercube, ({"a": (1, 2)}, 2), {}),
+    "Precision": (el.sweeps.Precision, ("agreed_ms",), {}),
     "sweep": (el.sweep, (RAFT,), {"trials": 2}),
-    "detector_curve": (el.detector_curve, ({"fixed": [100]},), {"trials": 2, "observe_ms": 100}),
-    "requirements": (el.requirements, (RAFT, "crash"), {"runs": 1, "seconds": 1}),
+    "detector_curve": (
+        el.studies.detector_curve,
+        ({"fixed": [100]},),
+        {"trials": 2, "observe_ms": 100},
+    ),
+    "requirements": (el.studies.requirements, (RAFT, "crash"), {"runs": 1, "seconds": 1}),
     "fig16.run": (fig16.run, (2,), {"curves": ["150-300"]}),
     "cold_start": (el.experiments.cold_start, (), {}),
     "leader_crash": (el.experiments.leader_crash, (), {}),
@@ -146,7 +150,7 @@ CALLS: dict[str, tuple[Callable[..., Any], tuple[Any, ...], dict[str, Any]]] = {
     "watch": (el.experiments.watch, (), {}),
     "schedule": (el.experiments.schedule, ([(5, CRASH)],), {}),
     "museum.run": (el.museum.run, ("bully-asks-lower",), {}),
-    "Case.run": (el.cases["herd"].run, (), {"runs": 1}),
+    "Case.run": (el.classroom.cases["herd"].run, (), {"runs": 1}),
     "plot_ecdf": (plot.plot_ecdf, ([1.0, 2.0],), {}),
     "plot_cluster": (lambda *a, **k: plot.plot_cluster(cluster(), *a, **k), (), {}),
     "plot_roles": (lambda *a, **k: plot.plot_roles(trace(), *a, **k), (), {}),
@@ -158,8 +162,8 @@ CALLS: dict[str, tuple[Callable[..., Any], tuple[Any, ...], dict[str, Any]]] = {
 #: Signatures of what a lambda above calls.
 SIGNATURES = {
     "plot_cluster": plot.plot_cluster, "plot_roles": plot.plot_roles,
-    "plot_space_time": plot.plot_space_time, "Sweep.column": el.Sweep.column,
-    "Sweep.estimate": el.Sweep.estimate, "Sweep.plot_ecdf": el.Sweep.plot_ecdf,
+    "plot_space_time": plot.plot_space_time, "Sweep.column": el.sweeps.Sweep.column,
+    "Sweep.estimate": el.sweeps.Sweep.estimate, "Sweep.plot_ecdf": el.sweeps.Sweep.plot_ecdf,
 }  # fmt: skip
 BAD = [object(), "no such", -1, {}, math.nan, [None], (3, 1), b"x", 10**30]
 #: What an argument is called where it is checked, if not by its own name.
@@ -235,8 +239,14 @@ def test_arguments_that_do_not_fit_are_explained(name: str) -> None:
         (lambda: el.Raft(5, timeout_policy="redraw"), "did you mean 'redrawn'[?] Must be one of"),
         (lambda: el.Network(latency_ms=5), "latency_ms=5: did you mean 'one_way_delay_ms'[?] Net"),
         (lambda: el.Link(loss=0.1), "loss=0.1: did you mean 'loss_probability'[?] Link takes"),
-        (lambda: el.at(CRASH, 300), "action=300: must be a time and then an action such as el.cr"),
-        (lambda: el.crash(1, after=3), "after=3: did you mean 'restart_after_ms'[?] crash takes"),
+        (
+            lambda: el.actions.at(CRASH, 300),
+            "action=300: must be a time and then an action such as el.ac",
+        ),
+        (
+            lambda: el.actions.crash(1, after=3),
+            "after=3: did you mean 'restart_after_ms'[?] crash takes",
+        ),
         (lambda: el.Cluster(RAFT, sed=3), "sed=3: did you mean 'seed'[?] Cluster takes"),
         (lambda: cluster().run(untl=3), "untl=3: did you mean 'until'[?] Cluster.run takes"),
         (lambda: cluster().step(3), r"arguments=\(3,\): must be none; Cluster.step takes"),
@@ -246,15 +256,18 @@ def test_arguments_that_do_not_fit_are_explained(name: str) -> None:
         (lambda: cluster().metrics["leader_change"], "did you mean 'leader_changes'[?]"),
         (lambda: el.presets["consul"], "did you mean 'hashicorp_raft', hashicorp/raft 1.7"),
         (lambda: el.presets["etc"], "preset='etc': did you mean 'etcd'[?] Must be one of raft_pap"),
-        (lambda: el.make_protocol("rafft", 3), "did you mean 'raft'[?] Must be one of raft, bully"),
+        (
+            lambda: el.protocols.make_protocol("rafft", 3),
+            "did you mean 'raft'[?] Must be one of raft, bully",
+        ),
         (lambda: el.museum.run("double_vote"), "did you mean 'double-vote'[?]"),
-        (lambda: el.cases["heard"], "did you mean 'herd'[?]"),
+        (lambda: el.classroom.cases["heard"], "did you mean 'herd'[?]"),
         (
             lambda: el.check(RAFT, "one_leader"),
             "did you mean one_leader_per_epoch[?] Valid names are",
         ),
         (lambda: el.check(RAFT, 4), "invariants=4: must be names such as"),
-        (lambda: el.Bounds(depht=3), "did you mean 'depth'[?] Bounds takes epoch"),
+        (lambda: el.checker.Bounds(depht=3), "did you mean 'depth'[?] Bounds takes epoch"),
         (lambda: el.sweep(RAFT, trial=3), "trial=3: did you mean 'trials'[?]"),
         (lambda: el.sweep(RAFT, measures=3), "measures=3: must be a list of names"),
         (lambda: el.sweep(RAFT, {"election_timeout": [9]}), "did you mean 'election_timeout_ms'"),
@@ -286,9 +299,13 @@ def test_what_a_users_function_raises_comes_out_as_it_is() -> None:
 
 
 def test_functions_that_explain_themselves_are_still_those_of_their_modules() -> None:
-    for made in (el.crash, el.sweep, el.Cluster, el.experiments.schedule, plot.plot_ecdf):
+    for made in (el.actions.crash, el.sweep, el.Cluster, el.experiments.schedule, plot.plot_ecdf):
         assert pickle.loads(pickle.dumps(made)) is made
-    assert list(inspect.signature(el.crash).parameters) == ["node", "restart_after_ms", "lose_disk"]
+    assert list(inspect.signature(el.actions.crash).parameters) == [
+        "node",
+        "restart_after_ms",
+        "lose_disk",
+    ]
 
 
 @pytest.mark.parametrize(

@@ -17,20 +17,22 @@ def impatient(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 class Slow(el.UserProtocol):
-    def on_start(self, ctx: el.NodeContext) -> None:
+    def on_start(self, ctx: el.protocols.NodeContext) -> None:
         time.sleep(0.01)
 
-    def view(self, ctx: el.NodeContext) -> tuple[str, int, int]:
+    def view(self, ctx: el.protocols.NodeContext) -> tuple[str, int, int]:
         return ("leader" if ctx.node == 1 else "follower", 1, 0)
 
 
 LONG: dict[str, Any] = {
     "sweep": lambda **how: el.sweep(Slow(2), trials=100, threads=1, **how),
-    "check": lambda **how: el.check(el.Raft(3), bounds=el.Bounds(seconds=0.5), threads=1, **how),
-    "check_eventually": lambda **how: el.check_eventually(
-        el.Raft(3), lambda state: False, bounds=el.Bounds(seconds=0.5), **how
+    "check": lambda **how: el.check(
+        el.Raft(3), bounds=el.checker.Bounds(seconds=0.5), threads=1, **how
     ),
-    "requirements": lambda **how: el.requirements(el.Raft(5), runs=20, threads=1, **how),
+    "check_eventually": lambda **how: el.checker.check_eventually(
+        el.Raft(3), lambda state: False, bounds=el.checker.Bounds(seconds=0.5), **how
+    ),
+    "requirements": lambda **how: el.studies.requirements(el.Raft(5), runs=20, threads=1, **how),
     "compare": lambda **how: el.compare("bully", runs=5, trials=20, hours=1, threads=1, **how),
 }
 
@@ -48,7 +50,7 @@ def test_short_work_is_silent(
 ) -> None:
     monkeypatch.setattr(progress, "PATIENCE_S", 60)
     el.sweep(el.Raft(3), trials=10)
-    el.check(el.Raft(3), bounds=el.Bounds(depth=3))
+    el.check(el.Raft(3), bounds=el.checker.Bounds(depth=3))
     assert capsys.readouterr().err == ""
 
 
@@ -62,11 +64,11 @@ def test_a_part_of_other_work_has_no_bar_of_its_own(capsys: pytest.CaptureFixtur
 
 
 def test_a_search_without_bounds_ends_before_the_memory_does() -> None:
-    assert el.Bounds().memory_bytes == 1_000_000_000
-    assert el.Bounds(memory_bytes=None).memory_bytes is None
-    small = el.Bounds(memory_bytes=3_000_000)
+    assert el.checker.Bounds().memory_bytes == 1_000_000_000
+    assert el.checker.Bounds(memory_bytes=None).memory_bytes is None
+    small = el.checker.Bounds(memory_bytes=3_000_000)
     found = el.check(el.Raft(3), bounds=small)
     assert found.bounds_hit == ["memory"]
     assert found.peak_bytes < 50_000_000
-    eventual = el.check_eventually(el.Raft(3), lambda state: False, bounds=small)
+    eventual = el.checker.check_eventually(el.Raft(3), lambda state: False, bounds=small)
     assert "memory" in eventual.bounds_hit or eventual.violated

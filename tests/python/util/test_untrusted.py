@@ -38,7 +38,7 @@ def _command(name: str, *more: str) -> Callable[[Path], object]:
 
 
 def _grade(path: Path) -> None:
-    (grade,) = el.grade(path, "two_leaders")
+    (grade,) = el.classroom.grade(path, "two_leaders")
     assert [one.name for one in grade.criteria] == ["file"]
     raise ValueError(grade.criteria[0].said)
 
@@ -55,7 +55,7 @@ READERS: dict[str, Callable[[Path], object]] = {
     "cluster": el.Cluster.load,
     "observed": el.real.ObservedTrace.load,
     "grade": _grade,
-    "task": el.Task.load,
+    "task": el.classroom.Task.load,
     "seeds": read_seeds,
     "calibration": Measured.load,
     "result": Sweep.read_parquet,
@@ -130,7 +130,7 @@ def test_a_packed_file_that_ends_early_is_refused(tmp_path: Path) -> None:
         (gzip.compress(b"") * 10_001, "parts"),
     ):
         path.write_bytes(data)
-        with pytest.raises(el.TraceError, match=said):
+        with pytest.raises(el.types.TraceError, match=said):
             el.Trace.load(path)
 
 
@@ -183,7 +183,7 @@ el.Cluster(el.Raft(3), seed=1).trace
 before = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
 try:
     el.Trace.load(sys.argv[1])
-except el.TraceError as error:
+except el.types.TraceError as error:
     print(error)
 print((resource.getrusage(resource.RUSAGE_SELF).ru_maxrss - before) >> 10)
 """
@@ -220,11 +220,13 @@ def test_a_replay_ends_when_it_takes_too_long(
     cluster.trace.save(path)
     monkeypatch.setattr(untrusted, "REPLAY_S", 0.01)
     monkeypatch.setattr(untrusted, "REPLAY_BYTES_PER_S", 1e12)
-    with pytest.raises(el.TraceError, match="takes more than 0 s, too long for a file of this"):
+    with pytest.raises(
+        el.types.TraceError, match="takes more than 0 s, too long for a file of this"
+    ):
         el.Trace.load(path)
     monkeypatch.undo()
     monkeypatch.setattr(untrusted, "REPLAY_MEMORY", -(2**60))
-    with pytest.raises(el.TraceError, match="MB, too much for a file of this size"):
+    with pytest.raises(el.types.TraceError, match="MB, too much for a file of this size"):
         el.Trace.load(path)
 
 
@@ -315,7 +317,7 @@ def test_traces_of_real_servers_are_held_to_bounds(
     if not said:
         assert "says something" in str(el.Trace.load(path))
         return
-    with pytest.raises(el.TraceError, match=said):
+    with pytest.raises(el.types.TraceError, match=said):
         el.Trace.load(path)
 
 
@@ -334,15 +336,15 @@ def test_the_budget_holds_in_the_middle_of_an_action(
     header = _header(el.Cluster(el.Raft(3), seed=1), 0)
     header["protocol"]["nodes"] = 10_000
     header["config"]["actions"] = {
-        "partition": [el.partition(left, right)],
-        "set_link": [el.set_link(el.Link(loss_probability=0.5), left, right)],
-        "at": [el.at(1, el.heal())] * 30_000,
+        "partition": [el.actions.partition(left, right)],
+        "set_link": [el.actions.set_link(el.Link(loss_probability=0.5), left, right)],
+        "at": [el.actions.at(1, el.actions.heal())] * 30_000,
     }[kind]
     path = tmp_path / "run.jsonl"
     path.write_bytes(_seal(header, ""))
     monkeypatch.setattr(untrusted, "REPLAY_S", 0.05)
     began = time.thread_time()
-    with pytest.raises(el.TraceError, match="takes more than 0 s"):
+    with pytest.raises(el.types.TraceError, match="takes more than 0 s"):
         el.Trace.load(path)
     assert time.thread_time() - began < 3
 

@@ -1,17 +1,21 @@
 """Runnable use cases and known hard cases of leader election."""
 
-from electionlab.classroom.case_studies import hard_cases as hard
-from electionlab.classroom.case_studies import use_cases as work
+from electionlab.classroom.case_studies import hard_cases, use_cases
 from electionlab.classroom.case_studies.case import Case, CaseResult, Cases
 from electionlab.classroom.case_studies.panels import Bars, Holders, Panel, Shares, Timeline
 
 #: Every case by name.
 #:
 #: >>> import electionlab as el
-#: >>> el.cases["herd"].title
+#: >>> el.classroom.cases["herd"].title
 #: 'The herd effect after a leader crashes'
 cases: Cases = Cases(
-    {one.name: one for part in (work, hard) for one in vars(part).values() if isinstance(one, Case)}
+    {
+        one.name: one
+        for part in (use_cases, hard_cases)
+        for one in vars(part).values()
+        if isinstance(one, Case)
+    }
 )
 
 __all__ = ["Bars", "Case", "CaseResult", "Cases", "Holders", "Panel", "Shares", "Timeline", "cases"]

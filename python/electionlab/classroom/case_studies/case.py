@@ -8,6 +8,7 @@ import textwrap
 from collections.abc import Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, TypeVar
 
+from electionlab._util.call_errors import explained
 from electionlab._util.validation import Named, whole_number
 from electionlab.classroom.case_studies.panels import Panel
 from electionlab.cluster.cluster import Cluster
@@ -47,6 +48,7 @@ def findings(facts: dict[str, Fact], clusters: dict[str, Cluster], *panels: Pane
     return Findings(facts=facts, clusters=clusters, panels=panels)
 
 
+@explained
 @dataclasses.dataclass(frozen=True, kw_only=True)
 class CaseResult:
     """The result of running a case.
@@ -92,12 +94,13 @@ class CaseResult:
         return "\n".join([*lines, "", *_filled(f"Source: {self.case.source}")])
 
 
+@explained
 @dataclasses.dataclass(frozen=True, kw_only=True)
 class Case:
     """A use case or a known hard case of leader election that can be run.
 
     Attributes:
-        name: Its key in `electionlab.cases`.
+        name: Its key in `electionlab.classroom.cases`.
         title: A few words.
         kind: "use" or "hard".
         question: The question that the case answers.

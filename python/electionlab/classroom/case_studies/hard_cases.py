@@ -6,6 +6,7 @@ import math
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+from electionlab import actions
 from electionlab.classroom.case_studies.case import (
     Fact,
     Findings,
@@ -17,10 +18,8 @@ from electionlab.classroom.case_studies.case import (
 )  # fmt: skip
 from electionlab.classroom.case_studies.panels import Bars, Panel, Shares, Timeline
 from electionlab.cluster.cluster import Cluster
-from electionlab.model import actions
 from electionlab.model.network import Machine, Network, Resource
-from electionlab.model.protocols import make_protocol
-from electionlab.traces.availability import acknowledged_share
+from electionlab.protocols.catalog import make_protocol
 
 _BOTH = {"pre_vote": True, "check_quorum": True}
 
@@ -189,7 +188,7 @@ def _partial(
     for label, options in variants.items():
         found = measure(
             seed, runs, _cut_up,
-            lambda c: {"led": c.metrics["leaderships"], "share": acknowledged_share(c.trace)},
+            lambda c: {"led": c.metrics["leaderships"], "share": c.trace.acknowledged_share()},
             options=options, **how,
         )  # fmt: skip
         cluster = clusters[label] = _cut_up(seed, options=options, **how)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+from electionlab import actions
 from electionlab.classroom.case_studies.case import (
     Fact,
     Findings,
@@ -17,9 +18,8 @@ from electionlab.classroom.case_studies.case import (
 from electionlab.classroom.case_studies.kafka import TopicPartition
 from electionlab.classroom.case_studies.panels import Bars, Holders, Shares, Timeline
 from electionlab.cluster.cluster import Cluster
-from electionlab.model import actions
 from electionlab.model.network import Network, Resource
-from electionlab.model.protocols import Protocol, make_protocol
+from electionlab.protocols.catalog import Protocol, make_protocol
 from electionlab.traces.timeline import split_brain_spans
 
 _SAFE_RAFT = {"pre_vote": True, "check_quorum": True, "leader_stickiness": True}

@@ -10,8 +10,7 @@ import dataclasses
 from collections.abc import Callable
 from typing import NamedTuple
 
-from electionlab.conformance import rules
-from electionlab.conformance import spec as model
+from electionlab.conformance import rules, spec
 from electionlab.conformance.complete.storage import Queued, Storage
 from electionlab.conformance.record import (
     FROM_LEADER,
@@ -86,7 +85,7 @@ class Replay:
     def __init__(self, record: Record, lenient: bool) -> None:
         self._record, self._lenient = record, lenient
         self.excused: list[BrokenRuleError] = []
-        self._quorums = model.Quorums.of(record)
+        self._quorums = spec.Quorums.of(record)
         self._servers: dict[str, _Server] = {}
         self._queued: dict[Message, Queued] = {}
         self._leaders: dict[int, tuple[str, int]] = {}
@@ -142,9 +141,9 @@ class Replay:
     # --- elections --------------------------------------------------------------------------------
 
     def _new_term(self, s: _Server, e: Event, term: int) -> None:
-        if not model.adopts(s.term, term):
+        if not spec.adopts(s.term, term):
             raise rules.older_term(term, s.term, s.term_line)
-        if s.role == e.role == "leader" and not model.leads_on():
+        if s.role == e.role == "leader" and not spec.leads_on():
             deed = f"moves from term {s.term} to term {term} without stepping down as leader"
             raise BrokenRuleError("leader_keeps_its_term", deed, s.term_line)
         runs = e.role != "follower"
@@ -166,9 +165,9 @@ class Replay:
         asked = s.request
         if asked and (asked.message.kind, asked.message.sender) != ("VoteRequest", to):
             asked = None
-        if asked and not model.adopts(s.term, asked.message.term):
+        if asked and not spec.adopts(s.term, asked.message.term):
             raise rules.stale_term(to, asked.message.term, s.term, asked.line)
-        if not model.grants_after(s.vote, to):
+        if not spec.grants_after(s.vote, to):
             raise rules.second_vote(s.term, to, s.vote, s.votes.get(s.term, 0))
         if asked is None:
             if to == s.name:
@@ -177,7 +176,7 @@ class Replay:
             raise BrokenRuleError("message_was_sent", deed)
         theirs = asked.message.at_term or 0, asked.message.at or 0
         last_term = s.log.term_at(s.log.last)
-        if last_term is not None and not model.grants_log((last_term, s.log.last), theirs):
+        if last_term is not None and not spec.grants_log((last_term, s.log.last), theirs):
             raise rules.stale_log(to, theirs, (last_term, s.log.last), asked.line)
         if s.vote != to:
             s.vote, s.votes[s.term] = to, e.line
@@ -186,19 +185,19 @@ class Replay:
     def _new_role(self, s: _Server, e: Event, role: str) -> None:
         if role == "leader":
             self._win(s, e)
-        elif not model.becomes(s.role, role):
+        elif not spec.becomes(s.role, role):
             raise rules.same_term(role, s.term, s.role, s.term_line)
         s.role = role
 
     def _win(self, s: _Server, e: Event) -> None:
         first, line = self._leaders.setdefault(s.term, (s.name, e.line))
-        if first != s.name and not model.may_share_term():
+        if first != s.name and not spec.may_share_term():
             raise rules.second_leader(s.term, first, line)
-        if not model.becomes(s.role, "leader"):
+        if not spec.becomes(s.role, "leader"):
             raise rules.same_term("leader", s.term, s.role, s.term_line)
         self._needs_quorum(s, e, lambda: self._count_votes(s))
         for term, log, commit in reversed(self._commits):
-            if not model.may_lead(term, s.term, s.log.agrees(log, log.last)):
+            if not spec.may_lead(term, s.term, s.log.agrees(log, log.last)):
                 raise rules.incomplete_leader(s.term, log.last, commit)
             if term < s.term:
                 break
@@ -248,14 +247,14 @@ class Replay:
         deed = f"drops its entries from index {index} on, although no new entry conflicts with them"
         return BrokenRuleError(rule, deed, s.request.line if s.request else 0)
 
-    def _accept(self, s: _Server, e: Event) -> model.Appended | None:
+    def _accept(self, s: _Server, e: Event) -> spec.Appended | None:
         """Lets the server accept the message from a leader that it is handling, if there is one."""
         if s.request is None or s.request.message.kind not in FROM_LEADER:
             return None
         m, line, leaders, own, _ = s.request
-        if not model.adopts(s.term, m.term):
+        if not spec.adopts(s.term, m.term):
             raise rules.stale_term(m.sender, m.term, s.term, line)
-        result = model.appends(own, leaders, m)
+        result = spec.appends(own, leaders, m)
         previous = m.at or 0
         if result is None:
             if m.kind == "Heartbeat":
@@ -285,7 +284,7 @@ class Replay:
         s.commit = commit
         _, log, earlier = self._commits[-1] if self._commits else (0, Log(), e)
         index = min(commit, log.last)
-        if not model.may_both_commit(s.log.agrees(log, index)):
+        if not spec.may_both_commit(s.log.agrees(log, index)):
             deed = f"commits a different entry {index} than server {earlier.server} did"
             raise BrokenRuleError(
                 "state_machine_safety", f"{deed} {at(earlier.line)}", earlier.line
@@ -352,7 +351,7 @@ class Replay:
 
     def _reply(self, s: _Server, e: Event, m: Message) -> None:
         asked = s.request
-        if asked and asked.message.term != s.term and model.adopts(s.term, asked.message.term):
+        if asked and asked.message.term != s.term and spec.adopts(s.term, asked.message.term):
             deed = f"answers a request of term {asked.message.term}, but stays in term {s.term}"
             raise BrokenRuleError("newer_term_adopted", deed, asked.line)
         if m.ok and m.kind == "VoteReply":
@@ -411,7 +410,7 @@ class Replay:
             name, line = self._leaders[term]
             deed = f"answers a read in term {s.term}, but server {name} won term {term} {at(line)}"
             raise BrokenRuleError("replaced_leaders_answer_no_read", deed, line)
-        elif e.kind == "answer" and not model.answers_read(s.commit >= s.first_own):
+        elif e.kind == "answer" and not spec.answers_read(s.commit >= s.first_own):
             deed = f"answers a read before it has committed an entry of its term {s.term}"
             raise BrokenRuleError("read_after_own_commit", deed)
 
@@ -420,7 +419,7 @@ class Replay:
         on_apply = self._record.voters is None
         before, changing = self._voters(s), s.change > s.commit
         reason = ""
-        if not model.begins_change(on_apply or s.commit >= s.first_own, changing):
+        if not spec.begins_change(on_apply or s.commit >= s.first_own, changing):
             what = f"the change in entry {s.change}" if changing else "an entry of its own term"
             reason = f"before it has committed {what}"
         elif before and e.detail and not self._quorums.may_follow(before, e.detail):

@@ -11,8 +11,7 @@ import math
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from electionlab.conformance import rules
-from electionlab.conformance import spec as model
+from electionlab.conformance import rules, spec
 from electionlab.conformance.partial.timeline import Timeline
 from electionlab.conformance.record import (
     FROM_LEADER,
@@ -143,7 +142,7 @@ class Facts:
         self._forget(e)
         m, memory = e.message, self._memory[e.server]
         if e.term is not None and e.term != memory.term[0]:
-            if not model.adopts(memory.term[0], e.term):
+            if not spec.adopts(memory.term[0], e.term):
                 raise rules.older_term(e.term, *memory.term)
             memory = self._memory[e.server] = _Memory((e.term, e.line), commit=memory.commit)
         if e.term is not None and e.vote == NOBODY and memory.vote[0] != NOBODY:
@@ -176,7 +175,7 @@ class Facts:
     def _message(self, e: Event, m: Message) -> None:
         if m.kind in FROM_LEADER:
             self._leads(e, m.sender, m.term)
-        if m.ok and m.kind in FROM_LEADER and e.term and not model.adopts(e.term, m.term):
+        if m.ok and m.kind in FROM_LEADER and e.term and not spec.adopts(e.term, m.term):
             raise rules.stale_term(m.sender, m.term, e.term)
         if e.kind == "send":
             if claim := rules.false_claim(m, e.term, e.commit, e.last):
@@ -196,7 +195,7 @@ class Facts:
             ends.append(end)
 
     def _role(self, e: Event, term: int, role: str, memory: _Memory) -> None:
-        if memory.role and memory.role[0] != role and not model.becomes(memory.role[0], role):
+        if memory.role and memory.role[0] != role and not spec.becomes(memory.role[0], role):
             raise rules.same_term(role, term, *memory.role)
         memory.role = role, e.line
         if role == "candidate" and (end := e.log_end):
@@ -205,20 +204,20 @@ class Facts:
     def _vote(self, e: Event, voter: str, term: int, to: str, stores: bool) -> None:
         memory = self._memory[voter]
         if voter == e.server and term == e.term:
-            if not model.grants_after(memory.vote[0], to):
+            if not spec.grants_after(memory.vote[0], to):
                 raise rules.second_vote(term, to, *memory.vote)
             if memory.vote[0] == NOBODY:
                 memory.vote = to, e.line
         if stores or voter != e.server or e.line > self.setting.last_restart[voter]:
             first, line = self.final[term].setdefault(voter, (to, e.line))
-            if not model.grants_after(first, to):
+            if not spec.grants_after(first, to):
                 raise rules.second_vote(term, to, first, line).by(voter)
         if to != voter and self.setting.last_restart.get(to) == 0:
             self.final[term].setdefault(to, (to, e.line))  # the candidate has voted for itself
 
     def _leads(self, e: Event, server: str, term: int) -> None:
         first, line = self.leaders.setdefault(term, (server, e.line))
-        if first != server and not model.may_share_term():
+        if first != server and not spec.may_share_term():
             raise rules.second_leader(term, first, line).by(server)
 
     def _log(self, e: Event, memory: _Memory) -> None:
@@ -228,7 +227,7 @@ class Facts:
         if e.kind == "apply":
             index, value = e.detail
             first = self._applied.setdefault(index, e)
-            if not model.may_both_commit(first.detail == e.detail):
+            if not spec.may_both_commit(first.detail == e.detail):
                 deed = (
                     f"applies {value} as entry {index}, but server {first.server} applied "
                     f"{first.detail[1]} {at(first.line)}"

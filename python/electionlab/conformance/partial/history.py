@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import collections
 
-from electionlab.conformance import spec as model
+from electionlab.conformance import spec
 from electionlab.conformance.partial.facts import Facts
 from electionlab.conformance.record import Entry, Event
 from electionlab.conformance.rules import BrokenRuleError, Budget, at
@@ -43,9 +43,9 @@ class History:
         self._add_elections()
         for e in facts.events:
             self._add_event(e)
-        if not model.commits_old_entry():
+        if not spec.commits_old_entry():
             self._add_own_commits()
-        if not model.may_lead(commit_term=1, term=2, has_entry=False):
+        if not spec.may_lead(commit_term=1, term=2, has_entry=False):
             self._hand_down_commits()
 
     def is_own(self, term: int, index: int) -> bool:

@@ -13,8 +13,7 @@ import collections
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any, NamedTuple
 
-from electionlab.conformance import rules
-from electionlab.conformance import spec as model
+from electionlab.conformance import rules, spec
 from electionlab.conformance.partial.facts import Facts
 from electionlab.conformance.partial.history import History
 from electionlab.conformance.record import FROM_LEADER, NOBODY, Entry, Event, Message, Voters
@@ -44,7 +43,7 @@ class Schedule:
     def __init__(self, facts: Facts, history: History, budget: Budget) -> None:
         self._facts, self._history, self._budget = facts, history, budget
         self._record, self._timelines = facts.record, facts.timelines
-        self._quorums = model.Quorums.of(facts.record)
+        self._quorums = spec.Quorums.of(facts.record)
         self._fixed = facts.record.voters if facts.record.fixed else None
         self._placed = dict.fromkeys(facts.record.servers, 0)  # each server's last placed line
         self._line = 0  # of the event that is being placed
@@ -146,7 +145,7 @@ class Schedule:
 
     def _vote_gap(self, voter: str, term: int, to: str) -> _Gap:
         vote, line = self._facts.final[term].get(voter, (NOBODY, 0))
-        if not model.grants_after(vote, to):
+        if not spec.grants_after(vote, to):
             return _Gap(line, False)
         shown = self._timelines[voter].votes.get(term, {}).items()
         return self._gap_in(voter, term, max((n for vote, n in shown if vote != to), default=0))
@@ -192,7 +191,7 @@ class Schedule:
         theirs = self._facts.candidates_log(term, to)
         if theirs and voter != to:
             for entry in [own] if own else self._entries_at_vote(voter, term, to):
-                if not model.grants_log(entry[:2], theirs[:2]):
+                if not spec.grants_log(entry[:2], theirs[:2]):
                     line = theirs.line if own else entry.line
                     return rules.stale_log(to, theirs[:2], entry[:2], line).by(voter)
         return None

@@ -13,7 +13,7 @@ from typing import Any
 from electionlab._util.validation import whole_number
 from electionlab.conformance.record import NOBODY, Disk, Event, Log, Message, Record, number
 from electionlab.conformance.rules import RULES
-from electionlab.model.protocols import make_protocol
+from electionlab.protocols.catalog import make_protocol
 from electionlab.traces.trace import VERSION
 
 _KINDS = {

@@ -4,6 +4,10 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from electionlab._util.optional import require
+
+require("matplotlib")
+
 import numpy as np
 from matplotlib.artist import Artist
 from matplotlib.axes import Axes

@@ -16,8 +16,8 @@ import numpy as np
 
 from electionlab._util.progress import counted
 from electionlab._util.validation import no_such, whole_number
-from electionlab.model import protocols
-from electionlab.model.presets import etcd_options, presets
+from electionlab.protocols import catalog
+from electionlab.protocols.presets import etcd_options, presets
 from electionlab.real.calibration.result import Calibration, Formula, Measured
 from electionlab.real.cluster import RealCluster
 from electionlab.real.contest import Contest
@@ -230,8 +230,7 @@ def compare_etcd_lease(measured: Measured, *, trials: int = TRIALS, seed: int = 
     the TTL from the kill.
     """
     granted = 1000.0 * measured.system["granted_s"]
-    make = getattr(protocols, "EtcdRecipe")  # noqa: B009  (made by name, for each protocol)
-    protocol = make(
+    protocol = catalog.EtcdRecipe(
         nodes=measured.system["contenders"], session_ttl_ms=granted, keep_alive_poll_ms=1,
         server_poll_ms=LEASE_LOOK_MS,
     )  # fmt: skip
@@ -279,8 +278,7 @@ def compare_zk_session(measured: Measured, *, trials: int = TRIALS, seed: int = 
     """
     session, tick = float(measured.system["session_ms"]), float(measured.system["tick_ms"])
     pings = [max(session / 3 - 10.0 * j, 10.0 * j) for j in range(1, 41)]
-    make = getattr(protocols, "ZkRecipe")  # noqa: B009
-    protocol = make(
+    protocol = catalog.ZkRecipe(
         nodes=measured.system["contenders"], session_timeout_ms=session, tick_ms=tick,
         look_interval_ms=0, connect_timeout_ms=(session / 3, session / 3 + 1000),
         ping_interval_ms=(min(pings), max(pings)),

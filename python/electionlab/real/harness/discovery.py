@@ -13,7 +13,7 @@ import subprocess
 from collections.abc import Sequence
 from pathlib import Path
 
-from electionlab.real.harness import zookeeper_auth as zookeeper_guards
+from electionlab.real.harness import zookeeper_auth
 from electionlab.real.harness.install import NotInstalledError, zookeeper_folder
 
 
@@ -171,5 +171,5 @@ def need_kazoo() -> None:
 def credentials() -> dict[str, str]:
     """The environment variables with which contenders reach guarded servers; never in a trace."""
     etcd_names = ("ETCDCTL_CACERT", "ETCDCTL_CERT", "ETCDCTL_KEY", "ETCDCTL_USER")
-    names = (*etcd_names, *zookeeper_guards.NAMES)
+    names = (*etcd_names, *zookeeper_auth.NAMES)
     return {name: os.environ[name] for name in names if name in os.environ}

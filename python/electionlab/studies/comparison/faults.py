@@ -7,8 +7,9 @@ import random
 from collections.abc import Callable
 from typing import Any
 
-from electionlab.model import actions, network
-from electionlab.model.actions import Action
+from electionlab import actions, delays
+from electionlab.actions import Action
+from electionlab.model import network
 from electionlab.model.network import Machine
 from electionlab.studies.comparison.settings import DELAY_MS
 
@@ -90,7 +91,7 @@ def again(action: Action, given: FaultContext, *, every: float, lasts: float) ->
     return actions.at_random(
         action,
         every_ms=every * t,
-        repair_after_ms=network.exponential((lasts - 0.5) * t, min_ms=t / 2),
+        repair_after_ms=delays.exponential((lasts - 0.5) * t, min_ms=t / 2),
         until_ms=given.end_ms,
         keep_up=3,
     )
@@ -101,7 +102,7 @@ def _leader_crashes(given: FaultContext) -> Action:
 
 
 def _late_links(given: FaultContext) -> list[Action]:
-    tail = network.hyperexponential(3, 2 * given.timeout_ms, 0.03, min_ms=DELAY_MS[0])
+    tail = delays.hyperexponential(3, 2 * given.timeout_ms, 0.03, min_ms=DELAY_MS[0])
     return [
         actions.at(0, actions.set_link(network.Link(one_way_delay_ms=tail))),
         actions.at(given.end_ms, actions.set_link(network.Link(one_way_delay_ms=DELAY_MS))),

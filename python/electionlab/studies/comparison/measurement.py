@@ -10,7 +10,8 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 import numpy.typing as npt
 
-from electionlab.sweeps import intervals as _intervals
+from electionlab._util.optional import require
+from electionlab.sweeps import intervals
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -59,6 +60,7 @@ class Measurement:
 
 def frame_of(measurements: Sequence[Measurement]) -> pd.DataFrame:
     """Returns one row per measurement, with the columns of `Measurement`."""
+    require("pandas")
     import pandas as pd
 
     return pd.DataFrame([vars(one) for one in measurements])
@@ -67,7 +69,7 @@ def frame_of(measurements: Sequence[Measurement]) -> pd.DataFrame:
 def share(hits: npt.NDArray[Any]) -> Figure:
     """The share of the runs in which something holds."""
     count, runs = int(np.count_nonzero(hits)), len(hits)
-    return (count / runs, *_intervals.of_share(count, runs), runs, 0)
+    return (count / runs, *intervals.of_share(count, runs), runs, 0)
 
 
 def mean(values: Iterable[float], low: float = -math.inf, high: float = math.inf) -> Figure:
@@ -75,9 +77,9 @@ def mean(values: Iterable[float], low: float = -math.inf, high: float = math.inf
     known, failed = _known(values)
     value = float(known.mean()) if known.size else math.nan
     ends = (
-        _intervals.of_mean(known)
+        intervals.of_mean(known)
         if math.isinf(low)
-        else _intervals.of_bounded_mean(np.clip(known, low, high), low, high)
+        else intervals.of_bounded_mean(np.clip(known, low, high), low, high)
     )
     return (value, *ends, known.size, failed)
 
@@ -86,13 +88,13 @@ def quantile(values: Iterable[float], level: float) -> Figure:
     """A quantile of those that are known (not NaN)."""
     known, failed = _known(values)
     value = float(np.quantile(known, level)) if known.size else math.nan
-    return (value, *_intervals.of_quantile(known, level), known.size, failed)
+    return (value, *intervals.of_quantile(known, level), known.size, failed)
 
 
 def per_hour(counts: npt.NDArray[Any], hours: float) -> Figure:
     """A rate, from the counts of runs of so many hours."""
     value = float(counts.sum()) / (hours * len(counts))
-    return (value, *_intervals.of_rate(counts, hours), len(counts), 0)
+    return (value, *intervals.of_rate(counts, hours), len(counts), 0)
 
 
 def _known(values: Iterable[float]) -> tuple[npt.NDArray[np.float64], int]:

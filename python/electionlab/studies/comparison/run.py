@@ -11,10 +11,12 @@ import math
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
+from electionlab._util.call_errors import explained
+from electionlab._util.optional import require
 from electionlab._util.progress import counted
 from electionlab._util.validation import above_zero, whole_number
-from electionlab.model.protocols import PROTOCOLS, Protocol
 from electionlab.model.user_protocol import UserProtocol
+from electionlab.protocols.catalog import PROTOCOLS, Protocol
 from electionlab.studies.comparison.faults import FAULTS
 from electionlab.studies.comparison.measurement import Measurement, frame_of
 from electionlab.studies.comparison.runner import PAUSES, STEPS, Bench, Plan
@@ -35,6 +37,7 @@ FAMILIAR: dict[str, tuple[str, str, str]] = {
 }
 
 
+@explained
 class Comparison:
     """Protocols side by side; see `compare`.
 
@@ -154,6 +157,7 @@ class Comparison:
 
         Use `to_frame` for the exact values.
         """
+        require("pandas")
         import pandas as pd
 
         rows = []
@@ -226,6 +230,7 @@ class Comparison:
         leaders under random partitions, and the share of runs with two leaders in one epoch. Speed
         is the median downtime after a crash. Brackets give 95 % intervals.
         """
+        require("pandas")
         import pandas as pd
 
         rows = []
@@ -335,6 +340,7 @@ def _subjects(protocols: Any, nodes: int | None, timeout_ms: float) -> tuple[lis
     return subjects, nodes
 
 
+@explained
 def compare(
     protocols: str
     | Protocol

@@ -11,8 +11,8 @@ import numpy as np
 
 from electionlab.cluster.cluster import Cluster
 from electionlab.model.network import Resource
-from electionlab.model.protocols import WITH_WORKLOAD
 from electionlab.model.user_protocol import UserProtocol
+from electionlab.protocols.catalog import WITH_WORKLOAD
 from electionlab.studies.comparison.costs import (
     Growth,
     first_messages,

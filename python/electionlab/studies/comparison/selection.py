@@ -10,12 +10,13 @@ from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
+from electionlab._util.call_errors import explained
 from electionlab._util.progress import counted
 from electionlab._util.validation import MAX_MS, above_zero, no_such, whole_number
 from electionlab.cluster.cluster import Cluster
 from electionlab.model.network import Machine, Network
-from electionlab.model.protocols import Protocol
 from electionlab.model.user_protocol import UserProtocol
+from electionlab.protocols.catalog import Protocol
 from electionlab.studies.comparison.faults import FAULTS, FaultContext
 from electionlab.studies.comparison.measurement import (
     Figure,
@@ -177,6 +178,7 @@ def ending_figures(found: Columns) -> dict[tuple[str, str], Figure]:
     }
 
 
+@explained
 class Requirements:
     """The requirements of an election as measured; see `requirements`.
 
@@ -214,6 +216,7 @@ class Requirements:
         return str(self.to_frame().drop(columns=["protocol"]).to_html(index=False))
 
 
+@explained
 def requirements(
     protocol: Protocol | UserProtocol,
     faults: str | Sequence[str] | Mapping[str, Mapping[str, Any] | Trouble] = tuple(FAULTS),
@@ -324,7 +327,9 @@ def _troubles(
     if isinstance(faults, str):
         faults = [faults]
     if not isinstance(faults, Iterable):
-        raise ValueError(f"faults={faults!r}: must be names of electionlab.FAULTS, or a dict")
+        raise ValueError(
+            f"faults={faults!r}: must be names of electionlab.studies.FAULTS, or a dict"
+        )
     actors = actors_of(protocol)
     chosen: dict[str, Trouble] = {}
     for name in faults:

@@ -7,11 +7,12 @@ import math
 from collections.abc import Callable
 from typing import Any
 
+from electionlab._util.call_errors import explained
 from electionlab._util.validation import above_zero
 from electionlab.cluster.cluster import Cluster
 from electionlab.model.network import Network
-from electionlab.model.protocols import PROTOCOLS, Protocol, make_protocol
 from electionlab.model.user_protocol import UserProtocol
+from electionlab.protocols.catalog import PROTOCOLS, Protocol, make_protocol
 
 #: One-way delays of every comparison [ms].
 DELAY_MS = (5.0, 10.0)
@@ -73,6 +74,7 @@ UNPOLLED: dict[str, dict[str, Any]] = {"zk_recipe": {"look_interval_ms": 0.0}}
 _FIFO = ("le_lann", "franklin", "peterson")
 
 
+@explained
 def comparable(
     name: str, nodes: int = NODES, timeout_ms: float = TIMEOUT_MS, **options: Any
 ) -> Protocol:

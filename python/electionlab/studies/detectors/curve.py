@@ -1,8 +1,9 @@
 """Measures the trade-off between fast failure detection and false alarms.
 
     >>> import electionlab as el
-    >>> quality = el.nfd_s_quality(
-    ...     heartbeat_interval_ms=100, freshness_shift_ms=150, one_way_delay_ms=el.exponential(20),
+    >>> quality = el.sweeps.formulas.nfd_s_quality(
+    ...     heartbeat_interval_ms=100, freshness_shift_ms=150,
+    ...     one_way_delay_ms=el.delays.exponential(20),
     ...     loss_probability=0.01)
     >>> round(quality.mistake_recurrence_ms), round(quality.mistake_duration_ms, 2)
     (104934, 24.14)
@@ -20,11 +21,14 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 import numpy.typing as npt
 
+from electionlab._util.call_errors import explained
+from electionlab._util.optional import require
 from electionlab._util.validation import milliseconds
-from electionlab.model.network import Machine, Network, lognormal
-from electionlab.model.protocols import make_protocol
-from electionlab.sweeps import intervals as _intervals
-from electionlab.sweeps.experiments import watch
+from electionlab.delays import lognormal
+from electionlab.experiments import watch
+from electionlab.model.network import Machine, Network
+from electionlab.protocols.catalog import make_protocol
+from electionlab.sweeps import intervals
 from electionlab.sweeps.formulas import NfdQuality, nfd_s_quality
 from electionlab.sweeps.run import complete, sweep
 
@@ -64,12 +68,12 @@ def _line(
     known = found[~np.isnan(found)]
     seconds = observe_ms / 1e3
     total = int(mistakes.sum())
-    rate = _intervals.of_rate(mistakes, seconds)
+    rate = intervals.of_rate(mistakes, seconds)
     nothing = math.nan, math.nan  # too few mistakes to say how they spread
     few = total < 5
-    lasting = nothing if few else _intervals.of_ratio(suspected, mistakes)
+    lasting = nothing if few else intervals.of_ratio(suspected, mistakes)
     right = 1 - suspected / observe_ms
-    accuracy = nothing if few else _intervals.of_mean(right)
+    accuracy = nothing if few else intervals.of_mean(right)
     line: dict[str, Any] = {
         "detector": detector,
         "parameter": PARAMETERS[detector],
@@ -77,7 +81,7 @@ def _line(
         "trials": int(mistakes.size),
         "detection_ms": float(known.mean()) if known.size else math.nan,
     }
-    line["detection_low_ms"], line["detection_high_ms"] = _intervals.of_mean(known)
+    line["detection_low_ms"], line["detection_high_ms"] = intervals.of_mean(known)
     for percent in (50, 95, 99):
         line[f"detection_p{percent}_ms"] = (
             float(np.percentile(known, percent)) if known.size else math.nan
@@ -96,6 +100,7 @@ def _line(
     return line
 
 
+@explained
 @dataclasses.dataclass(frozen=True, eq=False, repr=False)
 class DetectorCurve:
     """What `detector_curve` measured.
@@ -132,7 +137,7 @@ class DetectorCurve:
         return tuple(dict.fromkeys(self.figures["detector"]))
 
     def plot(self, *, ax: Axes | None = None, size: Size | None = None) -> Axes:
-        """Draws the curves; see `electionlab.plot_detector_curve`."""
+        """Draws the curves; see `electionlab.studies.plot_detector_curve`."""
         from electionlab.studies.detectors.plot import draw_detector_curve
 
         return draw_detector_curve(self, ax=ax, size=size)
@@ -201,6 +206,7 @@ def _read_detectors(
     return values
 
 
+@explained
 def detector_curve(
     detectors: Mapping[str, Sequence[float] | None] | Iterable[str] | str | None = None,
     *,
@@ -245,6 +251,7 @@ def detector_curve(
     Raises:
         ValueError: An argument is out of range; the message names it.
     """
+    require("pandas")
     import pandas as pd
 
     values = _read_detectors(detectors)
@@ -257,7 +264,9 @@ def detector_curve(
             continue
         parameter, tried = PARAMETERS[name], list(dict.fromkeys(chosen))
         given = {**(options or {}), "detector": name, parameter: tried[0]}
-        heartbeat = make_protocol("heartbeat_election", 2, {**given, "heartbeat_interval_ms": interval})
+        heartbeat = make_protocol(
+            "heartbeat_election", 2, {**given, "heartbeat_interval_ms": interval}
+        )
         found = sweep(
             heartbeat, {parameter: tried}, experiment=experiment, network=link, machine=nodes,
             trials=trials, seed=seed, threads=threads, progress=progress,
@@ -275,6 +284,7 @@ def detector_curve(
     )
 
 
+@explained
 def plot_detector_curve(
     curve: DetectorCurve | None = None, *, ax: Axes | None = None, size: Size | None = None
 ) -> Axes:

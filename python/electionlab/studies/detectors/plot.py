@@ -4,6 +4,10 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from electionlab._util.optional import require
+
+require("matplotlib")
+
 import numpy as np
 from matplotlib.artist import Artist
 from matplotlib.axes import Axes
@@ -29,7 +33,7 @@ _LOOKS = {
 def draw_detector_curve(
     curve: DetectorCurve, *, ax: Axes | None = None, size: Size | None = None
 ) -> Axes:
-    """Draws what `electionlab.plot_detector_curve` describes."""
+    """Draws what `electionlab.studies.plot_detector_curve` describes."""
     ax = style.axes_or_new(ax, 5.6, 4.2)
     entries: list[tuple[Artist, str]] = []
     for detector in curve.detectors:

@@ -22,10 +22,12 @@ from typing import TYPE_CHECKING, Any
 import numpy as np
 import numpy.typing as npt
 
-from electionlab._util.call_errors import explain_calls
-from electionlab.model.network import DelayLike, Machine, Network, exponential, hyperexponential
-from electionlab.model.protocols import make_protocol
-from electionlab.sweeps.experiments import leader_crash
+from electionlab._util.call_errors import explained
+from electionlab._util.optional import require
+from electionlab.delays import DelayLike, exponential, hyperexponential
+from electionlab.experiments import leader_crash
+from electionlab.model.network import Machine, Network
+from electionlab.protocols.catalog import make_protocol
 from electionlab.sweeps.result import Sweep
 from electionlab.sweeps.run import sweep
 
@@ -49,6 +51,7 @@ HORIZON_MS = 700_000.0
 LOGS: tuple[tuple[int, int], ...] = ((1, 2), (1, 2), (1, 2), (1, 1), (1, 1))
 
 
+@explained
 @dataclasses.dataclass(frozen=True, kw_only=True)
 class Model:
     """The timing of servers and links. The rest of the experiment is fixed.
@@ -197,6 +200,7 @@ def _read_curve(curve: Any) -> tuple[float, float]:
     return bounds
 
 
+@explained
 def run(
     trials: int = 1000,
     seed: int = 16,
@@ -305,6 +309,7 @@ class Fig16:
             Columns curve (category), trial (0 and up, within its curve), downtime_ms (NaN: given
             up) and censored.
         """
+        require("pandas")
         import pandas as pd
 
         sizes = [len(times) for times in self.downtime_ms.values()]
@@ -330,6 +335,7 @@ class Fig16:
             fall on an abandoned one. The mean and maximum cover only finished trials. Published
             columns are NaN for curves that are not in the paper.
         """
+        require("pandas")
         import pandas as pd
 
         known = published()
@@ -405,6 +411,3 @@ def _quantile(times: npt.NDArray[np.float64], p: float) -> float:
 
 def _number(value: float) -> str:
     return "-" if math.isnan(value) else f"{value:,.1f}"
-
-
-explain_calls(__name__, ["Model", "run"])

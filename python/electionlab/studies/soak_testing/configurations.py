@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple
 
-from electionlab.model import protocols as el
-from electionlab.model.protocols import Protocol
+from electionlab.protocols import catalog
+from electionlab.protocols.catalog import Protocol
 from electionlab.studies.soak_testing.nemesis import KINDS
 from electionlab.studies.soak_testing.recovery_bounds import DISK
 from electionlab.studies.soak_testing.run import Soak, soak
@@ -38,37 +38,39 @@ _SHORT = {
 _NO_WAIT = (*DISK, "pause", "slow node", "slow disk", "clock drift", "early timer")
 
 SUBJECTS: dict[str, Subject] = {
-    "raft, as in the paper": Subject(el.Raft),
-    "raft, PreVote and CheckQuorum": Subject(_with(el.Raft, pre_vote=True, check_quorum=True)),
-    "raft, leases": Subject(_with(el.Raft, reads="lease", leader_stickiness=True)),
+    "raft, as in the paper": Subject(catalog.Raft),
+    "raft, PreVote and CheckQuorum": Subject(_with(catalog.Raft, pre_vote=True, check_quorum=True)),
+    "raft, leases": Subject(_with(catalog.Raft, reads="lease", leader_stickiness=True)),
     "raft_log, PreVote and CheckQuorum": Subject(
-        _with(el.RaftLog, pre_vote=True, check_quorum=True)
+        _with(catalog.RaftLog, pre_vote=True, check_quorum=True)
     ),
     "raft_log, leases and snapshots": Subject(
-        _with(el.RaftLog, pre_vote=True, reads="lease", snapshot_threshold=5, max_entries=2)
+        _with(catalog.RaftLog, pre_vote=True, reads="lease", snapshot_threshold=5, max_entries=2)
     ),
-    "multi_paxos": Subject(el.MultiPaxos),
-    "viewstamped": Subject(el.Viewstamped),
-    "zab": Subject(el.Zab),
-    "paxos": Subject(el.Paxos),
-    "lease, every fault": Subject(el.Lease),
-    "lease, one at a time": Subject(el.Lease, _NO_WAIT, one_leader_at_a_time=True),
-    "etcd_recipe": Subject(_with(el.EtcdRecipe, session_ttl_ms=2000)),
-    "kubernetes, as by default": Subject(_with(el.KubernetesLease, **_SHORT)),
-    "kubernetes, ReleaseOnCancel": Subject(_with(el.KubernetesLease, release_on_cancel=True, **_SHORT)),
-    "zk_recipe": Subject(el.ZkRecipe),
-    "zk_lock, Kafka": Subject(el.ZkLock),
-    "zk_lock, YARN": Subject(_with(el.ZkLock, flavour="yarn")),
+    "multi_paxos": Subject(catalog.MultiPaxos),
+    "viewstamped": Subject(catalog.Viewstamped),
+    "zab": Subject(catalog.Zab),
+    "paxos": Subject(catalog.Paxos),
+    "lease, every fault": Subject(catalog.Lease),
+    "lease, one at a time": Subject(catalog.Lease, _NO_WAIT, one_leader_at_a_time=True),
+    "etcd_recipe": Subject(_with(catalog.EtcdRecipe, session_ttl_ms=2000)),
+    "kubernetes, as by default": Subject(_with(catalog.KubernetesLease, **_SHORT)),
+    "kubernetes, ReleaseOnCancel": Subject(
+        _with(catalog.KubernetesLease, release_on_cancel=True, **_SHORT)
+    ),
+    "zk_recipe": Subject(catalog.ZkRecipe),
+    "zk_lock, Kafka": Subject(catalog.ZkLock),
+    "zk_lock, YARN": Subject(_with(catalog.ZkLock, flavour="yarn")),
     "zk_lock, YARN that gives up": Subject(
-        _with(el.ZkLock, flavour="yarn", unfenced="gives_up"), one_leader_at_a_time=True
+        _with(catalog.ZkLock, flavour="yarn", unfenced="gives_up"), one_leader_at_a_time=True
     ),
-    "invitation": Subject(el.Invitation),
-    "garcia_molina": Subject(el.GarciaMolina),
-    "bully": Subject(el.Bully),
-    "ring": Subject(el.Ring),
-    "heartbeat_election": Subject(el.HeartbeatElection),
-    "swim": Subject(el.Swim),
-    "omega": Subject(el.Omega),
+    "invitation": Subject(catalog.Invitation),
+    "garcia_molina": Subject(catalog.GarciaMolina),
+    "bully": Subject(catalog.Bully),
+    "ring": Subject(catalog.Ring),
+    "heartbeat_election": Subject(catalog.HeartbeatElection),
+    "swim": Subject(catalog.Swim),
+    "omega": Subject(catalog.Omega),
 }
 
 
@@ -80,10 +82,10 @@ def soaked(
     Args:
         names: Keys of `SUBJECTS`, or a protocol's name for all its rows. By default, all rows.
         each: Called with the name and the result of each finished row.
-        options: As for `electionlab.soak`.
+        options: As for `electionlab.studies.soak`.
 
     Raises:
-        ValueError: There is no such row, or `electionlab.soak` rejects an option.
+        ValueError: There is no such row, or `electionlab.studies.soak` rejects an option.
     """
     chosen = [line for line in SUBJECTS if not names or {line, line.split(",")[0]} & set(names)]
     for name in names:

@@ -6,11 +6,11 @@ import random
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
-from electionlab.model import actions
-from electionlab.model.actions import Action
+from electionlab import actions
+from electionlab.actions import Action
 from electionlab.model.network import Link
-from electionlab.model.protocols import Protocol
 from electionlab.model.user_protocol import UserProtocol
+from electionlab.protocols.catalog import Protocol
 from electionlab.studies.comparison.faults import sides
 
 _USUAL_MS = (5.0, 10.0)

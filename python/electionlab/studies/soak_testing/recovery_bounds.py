@@ -10,8 +10,8 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from electionlab.cluster.cluster import Cluster
-from electionlab.model.protocols import Protocol
 from electionlab.model.user_protocol import UserProtocol
+from electionlab.protocols.catalog import Protocol
 
 #: The largest one-way delay [ms].
 D = 10.0

@@ -1,7 +1,7 @@
 """Soak tests: inject storms of random faults, repair everything, and require agreement in time.
 
 >>> import electionlab as el
->>> found = el.soak(el.Raft(nodes=3), faults=1000)
+>>> found = el.studies.soak(el.Raft(nodes=3), faults=1000)
 >>> found.failures
 ()
 
@@ -23,14 +23,15 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from electionlab._core import run_scenario
+from electionlab._util.call_errors import explained
 from electionlab._util.progress import Counted, counted
 from electionlab._util.validation import above_zero, path_of, truth, whole_number
+from electionlab.actions import Action
 from electionlab.checker.shrinking import smallest
 from electionlab.cluster.cluster import Cluster, make_config
-from electionlab.model.actions import Action
 from electionlab.model.network import Network
-from electionlab.model.protocols import Protocol
 from electionlab.model.user_protocol import UserProtocol
+from electionlab.protocols.catalog import Protocol
 from electionlab.studies.soak_testing.nemesis import (
     CALM,
     KINDS,
@@ -224,6 +225,7 @@ def _entries(given: Mapping[str, Any]) -> str:
     )
 
 
+@explained
 @dataclasses.dataclass(frozen=True)
 class Soak:
     """The result of a soak.
@@ -338,6 +340,7 @@ def _play(
     return Soak(runs, hours, dict(faults), broken, agreed_ms, bound_ms, tuple(failures), limited)
 
 
+@explained
 def soak(
     protocol: AnyProtocol | Callable[[int], AnyProtocol],
     *,

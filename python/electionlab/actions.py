@@ -1,0 +1,628 @@
+"""Actions on a cluster: faults, and changes to messages, timers and state.
+
+Each function returns an action as a value. The `electionlab.Cluster` method of the same name
+performs it immediately. Scenarios and debugger sessions use the same names and arguments. Durations
+are in milliseconds.
+"""
+
+from __future__ import annotations
+
+import dataclasses
+import math
+from collections.abc import Iterable, Mapping
+from keyword import iskeyword
+from typing import Any
+
+from electionlab import _core
+from electionlab._core import PendingEvent
+from electionlab._util.call_errors import explained
+from electionlab._util.validation import whole_number
+from electionlab.delays import DELAY_KINDS, Delay, DelayLike, exponential
+from electionlab.model.network import Link, plain
+from electionlab.protocols.catalog import given_options
+
+__all__ = [
+    "Action",
+    "at",
+    "at_random",
+    "command",
+    "crash",
+    "cut",
+    "delay",
+    "deliver",
+    "drop",
+    "duplicate",
+    "fire",
+    "heal",
+    "isolate",
+    "partition",
+    "pause",
+    "restart",
+    "resume",
+    "send",
+    "set_clock",
+    "set_disk",
+    "set_link",
+    "set_options",
+    "set_state",
+    "set_timer",
+    "slow",
+    "start",
+    "tick",
+    "when",
+]
+
+#: A node by number; or "leader", "follower", "random", "trigger" (of a condition), or the name of a
+#: service, such as "lease manager".
+NodeLike = int | str
+#: One node, or several.
+NodesLike = NodeLike | Iterable[NodeLike]
+#: A message in flight: its entry in ``Cluster.pending``, its number, or its kind.
+MessageLike = int | str | PendingEvent
+
+
+class Action(dict[str, Any]):
+    """Something to do to a cluster, such as ``el.actions.crash(1)``. Pass it to ``Cluster.act``."""
+
+    def __repr__(self) -> str:
+        """The call that makes it, with the names of this package."""
+        return _shown_action(self)
+
+
+def _shown_delay(value: Any) -> str:
+    if isinstance(value, Mapping) and value.get("kind") in DELAY_KINDS:
+        return repr(Delay(value))
+    return repr(tuple(value) if isinstance(value, list) else value)
+
+
+def _shown_nodes(nodes: Any) -> str:
+    return repr(nodes[0] if isinstance(nodes, list) and len(nodes) == 1 else nodes)
+
+
+def _shown_ends(action: Mapping[str, Any], both_ways: bool | None = None) -> list[str]:
+    ends = [end for end in ("sender", "receiver") if end in action]
+    shown = [_shown_nodes(action[end]) for end in ends]
+    if len(ends) == 1:
+        shown = [f"{ends[0]}={shown[0]}"]
+    if action.get("both_ways", both_ways) != both_ways:
+        shown.append(f"both_ways={action['both_ways']!r}")
+    return shown
+
+
+def _shown_fields(fields: Mapping[str, Any]) -> list[str]:
+    plain_names = all(name.isidentifier() and not iskeyword(name) for name in fields)
+    return [f"{k}={v!r}" for k, v in fields.items()] if plain_names else [f"**{dict(fields)!r}"]
+
+
+def _shown_action(action: Mapping[str, Any]) -> str:
+    kind = action.get("action")
+    given = {k: v for k, v in action.items() if k != "action"}
+    if kind in ("cut", "heal"):
+        parts = _shown_ends(action, both_ways=False)
+    elif kind == "set_link":
+        fields = ", ".join(f"{k}={_shown_delay(v)}" for k, v in given["link"].items())
+        parts = [f"Link({fields})", *_shown_ends(action, both_ways=True)]
+    elif kind == "isolate":
+        parts = [_shown_nodes(given["node"])]
+    elif kind == "partition" and len(given["groups"]) == 1:
+        kind, parts = "isolate", [_shown_nodes(given["groups"][0])]
+    elif kind == "partition":
+        parts = [repr(group) for group in given["groups"]]
+    elif kind in ("deliver", "drop", "duplicate", "delay") and isinstance(given["message"], str):
+        by = [repr(given["by_ms"])] if kind == "delay" else []
+        parts = [repr(given["message"]), *by, *_shown_ends(action)]
+    elif kind == "send":
+        parts = [repr(given["message"]), *_shown_ends(action), *_shown_fields(given["fields"])]
+    elif kind == "set_state":
+        parts = [repr(given["node"]), *_shown_fields(given["fields"])]
+    elif kind == "set_options":
+        parts = [repr(given["node"]), *_shown_fields(given["options"])]
+    elif kind == "command":
+        said = _shown_fields(given.get("fields", {}))
+        parts = [repr(given["node"]), repr(given["command"]), *said]
+    elif kind == "at":
+        parts = [repr(given["at_ms"]), _shown_action(given["do"])]
+    elif kind == "when":
+        condition = [f"{k}={v!r}" for k, v in given["condition"].items()]
+        parts = [_shown_action(given["do"]), *condition]
+    elif kind == "at_random":
+        plan = {"every_ms" if k == "interval_ms" else k: v for k, v in given["plan"].items()}
+        inner = _shown_action(plan.pop("do"))
+        parts = [inner, *(f"{k}={_shown_delay(v)}" for k, v in plan.items())]
+    else:
+        parts = [f"{k}={_shown_delay(v)}" for k, v in given.items()]
+    return f"{kind}({', '.join(parts)})"
+
+
+def _inner(action: Any, first: str = "") -> Any:
+    if not isinstance(action, Mapping) or "action" not in action:
+        raise ValueError(f"action={action!r}: must be {first}an action such as el.actions.crash(1)")
+    return action
+
+
+def _action(kind: str, **entries: Any) -> Action:
+    return Action({"action": kind, **{k: plain(v) for k, v in entries.items() if v is not None}})
+
+
+def _lost(lose_disk: bool) -> Any:
+    """The value of ``lose_disk``, or None if it is false. The engine rejects non-booleans."""
+    kept = type(lose_disk).__name__ in ("bool", "bool_") and not lose_disk
+    return None if kept else lose_disk
+
+
+def nodes_of(name: str, nodes: NodesLike) -> list[NodeLike]:
+    """One node or several as a list: numbers in order, then names, which the engine knows."""
+    one = isinstance(nodes, (str, bytes)) or not isinstance(nodes, Iterable)
+    given: list[Any] = [nodes] if one else list(nodes)  # type: ignore[arg-type]
+    names = [node for node in given if isinstance(node, str)]
+    numbers = [node for node in given if not isinstance(node, str)]
+    return [*sorted(whole_number(name, node, 1, _core.max_nodes) for node in numbers), *names]
+
+
+def _ends(
+    kind: str, sender: NodesLike | None, receiver: NodesLike | None
+) -> dict[str, list[NodeLike]]:
+    if sender is None and receiver is None:
+        return {}
+    if sender is None or receiver is None:
+        raise ValueError(f"sender={sender!r}, receiver={receiver!r}: give both or neither")
+    ends = {"sender": nodes_of("sender", sender), "receiver": nodes_of("receiver", receiver)}
+    if not any(a != b for a in ends["sender"] for b in ends["receiver"]):
+        raise ValueError(
+            f"sender={sender!r}, receiver={receiver!r}: {kind} needs two different nodes"
+        )
+    return ends
+
+
+@explained
+def crash(
+    node: NodeLike = "leader", *, restart_after_ms: float | None = None, lose_disk: bool = False
+) -> Action:
+    """Crashes a node. It loses its memory, unfinished writes and unsent messages.
+
+    Args:
+        node: The node to crash.
+        restart_after_ms: Restart the node after this time. By default it stays down.
+        lose_disk: Restart it with an empty disk.
+    """
+    return _action(
+        "crash", node=node, restart_after_ms=restart_after_ms, lose_disk=_lost(lose_disk)
+    )
+
+
+@explained
+def restart(node: NodeLike, *, lose_disk: bool = False) -> Action:
+    """Restarts a crashed node. It keeps its disk unless ``lose_disk`` is true."""
+    return _action("restart", node=node, lose_disk=_lost(lose_disk))
+
+
+@explained
+def pause(node: NodeLike, *, resume_after_ms: float | None = None) -> Action:
+    """Freezes a node, as garbage collection or SIGSTOP would.
+
+    Its events are queued until `resume` is called or ``resume_after_ms`` has passed.
+    """
+    return _action("pause", node=node, resume_after_ms=resume_after_ms)
+
+
+@explained
+def resume(node: NodeLike) -> Action:
+    """Resumes a paused node, which then handles its queued events in order."""
+    return _action("resume", node=node)
+
+
+@explained
+def start(node: NodeLike, *, after_ms: float = 0.0) -> Action:
+    """Starts a node for the first time, after ``after_ms``. Overrides ``Machine.start_ms``."""
+    return _action("start", node=node, after_ms=after_ms)
+
+
+@explained
+def partition(*groups: NodesLike) -> Action:
+    """Cuts every link between nodes of different groups, both ways.
+
+    A node that is in no group keeps all its links, which allows partial partitions. If a group
+    contains "leader", the leader belongs to that group only. Inside `at_random`, omit the groups to
+    have them chosen at random.
+
+    Raises:
+        ValueError: There is only one group, or an empty one.
+    """
+    sides = [nodes_of("groups", group) for group in groups]
+    if len(sides) == 1 or not all(sides):
+        raise ValueError(f"groups={sides!r}: must be two or more groups with nodes in each")
+    return _action("partition", groups=sides)
+
+
+@explained
+def isolate(node: NodesLike) -> Action:
+    """Cuts off a node or a group of nodes from all others, including services."""
+    alone = nodes_of("node", node)
+    if not alone:
+        raise ValueError(f"node={node!r}: must be a node or a group with nodes in it")
+    return _action("isolate", node=alone)
+
+
+@explained
+def cut(
+    sender: NodesLike | None = None,
+    receiver: NodesLike | None = None,
+    *,
+    both_ways: bool = False,
+) -> Action:
+    """Cuts the links from the senders to the receivers. Messages in flight on them are lost.
+
+    Args:
+        sender: One or more nodes. Inside `at_random`, omit both ends to cut a random link.
+        receiver: One or more nodes.
+        both_ways: Also cut the opposite direction.
+    """
+    ends = _ends("cut", sender, receiver)
+    return Action({"action": "cut", **ends, "both_ways": both_ways})
+
+
+@explained
+def heal(
+    sender: NodesLike | None = None,
+    receiver: NodesLike | None = None,
+    *,
+    both_ways: bool = False,
+) -> Action:
+    """Restores the cut links from the senders to the receivers, by default all cut links.
+
+    Args:
+        sender: One or more nodes. Omit both ends to restore every link.
+        receiver: One or more nodes.
+        both_ways: Also restore the opposite direction.
+    """
+    ends = _ends("heal", sender, receiver)
+    return Action({"action": "heal", **ends, "both_ways": both_ways}) if ends else _action("heal")
+
+
+@explained
+def set_link(
+    link: Link,
+    sender: NodesLike | None = None,
+    receiver: NodesLike | None = None,
+    *,
+    both_ways: bool = True,
+) -> Action:
+    """Changes the delay, loss or duplication of the given links, by default of all links."""
+    if not isinstance(link, Link):
+        raise ValueError(f"link={link!r}: must be an electionlab.Link")
+    settings = Link(**{f.name: getattr(link, f.name) for f in dataclasses.fields(Link)})
+    ends = _ends("set_link", sender, receiver)
+    return Action({"action": "set_link", "link": plain(settings), **ends, "both_ways": both_ways})
+
+
+@explained
+def set_clock(
+    node: NodeLike, *, offset_ms: float | None = None, drift_ppm: float | None = None
+) -> Action:
+    """Steps a node's wall clock, or changes the rate of both its clocks.
+
+    Args:
+        node: The node whose clocks change.
+        offset_ms: Set the wall clock this far ahead of true time. By default it does not jump. The
+            monotonic clock, which timers and leases use, never jumps.
+        drift_ppm: Make both clocks run fast by this many parts per million. By default they keep
+            their rate.
+    """
+    return _action("set_clock", node=node, offset_ms=offset_ms, drift_ppm=drift_ppm)
+
+
+@explained
+def slow(node: NodeLike, processing_ms: DelayLike) -> Action:
+    """Makes a node spend ``processing_ms`` on each message in turn. 0 makes it fast again."""
+    return _action("slow", node=node, processing_ms=processing_ms)
+
+
+@explained
+def set_disk(node: NodeLike, write_delay_ms: DelayLike) -> Action:
+    """Makes each of a node's durable writes take ``write_delay_ms`` from now on."""
+    return _action("set_disk", node=node, write_delay_ms=write_delay_ms)
+
+
+def _message(
+    message: MessageLike, sender: NodesLike | None, receiver: NodesLike | None, copy: int | None
+) -> dict[str, Any]:
+    """Which message is meant, as the engine takes it."""
+    if isinstance(message, str):
+        ends = {"sender": sender, "receiver": receiver}
+        return {"message": message} | {
+            name: nodes_of(name, nodes) for name, nodes in ends.items() if nodes is not None
+        }
+    if sender is not None or receiver is not None:
+        raise ValueError(
+            f"sender={sender!r}, receiver={receiver!r}: allowed only with a message kind, as in "
+            "deliver('VoteRequest', 1, 2)"
+        )
+    if not isinstance(message, PendingEvent):
+        return {"message": message, "copy": copy}
+    if message.kind == "waiting":
+        raise ValueError(
+            f"message={message!r}: is not in flight; it is queued and must wait its turn"
+        )
+    if message.kind != "message":
+        raise ValueError(f"message={message!r}: must be a message in flight; see pending")
+    return {"message": message.message, "copy": message.copy}
+
+
+@explained
+def deliver(
+    message: MessageLike,
+    sender: NodesLike | None = None,
+    receiver: NodesLike | None = None,
+    *,
+    copy: int | None = None,
+) -> Action:
+    """Delivers a message in flight now. Given a timer from ``pending``, fires that timer.
+
+    Args:
+        message: An entry of ``Cluster.pending``, a message number (which duplicates share) or a
+            message kind. If several messages match, the one that is due first is delivered.
+        sender: With a kind, match only messages from these nodes.
+        receiver: With a kind, match only messages to these nodes.
+        copy: With a number, selects one of the duplicates; see ``PendingEvent.copy``.
+    """
+    if isinstance(message, PendingEvent) and message.kind == "timer":
+        return fire(message)
+    return _action("deliver", **_message(message, sender, receiver, copy))
+
+
+@explained
+def drop(
+    message: MessageLike,
+    sender: NodesLike | None = None,
+    receiver: NodesLike | None = None,
+    *,
+    copy: int | None = None,
+) -> Action:
+    """Drops a message in flight. Takes the same arguments as `deliver`."""
+    return _action("drop", **_message(message, sender, receiver, copy))
+
+
+@explained
+def duplicate(
+    message: MessageLike,
+    sender: NodesLike | None = None,
+    receiver: NodesLike | None = None,
+    *,
+    copy: int | None = None,
+) -> Action:
+    """Duplicates a message in flight. Takes the same arguments as `deliver`."""
+    return _action("duplicate", **_message(message, sender, receiver, copy))
+
+
+@explained
+def delay(
+    message: MessageLike,
+    by_ms: float,
+    sender: NodesLike | None = None,
+    receiver: NodesLike | None = None,
+    *,
+    copy: int | None = None,
+) -> Action:
+    """Delays a message in flight by ``by_ms``. See `deliver` for the other arguments."""
+    return _action("delay", **_message(message, sender, receiver, copy), by_ms=by_ms)
+
+
+@explained
+def send(message: str, /, sender: NodesLike, receiver: NodesLike, **fields: Any) -> Action:
+    """Injects a message into the network: ``send("VoteRequest", 2, 1, term=7)``.
+
+    Like any other message from that node, it takes time to arrive and is lost on a cut link.
+
+    Args:
+        message: The kind of message.
+        sender: One or more nodes. Each sends its own message.
+        receiver: One or more nodes.
+        fields: The message's fields. Omitted fields are 0, False or empty.
+    """
+    ends = {"sender": nodes_of("sender", sender), "receiver": nodes_of("receiver", receiver)}
+    return Action({"action": "send", "message": message, **ends, "fields": plain(fields)})
+
+
+@explained
+def tick(node: NodeLike, for_ms: float) -> Action:
+    """Advances the clocks of a single node, and fires its timers in order as they come due.
+
+    Time stands still for the other nodes and for messages in flight. A repeating timer, such as a
+    leader's heartbeat timer, can fire several times.
+
+    Args:
+        node: The node whose time advances.
+        for_ms: How much time passes. It stops early if timers have fired 100,000 times.
+    """
+    return _action("tick", node=node, for_ms=for_ms)
+
+
+@explained
+def set_timer(
+    node: NodeLike, timer: str, after_ms: float, *, about: NodeLike | None = None
+) -> Action:
+    """Sets a node's timer, whether or not it is already running.
+
+    Args:
+        node: The node that owns the timer.
+        timer: The timer's name.
+        after_ms: The time until it expires, on the node's own clock.
+        about: The peer, if the node has one such timer per peer.
+    """
+    return _action("set_timer", node=node, timer=timer, after_ms=after_ms, about=about)
+
+
+@explained
+def set_state(node: NodeLike, /, **fields: Any) -> Action:
+    """Overwrites fields of a node's state: ``set_state(2, current_term=5, voted_for=1)``.
+
+    No protocol rule runs and no timer changes. Disk fields become durable immediately.
+
+    Args:
+        node: The node to change. It must be up.
+        fields: The new values, named as in the ``disk`` and ``memory`` of ``Cluster.node``.
+    """
+    return Action({"action": "set_state", "node": node, "fields": plain(fields)})
+
+
+@explained
+def set_options(node: NodeLike, /, **options: Any) -> Action:
+    """Changes some of the protocol's options at one node: ``set_options(2, pre_vote=True)``.
+
+    The node uses them from its next event on, and keeps them across crashes. Running timers keep
+    their deadlines. Times and a few switches can change at any moment, and most other options only
+    while the node is down. Options that describe the whole cluster cannot change.
+
+    Args:
+        node: The node to change.
+        options: The new values, named as in the protocol's constructor.
+    """
+    return Action({"action": "set_options", "node": node, "options": plain(given_options(options))})
+
+
+@explained
+def fire(
+    node: NodeLike | PendingEvent, timer: str = "", *, about: NodeLike | None = None
+) -> Action:
+    """Makes a running timer expire now: ``fire(3, "election")``.
+
+    Args:
+        node: The node that owns the timer. You can also pass the timer's entry in
+            ``Cluster.pending`` as the only argument.
+        timer: The timer's name.
+        about: The peer, if the node has one such timer per peer.
+    """
+    if isinstance(node, PendingEvent):
+        if node.kind != "timer" or timer:
+            raise ValueError(f"node={node!r}: must be a node and a timer's name, or a timer")
+        return _action("fire", node=node.node, timer=node.timer, about=node.peer or None)
+    return _action("fire", node=node, timer=timer, about=about)
+
+
+def _check_said(name: str, value: Any) -> None:
+    if isinstance(value, float) and not math.isfinite(value):
+        raise ValueError(f"{name}={value!r}: must be finite")
+    if isinstance(value, Mapping):
+        if not all(isinstance(key, str) for key in value):
+            raise ValueError(f"{name}={value!r}: must have strings as keys")
+        value = value.values()
+    if isinstance(value, Iterable) and not isinstance(value, (str, bytes)):
+        for item in value:
+            _check_said(name, item)
+
+
+@explained
+def command(node: NodeLike, name: str, /, **fields: Any) -> Action:
+    """Gives a node a command from a client or user: ``command(2, "Write", value=7)``.
+
+    A node that is down or paused misses the command. A node that is writing to its disk handles the
+    command after the write.
+
+    Args:
+        node: The node that receives the command.
+        name: One of the protocol's commands.
+        fields: All of the command's fields. Traces store them as JSON, so a tuple or a set arrives
+            as a list.
+
+    Raises:
+        ValueError: The command is unknown, or a field is missing, unknown or out of range.
+    """
+    for field, value in fields.items():
+        _check_said(f"{name}.{field}", value)
+    return Action({"action": "command", "node": node, "command": name, "fields": plain(fields)})
+
+
+@explained
+def at(at_ms: float, action: Action) -> Action:
+    """Schedules an action for a time, in milliseconds since the start of the run."""
+    return _action("at", at_ms=at_ms, do=_inner(action, "a time and then "))
+
+
+@explained
+def when(
+    action: Action,
+    *,
+    node: NodeLike | None = None,
+    role: str | None = None,
+    epoch: int | None = None,
+    message: str | None = None,
+    occurrence: int = 1,
+) -> Action:
+    """Schedules an action to happen immediately after the event that meets a condition.
+
+    Args:
+        action: What to do. Its node may be ``"trigger"``, the node that met the condition.
+        node: The node to watch; by default, any node. "leader" means the leader at that time.
+        role: Wait until the node takes this role, such as ``"candidate"``.
+        epoch: Wait until the node's epoch (its term, in Raft) is at least this.
+        message: Wait until the node sends this kind of message, such as ``"VoteReply"``.
+        occurrence: Act when the condition is met for the nth time.
+    """
+    condition = {
+        k: v
+        for k, v in {
+            "node": node,
+            "role": role,
+            "epoch": epoch,
+            "message": message,
+            "occurrence": occurrence,
+        }.items()
+        if v is not None
+    }
+    return _action("when", condition=condition, do=_inner(action))
+
+
+@explained
+def at_random(
+    action: Action,
+    *,
+    every_ms: DelayLike,
+    repair_after_ms: DelayLike | bool = True,
+    from_ms: float | None = None,
+    until_ms: float | None = None,
+    keep_up: int | None = None,
+    seed: int | None = None,
+) -> Action:
+    """Repeats an action at random times, which the seed determines.
+
+    ``every_ms`` and ``repair_after_ms`` each take a number (the mean of an exponential
+    distribution), a pair (a uniform range) or a `Delay`.
+
+    Args:
+        action: What to do. New nodes are chosen each time if its node is ``"random"``, or if it is
+            a partition without groups or a cut without nodes.
+        every_ms: The time between repetitions.
+        repair_after_ms: Undo the action (restart, resume, heal) after this time. If False, it is
+            never undone.
+        from_ms: The earliest time for the action.
+        until_ms: The latest time for the action.
+        keep_up: Skip a crash or pause when only this many members are up.
+        seed: Changes these random choices and nothing else in the run.
+    """
+
+    def spread(value: DelayLike | bool) -> Any:
+        if isinstance(value, (int, float)) and not isinstance(value, bool):
+            return exponential(value)
+        return None if value is True else value
+
+    for name, value in (("every_ms", every_ms), ("repair_after_ms", repair_after_ms)):
+        given = isinstance(value, (int, float, Delay)) or (
+            isinstance(value, (tuple, list)) and len(value) == 2
+        )
+        if not given or (name == "every_ms" and isinstance(value, bool)):
+            raise ValueError(f"{name}={value!r}: must be a number above 0, a pair or a Delay")
+        if name == "every_ms" and isinstance(value, (int, float)) and not value > 0:
+            raise ValueError(f"{name}={value!r}: must be above 0")
+        if not isinstance(value, bool):
+            _core.check_distribution(plain(value), name)
+
+    plan = {
+        "do": _inner(action),
+        "interval_ms": spread(every_ms),
+        "repair_after_ms": spread(repair_after_ms),
+        "from_ms": from_ms,
+        "until_ms": until_ms,
+        "keep_up": keep_up,
+        "seed": seed,
+    }
+    return _action("at_random", plan={k: v for k, v in plan.items() if v is not None})

@@ -1,0 +1,17 @@
+# The public names of this package. lazy_loader reads this file, as editors and type checkers do.
+
+from .fault_matrix import Matrix as Matrix
+from .fault_matrix import matrix as matrix
+from .graph import StateGraph as StateGraph
+from .search import Bounds as Bounds
+from .search import Budget as Budget
+from .search import CheckedState as CheckedState
+from .search import CheckError as CheckError
+from .search import CheckResult as CheckResult
+from .search import EventualResult as EventualResult
+from .search import Run as Run
+from .search import Timing as Timing
+from .search import check_eventually as check_eventually
+from .search import state_graph as state_graph
+from .shrinking import ShrunkRun as ShrunkRun
+from .shrinking import shrink as shrink

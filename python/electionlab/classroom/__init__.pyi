@@ -1,0 +1,11 @@
+# The public names of this package. lazy_loader reads this file, as editors and type checkers do.
+
+from . import stories as stories
+from .case_studies import Case as Case
+from .case_studies import CaseResult as CaseResult
+from .case_studies import cases as cases
+from .grading import Grade as Grade
+from .grading import Task as Task
+from .grading import tasks as tasks
+from .submissions import grade as grade
+from .submissions import grades_frame as grades_frame

@@ -1,0 +1,87 @@
+"""Exercises for notebook 5: timeouts."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import numpy as np
+
+from electionlab.cluster.cluster import Cluster
+from electionlab.exercises import Judgement, compared, exercise, right, wrong
+from electionlab.model.network import Network
+from electionlab.protocols.catalog import PROTOCOLS
+from electionlab.sweeps import formulas
+
+_LATENCY_MS, _LOW_MS, _SHARE = 15, 150, 0.05
+_MEDIAN_MS, _LATE_MS, _RUNS = 40, 100, 200
+
+
+def _split(high_ms: int) -> float:
+    return formulas.split_vote_probability(5, 4, _LATENCY_MS / (high_ms - _LOW_MS))
+
+
+@exercise("""
+    5.1: a whole number of ms
+
+    One of five nodes has crashed, the latency is 15 ms, and the timeout range starts at 150 ms. You
+    want a split vote to have a probability of at most 5%. What is the lowest possible upper end of
+    the range, in whole milliseconds? Use `formulas.split_vote_probability`.
+
+    - look at the table rows for five nodes with one crash. Which ratio gives about 5%?
+    - the range must be a little more than ten times as wide as the latency. Add that to 150.
+    - try formulas.split_vote_probability(5, 4, 15 / width) for width = 150, 151, ...
+""")
+def _judge_range(answer: Any) -> Judgement:
+    if answer <= _LOW_MS:
+        raise ValueError(f"answer={answer!r}: must be above {_LOW_MS}")
+    least = next(high for high in range(_LOW_MS + 1, 10_000) if _split(high) <= _SHARE)
+    why = (
+        f"a range of {least - _LOW_MS} ms is {(least - _LOW_MS) / _LATENCY_MS:.1f} times "
+        f"the latency, and a split vote has a probability of {_split(least):.2%}."
+    )
+    return compared(answer, least, why)
+
+
+@exercise("""
+    5.2: a protocol such as el.Raft(nodes=5, election_timeout_ms=(150, 300))
+
+    The latency is now 1 ms. Configure `el.Raft(nodes=5, ...)` to recover quickly from a crash of
+    the leader. Everyone must follow a new leader within 40 ms in half of the runs, and within 100
+    ms in 95% of them. The timeout is not the only setting that you need to change.
+
+    - on average, the first of four nodes times out a fifth of the way into the range.
+    - heartbeat_interval_ms must be shorter than the shortest timeout.
+    - try a range of 20 to 40 ms with a heartbeat every 5 ms.
+""")
+def _judge_quick(answer: Any) -> Judgement:
+    if not isinstance(answer, PROTOCOLS["raft"]) or answer.nodes != 5:
+        raise ValueError(f"answer={answer!r}: must be an el.Raft(nodes=5, ...)")
+    times = []
+    for seed in range(_RUNS):
+        cluster = Cluster(
+            answer, network=Network(one_way_delay_ms=1), seed=seed, initial_leader=1, record=False
+        )
+        cluster.run(until=200 + seed % 10)
+        if cluster.metrics["leader_changes"]:
+            return wrong(f"with seed {seed}, the leader is replaced before it has even crashed.")
+        start = cluster.now
+        cluster.crash("leader")
+        found = cluster.run_until_leader(1000, agreed=True)
+        times.append(found.at_ms - start)
+    median, late = np.quantile(times, [0.5, 0.95])
+    said = f"half of the {_RUNS} runs recover within {median:.0f} ms, and 95% within {late:.0f} ms."
+    return (right if median < _MEDIAN_MS and late < _LATE_MS else wrong)(said)
+
+
+@exercise("""
+    5.3: a number from 0 to 1
+
+    The leader of a seven-node cluster has crashed. On average, how far into the timeout range does
+    the first follower time out? Give a fraction between 0 and 1.
+
+    - count the nodes that are waiting, and look up that number in the notebook.
+    - the first of s nodes times out 1/(s + 1) of the way into the range.
+""")
+def _judge_first(answer: Any) -> Judgement:
+    share = formulas.first_timeout_ms(6, (0, 1))
+    return compared(answer, share, "six nodes are waiting, so the average is 1/7.", within=0.001)

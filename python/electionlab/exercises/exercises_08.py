@@ -1,0 +1,86 @@
+"""Exercises for notebook 8: Paxos and duelling proposers."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from electionlab.cluster.cluster import Cluster
+from electionlab.exercises import Judgement, compared, exercise, right, wrong
+from electionlab.model.network import Network
+from electionlab.protocols.catalog import PROTOCOLS
+
+_DELAY_MS = 25
+
+
+def _duel_ends(backoff_ms: float) -> bool:
+    paxos = PROTOCOLS["paxos"](
+        nodes=3, proposers=[1, 2], propose_after_ms=0, stagger_ms=5, backoff_ms=backoff_ms,
+        round_timeout_ms=1000,
+    )  # fmt: skip
+    network = Network(one_way_delay_ms=_DELAY_MS)
+    return bool(Cluster(paxos, network=network, seed=1, record=False).run_until_leader(60_000))
+
+
+@exercise("""
+    8.1: a whole number of milliseconds
+
+    Two proposers start 5 ms apart, as above, but every message now takes exactly 25 ms. What is the
+    smallest fixed backoff, in whole milliseconds, that ends the duel within a minute?
+
+    - with a delay of 10 ms, a backoff of 9.999 ms was too short and 10.001 ms was long enough.
+    - the backoff must be strictly longer than one message delay.
+""")
+def _judge_backoff(answer: Any) -> Judgement:
+    if isinstance(answer, bool) or not isinstance(answer, (int, float)):
+        raise ValueError(f"answer={answer!r}: must be a number of milliseconds")
+    if not _duel_ends(answer):
+        return wrong(f"with {answer} ms, the duel is still going after a minute.")
+    if _duel_ends(answer - 1):
+        return wrong(f"that ends the duel, but so does {answer - 1} ms.")
+    return right("the backoff exceeds one delay, so an Accept arrives before the next Prepare.")
+
+
+@exercise("""
+    8.2: a protocol such as el.Paxos(nodes=5)
+
+    Node 1 is the only proposer among five nodes. Three other nodes crash just after their promises
+    arrive. Configure `el.Paxos(nodes=5, ...)` with safe quorums so that a value is still chosen.
+
+    - only two nodes are left, so you need accept_quorum={'at_least': 2}.
+    - every prepare quorum must share a node with every pair of nodes. How large does it have to be?
+    - require four promises and two acceptances, because 4 + 2 is more than 5.
+""")
+def _judge_quorums(answer: Any) -> Judgement:
+    if not isinstance(answer, PROTOCOLS["paxos"]) or answer.nodes != 5:
+        raise ValueError(f"answer={answer!r}: must be an el.Paxos(nodes=5, ...)")
+    quorums = {name: answer.options[name] for name in ("prepare_quorum", "accept_quorum")}
+    if any(isinstance(q, Mapping) and q.get("unsafe") for q in quorums.values()):
+        return wrong("unsafe quorums are not allowed, because two values could be chosen.")
+    options = {**answer.options, "proposers": [1], "propose_after_ms": 0}
+    cluster = Cluster(
+        PROTOCOLS["paxos"](5, **options), network=Network(one_way_delay_ms=10), seed=1
+    )
+    cluster.run(until=21)
+    for node in (3, 4, 5):
+        cluster.crash(node)
+    if cluster.run_until_leader(5000):
+        return right("the two survivors form an accept quorum that overlaps every prepare quorum.")
+    return wrong("the two remaining nodes cannot get a value chosen.")
+
+
+@exercise("""
+    8.3: a whole number
+
+    With `learning="broadcast"`, each acceptor sends its Accepted message to all other nodes. How
+    many messages are sent in total if there are nine nodes and one proposer?
+
+    - Prepare, Promise and Accept are each sent 8 times. Then every acceptor tells all the others.
+    - all nine acceptors, including the proposer, send 8 messages each, which adds 72.
+""")
+def _judge_messages(answer: Any) -> Judgement:
+    paxos = PROTOCOLS["paxos"](nodes=9, proposers=[1], propose_after_ms=0, learning="broadcast")
+    cluster = Cluster(paxos, seed=1, record=False)
+    cluster.run(until=1000)
+    sent = cluster.metrics["messages"]["sent"]
+    return compared(answer, sent, f"the nodes send 3 * 8 + 9 * 8 = {sent} messages.")

@@ -1,0 +1,93 @@
+"""Exercises for notebook 12: the checker and the museum."""
+
+from __future__ import annotations
+
+import itertools
+from collections.abc import Callable
+from typing import Any
+
+from electionlab.checker.search import Bounds, CheckedState, CheckResult, check
+from electionlab.exercises import (
+    Judgement,
+    compared,
+    exercise,
+    right,
+    truth_value,
+    wrong,
+)
+from electionlab.protocols.catalog import PROTOCOLS
+
+_ONE_TERM = Bounds(epoch=1, copies=1)
+_FOUR_STEPS = Bounds(epoch=2, depth=4)
+
+
+def _checked(invariant: Any, *mutations: str, bounds: Bounds = _ONE_TERM) -> CheckResult:
+    protocol = PROTOCOLS["raft"](nodes=3, mutations=set(mutations))
+    return check(protocol, invariant, bounds=bounds)
+
+
+@exercise("""
+    12.1: a whole number
+
+    With three Raft nodes, the shortest run that elects a leader has three steps: a timer expires, a
+    request arrives, and a reply arrives. How many steps does it take with five nodes? Count on
+    paper first. To confirm your answer, give the checker an invariant that any leader violates.
+
+    - a candidate needs three votes out of five, and one of them is its own.
+    - count only the timers that expire and the messages that arrive.
+    - one timer expires. Then two nodes must receive the request, and both replies must arrive.
+""")
+def _judge_steps(answer: int) -> Judgement:
+    def nobody_leads(state: CheckedState) -> bool:
+        return not state.leaders
+
+    found = check(PROTOCOLS["raft"](nodes=5), [nobody_leads], bounds=_ONE_TERM).counterexample
+    steps = len(found or ())
+    return compared(answer, steps, f"one timeout, two requests and two replies make {steps} steps.")
+
+
+@exercise("""
+    12.2: True or False
+
+    Can the mutation `vote_not_persisted` cause two leaders in the same term if no node ever
+    crashes?
+
+    - when does a node need to read its vote back from disk?
+    - a node keeps its vote in memory for as long as it is running.
+""")
+def _judge_without_crash(answer: bool) -> Judgement:
+    truth_value(answer, "answer=")
+    result = _checked("one_leader_per_epoch", "vote_not_persisted")
+    if answer is result.violated:
+        return right("only a crash erases the vote, so the checker finds no violation without one.")
+    return wrong("the checker tried every run of one term without a crash, and it disagrees.")
+
+
+def _one_candidate(state: CheckedState) -> bool:
+    nodes = [n for n in state.nodes if n["role"] == "candidate"]
+    return all(a["epoch"] != b["epoch"] for a, b in itertools.combinations(nodes, 2))
+
+
+@exercise("""
+    12.3: a function of a state that returns True or False
+
+    Write your own invariant, which says that no two nodes are candidates in the same term. Your
+    function receives a state, and `state.nodes` holds one dictionary per node with the keys
+    `"role"` and `"epoch"`. Do you expect Raft to satisfy it?
+
+    - collect the terms of all candidates, and check whether any term appears twice.
+    - a list contains a duplicate if len(terms) != len(set(terms)).
+""")
+def _judge_invariant(answer: Callable[[CheckedState], bool]) -> Judgement:
+    def agrees(state: CheckedState) -> bool:
+        return answer(state) is _one_candidate(state)
+
+    different = _checked(agrees, bounds=_FOUR_STEPS).counterexample
+    if different is None:
+        steps = len(_checked(answer).counterexample or ())
+        return right(
+            f"Raft violates this invariant in {steps} steps, which is how split votes begin."
+        )
+    nodes = [(n["role"], n["epoch"]) for n in different.states[-1].nodes]
+    said = answer(different.states[-1])
+    return wrong(f"your function returns {said} for these roles and terms: {nodes}.")

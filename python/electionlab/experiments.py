@@ -1,0 +1,654 @@
+"""What happens to the cluster in each trial of a sweep: crashes, partitions, pauses, restarts.
+
+An experiment is a frozen value with named parameters; ``"experiment.NAME"`` sweeps one of them:
+
+    >>> from electionlab import experiments
+    >>> experiments.leader_crash(at=0.5)
+    leader_crash(at=0.5)
+
+The engine runs all experiments except `custom`. docs/guides/sweeps.md says what each one measures.
+"""
+
+from __future__ import annotations
+
+import dataclasses
+import inspect
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from typing import TYPE_CHECKING, Any, ClassVar, cast
+
+from electionlab import _core
+from electionlab._util.call_errors import explained
+from electionlab._util.validation import meant, milliseconds, no_such, truth, whole_number
+from electionlab.actions import Action, crash, heal, restart
+from electionlab.actions import partition as cut_apart
+from electionlab.actions import pause as hold
+
+if TYPE_CHECKING:
+    from typing_extensions import Self
+
+#: What may end a trial: all follow one leader, somebody acts as leader, or only the horizon.
+UNTIL: tuple[str, ...] = ("agreed", "elected", "horizon")
+
+Moment = tuple[Any, Action]
+
+
+def _fraction(name: str, value: Any) -> float | tuple[float, float]:
+    """A part of an interval, 0 to 1, or a range of them."""
+    ends = tuple(value) if isinstance(value, (tuple, list)) else (value, value)
+    good = len(ends) == 2 and all(
+        isinstance(end, (int, float)) and not isinstance(end, bool) for end in ends
+    )
+    if not good or not 0 <= ends[0] <= ends[1] <= 1:
+        raise ValueError(f"{name}={value!r}: must be from 0 to 1, or a range such as (0, 1)")
+    low, high = float(ends[0]), float(ends[1])
+    return (low, high) if isinstance(value, (tuple, list)) else low
+
+
+def _span(name: str, value: Any) -> float | tuple[float, float]:
+    """A time in ms, or a range of them."""
+    if not isinstance(value, (tuple, list)):
+        return milliseconds(name, value)
+    ends = [milliseconds(name, end) for end in value]
+    if len(ends) != 2 or ends[0] > ends[1]:
+        raise ValueError(f"{name}={value!r}: must be a time in ms, or a range such as (100, 200)")
+    return ends[0], ends[1]
+
+
+def _later(at_ms: float, by_ms: float | tuple[float, float]) -> float | tuple[float, float]:
+    if isinstance(by_ms, tuple):
+        return at_ms + by_ms[0], at_ms + by_ms[1]
+    return at_ms + by_ms
+
+
+def heartbeat_interval_of(protocol: Any, given_ms: float | None) -> float:
+    """The given interval, or that of the protocol's option ``heartbeat_interval_ms``.
+
+    Raises:
+        ValueError: Neither is there.
+    """
+    if given_ms is not None:
+        return milliseconds("heartbeat_interval_ms", given_ms)
+    options = getattr(protocol, "options", None) or vars(protocol)
+    if "heartbeat_interval_ms" not in options:
+        raise ValueError(
+            f"heartbeat_interval_ms=None: {protocol.name} has no such option, so it must "
+            "be given here"
+        )
+    return float(options["heartbeat_interval_ms"])
+
+
+@explained
+@dataclasses.dataclass(frozen=True, kw_only=True)
+class Experiment:
+    """Defines a trial: what happens to the cluster, when measuring starts and when it ends.
+
+    Attributes:
+        until: What ends a trial after its last action. With "agreed", every live node must follow
+            the acting leader. With "elected", some node must act as leader. With "horizon", the
+            trial always runs to the horizon.
+        horizon_ms: A trial's time limit, counted from the start of measuring. Must be above 0.
+    """
+
+    kind: ClassVar[str] = ""
+    #: Whether each trial is a `Cluster` in Python.
+    in_python: ClassVar[bool] = False
+    #: What is measured; None: what the user's function returns.
+    measures: ClassVar[tuple[str, ...] | None] = tuple(_core.trial_measures)
+
+    until: str = "agreed"
+    horizon_ms: float = 60_000.0
+
+    def __post_init__(self) -> None:
+        if self.until not in UNTIL:
+            raise no_such("until", self.until, UNTIL)
+        if milliseconds("horizon_ms", self.horizon_ms) == 0:
+            raise ValueError(f"horizon_ms={self.horizon_ms!r}: must be above 0")
+        self._check()
+
+    def _check(self) -> None:
+        """Checks the other parameters."""
+
+    @property
+    def parameters(self) -> dict[str, Any]:
+        """Every parameter that can be swept, by name."""
+        return {f.name: getattr(self, f.name) for f in dataclasses.fields(self)}
+
+    def replaced(self, **changes: Any) -> Self:
+        """Returns a copy with some parameters changed.
+
+        Raises:
+            ValueError: A parameter is unknown or out of range; the message names it.
+        """
+        for name in changes:
+            if name not in self.parameters:
+                raise ValueError(f"{name}: {meant(name, self.parameters, f'{self.kind} takes')}")
+        return dataclasses.replace(self, **changes)
+
+    def initial_leader(self, protocol: Any) -> int | None:
+        """The leader at the start of a trial, or None."""
+        leader = getattr(self, "leader", 0)
+        return whole_number("leader", leader, 1, protocol.nodes) if leader else None
+
+    def moments(self, protocol: Any) -> list[Moment]:
+        """The schedule for a protocol, as pairs of a time (or range) in ms and an action."""
+        return []
+
+    def measured(self) -> tuple[int, bool]:
+        """The index of the action that starts the measuring, and whether a leader must be lost.
+
+        An index of -1 means the start of the trial.
+        """
+        return -1, False
+
+    def engine_form(self, protocol: Any) -> dict[str, Any]:
+        """Returns the experiment for a protocol, as a dictionary for the engine.
+
+        Raises:
+            ValueError: A parameter does not fit the protocol; the message names it.
+        """
+        first, only_leaderless = self.measured()
+        return {
+            "moments": [
+                {"at_ms": list(at) if isinstance(at, tuple) else at, "action": dict(action)}
+                for at, action in self.moments(protocol)
+            ],
+            "from": first,
+            "until": self.until,
+            "horizon_ms": self.horizon_ms,
+            "only_leaderless": only_leaderless,
+        }
+
+    def __repr__(self) -> str:
+        given = [
+            f"{f.name}={getattr(self, f.name)!r}"
+            for f in dataclasses.fields(self)
+            if getattr(self, f.name) != f.default
+        ]
+        return f"{self.kind}({', '.join(given)})"
+
+
+@explained
+@dataclasses.dataclass(frozen=True, kw_only=True, repr=False)
+class ColdStart(Experiment):
+    """Starts all nodes at once, without a leader, and measures the first election."""
+
+    kind: ClassVar[str] = "cold_start"
+
+
+@explained
+@dataclasses.dataclass(frozen=True, kw_only=True, repr=False)
+class WithLeader(Experiment):
+    """Base class of experiments in which a fault hits an established leader.
+
+    Attributes:
+        at: When the fault happens, as a fraction of the heartbeat interval. 0 is when the leader
+            sends a heartbeat (or, at the start, when all nodes have just heard one), and 1 is when
+            it sends the next. A range is sampled uniformly.
+        after_heartbeats: The number of whole intervals before the fault. With 0, all nodes have set
+            their timers at the same instant, so more of them run for election at once.
+        heartbeat_interval_ms: The interval. The default is the protocol's option of that name.
+        leader: The initial leader, which all nodes have just heard from. With 0, the cluster elects
+            its own leader during ``warm_up_ms``.
+        warm_up_ms: Time before the first interval.
+    """
+
+    at: float | tuple[float, float] = (0.0, 1.0)
+    after_heartbeats: int = 1
+    heartbeat_interval_ms: float | None = None
+    leader: int = 1
+    warm_up_ms: float = 0.0
+
+    def _check(self) -> None:
+        object.__setattr__(self, "at", _fraction("at", self.at))
+        whole_number("after_heartbeats", self.after_heartbeats, 0, 10**6)
+        milliseconds("warm_up_ms", self.warm_up_ms)
+        if self.heartbeat_interval_ms is not None:
+            milliseconds("heartbeat_interval_ms", self.heartbeat_interval_ms)
+        whole_number("leader", self.leader, 0)
+        if self.leader == 0 and self.warm_up_ms == 0:
+            raise ValueError(
+                f"warm_up_ms={self.warm_up_ms!r}: must be above 0 with leader=0, so that somebody "
+                "can be elected"
+            )
+
+    def moment_ms(self, protocol: Any) -> float | tuple[float, float]:
+        """The time of the fault, in ms since the start."""
+        interval = heartbeat_interval_of(protocol, self.heartbeat_interval_ms)
+        start = self.warm_up_ms + self.after_heartbeats * interval
+        if isinstance(self.at, tuple):
+            return start + self.at[0] * interval, start + self.at[1] * interval
+        return start + self.at * interval
+
+    def measured(self) -> tuple[int, bool]:
+        """Measures from the fault. A trial that has no leader at that time is not measured."""
+        return 0, True
+
+
+@explained
+@dataclasses.dataclass(frozen=True, kw_only=True, repr=False)
+class LeaderCrash(WithLeader):
+    """Crashes the leader and measures how long the other nodes take to replace it.
+
+    Attributes:
+        restart_after_ms: Restart the node after this time. By default it stays down.
+    """
+
+    kind: ClassVar[str] = "leader_crash"
+
+    restart_after_ms: float | None = None
+
+    def _check(self) -> None:
+        super()._check()
+        if self.restart_after_ms is not None:
+            milliseconds("restart_after_ms", self.restart_after_ms)
+
+    def moments(self, protocol: Any) -> list[Moment]:
+        """The crash."""
+        lost = crash("leader", restart_after_ms=self.restart_after_ms)
+        return [(self.moment_ms(protocol), lost)]
+
+
+@explained
+@dataclasses.dataclass(frozen=True, kw_only=True, repr=False)
+class Pause(WithLeader):
+    """Freezes the leader for a while, as garbage collection or SIGSTOP would.
+
+    Attributes:
+        lasting_ms: The length of the pause.
+    """
+
+    kind: ClassVar[str] = "pause"
+
+    lasting_ms: float = 1_000.0
+
+    def _check(self) -> None:
+        super()._check()
+        milliseconds("lasting_ms", self.lasting_ms)
+
+    def moments(self, protocol: Any) -> list[Moment]:
+        """The pause, which ends by itself."""
+        held = hold("leader", resume_after_ms=self.lasting_ms)
+        return [(self.moment_ms(protocol), held)]
+
+
+@explained
+@dataclasses.dataclass(frozen=True, kw_only=True, repr=False)
+class Partition(WithLeader):
+    """Cuts off the leader together with a minority, and later heals the partition.
+
+    The old leader may keep acting as leader. So ``no_majority_leader_ms`` and ``split_brain_ms``
+    are more useful here than ``elected_ms``, which counts from the loss of the last leader.
+
+    Attributes:
+        at: When the links are cut, as a fraction of the heartbeat interval from 0 to 1. A range is
+            not allowed, because the healing time is drawn independently, which would change the
+            partition's length.
+        lasting_ms: How long the partition lasts. A range is sampled uniformly.
+        leader_side: The number of nodes on the leader's side, including the leader. The default is
+            the largest minority.
+    """
+
+    kind: ClassVar[str] = "partition"
+
+    at: float = 0.5
+    lasting_ms: float | tuple[float, float] = 1_000.0
+    leader_side: int | None = None
+
+    def _check(self) -> None:
+        super()._check()
+        at: Any = self.at
+        if isinstance(at, tuple):
+            raise ValueError(f"at={at!r}: must be a number from 0 to 1 here, not a range")
+        object.__setattr__(self, "lasting_ms", _span("lasting_ms", self.lasting_ms))
+        if self.leader == 0:
+            raise ValueError("leader=0: must be a node here, which the partition cuts off")
+        if self.leader_side is not None:
+            whole_number("leader_side", self.leader_side, 1)
+
+    def moments(self, protocol: Any) -> list[Moment]:
+        """The cut, and its healing."""
+        n = protocol.nodes
+        leader = self.initial_leader(protocol) or 1
+        if n < 2:
+            raise ValueError(f"nodes={n}: must be at least 2 for a partition")
+        size = max(1, (n - 1) // 2) if self.leader_side is None else self.leader_side
+        size = whole_number("leader_side", size, 1, n - 1)
+        side = sorted((leader - 1 + k) % n + 1 for k in range(size))
+        others = [node for node in range(1, n + 1) if node not in side]
+        at = cast("float", self.moment_ms(protocol))
+        return [(at, cut_apart(side, others)), (_later(at, self.lasting_ms), heal())]
+
+    def measured(self) -> tuple[int, bool]:
+        """Measures from the cut, whether or not a leader is lost."""
+        return 0, False
+
+
+@explained
+@dataclasses.dataclass(frozen=True, kw_only=True, repr=False)
+class RollingRestart(Experiment):
+    """Restarts the nodes one at a time and measures the time without a leader.
+
+    Measuring starts at the first shutdown and ends when all nodes agree after the last restart.
+
+    Attributes:
+        start_ms: The time of the first shutdown.
+        down_ms: How long each node is down.
+        every_ms: The time between shutdowns. Must be above ``down_ms``.
+        leader: The initial leader, or 0 for none.
+        leader_goes: Whether that node restarts "first" or "last". The others go in ascending order.
+    """
+
+    kind: ClassVar[str] = "rolling_restart"
+
+    start_ms: float | tuple[float, float] = 1_000.0
+    down_ms: float = 500.0
+    every_ms: float = 2_000.0
+    leader: int = 1
+    leader_goes: str = "last"
+
+    def _check(self) -> None:
+        object.__setattr__(self, "start_ms", _span("start_ms", self.start_ms))
+        if isinstance(self.start_ms, tuple):
+            raise ValueError(f"start_ms={self.start_ms!r}: must be a number here, not a range")
+        milliseconds("down_ms", self.down_ms)
+        if milliseconds("every_ms", self.every_ms) <= self.down_ms:
+            raise ValueError(f"every_ms={self.every_ms!r}: must be above down_ms={self.down_ms!r}")
+        whole_number("leader", self.leader, 0)
+        if self.leader_goes not in ("first", "last"):
+            raise ValueError(f"leader_goes={self.leader_goes!r}: must be 'first' or 'last'")
+
+    def moments(self, protocol: Any) -> list[Moment]:
+        """Each node's shutdown and start."""
+        leader = self.initial_leader(protocol)
+        order = [node for node in range(1, protocol.nodes + 1) if node != leader]
+        if leader is not None:
+            order.insert(0 if self.leader_goes == "first" else len(order), leader)
+        found: list[Moment] = []
+        for k, node in enumerate(order):
+            at = cast("float", self.start_ms) + k * self.every_ms
+            found += [(at, crash(node)), (at + self.down_ms, restart(node))]
+        return found
+
+    def measured(self) -> tuple[int, bool]:
+        """Measures from the first shutdown."""
+        return 0, False
+
+
+@explained
+@dataclasses.dataclass(frozen=True, kw_only=True, repr=False)
+class Watch(Experiment):
+    """One node monitors another, which stays up for a while and then crashes.
+
+    The watcher suspects the other node whenever it does not follow it. The measures are
+    ``mistakes`` (the number of false suspicions), ``suspected_ms`` (their total length) and
+    ``detection_ms`` (the time from the crash until the suspicion becomes permanent).
+
+    Attributes:
+        watched: The node that is monitored.
+        watcher: The node that monitors it.
+        warm_up_ms: Time before anything counts.
+        observe_ms: How long mistakes are counted, above 0. The crash follows at a uniformly random
+            moment of the next heartbeat interval.
+        heartbeat_interval_ms: The interval. The default is the protocol's option of that name.
+    """
+
+    kind: ClassVar[str] = "watch"
+    measures: ClassVar[tuple[str, ...] | None] = (
+        "mistakes", "suspected_ms", "detection_ms", "measured", "censored", "violated",
+    )  # fmt: skip
+
+    watched: int = 1
+    watcher: int = 2
+    warm_up_ms: float = 5_000.0
+    observe_ms: float = 30_000.0
+    horizon_ms: float = 10_000.0
+    heartbeat_interval_ms: float | None = None
+
+    def _check(self) -> None:
+        milliseconds("warm_up_ms", self.warm_up_ms)
+        if milliseconds("observe_ms", self.observe_ms) == 0:
+            raise ValueError(f"observe_ms={self.observe_ms!r}: must be above 0")
+
+    def engine_form(self, protocol: Any) -> dict[str, Any]:
+        """Returns the experiment for a protocol, as a dictionary for the engine."""
+        if not hasattr(protocol, "engine_name"):
+            raise ValueError(f"protocol={protocol!r}: watch needs one of the engine's protocols")
+        names = ("watched", "watcher", "warm_up_ms", "observe_ms", "horizon_ms")
+        interval = heartbeat_interval_of(protocol, self.heartbeat_interval_ms)
+        own = {name: getattr(self, name) for name in names}
+        return {"watch": {**own, "crash_after_ms": [0.0, interval]}}
+
+
+@explained
+@dataclasses.dataclass(frozen=True, kw_only=True, repr=False)
+class _Called(Experiment):
+    """An experiment made by a function of the user's, whose parameters can be swept."""
+
+    given: Mapping[str, Any] = dataclasses.field(default_factory=dict)
+
+    @property
+    def _function(self) -> Callable[..., Any] | None:
+        raise NotImplementedError
+
+    @property
+    def parameters(self) -> dict[str, Any]:
+        """Every parameter that can be swept, by name, including the function's own."""
+        own = {
+            f.name: getattr(self, f.name)
+            for f in dataclasses.fields(self)
+            if f.name not in ("given", "function", "actions")
+        }
+        return {**own, **self.given}
+
+    def replaced(self, **changes: Any) -> Self:
+        """Returns a copy with some parameters changed, which may include the function's."""
+        names = {f.name for f in dataclasses.fields(self)} - {"given", "function", "actions"}
+        own = {name: value for name, value in changes.items() if name in names}
+        passed = {name: value for name, value in changes.items() if name not in names}
+        check_parameters(self.kind, self._function, {**self.given, **passed})
+        return dataclasses.replace(self, **own, given={**self.given, **passed})
+
+    def __repr__(self) -> str:
+        name = getattr(self._function, "__qualname__", None)
+        parts = [name] if name else []
+        parts += [f"{k}={v!r}" for k, v in self.given.items()]
+        return f"{self.kind}({', '.join(parts)})"
+
+
+def check_parameters(
+    kind: str, function: Callable[..., Any] | None, given: Mapping[str, Any], taken: int = 0
+) -> None:
+    """Checks that a function takes these keyword arguments after so many others.
+
+    Raises:
+        ValueError: It does not; the message names the first that is wrong.
+    """
+    if function is None:
+        if given:
+            raise ValueError(f"{next(iter(given))}: {kind} has no such parameter")
+        return
+    known = inspect.signature(function).parameters
+    takes_all = any(p.kind is inspect.Parameter.VAR_KEYWORD for p in known.values())
+    names = list(known)[taken:]
+    for name in given:
+        if name not in names and not takes_all:
+            raise ValueError(f"{name}: {meant(name, names, f'{function.__qualname__} takes')}")
+
+
+@explained
+@dataclasses.dataclass(frozen=True, kw_only=True, repr=False)
+class Schedule(_Called):
+    """An experiment with your own timed actions. Create one with `schedule`."""
+
+    kind: ClassVar[str] = "schedule"
+
+    actions: Any = ()
+    measure_from: int | None = None
+    leader: int = 0
+    lost_leader_only: bool = False
+
+    @property
+    def _function(self) -> Callable[..., Any] | None:
+        return self.actions if callable(self.actions) else None
+
+    def _check(self) -> None:
+        check_parameters(self.kind, self._function, self.given)
+        whole_number("leader", self.leader, 0)
+        truth("lost_leader_only", self.lost_leader_only)
+        if self.measure_from is not None:
+            whole_number("measure_from", self.measure_from, 0)
+        if self._function is None:
+            self._read()
+
+    def _read(self) -> list[Moment]:
+        entries = self.actions(**self.given) if callable(self.actions) else self.actions
+        if isinstance(entries, (str, bytes, Mapping)) or not isinstance(entries, Iterable):
+            raise ValueError(f"actions={entries!r}: must be a list of (at_ms, action)")
+        found: list[Moment] = []
+        for entry in entries:
+            if isinstance(entry, Mapping) and entry.get("action") == "at":
+                entry = entry["at_ms"], entry["do"]
+            good = isinstance(entry, (tuple, list)) and len(entry) == 2
+            if not good or not isinstance(entry[1], Mapping):
+                raise ValueError(
+                    f"actions={entry!r}: must be (at_ms, action), such as "
+                    "(500, el.actions.crash('leader'))"
+                )
+            found.append((_span("at_ms", entry[0]), Action(entry[1])))
+        if self.measure_from is not None:
+            whole_number("measure_from", self.measure_from, 0, len(found) - 1)
+        return found
+
+    def moments(self, protocol: Any) -> list[Moment]:
+        """The user's actions."""
+        return self._read()
+
+    def measured(self) -> tuple[int, bool]:
+        """Measures as ``measure_from`` and ``lost_leader_only`` specify."""
+        return -1 if self.measure_from is None else self.measure_from, self.lost_leader_only
+
+
+@explained
+@dataclasses.dataclass(frozen=True, kw_only=True, repr=False)
+class Custom(_Called):
+    """An experiment in which your function drives each trial. Create one with `custom`."""
+
+    kind: ClassVar[str] = "custom"
+    in_python: ClassVar[bool] = True
+    measures: ClassVar[tuple[str, ...] | None] = None
+
+    function: Callable[..., Any]
+    leader: int = 0
+
+    @property
+    def _function(self) -> Callable[..., Any] | None:
+        return self.function
+
+    def _check(self) -> None:
+        whole_number("leader", self.leader, 0)
+        if not callable(self.function):
+            raise ValueError(f"function={self.function!r}: must be a function of a cluster")
+        check_parameters(self.kind, self.function, self.given, taken=1)
+
+    def replaced(self, **changes: Any) -> Self:
+        """Returns a copy with some parameters changed, which may include the function's."""
+        names = {"until", "horizon_ms", "leader"}
+        own = {name: value for name, value in changes.items() if name in names}
+        passed = {name: value for name, value in changes.items() if name not in names}
+        return dataclasses.replace(self, **own, given={**self.given, **passed})
+
+    def engine_form(self, protocol: Any) -> dict[str, Any]:
+        """The function's name and parameters, which identify it in a point's definition."""
+        name = f"{self.function.__module__}.{self.function.__qualname__}"
+        return {"function": name, "parameters": dict(self.given)}
+
+
+# --- the names that users call --------------------------------------------------------------------
+
+cold_start = ColdStart
+leader_crash = LeaderCrash
+partition = Partition
+pause = Pause
+rolling_restart = RollingRestart
+watch = Watch
+
+
+@explained
+def schedule(
+    actions: Iterable[Any] | Callable[..., Iterable[Any]],
+    *,
+    measure_from: int | None = None,
+    leader: int = 0,
+    lost_leader_only: bool = False,
+    until: str = "agreed",
+    horizon_ms: float = 60_000.0,
+    **parameters: Any,
+) -> Schedule:
+    """Creates an experiment from your own list of timed actions.
+
+    Args:
+        actions: Pairs of a time in ms and an action, such as ``[(500, el.actions.crash("leader")),
+            ((900, 1100), el.actions.heal())]``. Each range is sampled uniformly and independently.
+            You can also pass a function that returns such a list, and sweep its parameters.
+        measure_from: The index of the action to measure from. The default is the trial's start.
+        leader: The initial leader, or 0 for none.
+        lost_leader_only: Measure a trial only if that action leaves the cluster without a leader.
+        until: What ends a trial; see `Experiment`.
+        horizon_ms: A trial's time limit, counted from the start of measuring.
+        parameters: Keyword arguments for the function.
+
+    Raises:
+        ValueError: An argument is out of range; the message names it.
+    """
+    if not callable(actions):
+        actions = tuple(actions) if isinstance(actions, Iterable) else actions
+    return Schedule(
+        actions=actions,
+        measure_from=measure_from,
+        leader=leader,
+        lost_leader_only=lost_leader_only,
+        until=until,
+        horizon_ms=horizon_ms,
+        given=parameters,
+    )
+
+
+@explained
+def custom(
+    function: Callable[..., Mapping[str, float]], *, leader: int = 0, **parameters: Any
+) -> Custom:
+    """Creates an experiment that a Python function drives. It is slower, but can do anything.
+
+    Args:
+        function: Called once per trial with a fresh `Cluster` and the parameters. It returns a dict
+            of numbers with the same keys every time, using None or NaN for something that did not
+            happen. It must not draw its own random numbers, so that the seed and the trial number
+            determine the result.
+        leader: The initial leader, or 0 for none.
+        parameters: Keyword arguments for the function. They can be swept.
+
+    Raises:
+        ValueError: ``function`` is not callable, or does not accept one of the parameters.
+    """
+    return Custom(function=function, leader=leader, given=parameters)
+
+
+__all__: Sequence[str] = [
+    "ColdStart",
+    "Custom",
+    "Experiment",
+    "LeaderCrash",
+    "Partition",
+    "Pause",
+    "RollingRestart",
+    "Schedule",
+    "Watch",
+    "cold_start",
+    "custom",
+    "leader_crash",
+    "partition",
+    "pause",
+    "rolling_restart",
+    "schedule",
+    "watch",
+]

@@ -1,0 +1,28 @@
+"""The catalog of protocols, and the types for adding a protocol of your own.
+
+The protocol classes themselves, such as `electionlab.Raft`, are at the top of the package.
+`PROTOCOLS` lists them by name, `make_protocol` creates one from its name, and `load_protocol` loads
+one that was written in C++. The handlers of an `electionlab.UserProtocol` receive a `NodeContext`
+and a `Message`.
+"""
+
+from electionlab.model.user_protocol import Message, NodeContext
+from electionlab.protocols.catalog import (
+    PROTOCOLS,
+    WITH_WORKLOAD,
+    Protocol,
+    load_protocol,
+    make_protocol,
+)
+from electionlab.protocols.presets import Preset
+
+__all__ = [
+    "PROTOCOLS",
+    "WITH_WORKLOAD",
+    "Message",
+    "NodeContext",
+    "Preset",
+    "Protocol",
+    "load_protocol",
+    "make_protocol",
+]

@@ -1,0 +1,295 @@
+"""The protocols of the engine as Python classes, made from the catalogue.
+
+A protocol that is added to the engine appears here by itself, with its options as keyword
+arguments, its defaults and its documentation.
+"""
+
+from __future__ import annotations
+
+import inspect
+import os
+import warnings
+from collections.abc import Mapping
+from typing import Any, ClassVar
+
+from electionlab import _core
+from electionlab._util.call_errors import explained
+from electionlab._util.validation import no_such, path_of, user_stacklevel, whole_number
+from electionlab.model.network import Resource, plain
+from electionlab.model.quorums import Quorum
+
+
+@explained
+class Protocol:
+    """One of the engine's protocols, with validated options.
+
+    Issues a ``UserWarning`` if the heartbeat interval is not shorter than the followers' timeout.
+
+    Attributes:
+        name: Its name in the catalogue, such as ``"raft"``.
+        nodes: The number of members.
+        options: All options by name, including defaults.
+        about: Its catalogue entry. The keys name, title, source, assumptions, cost and weaknesses
+            hold text. The flags are epochs (epochs increase, and each has at most one leader),
+            majority (an election needs more than half of all members) and fails_over (a crashed
+            leader is replaced). The other keys are max_nodes, messages, commands, timers,
+            peer_timers, disk and memory (the fields of a node's state), options, promises,
+            properties and epoch_word (its own word for an epoch, such as "term").
+        library: The path of the library that it was loaded from. Empty for built-in protocols.
+        engine_name: Its identifier in the engine: its name, or the build of its library.
+    """
+
+    name: str = ""
+    engine_name: str = ""
+    about: ClassVar[dict[str, Any]] = {}
+    library: ClassVar[str] = ""
+
+    def __init__(self, nodes: int, **options: Any) -> None:
+        if self.library:  # the class may have been sent to another process
+            loaded_class(self.engine_name, self.library)
+        self.nodes = whole_number("nodes", nodes, 1, self.about.get("max_nodes"))
+        given = given_options(options)
+        self.options: dict[str, Any] = _core.check_options(self.engine_name, self.nodes, given)
+        for warning in _core.option_warnings(self.engine_name, self.nodes, self.options):
+            warnings.warn(warning, stacklevel=user_stacklevel())
+
+    def __repr__(self) -> str:
+        defaults = {o["name"]: o["default"] for o in self.about["options"]}
+        given = "".join(
+            f", {name}={_shown(value)}"
+            for name, value in self.options.items()
+            if value != defaults[name]
+        )
+        return f"{type(self).__name__}(nodes={self.nodes}{given})"
+
+    def __eq__(self, other: object) -> bool:
+        if not isinstance(other, Protocol):
+            return NotImplemented
+        return (self.name, self.nodes, self.options) == (other.name, other.nodes, other.options)
+
+    __hash__ = None  # type: ignore[assignment]
+
+    def __reduce_ex__(self, version: Any) -> Any:
+        if vars(type(self)).get("library"):  # no module has this class: others load it again
+            return _restored, (self.engine_name, self.library, vars(self))
+        return super().__reduce_ex__(version)
+
+    def with_workload(self, resource: Resource) -> Protocol:
+        """The same protocol with a resource that its leaders work on.
+
+        Raises:
+            ValueError: This protocol does not support a resource.
+        """
+        if not isinstance(resource, Resource):
+            raise ValueError(f"resource={resource!r}: must be an electionlab.Resource")
+        cls = WITH_WORKLOAD.get(self.name)
+        if cls is None:
+            raise ValueError(
+                f"protocol={self!r}: with a resource, must be one of {', '.join(WITH_WORKLOAD)}"
+            )
+        return cls(self.nodes, **self.options, **plain(resource))
+
+
+def _given(option: Any) -> Any:
+    """An option as the engine reads it."""
+    if isinstance(option, (set, frozenset)):
+        return sorted(option, key=repr)
+    return option.spec if isinstance(option, Quorum) else option
+
+
+#: Options that single nodes have in place of the protocol's, by node number or service name.
+OptionsByNode = Mapping[Any, Mapping[str, Any]]
+
+
+def given_options(options: Mapping[str, Any]) -> dict[str, Any]:
+    """Converts options to the form that the engine reads."""
+    return {name: _given(value) for name, value in options.items()}
+
+
+def options_by_node(options: OptionsByNode | None) -> dict[str, Any]:
+    """Converts the argument ``options`` of a cluster, a sweep or a check for the engine."""
+    options = {} if options is None else options
+    if not isinstance(options, Mapping) or not all(
+        isinstance(own, Mapping) for own in options.values()
+    ):
+        raise ValueError(f"options={options!r}: must be a dict {{node: {{option: value}}}}")
+    return {str(node): given_options(own) for node, own in options.items()}
+
+
+def _shown(value: Any) -> str:
+    if isinstance(value, list):
+        return "(" + ", ".join(_shown(v) for v in value) + ("," if len(value) == 1 else "") + ")"
+    if isinstance(value, dict):
+        return "(" + ", ".join(_shown(v) for v in value.values()) + ")"
+    if isinstance(value, float) and value.is_integer():
+        return str(int(value))
+    return repr(value)
+
+
+_PYTHON_TYPES = {
+    "range_ms": "float | tuple[float, float]",
+    "ms": "float",
+    "integer": "int",
+    "number": "float",
+    "boolean": "bool",
+    "choice": "str",
+    "list": "Sequence[Any]",
+    "mutations": "Collection[str]",
+    "quorum": "str | Mapping[str, Any] | Quorum",
+}
+
+
+def _class_name(name: str) -> str:
+    return "".join(part.capitalize() for part in name.split("_"))
+
+
+def _class_doc(about: dict[str, Any]) -> str:
+    lines = [
+        f"{about['title']}.",
+        "",
+        f"Needs: {about['assumptions']}.",
+        f"Cost: {about['cost']}.",
+        f"Weaknesses: {about['weaknesses']}.",
+        "",
+        "Args:",
+        f"    nodes: The number of members, from 1 to {about['max_nodes']}.",
+    ]
+    for option in about["options"]:
+        doc = option["doc"]
+        if option["choices"]:
+            some = "Of" if option["type"] == "mutations" else "One of"
+            doc += f" {some} " + ", ".join(repr(c) for c in option["choices"]) + "."
+        lines.append(f"    {option['name']}: {doc} Default {_shown(option['default'])}.")
+    lines += [
+        "",
+        "Raises:",
+        "    ValueError: An option is unknown or out of range; the message names it.",
+        "",
+        f"Source: {about['source']}.",
+    ]
+    return "\n".join(lines)
+
+
+_LOADED: dict[str, type[Protocol]] = {}
+
+
+@explained
+def load_protocol(path: str | os.PathLike[str]) -> type[Protocol]:
+    """Loads a protocol from a library that was compiled with ``electionlab build``.
+
+    The protocol is added to `PROTOCOLS` and works wherever a built-in one does. Load the file again
+    after you rebuild it, because each class keeps the code that it was loaded with.
+
+    Args:
+        path: The library, such as ``"lowest.so"``. Its code runs with the full privileges of this
+            process.
+
+    Returns:
+        A class like `electionlab.Raft`, with the protocol's options as keyword arguments.
+
+    Raises:
+        ValueError: The file holds no protocol, was compiled for another version of electionlab, or
+            has the name of one of the engine's protocols.
+    """
+    library = os.path.realpath(path_of("path", path))
+    build, about = _core.load_protocol(library)
+    if build not in _LOADED:
+        _LOADED[build] = _make_class(about, build, library)
+    PROTOCOLS[about["name"]] = _LOADED[build]
+    return _LOADED[build]
+
+
+def loaded_class(build: str, library: str) -> type[Protocol]:
+    """The class of a loaded protocol; this process may be another one, and load it only now."""
+    if build not in _LOADED:
+        load_protocol(library)
+    if build not in _LOADED:
+        raise ValueError(f"path={library!r}: has been rebuilt since it was loaded; load it again")
+    return _LOADED[build]
+
+
+def _restored(build: str, library: str, state: dict[str, Any]) -> Protocol:
+    cls = loaded_class(build, library)
+    protocol = cls.__new__(cls)
+    vars(protocol).update(state)
+    return protocol
+
+
+def _make_class(about: dict[str, Any], build: str = "", library: str = "") -> type[Protocol]:
+    parameters = [
+        inspect.Parameter("self", inspect.Parameter.POSITIONAL_OR_KEYWORD),
+        inspect.Parameter("nodes", inspect.Parameter.POSITIONAL_OR_KEYWORD, annotation="int"),
+    ]
+    for option in about["options"]:
+        default = option["default"]
+        parameters.append(
+            inspect.Parameter(
+                option["name"],
+                inspect.Parameter.KEYWORD_ONLY,
+                default=tuple(default) if isinstance(default, list) else default,
+                annotation=_PYTHON_TYPES[option["type"]],
+            )
+        )
+    signature = inspect.Signature(parameters)
+
+    def __init__(self: Protocol, nodes: int, **options: Any) -> None:
+        Protocol.__init__(self, nodes, **options)
+
+    __init__.__signature__ = signature  # type: ignore[attr-defined]
+    cls = type(
+        _class_name(about["name"]),
+        (Protocol,),
+        {
+            "__init__": __init__,
+            "__doc__": _class_doc(about),
+            "__module__": __name__,
+            "name": about["name"],
+            "engine_name": build or about["name"],
+            "about": about,
+            "library": library,
+        },
+    )
+    return explained(cls)
+
+
+#: Every protocol class by its name in the catalogue.
+PROTOCOLS: dict[str, type[Protocol]] = {
+    about["name"]: _make_class(about) for about in _core.catalog()
+}
+globals().update({cls.__name__: cls for cls in PROTOCOLS.values()})
+
+#: The same with a resource that leaders work on, by their protocol's name; `Protocol.with_workload`
+#: makes them, and they are called NAME_with_workload in traces.
+WITH_WORKLOAD: dict[str, type[Protocol]] = {
+    about["name"].removesuffix("_with_workload"): _make_class(about)
+    for about in _core.catalog_with_workload()
+}
+globals().update(
+    {cls.__name__: cls for cls in WITH_WORKLOAD.values()}
+)  # where pickle looks for them
+
+
+def epoch_word(protocol: str) -> str:
+    """Returns the protocol's own word for an epoch, such as "term" for Raft."""
+    known = PROTOCOLS.get(protocol.removesuffix("_with_workload"))
+    return str(known.about["epoch_word"]) if known else "epoch"
+
+
+@explained
+def make_protocol(name: str, nodes: int, options: dict[str, Any] | None = None) -> Protocol:
+    """Creates a protocol from its name in the catalogue or its ``engine_name``.
+
+    Raises:
+        ValueError: There is no such protocol, or an option is invalid.
+    """
+    text = name if isinstance(name, str) else ""
+    cls = (
+        PROTOCOLS.get(text)
+        or _LOADED.get(text)
+        or WITH_WORKLOAD.get(text.removesuffix("_with_workload"))
+    )
+    if cls is None or text not in (cls.name, cls.engine_name):
+        raise no_such("protocol", name, PROTOCOLS)
+    if not isinstance(options, (dict, type(None))):
+        raise ValueError(f"options={options!r}: must be a dictionary")
+    return cls(nodes, **(options or {}))

@@ -1,0 +1,257 @@
+"""The default timing settings of real systems, with a source for each number."""
+
+from __future__ import annotations
+
+import dataclasses
+import re
+from collections.abc import Mapping
+from typing import Any
+
+from electionlab._util.call_errors import explained
+from electionlab._util.validation import Named, truth
+from electionlab.protocols.catalog import PROTOCOLS, Protocol, make_protocol
+
+_WITH_LOG = {"raft": "raft_log", "zab": "zab"}
+
+
+@explained
+@dataclasses.dataclass(frozen=True, kw_only=True)
+class Preset:
+    """A real system's default settings, expressed as options of a simulated protocol.
+
+    Attributes:
+        system: The system's name, and the version that the numbers come from.
+        protocol: The protocol's name in the catalogue.
+        options: Options of the protocol that differ from its defaults.
+        source: Where the numbers are documented.
+        differs: How the real system differs from the model with these options.
+        log_options: Further options for ``make(log=True)``.
+    """
+
+    system: str
+    protocol: str
+    options: Mapping[str, Any]
+    source: str
+    differs: str = ""
+    log_options: Mapping[str, Any] = dataclasses.field(default_factory=dict)
+
+    @property
+    def available(self) -> bool:
+        """Whether the catalogue has the protocol."""
+        return self.protocol in PROTOCOLS
+
+    def make(self, nodes: int, *, log: bool = False, **options: Any) -> Protocol:
+        """Creates the protocol with the preset's options.
+
+        Args:
+            nodes: The number of members.
+            log: Whether to replicate a log, which turns `Raft` into `RaftLog`. Zab always has one.
+            options: Options that add to or override the preset's.
+
+        Raises:
+            ValueError: The catalogue does not have the protocol, the protocol has no log, or an
+                option is invalid.
+        """
+        if truth("log", log):
+            if self.protocol not in _WITH_LOG:
+                raise ValueError(f"log=True: must be False, because {self.protocol} has no log")
+            options = {**self.options, **self.log_options, **options}
+            return make_protocol(_WITH_LOG[self.protocol], nodes, options)
+        return make_protocol(self.protocol, nodes, {**self.options, **options})
+
+
+class _Presets(Named[Preset]):
+    """Presets by name. Asking for a product, such as "consul", suggests its preset."""
+
+    kind = "preset"
+
+    def __missing__(self, name: Any) -> Preset:
+        text = name.lower() if isinstance(name, str) else ""
+        for key, preset in self.items():
+            if text in re.findall(r"\w+", preset.system.lower()):
+                raise ValueError(
+                    f"preset={name!r}: did you mean {key!r}, {preset.system}? Must be one of "
+                    f"{', '.join(self)}"
+                )
+        return super().__missing__(name)
+
+
+#: Defaults of known systems by name.
+#:
+#: >>> import electionlab as el
+#: >>> el.presets["etcd"].make(nodes=3).options["election_timeout_ms"]
+#: [1000.0, 1900.0]
+presets: Mapping[str, Preset] = _Presets(
+    {
+        "raft_paper": Preset(
+            system="Raft as in the paper",
+            protocol="raft",
+            options={"election_timeout_ms": (150, 300), "heartbeat_interval_ms": 75},
+            source="Ongaro and Ousterhout, USENIX ATC 2014: section 9.3 recommends 150 to 300 ms, "
+            "and measures with heartbeats at half of the minimum, 75 ms",
+            differs="logs are fixed at the start and do not grow, unless you pass log=True",
+        ),
+        "etcd": Preset(
+            system="etcd 3.5 and later",
+            protocol="raft",
+            options={
+                "election_timeout_ms": (1000, 1900),
+                "heartbeat_interval_ms": 100,
+                "timeout_policy": "quantised_per_term",
+                "tick_ms": 100,
+                "pre_vote": True,
+                "check_quorum": True,
+                "leader_stickiness": True,
+                "stickiness_by_ticks": True,
+                "reads": "confirmed",
+            },
+            source="etcd: --heartbeat-interval=100 (one tick), --election-timeout=1000 (T = 10 "
+            "ticks), --pre-vote=true; go.etcd.io/raft: a timeout is T + rand(T) ticks, so T to 2T "
+            "- 1, 1000 to 1900 ms; CheckQuorum, and votes withheld for T ticks; "
+            "ReadOnlySafe",
+            differs="a voting follower refuses a PreVote only if CheckQuorum is on, as it always "
+            "is in etcd; a leader's CheckQuorum timeout is T of its own ticks; a member also "
+            "draws a new timeout when it returns to following within a term; with a log, "
+            "etcd's leader sends entries while it writes them, but the model's writes them first",
+        ),
+        "hashicorp_raft": Preset(
+            system="hashicorp/raft 1.7 (Consul, Nomad, Vault)",
+            protocol="raft",
+            options={
+                "election_timeout_ms": (1000, 2000),
+                "heartbeat_interval_ms": 150,
+                "pre_vote": True,
+                "check_quorum": True,
+                "quorum_timeout_ms": 500,
+                "leader_stickiness": True,
+            },
+            source="hashicorp/raft config.go, DefaultConfig: HeartbeatTimeout = ElectionTimeout = "
+            "1000 ms, each drawn from [T, 2T), 1000 to 2000 ms; LeaderLeaseTimeout = 500 ms; "
+            "PreVote unless PreVoteDisabled",
+            differs="heartbeat intervals are drawn from [100, 200) ms (T/10), but are 150 ms in "
+            "the model; followers check at random intervals instead of using a timer; Consul "
+            "multiplies all these times by its raft_multiplier, 5 by default",
+            # Each follower gets its heartbeats from a goroutine that never touches the disk.
+            log_options={"heartbeats_wait_for_disk": False},
+        ),
+        "kafka_kraft": Preset(
+            system="Apache Kafka 4 controllers (KRaft)",
+            protocol="raft",
+            options={
+                "election_timeout_ms": (2000, 3000),
+                "heartbeat_interval_ms": 500,
+                "pre_vote": True,
+                "check_quorum": True,
+                "quorum_timeout_ms": 3000,
+            },
+            source="Kafka QuorumConfig: controller.quorum.fetch.timeout.ms=2000, "
+            "controller.quorum.election.timeout.ms=1000, election.backoff.max.ms=1000; KIP-595, "
+            "KIP-996 (pre-vote), KAFKA-15489 (a leader resigns after 1.5 fetch timeouts, 3000 ms)",
+            differs="followers fetch (long polls of at most 500 ms) instead of receiving "
+            "heartbeats, and wait for the fetch timeout of 2000 ms, which is not random; a "
+            "candidate waits 1000 to 2000 ms for votes, and a failed one up to 1000 ms more; the "
+            "model uses one range of 2000 to 3000 ms for all of these",
+        ),
+        "zookeeper": Preset(
+            system="Apache ZooKeeper 3.9, its own leader",
+            protocol="zab",
+            options={
+                "tick_time_ms": 2000,
+                "init_limit": 10,
+                "sync_limit": 5,
+                "finalize_wait_ms": 200,
+                "min_notification_interval_ms": 200,
+                "max_notification_interval_ms": 60_000,
+                "connect_retry_ms": 100,
+                "connect_tries": 5,
+            },
+            source="ZooKeeper zoo_sample.cfg: tickTime=2000, initLimit=10, syncLimit=5; "
+            "FastLeaderElection: finalizeWait=200 ms, notifications repeated after 200 to 60000 "
+            "ms; Learner: 5 tries, leaderConnectDelayDuringRetryMs=100",
+            differs="a crashed process closes its connections, so its peers notice immediately "
+            "and do not wait for syncLimit; in the model a crash is silent, like a power failure, "
+            "unless the command CloseConnections comes right before it",
+        ),
+        "curator_latch": Preset(
+            system="Apache Curator 5 LeaderLatch on ZooKeeper",
+            protocol="zk_recipe",
+            options={
+                "session_timeout_ms": 40_000,
+                "tick_ms": 2000,
+                "connect_timeout_ms": (13_333, 14_333),
+                "step_down_on_disconnect": True,
+                "protected_create": True,
+                "look_interval_ms": 2000,
+            },
+            source="CuratorFrameworkFactory: curator-default-session-timeout=60000, which a "
+            "server with tickTime=2000 cuts to maxSessionTimeout = 20 ticks = 40000 ms; "
+            "ClientCnxn with three servers: a third of the timeout to connect, 13333 ms, after a "
+            "pause of up to 1000 ms, so up to 14333 ms",
+            differs="Curator looks up the leader on demand (getLeader), while the model does so "
+            "every 2000 ms; the model's service is a single machine, not an ensemble with its own "
+            "election",
+        ),
+        "kafka_zookeeper": Preset(
+            system="Apache Kafka 2.5 to 3.9 with ZooKeeper, its controller",
+            protocol="zk_lock",
+            options={
+                "session_timeout_ms": 18_000,
+                "tick_ms": 2000,
+                "connect_timeout_ms": (6000, 7000),
+                "flavour": "kafka",
+                "step_down_on_disconnect": False,
+            },
+            source="Kafka: zookeeper.session.timeout.ms=18000 (KIP-537; 6000 before 2.5); "
+            "zoo_sample.cfg: tickTime=2000; ClientCnxn with three servers: a third of the timeout "
+            "to connect, 6000 ms, after a pause of up to 1000 ms, so up to 7000 ms",
+            differs="the model's service is a single machine, not an ensemble with its own "
+            "election",
+        ),
+        "yarn": Preset(
+            system="Apache Hadoop 3 YARN, the active ResourceManager",
+            protocol="zk_lock",
+            options={
+                "session_timeout_ms": 10_000,
+                "tick_ms": 2000,
+                "connect_timeout_ms": (3333, 4333),
+                "flavour": "yarn",
+                "step_down_on_disconnect": False,
+                "fence_timeout_ms": 1,
+                "unfenced": "goes_on",
+                "rejoin_delay_ms": 1000,
+            },
+            source="YarnConfiguration: yarn.resourcemanager.zk-timeout-ms=10000; "
+            "ActiveStandbyElector: SLEEP_AFTER_FAILURE_TO_BECOME_ACTIVE=1000; zoo_sample.cfg: "
+            "tickTime=2000; ClientCnxn with three servers: a third of the timeout to connect, "
+            "3333 ms, after a pause of up to 1000 ms, so up to 4333 ms",
+            differs="a ResourceManager ignores the call to fence its predecessor, because its "
+            "store refuses the predecessor's writes; the model sends the request and waits 1 ms. "
+            "HDFS's failover controller does fence (5000 ms for the request, then "
+            "dfs.ha.fencing.methods). The model's service is a single machine, not an ensemble "
+            "with its own election",
+        ),
+        "kubernetes": Preset(
+            system="Kubernetes client-go leader election (controller manager, scheduler)",
+            protocol="kubernetes_lease",
+            options={
+                "lease_duration_ms": 15_000,
+                "renew_deadline_ms": 10_000,
+                "retry_period_ms": 2_000,
+                "jitter_percent": 120,
+                "request_timeout_ms": 5_000,
+            },
+            source="k8s.io/component-base: LeaseDuration=15 s, RenewDeadline=10 s, RetryPeriod=2 "
+            "s; client-go tools/leaderelection: JitterFactor=1.2, that is 120 %; the controller "
+            "manager's client for the lease: Timeout = RenewDeadline / 2, 5 s",
+            differs="the model treats the API server and its store as a single machine",
+        ),
+    }
+)
+
+
+def etcd_options(election_ms: int, tick_ms: int, pre_vote: bool) -> dict[str, Any]:
+    """The options that give the preset "etcd" these settings."""
+    return {
+        "election_timeout_ms": (election_ms, 2 * election_ms - tick_ms),
+        "heartbeat_interval_ms": tick_ms, "tick_ms": tick_ms, "pre_vote": pre_vote,
+    }  # fmt: skip

@@ -1,0 +1,8 @@
+# The public names of this package. lazy_loader reads this file, as editors and type checkers do.
+
+from . import formulas as formulas
+from .result import Sweep as Sweep
+from .run import Precision as Precision
+from .samplers import grid as grid
+from .samplers import latin_hypercube as latin_hypercube
+from .samplers import zipped as zipped

@@ -1,0 +1,27 @@
+"""The types that functions and methods return or raise, for annotations and ``isinstance``.
+
+The results of sweeps, checks and studies are in `electionlab.sweeps`, `electionlab.checker` and
+`electionlab.studies`.
+"""
+
+from electionlab._core import Event, PendingEvent
+from electionlab.advice.result import Advice
+from electionlab.auditing.result import Audit
+from electionlab.cluster.cluster import Leader, Metrics, Node, NoLeader
+from electionlab.cluster.outcomes import LogEntry
+from electionlab.conformance.run import Conformance
+from electionlab.traces.trace import TraceError
+
+__all__ = [
+    "Advice",
+    "Audit",
+    "Conformance",
+    "Event",
+    "Leader",
+    "LogEntry",
+    "Metrics",
+    "NoLeader",
+    "Node",
+    "PendingEvent",
+    "TraceError",
+]
