@@ -92,7 +92,7 @@ Value describe_value(const CatalogEntry& entry) {
                        {"disk", fields_value(d.disk)},
                        {"memory", fields_value(d.memory)},
                        {"options", std::move(options)},
-                       {"promises", texts(d.promises)},
+                       {"invariants", texts(d.invariants)},
                        {"properties", texts(d.properties)}};
 }
 
@@ -111,7 +111,7 @@ void bind_catalog(py::module_& m) {
         "catalog", [] { return entries(catalog()); },
         "Every protocol of the engine as a dictionary: name, title, source, assumptions, cost, "
         "weaknesses, clock, epochs, majority, fails_over, max_nodes, messages, commands, timers, "
-        "peer_timers, disk, memory, options, promises, properties.");
+        "peer_timers, disk, memory, options, invariants, properties.");
     m.def(
         "catalog_with_workload", [] { return entries(catalog_with_workload()); },
         "Like `catalog`, but for the protocols named NAME_with_workload, whose leaders write to a "

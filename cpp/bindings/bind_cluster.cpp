@@ -109,7 +109,7 @@ bool run(Cluster& cluster, std::optional<double> until_ms, std::int64_t max_step
         };
     }
     Stretch stretch;
-    LivelockGuard instant(cluster.actors());
+    LivelockGuard livelock(cluster.actors());
     while (max_steps > 0) {
         const std::int64_t before = cluster.steps();
         const std::int64_t steps = std::min(stretch.begin(), max_steps);
@@ -130,7 +130,7 @@ bool run(Cluster& cluster, std::optional<double> until_ms, std::int64_t max_step
         }
         max_steps -= made;
         if (in_python) {
-            instant.refuse(cluster.now(), made);
+            livelock.count(cluster.now(), made);
         }
     }
     return false;

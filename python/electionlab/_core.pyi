@@ -449,7 +449,7 @@ def _restore_event(arg0: bool, arg1: list[typing.Any], arg2: str, arg3: str, arg
     """
 def catalog() -> list[typing.Any]:
     """
-    Every protocol of the engine as a dictionary: name, title, source, assumptions, cost, weaknesses, clock, epochs, majority, fails_over, max_nodes, messages, commands, timers, peer_timers, disk, memory, options, promises, properties.
+    Every protocol of the engine as a dictionary: name, title, source, assumptions, cost, weaknesses, clock, epochs, majority, fails_over, max_nodes, messages, commands, timers, peer_timers, disk, memory, options, invariants, properties.
     """
 def catalog_with_workload() -> list[typing.Any]:
     """

@@ -352,7 +352,7 @@ Request Request::from_value(const Value& value, const Description& protocol, Nod
     const Value& asked = in.take("invariants");
     in.finish();
     if (asked.is_null()) {
-        request.space.promises = (std::uint64_t{1} << protocol.promises.size()) - 1;
+        request.space.node_invariants = (std::uint64_t{1} << protocol.invariants.size()) - 1;
         request.space.properties = (std::uint64_t{1} << protocol.properties.size()) - 1;
         request.space.per_epoch = protocol.about.epochs;
         return request;
@@ -360,7 +360,7 @@ Request Request::from_value(const Value& value, const Description& protocol, Nod
     const auto* list = asked.get_if<Value::List>();
     std::vector<std::string> known{std::string(one_leader_per_epoch),
                                    std::string(one_leader_at_a_time)};
-    for (const auto* names : {&protocol.promises, &protocol.properties}) {
+    for (const auto* names : {&protocol.invariants, &protocol.properties}) {
         known.insert(known.end(), names->begin(), names->end());
     }
     if (list == nullptr) {
@@ -368,15 +368,15 @@ Request Request::from_value(const Value& value, const Description& protocol, Nod
     }
     for (const Value& item : *list) {
         const auto* name = item.get_if<std::string>();
-        const auto promise = name == nullptr ? -1 : place(protocol.promises, *name);
+        const auto node_invariant = name == nullptr ? -1 : place(protocol.invariants, *name);
         const auto property = name == nullptr ? -1 : place(protocol.properties, *name);
         if (name != nullptr && *name == one_leader_per_epoch && protocol.about.epochs) {
             request.space.per_epoch = true;
         } else if (name != nullptr && *name == one_leader_at_a_time) {
             request.space.at_a_time = true;
         } else if (name != nullptr &&
-                   promise < static_cast<std::ptrdiff_t>(protocol.promises.size())) {
-            request.space.promises |= std::uint64_t{1} << promise;
+                   node_invariant < static_cast<std::ptrdiff_t>(protocol.invariants.size())) {
+            request.space.node_invariants |= std::uint64_t{1} << node_invariant;
         } else if (name != nullptr &&
                    property < static_cast<std::ptrdiff_t>(protocol.properties.size())) {
             request.space.properties |= std::uint64_t{1} << property;
@@ -384,7 +384,7 @@ Request Request::from_value(const Value& value, const Description& protocol, Nod
             invalid("invariants", show(item),
                     name != nullptr && *name == one_leader_per_epoch
                         ? "cannot be checked for a protocol without epochs"
-                        : known_are(name == nullptr ? "" : *name, known));
+                        : unknown_name_hint(name == nullptr ? "" : *name, known));
         }
     }
     return request;

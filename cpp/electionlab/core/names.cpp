@@ -9,7 +9,7 @@ namespace electionlab {
 namespace {
 
 // Words that other programs use for what has another name here.
-constexpr std::pair<std::string_view, std::string_view> other_words[] = {
+constexpr std::pair<std::string_view, std::string_view> synonyms[] = {
     {"latency", "delay"}, {"drop", "loss"},      {"period", "interval"}, {"size", "nodes"},
     {"servers", "nodes"}, {"replicas", "nodes"}, {"n", "nodes"},         {"probability", "chance"},
 };
@@ -25,7 +25,7 @@ std::vector<std::string> words_of(std::string_view name) {
         }
     }
     for (std::string& word : words) {
-        for (const auto& [theirs, ours] : other_words) {
+        for (const auto& [theirs, ours] : synonyms) {
             if (word == theirs) {
                 word = ours;
             }
@@ -57,7 +57,7 @@ std::size_t common_length(std::string_view a, std::string_view b) {
 }
 
 // From 0 to 1.
-double likeness(const std::vector<std::string>& given, const std::vector<std::string>& name) {
+double similarity(const std::vector<std::string>& given, const std::vector<std::string>& name) {
     const std::string a = joined(given), b = joined(name);
     if (a.empty() || b.empty()) {
         return 0;
@@ -90,7 +90,7 @@ std::string closest(std::string_view given, const std::vector<std::string>& name
     double best = near;
     const std::vector<std::string> words = words_of(given.substr(0, longest));
     for (const std::string& name : names) {
-        const double is = likeness(words, words_of(std::string_view(name).substr(0, longest)));
+        const double is = similarity(words, words_of(std::string_view(name).substr(0, longest)));
         if (is > best) {
             best = is;
             found = name;
@@ -105,7 +105,7 @@ std::string must_be_one_of(std::string_view given, const std::vector<std::string
            listed(names, "'");
 }
 
-std::string known_are(std::string_view given, const std::vector<std::string>& names) {
+std::string unknown_name_hint(std::string_view given, const std::vector<std::string>& names) {
     const std::string meant = closest(given, names);
     return (meant.empty() ? "is unknown; valid" : "did you mean " + meant + "? Valid") +
            " names are: " + listed(names, "");

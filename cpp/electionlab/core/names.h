@@ -18,7 +18,7 @@ std::string closest(std::string_view given, const std::vector<std::string>& name
 std::string must_be_one_of(std::string_view given, const std::vector<std::string>& names);
 
 /// For an error about an entry: "did you mean term? Valid names are: term, index".
-std::string known_are(std::string_view given, const std::vector<std::string>& names);
+std::string unknown_name_hint(std::string_view given, const std::vector<std::string>& names);
 
 /// All names of an enumeration's values.
 template <class Enum>

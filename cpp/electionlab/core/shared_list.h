@@ -63,23 +63,23 @@ inline constexpr bool is_list<SharedList<T>> = true;
 }  // namespace detail
 
 /// What was last made of a list: many who ask the same of one list share the answer.
-template <class T, class Made>
-class LastMade {
+template <class T, class Result>
+class ListCache {
  public:
     template <class Make>
-    const Made& of(const SharedList<T>& list, const Make& make) {
-        if (!is_known_ || !list.shares_with(list_)) {
-            made_ = make(list);
+    const Result& of(const SharedList<T>& list, const Make& make) {
+        if (!is_cached_ || !list.shares_with(list_)) {
+            result_ = make(list);
             list_ = list;  // kept, so that no other list can take its place in memory
-            is_known_ = true;
+            is_cached_ = true;
         }
-        return made_;
+        return result_;
     }
 
  private:
     SharedList<T> list_;
-    Made made_{};
-    bool is_known_ = false;
+    Result result_{};
+    bool is_cached_ = false;
 };
 
 }  // namespace electionlab

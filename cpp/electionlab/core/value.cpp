@@ -233,7 +233,7 @@ std::string Reader::text(std::string_view key, std::string_view otherwise) {
 void Reader::finish() const {
     for (const auto& [key, value] : *source_->get_if<Value::Dict>()) {
         if (std::find(known_.begin(), known_.end(), key) == known_.end()) {
-            invalid(name(key), show(value), known_are(key, known_));
+            invalid(name(key), show(value), unknown_name_hint(key, known_));
         }
     }
 }

@@ -30,15 +30,15 @@ class AnyProtocol {
  public:
     /// What it has, and what it does not.
     struct Has {
-        bool lots = false;        ///< handlers read `context.random`
-        bool promises = false;    ///< of one node, across an event
+        bool randomness = false;  ///< handlers read `context.random`
+        bool invariants = false;  ///< of one node, across an event
         bool properties = false;  ///< of all nodes together
         bool commands = false;
         bool epochs = false;  ///< it tells which fields are epochs
-        bool counted_lots =
+        bool counted_draws =
             false;           ///< its state counts what it has drawn: the checker can explore it
         bool stale = false;  ///< it tells which messages can do nothing any more
-        bool handled_once = false;  ///< a handler must not run again: a user's function may print
+        bool side_effects = false;  ///< a handler must not run again: a user's function may print
         bool log = false;           ///< it replicates a log
     };
     /// Where a context is made for its handlers.
@@ -106,9 +106,9 @@ class AnyProtocol {
 
     // --- what must hold: a bit for each that is broken, in the order of the description ---
     /// `told` is what messages may depend on of the disk so far.
-    [[nodiscard]] virtual std::uint64_t broken_promises(const void* told, const View& before,
-                                                        const void* disk,
-                                                        const View& after) const = 0;
+    [[nodiscard]] virtual std::uint64_t broken_invariants(const void* published, const View& before,
+                                                          const void* disk,
+                                                          const View& after) const = 0;
     [[nodiscard]] virtual std::uint64_t broken_properties(const void* options,
                                                           const AllStates& states,
                                                           std::span<const View> views,
@@ -144,8 +144,8 @@ class AnyProtocol {
     [[nodiscard]] virtual bool is_stale(const void* state, const ContextBase&,
                                         const void* message) const = 0;
     /// How many lots a node has drawn, and of how many values each is one.
-    [[nodiscard]] virtual std::uint64_t lots_drawn(const void* state) const = 0;
-    [[nodiscard]] virtual std::int64_t lot_range(const void* options, NodeId members) const = 0;
+    [[nodiscard]] virtual std::uint64_t draws_made(const void* state) const = 0;
+    [[nodiscard]] virtual std::int64_t draw_range(const void* options, NodeId members) const = 0;
 
  private:
     const ValueType* disk_;

@@ -7,10 +7,10 @@ namespace electionlab {
 EffectBuffer::EffectBuffer(const EffectBuffer& other)
     : message_(other.message_),
       stride_(other.stride_),
-      told_(other.told_),
-      holds_more_(other.holds_more_),
+      published_(other.published_),
+      needs_cleanup_(other.needs_cleanup_),
       persist_(other.persist_),
-      tells_news_(other.tells_news_),
+      publishes_disk_(other.publishes_disk_),
       wants_notes_(other.wants_notes_),
       timers_(other.timers_),
       notes_(other.notes_) {
@@ -29,13 +29,13 @@ EffectBuffer::~EffectBuffer() {
 
 void EffectBuffer::add_note(const Note& note) {
     notes_.push_back(note);
-    holds_more_ = true;
+    needs_cleanup_ = true;
 }
 
-void EffectBuffer::drop_more() {
+void EffectBuffer::clean_up() {
     drop_sends();
     notes_.clear();
-    holds_more_ = !message_->is_plain();
+    needs_cleanup_ = !message_->is_plain();
 }
 
 void EffectBuffer::drop_sends() {
@@ -47,8 +47,8 @@ void EffectBuffer::drop_sends() {
 
 void EffectBuffer::grow() {
     const auto used = static_cast<std::size_t>(end_ - begin_);
-    const std::size_t room = used == 0 ? 4 * stride_ : 2 * used;
-    auto* const begin = static_cast<std::byte*>(::operator new(room + piece));
+    const std::size_t capacity = used == 0 ? 4 * stride_ : 2 * used;
+    auto* const begin = static_cast<std::byte*>(::operator new(capacity + piece));
     for (std::size_t at = 0; at != used; at += stride_) {
         const Head& head = *reinterpret_cast<const Head*>(begin_ + at);
         ::new (static_cast<void*>(begin + at)) Head(head);
@@ -58,7 +58,7 @@ void EffectBuffer::grow() {
     drop_sends();
     ::operator delete(std::exchange(begin_, begin));
     end_ = begin + used;
-    limit_ = begin + room;
+    limit_ = begin + capacity;
 }
 
 }  // namespace electionlab

@@ -10,7 +10,7 @@ void check_command(const std::vector<KindInfo>& kinds, const std::string& name,
     for (const KindInfo& kind : kinds) {
         if (kind.name != name) {
             known.push_back(kind.name);
-        } else if (!kind.is_open()) {
+        } else if (!kind.is_dynamic()) {
             check_value(FieldInfo{name, FieldType::record, {}, kind.fields}, fields, name);
             for (const FieldInfo& field : kind.fields) {
                 if (field.type != FieldType::optional && fields.find(field.name) == nullptr) {

@@ -21,10 +21,10 @@ struct KindInfo {
     std::vector<FieldInfo> fields;
 
     /// Its fields are known at run time only: it is written in Python.
-    [[nodiscard]] bool is_open() const { return fields.size() == 1 && fields[0].name.empty(); }
+    [[nodiscard]] bool is_dynamic() const { return fields.size() == 1 && fields[0].name.empty(); }
     /// What `MessageTraits::encode` wrote, as a dictionary; moves `at` past it.
     [[nodiscard]] Value decode(const std::int64_t*& at) const {
-        return is_open() ? decode_field(fields[0], at) : decode_fields(fields, at);
+        return is_dynamic() ? decode_field(fields[0], at) : decode_fields(fields, at);
     }
 };
 

@@ -16,7 +16,7 @@ namespace electionlab {
 
 /// A node as the outside knows it: what its messages may depend on, and its view.
 template <class P>
-struct Known {
+struct Observable {
     const typename P::Disk& disk;
     const View& view;
 };
@@ -24,16 +24,16 @@ struct Known {
 /// A promise about one node across one event, crashes and restarts included. It must hold between
 /// equal states, so that nothing needs checking where nothing changed.
 template <class P>
-struct Promise {
+struct Invariant {
     std::string_view name;
-    bool (*holds)(const Known<P>& before, const Known<P>& after);
+    bool (*holds)(const Observable<P>& before, const Observable<P>& after);
 };
 
 /// What may have changed since all properties held.
 struct Change {
     NodeId node =
-        no_node;        ///< one of its handlers ran, and nothing else happened; `no_node`: anything
-    bool known = true;  ///< its disk or its view may be another, not only its memory
+        no_node;  ///< one of its handlers ran, and nothing else happened; `no_node`: anything
+    bool observable = true;  ///< its disk or its view may be another, not only its memory
 };
 
 /// The states of all actors, wherever whoever runs them keeps them.
@@ -97,18 +97,18 @@ class AllNodes {
         return states_.change().node == no_node || states_.change().node == node;
     }
     /// The same of its disk and its view alone. A handler that changes its disk must say `persist`.
-    [[nodiscard]] bool known_changed(NodeId node) const {
-        return changed(node) && states_.change().known;
+    [[nodiscard]] bool observable_changed(NodeId node) const {
+        return changed(node) && states_.change().observable;
     }
     /// Whether any node's disk or view may have changed.
-    [[nodiscard]] bool known_changed() const { return states_.change().known; }
+    [[nodiscard]] bool observable_changed() const { return states_.change().observable; }
     /// Whether `holds(node)` is true for each member, asked only of those for which that may have
     /// changed. So it must depend on this node's state and view alone, and on the disk of `service`
     /// if one is given; or on pairs of nodes, with the same answer from both sides.
     template <class Holds>
     [[nodiscard]] bool every_member(const Holds& holds, NodeId service = no_node) const {
         const NodeId only = states_.change().node;
-        if (only != no_node && !(only == service && known_changed())) {
+        if (only != no_node && !(only == service && observable_changed())) {
             return only > members_ || holds(only);
         }
         for (NodeId node = 1; node <= members_; ++node) {

@@ -29,10 +29,10 @@ class ProtocolOf final : public AnyProtocol {
     using PContext = Context<Options>;
     using PEffects = Effects<Message>;
 
-    static constexpr bool has_promises = requires { P::invariants(); };
+    static constexpr bool has_invariants = requires { P::invariants(); };
     static constexpr bool has_properties = requires { P::properties(); };
     static constexpr bool has_log = requires { typename P::Logs; };
-    static constexpr bool counts_lots =
+    static constexpr bool counts_draws =
         requires(const State<P>& state, const Options& options, NodeId members) {
             P::drawn(state);
             P::draw_range(options, members);
@@ -47,12 +47,12 @@ class ProtocolOf final : public AnyProtocol {
  public:
     ProtocolOf()
         : AnyProtocol(value_type<Disk>(), value_type<Memory>(), value_type<Message>(), memory_at(),
-                      {.lots = Draws<P>,
-                       .promises = has_promises,
+                      {.randomness = Draws<P>,
+                       .invariants = has_invariants,
                        .properties = has_properties,
                        .commands = HasCommands<P>,
                        .epochs = HasEpochFields<P>,
-                       .counted_lots = counts_lots,
+                       .counted_draws = counts_draws,
                        .stale = knows_stale,
                        .log = has_log}) {}
 
@@ -160,18 +160,19 @@ class ProtocolOf final : public AnyProtocol {
         return found;
     }
 
-    std::uint64_t broken_promises([[maybe_unused]] const void* told,
-                                  [[maybe_unused]] const View& before,
-                                  [[maybe_unused]] const void* disk,
-                                  [[maybe_unused]] const View& after) const override {
-        if constexpr (has_promises) {
-            static constexpr auto promises = P::invariants();  // constant, so that they are inlined
-            const Known<P> known{*static_cast<const Disk*>(told), before};
-            const Known<P> now{*static_cast<const Disk*>(disk), after};
+    std::uint64_t broken_invariants([[maybe_unused]] const void* published,
+                                    [[maybe_unused]] const View& before,
+                                    [[maybe_unused]] const void* disk,
+                                    [[maybe_unused]] const View& after) const override {
+        if constexpr (has_invariants) {
+            static constexpr auto invariants =
+                P::invariants();  // constant, so that they are inlined
+            const Observable<P> known{*static_cast<const Disk*>(published), before};
+            const Observable<P> now{*static_cast<const Disk*>(disk), after};
             return [&]<std::size_t... i>(std::index_sequence<i...>) {
                 return (std::uint64_t{0} | ... |
-                        (std::uint64_t{!promises[i].holds(known, now)} << i));
-            }(std::make_index_sequence<promises.size()>{});
+                        (std::uint64_t{!invariants[i].holds(known, now)} << i));
+            }(std::make_index_sequence<invariants.size()>{});
         }
         return 0;
     }
@@ -257,15 +258,15 @@ class ProtocolOf final : public AnyProtocol {
         }
         return false;
     }
-    std::uint64_t lots_drawn([[maybe_unused]] const void* state) const override {
-        if constexpr (counts_lots) {
+    std::uint64_t draws_made([[maybe_unused]] const void* state) const override {
+        if constexpr (counts_draws) {
             return P::drawn(of(state));
         }
         return 0;
     }
-    std::int64_t lot_range([[maybe_unused]] const void* options,
-                           [[maybe_unused]] NodeId members) const override {
-        if constexpr (counts_lots) {
+    std::int64_t draw_range([[maybe_unused]] const void* options,
+                            [[maybe_unused]] NodeId members) const override {
+        if constexpr (counts_draws) {
             return P::draw_range(all(options), members);
         }
         return 0;
@@ -294,9 +295,9 @@ class ProtocolOf final : public AnyProtocol {
         } else {
             handler(s, in(context), static_cast<PEffects&>(effects));
         }
-        if constexpr (has_promises) {
-            effects.tell_news(effects.has_sends() &&
-                              !(*static_cast<const Disk*>(effects.told()) == s.disk));
+        if constexpr (has_invariants) {
+            effects.set_publishes_disk(effects.has_sends() &&
+                                       !(*static_cast<const Disk*>(effects.published()) == s.disk));
         }
         return P::view(s, in(context));
     }

@@ -90,20 +90,20 @@ class NodeType final : public ValueType {
           disk_(&disk),
           memory_(&memory),
           memory_at_(memory_at),
-          told_at_(memory_at_ + memory_->size()),
-          stable_at_(told_at_ + disk_->size()) {}
+          published_at_(memory_at_ + memory_->size()),
+          stable_at_(published_at_ + disk_->size()) {}
 
     // --- the parts of a node; the first two are its state ---
     [[nodiscard]] std::size_t memory_at() const { return memory_at_; }
     EL_HOT void* disk(void* node) const { return node; }
     EL_HOT void* memory(void* node) const { return at(node, memory_at_); }
     /// What messages that left may depend on.
-    EL_HOT void* told(void* node) const { return at(node, told_at_); }
+    EL_HOT void* published(void* node) const { return at(node, published_at_); }
     /// What a crash leaves.
     EL_HOT void* stable(void* node) const { return at(node, stable_at_); }
     [[nodiscard]] const void* disk(const void* node) const { return node; }
     [[nodiscard]] const void* memory(const void* node) const { return at(node, memory_at_); }
-    [[nodiscard]] const void* told(const void* node) const { return at(node, told_at_); }
+    [[nodiscard]] const void* published(const void* node) const { return at(node, published_at_); }
     [[nodiscard]] const void* stable(const void* node) const { return at(node, stable_at_); }
 
     void create(void* node) const override {
@@ -142,14 +142,14 @@ class NodeType final : public ValueType {
     void for_each(const Visit& visit) const {
         visit(*disk_, 0);
         visit(*memory_, memory_at_);
-        visit(*disk_, told_at_);
+        visit(*disk_, published_at_);
         visit(*disk_, stable_at_);
     }
 
     const ValueType* disk_;
     const ValueType* memory_;
     std::size_t memory_at_;
-    std::size_t told_at_;
+    std::size_t published_at_;
     std::size_t stable_at_;
 };
 

@@ -130,7 +130,7 @@ SharedList<std::string> Database::children_of(const std::string& path) const {
     const auto list = [&](const SharedList<Znode>& all) {
         return Listing{path, names_below(all, path)};
     };
-    static thread_local LastMade<Znode, Listing> last;
+    static thread_local ListCache<Znode, Listing> last;
     const Listing& made = last.of(znodes, list);
     return made.path == path ? made.names : list(znodes).names;
 }

@@ -212,11 +212,11 @@ class WithWorkload final : private Types, public AnyProtocol {
         : Types(election),
           AnyProtocol(disks, memories, messages,
                       CombinedType<OwnDisk>::own_size + election.node_type().memory_at(),
-                      {.lots = election.has().lots,
-                       .promises = true,
+                      {.randomness = election.has().randomness,
+                       .invariants = true,
                        .properties = election.has().properties,
                        .commands = election.has().commands,
-                       .handled_once = election.has().handled_once,
+                       .side_effects = election.has().side_effects,
                        .log = election.has().log}),
           election_(election),
           description_(election.describe()),
@@ -377,16 +377,16 @@ class WithWorkload final : private Types, public AnyProtocol {
 
     // --- invariants: the election's, followed by two of the resource ---
 
-    std::uint64_t broken_promises(const void* told, const View& before, const void* disk,
-                                  const View& view_after) const override {
+    std::uint64_t broken_invariants(const void* published, const View& before, const void* disk,
+                                    const View& view_after) const override {
         std::uint64_t broken = 0;
-        if (election_.has().promises) {
-            broken = election_.broken_promises(disks.election(told), before, disks.election(disk),
-                                               view_after);
+        if (election_.has().invariants) {
+            broken = election_.broken_invariants(disks.election(published), before,
+                                                 disks.election(disk), view_after);
         }
-        const auto& was = disks.own(told).resource;
+        const auto& was = disks.own(published).resource;
         const auto& is = disks.own(disk).resource;
-        const std::size_t first = election_.describe().promises.size();
+        const std::size_t first = election_.describe().invariants.size();
         if (is && is->fencing == Fencing::token &&
             (is->lower_tokens != 0 || (was && is->highest_token < was->highest_token))) {
             broken |= std::uint64_t{1} << first;
@@ -433,8 +433,8 @@ class WithWorkload final : private Types, public AnyProtocol {
     void rename(Part, void*, std::span<const NodeId>) const override {}
     bool is_symmetric(const void*) const override { return false; }
     bool is_stale(const void*, const ContextBase&, const void*) const override { return false; }
-    std::uint64_t lots_drawn(const void*) const override { return 0; }
-    std::int64_t lot_range(const void*, NodeId) const override { return 0; }
+    std::uint64_t draws_made(const void*) const override { return 0; }
+    std::int64_t draw_range(const void*, NodeId) const override { return 0; }
 
  private:
     static const OptionsWithWorkload& of(const void* options) {
@@ -481,13 +481,13 @@ class WithWorkload final : private Types, public AnyProtocol {
         for (OptionInfo& option : option_infos<WorkOptions>()) {
             d.options.push_back(std::move(option));
         }
-        d.promises.emplace_back("tokens accepted never decrease");
-        d.promises.emplace_back("a replaced leader no longer writes");
+        d.invariants.emplace_back("tokens accepted never decrease");
+        d.invariants.emplace_back("a replaced leader no longer writes");
     }
 
     View finish_input(void* state, const WithWorkloadContext& context,
                       EffectsWithWorkload& effects) const {
-        effects.tell_news(effects.has_sends() && !disks.equal(effects.told(), state));
+        effects.set_publishes_disk(effects.has_sends() && !disks.equal(effects.published(), state));
         return view(state, context);
     }
 
@@ -506,7 +506,7 @@ class WithWorkload final : private Types, public AnyProtocol {
     void run_election(void* state, const WithWorkloadContext& context, EffectsWithWorkload& effects,
                       const Handler& handler) const {
         effects.election().clear();
-        effects.election().set_told(disks.election(effects.told()));
+        effects.election().set_published(disks.election(effects.published()));
         OwnMemory& own = memory_of(state);
         with_election(context, [&](const ContextBase& inner) {
             own.view = handler(disks.election(state), inner, effects.election());

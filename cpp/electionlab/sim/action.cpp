@@ -37,7 +37,7 @@ NodeId read_node(const Value& value, const ActionScope& scope, const std::string
     }
     for (int t = 1; t <= static_cast<int>(targets); ++t) {
         if (is_named(enum_name(static_cast<Target>(t)))) {
-            return stand_in(static_cast<Target>(t));
+            return placeholder(static_cast<Target>(t));
         }
     }
     for (NodeId i = 0; i < scope.services.size(); ++i) {
@@ -168,7 +168,7 @@ void read_message_to_send(Action& action, Reader& in, const ActionScope& scope) 
     const std::vector<KindInfo>& kinds = description_of(scope).messages;
     const KindInfo& kind = kinds[read_name(in, "message", kinds)];
     action.message_kind = kind.name;
-    if (kind.is_open()) {
+    if (kind.is_dynamic()) {
         return (void)Reader(action.fields, kind.name);
     }
     check_value({kind.name, FieldType::record, {}, within(kind.fields, 0, scope.actors)},
@@ -276,7 +276,7 @@ Value nodes_value(const std::vector<NodeId>& nodes) {
     return list;
 }
 
-bool has_stand_in(const std::vector<std::vector<NodeId>>& groups) {
+bool has_placeholder(const std::vector<std::vector<NodeId>>& groups) {
     return std::any_of(groups.begin(), groups.end(), [](const auto& group) {
         return std::any_of(group.begin(), group.end(),
                            [](NodeId node) { return target_of(node) != Target::node; });
@@ -407,7 +407,7 @@ Action read_action(const Value& value, const ActionScope& scope, Targets targets
         action.kind = ActionKind::partition;
         action.groups = {read_nodes(in.take("node"), scope, "isolate.node", targets)};
         in.finish();
-        if (!has_stand_in(action.groups)) {
+        if (!has_placeholder(action.groups)) {
             action.cut_from_all_others(scope.actors);
         }
         return action;
@@ -503,7 +503,9 @@ bool Action::has_node() const {
     }
 }
 
-bool Action::is_open() const { return (has_message() && message == 0) || has_stand_in(groups); }
+bool Action::is_unresolved() const {
+    return (has_message() && message == 0) || has_placeholder(groups);
+}
 
 void Action::cut_from_all_others(NodeId actors) {
     std::vector<NodeId> others;

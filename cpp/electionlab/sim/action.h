@@ -67,11 +67,11 @@ enum class Target : std::uint8_t {
 };
 
 /// In a list of nodes: whom a target means, in place of a number.
-constexpr NodeId stand_in(Target target) { return ~NodeId{0} - static_cast<NodeId>(target); }
+constexpr NodeId placeholder(Target target) { return ~NodeId{0} - static_cast<NodeId>(target); }
 /// What a node in a list stands for; `Target::node`: for itself.
 constexpr Target target_of(NodeId node) {
-    return node >= stand_in(Target::trigger) ? static_cast<Target>(~NodeId{0} - node)
-                                             : Target::node;
+    return node >= placeholder(Target::trigger) ? static_cast<Target>(~NodeId{0} - node)
+                                                : Target::node;
 }
 
 /// Met when a node's view changes to this, or when it sends a message of this kind.
@@ -137,7 +137,7 @@ struct Action {
     /// Completes a partition of which only one side is given.
     void cut_from_all_others(NodeId actors);
     /// Which nodes or which message it means depends on when it is carried out.
-    [[nodiscard]] bool is_open() const;
+    [[nodiscard]] bool is_unresolved() const;
     [[nodiscard]] Value to_value() const;
 };
 

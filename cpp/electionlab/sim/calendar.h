@@ -25,7 +25,7 @@ class Calendar {
         for (const QueueKey& key : keys) {
             near_.push(key);
         }
-        lay_out_afresh();
+        rebuild_from_keys();
     }
 
     [[nodiscard]] std::size_t size() const { return near_.size() + in_ring_ + far_.size(); }
@@ -42,17 +42,17 @@ class Calendar {
     EL_HOT void pop() {
         near_.pop();
         if (near_.empty()) {
-            turn();
+            advance_day();
         }
-        if (++popped_ + skipped_ >= look_after_ && !near_.empty()) {  // now and then
-            look_at_days();
+        if (++popped_ + skipped_ >= retune_after_ && !near_.empty()) {  // now and then
+            retune();
         }
     }
 
     EL_COLD bool remove(std::uint32_t slot) {
         const bool found = near_.remove(slot) || remove_later(slot);
         if (near_.empty()) {
-            turn();
+            advance_day();
         }
         return found;
     }
@@ -80,12 +80,12 @@ class Calendar {
         far_.clear();
         in_ring_ = 0;
         today_ = 0;
-        start_looking(0, 0);
+        reset_statistics(0, 0);
     }
 
  private:
     static constexpr std::uint32_t none = ~std::uint32_t{0};
-    static constexpr std::size_t least_days = 256;
+    static constexpr std::size_t min_days = 256;
 
     struct Link {
         QueueKey key;
@@ -93,7 +93,7 @@ class Calendar {
     };
 
     [[nodiscard]] std::int64_t days() const { return static_cast<std::int64_t>(heads_.size()); }
-    [[nodiscard]] std::size_t place_of(std::int64_t day) const {
+    [[nodiscard]] std::size_t bucket_of(std::int64_t day) const {
         return static_cast<std::size_t>(day) & (heads_.size() - 1);
     }
 
@@ -114,9 +114,9 @@ class Calendar {
     EL_HOT void put(std::int64_t day, QueueKey key) {
         const std::uint32_t slot = key.slot();
         if (slot >= links_.size()) {
-            make_room(slot);
+            grow_links(slot);
         }
-        std::uint32_t& first = heads_[place_of(day)];
+        std::uint32_t& first = heads_[bucket_of(day)];
         links_[slot] = {key, first};
         first = slot;
         mark(day, true);
@@ -126,12 +126,12 @@ class Calendar {
     EL_COLD void put_far(QueueKey key) {
         far_.push(key);
         if (far_.size() > heads_.size()) {
-            lay_out_afresh();
+            rebuild_from_keys();
         }
     }
 
     // The next day that has keys begins, if there is one.
-    EL_COLD void turn() {
+    EL_COLD void advance_day() {
         if (in_ring_ + far_.size() == 0) {
             return;
         }
@@ -141,24 +141,24 @@ class Calendar {
             far_.pop();
             place(key);
         }
-        std::uint32_t& first = heads_[place_of(today_)];
+        std::uint32_t& first = heads_[bucket_of(today_)];
         for (std::uint32_t slot = first; slot != none; slot = links_[slot].next) {
             near_.push(links_[slot].key);
             --in_ring_;
         }
         first = none;
         mark(today_, false);
-        ++turns_;
-        max_waiting_ = std::max(max_waiting_, size());
+        ++days_advanced_;
+        max_size_ = std::max(max_size_, size());
     }
 
     bool remove_later(std::uint32_t slot) {
         if (slot < links_.size()) {
             const std::int64_t day = links_[slot].key.at >> day_bits_;
-            for (std::uint32_t* at = &heads_[place_of(day)]; *at != none; at = &links_[*at].next) {
+            for (std::uint32_t* at = &heads_[bucket_of(day)]; *at != none; at = &links_[*at].next) {
                 if (*at == slot) {
                     *at = links_[slot].next;
-                    mark(day, heads_[place_of(day)] != none);
+                    mark(day, heads_[bucket_of(day)] != none);
                     --in_ring_;
                     return true;
                 }
@@ -167,14 +167,14 @@ class Calendar {
         return far_.remove(slot);
     }
 
-    EL_COLD void make_room(std::uint32_t slot) {
+    EL_COLD void grow_links(std::uint32_t slot) {
         links_.resize(std::max<std::size_t>(std::bit_ceil(std::size_t{slot} + 1), 128));
     }
 
     // A bit for each day that has keys, so that empty ones are passed over 64 at a time.
     EL_HOT void mark(std::int64_t day, bool has_keys) {
-        const std::uint64_t bit = std::uint64_t{1} << (place_of(day) % 64);
-        std::uint64_t& word = marks_[place_of(day) / 64];
+        const std::uint64_t bit = std::uint64_t{1} << (bucket_of(day) % 64);
+        std::uint64_t& word = marks_[bucket_of(day) / 64];
         word = has_keys ? word | bit : word & ~bit;
     }
     template <class Visit>
@@ -186,7 +186,7 @@ class Calendar {
         }
     }
     EL_HOT std::int64_t next_day() {
-        const std::size_t from = place_of(today_ + 1);
+        const std::size_t from = bucket_of(today_ + 1);
         std::size_t word = from / 64;
         std::uint64_t bits = marks_[word] & (~std::uint64_t{0} << (from % 64));
         while (bits == 0) {
@@ -201,31 +201,31 @@ class Calendar {
     // A day is as long as the time between two keys, or a quarter of it where they come in bursts,
     // and the ring has four days for each key. Found by trying: half or twice as much matters
     // little.
-    EL_COLD void look_at_days() {
-        const std::size_t waiting = std::max(max_waiting_, size());
-        const std::int64_t gap = (near_.top().at - looked_at_) / popped_;
+    EL_COLD void retune() {
+        const std::size_t queued = std::max(max_size_, size());
+        const std::int64_t gap = (near_.top().at - tuned_at_) / popped_;
         int bits = day_bits_;
         if (gap > 0) {
-            const int usual = bits_for(gap);
-            const std::int64_t in_a_day = popped_ / std::max<std::int64_t>(turns_, 1);
-            const bool bursts = in_a_day << std::clamp(usual - day_bits_, 0, 20) >= 6;
-            bits = std::max(bursts ? usual - 2 : usual, 0);
+            const int gap_bits = bits_for(gap);
+            const std::int64_t in_a_day = popped_ / std::max<std::int64_t>(days_advanced_, 1);
+            const bool bursts = in_a_day << std::clamp(gap_bits - day_bits_, 0, 20) >= 6;
+            bits = std::max(bursts ? gap_bits - 2 : gap_bits, 0);
         }
-        if (std::abs(bits - day_bits_) < 2 && heads_.size() >= 2 * waiting &&
-            heads_.size() <= 16 * std::max(waiting, least_days / 4)) {
-            return start_looking(near_.top().at, waiting);
+        if (std::abs(bits - day_bits_) < 2 && heads_.size() >= 2 * queued &&
+            heads_.size() <= 16 * std::max(queued, min_days / 4)) {
+            return reset_statistics(near_.top().at, queued);
         }
-        lay_out(bits, waiting, all_keys());
+        rebuild(bits, queued, all_keys());
     }
 
     // Nothing is known of how often keys come: the earlier half of those that wait must do.
-    EL_COLD void lay_out_afresh() {
+    EL_COLD void rebuild_from_keys() {
         std::vector<QueueKey> keys = all_keys();
         const auto middle = keys.begin() + static_cast<std::ptrdiff_t>(keys.size() / 2);
         std::nth_element(keys.begin(), middle, keys.end(),
                          [](const QueueKey& a, const QueueKey& b) { return a.before(b); });
         const std::int64_t gap = (middle->at - near_.top().at) / (middle - keys.begin());
-        lay_out(gap > 0 ? bits_for(gap) : 14, keys.size(), keys);
+        rebuild(gap > 0 ? bits_for(gap) : 14, keys.size(), keys);
     }
 
     [[nodiscard]] std::vector<QueueKey> all_keys() const {
@@ -235,9 +235,9 @@ class Calendar {
         return keys;
     }
 
-    void lay_out(int day_bits, std::size_t room, const std::vector<QueueKey>& keys) {
+    void rebuild(int day_bits, std::size_t capacity, const std::vector<QueueKey>& keys) {
         const std::int64_t first = near_.top().at;
-        heads_.assign(std::bit_ceil(std::max(4 * room, least_days)), none);
+        heads_.assign(std::bit_ceil(std::max(4 * capacity, min_days)), none);
         marks_.assign(heads_.size() / 64, 0);
         near_.clear();
         far_.clear();
@@ -247,13 +247,13 @@ class Calendar {
         for (const QueueKey& key : keys) {
             place(key);
         }
-        start_looking(first, room);
+        reset_statistics(first, capacity);
     }
-    void start_looking(std::int64_t now, std::size_t keys) {
-        looked_at_ = now;
-        popped_ = skipped_ = turns_ = 0;
-        max_waiting_ = 0;
-        look_after_ = static_cast<std::int64_t>(1024 + 4 * keys);
+    void reset_statistics(std::int64_t now, std::size_t keys) {
+        tuned_at_ = now;
+        popped_ = skipped_ = days_advanced_ = 0;
+        max_size_ = 0;
+        retune_after_ = static_cast<std::int64_t>(1024 + 4 * keys);
     }
 
     KeyHeap near_;                      // due today; the earliest key is always here
@@ -266,8 +266,8 @@ class Calendar {
     std::size_t in_ring_ = 0;
     // Since the days' length was last looked at: keys that came out, days that began, words of
     // marks that were passed over.
-    std::int64_t looked_at_ = 0, popped_ = 0, turns_ = 0, skipped_ = 0, look_after_ = 0;
-    std::size_t max_waiting_ = 0;
+    std::int64_t tuned_at_ = 0, popped_ = 0, days_advanced_ = 0, skipped_ = 0, retune_after_ = 0;
+    std::size_t max_size_ = 0;
 };
 
 }  // namespace electionlab

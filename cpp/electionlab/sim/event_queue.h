@@ -20,12 +20,12 @@
 namespace electionlab {
 
 /// A few keys, the earliest first: what comes usually goes to the end.
-class FewKeys {
+class SortedKeys {
  public:
-    FewKeys() = default;
-    FewKeys(const FewKeys& other) { *this = other; }
+    SortedKeys() = default;
+    SortedKeys(const SortedKeys& other) { *this = other; }
     // Keys keep their places, and so one that is closed stays closed.
-    FewKeys& operator=(const FewKeys& other) {
+    SortedKeys& operator=(const SortedKeys& other) {
         begin_ = keys_ + (other.begin_ - other.keys_);
         end_ = std::copy(other.begin_, other.end_, begin_);
         return *this;
@@ -69,10 +69,11 @@ class FewKeys {
 class EventQueue {
  public:
     EventQueue() = default;
-    EventQueue(const EventQueue& other) : few_(other.few_), calendar_(copy(other.calendar_)) {}
+    EventQueue(const EventQueue& other)
+        : sorted_(other.sorted_), calendar_(copy(other.calendar_)) {}
     EventQueue& operator=(const EventQueue& other) {
         if (this != &other) {
-            few_ = other.few_;
+            sorted_ = other.sorted_;
             calendar_ = copy(other.calendar_);
         }
         return *this;
@@ -82,12 +83,14 @@ class EventQueue {
     ~EventQueue() = default;
 
     // Few keys are asked first, so that a calendar costs nothing where there is none.
-    [[nodiscard]] bool empty() const { return few_.empty() && (!calendar_ || calendar_->empty()); }
+    [[nodiscard]] bool empty() const {
+        return sorted_.empty() && (!calendar_ || calendar_->empty());
+    }
     [[nodiscard]] std::size_t size() const {
-        return calendar_ ? calendar_->size() : few_.keys().size();
+        return calendar_ ? calendar_->size() : sorted_.keys().size();
     }
     [[nodiscard]] const QueueKey& top() const {
-        return few_.empty() ? calendar_->top() : few_.top();
+        return sorted_.empty() ? calendar_->top() : sorted_.top();
     }
 
     /// Shows all keys to `visit`, in no particular order.
@@ -96,7 +99,7 @@ class EventQueue {
         if (calendar_) {
             return calendar_->for_each(visit);
         }
-        for (const QueueKey& key : few_.keys()) {
+        for (const QueueKey& key : sorted_.keys()) {
             visit(key);
         }
     }
@@ -110,37 +113,37 @@ class EventQueue {
         return keys;
     }
 
-    void clear() { calendar_ ? calendar_->clear() : few_.clear(); }
+    void clear() { calendar_ ? calendar_->clear() : sorted_.clear(); }
 
     EL_HOT void push(QueueKey key) {
-        if (few_.is_at_end() && !calendar_) [[unlikely]] {
+        if (sorted_.is_at_end() && !calendar_) [[unlikely]] {
             make_room();
         }
-        few_.is_at_end() ? calendar_->push(key) : few_.push(key);
+        sorted_.is_at_end() ? calendar_->push(key) : sorted_.push(key);
     }
-    EL_HOT void pop() { few_.empty() ? calendar_->pop() : few_.pop(); }
+    EL_HOT void pop() { sorted_.empty() ? calendar_->pop() : sorted_.pop(); }
 
     /// Takes out the key of a body; linear, for what users do by hand.
     EL_COLD bool remove(std::uint32_t slot) {
-        return calendar_ ? calendar_->remove(slot) : few_.remove(slot);
+        return calendar_ ? calendar_->remove(slot) : sorted_.remove(slot);
     }
 
  private:
-    static constexpr std::size_t many = 32;  // beyond these a calendar is faster
+    static constexpr std::size_t calendar_threshold = 32;  // beyond these a calendar is faster
 
     static std::unique_ptr<Calendar> copy(const std::unique_ptr<Calendar>& other) {
         return other ? std::make_unique<Calendar>(*other) : nullptr;
     }
     EL_COLD void make_room() {
-        if (few_.keys().size() > many) {
-            calendar_ = std::make_unique<Calendar>(few_.keys());
-            few_.close();
+        if (sorted_.keys().size() > calendar_threshold) {
+            calendar_ = std::make_unique<Calendar>(sorted_.keys());
+            sorted_.close();
         } else {
-            few_.move_down();
+            sorted_.move_down();
         }
     }
 
-    FewKeys few_;
+    SortedKeys sorted_;
     std::unique_ptr<Calendar> calendar_;  // if there is one, all keys are in it
 };
 

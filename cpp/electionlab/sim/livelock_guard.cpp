@@ -7,7 +7,7 @@
 
 namespace electionlab {
 
-void LivelockGuard::refuse(Instant now, std::int64_t events) {
+void LivelockGuard::count(Instant now, std::int64_t events) {
     events_ = now == since_ ? events_ + events : 0;
     since_ = now;
     if (events_ >= std::max(std::int64_t{100'000}, 20 * actors_ * actors_)) {

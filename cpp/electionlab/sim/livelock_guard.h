@@ -14,7 +14,7 @@ class LivelockGuard {
 
     /// So many events have happened since the last call, the last of them `now`. Throws
     /// `std::runtime_error` after more at one instant than nodes need that all hear from all.
-    void refuse(Instant now, std::int64_t events);
+    void count(Instant now, std::int64_t events);
 
  private:
     std::int64_t actors_;

@@ -19,15 +19,15 @@ void Monitor::reset(NodeId members, Checks checks) {
     violations_.clear();
     leader_of_epoch_.clear();
     epochs_.clear();
-    known_.assign(members + 1, {});
+    member_info_.assign(members + 1, {});
     begun_ = 0;
     acting_.clear();
-    standing_ = 0;
+    candidates_ = 0;
     live_ = 0;
     last_leader_ = no_node;
     last_leaders_epoch_ = 0;
     gave_up_ = false;
-    last_epoch_stood_ = 0;
+    last_contested_epoch_ = 0;
     forgotten_ = std::numeric_limits<Epoch>::min();
     failures_open_ = 0;
     last_fault_ = {};
@@ -69,10 +69,10 @@ NodeId Monitor::leader(std::span<const View> views) const {
 }
 
 // Of several that act as leader: one that a majority names, else the last.
-NodeId Monitor::named_of_several(std::span<const View> views) const {
+NodeId Monitor::pick_among_leaders(std::span<const View> views) const {
     NodeId named = leader(views);
     for (const NodeId i : acting_) {
-        named = has_quorum(known_[i].believers, members_) ? i : named;
+        named = has_quorum(member_info_[i].followers, members_) ? i : named;
     }
     return named;
 }
@@ -81,10 +81,10 @@ void Monitor::on_configuration(const Configuration& members, Instant now,
                                std::span<const View> views) {
     advance(now);
     configuration_ = members;
-    judge_agreement(views, now);
+    update_agreement(views, now);
 }
 
-void Monitor::judge_configuration(std::span<const View> views) {
+void Monitor::update_agreement_with_configuration(std::span<const View> views) {
     const auto is_live = [&](NodeId node) { return node <= members_ && live(views[node - 1]); };
     majority_ = std::any_of(acting_.begin(), acting_.end(), [&](NodeId leader) {
         return configuration_.is_quorum(
@@ -94,25 +94,25 @@ void Monitor::judge_configuration(std::span<const View> views) {
     agreed_ = acting_.size() == 1;
     for (NodeId node = 1; agreed_ && node <= members_; ++node) {
         agreed_ = !is_member(node) || (is_live(node) ? views[node - 1].leader == acting_.front()
-                                                     : known_[node].has_begun);
+                                                     : member_info_[node].has_begun);
     }
 }
 
-void Monitor::judge_agreement(std::span<const View> views, Instant now) {
+void Monitor::update_agreement(std::span<const View> views, Instant now) {
     // At most one acting leader can be named by a majority; look no further than that one.
     NodeId named = no_node;
     if (acting_.size() == 1) {
         named = acting_.front();
     } else if (quorum_size(members_) <= live_) {
-        named = named_of_several(views);
+        named = pick_among_leaders(views);
     }
-    majority_ = named != no_node && has_quorum(known_[named].believers, members_);
+    majority_ = named != no_node && has_quorum(member_info_[named].followers, members_);
     connected_ = !acting_.empty() && has_quorum(live_, members_);  // where no link is cut
     const bool agreed_before = agreed_;
-    agreed_ = named != no_node && acting_.size() == 1 && known_[named].believers == live_ &&
+    agreed_ = named != no_node && acting_.size() == 1 && member_info_[named].followers == live_ &&
               begun_ == members_;
     if (configuration_.voters.words()[0] != 0) [[unlikely]] {  // `empty` would call memcmp
-        judge_configuration(views);
+        update_agreement_with_configuration(views);
     }
     if (!majority_ && !agreed_) {
         return;
@@ -139,7 +139,7 @@ void Monitor::change_role(NodeId node, const View& before, const View& after, In
     live_ += live(after) ? 1 : 0;
     live_ -= live(before) ? 1 : 0;
     if (live(after)) {
-        begun_ += std::exchange(known_[node].has_begun, true) ? 0 : 1;
+        begun_ += std::exchange(member_info_[node].has_begun, true) ? 0 : 1;
     }
     if (before.leads() != after.leads()) {
         const auto place = std::lower_bound(acting_.begin(), acting_.end(), node);
@@ -149,8 +149,8 @@ void Monitor::change_role(NodeId node, const View& before, const View& after, In
             acting_.erase(place);
         }
     }
-    standing_ += after.role == Role::candidate ? 1 : 0;
-    standing_ -= before.role == Role::candidate ? 1 : 0;
+    candidates_ += after.role == Role::candidate ? 1 : 0;
+    candidates_ -= before.role == Role::candidate ? 1 : 0;
     if (after.role == Role::candidate) {
         note_candidacy(before, after, now);
     }
@@ -166,8 +166,8 @@ void Monitor::change_role(NodeId node, const View& before, const View& after, In
 
 void Monitor::on_never_started(NodeId node, Instant now, std::span<const View> views) {
     advance(now);
-    begun_ += std::exchange(known_[node].has_begun, true) ? 0 : 1;
-    judge_agreement(views, now);
+    begun_ += std::exchange(member_info_[node].has_begun, true) ? 0 : 1;
+    update_agreement(views, now);
 }
 
 std::string Monitor::why_not_agreed(std::span<const View> views) const {
@@ -181,7 +181,7 @@ std::string Monitor::why_not_agreed(std::span<const View> views) const {
         }
         return std::pair((count == 1 ? "node" : "nodes") + nodes, count);
     };
-    const auto is_waited_for = [&](NodeId n) { return is_member(n) && !known_[n].has_begun; };
+    const auto is_waited_for = [&](NodeId n) { return is_member(n) && !member_info_[n].has_begun; };
     if (const auto [nodes, count] = list(is_waited_for); count > 0) {
         return nodes + (count == 1 ? " has" : " have") + " never started";
     }
@@ -196,8 +196,8 @@ std::string Monitor::why_not_agreed(std::span<const View> views) const {
 }
 
 void Monitor::note_candidacy(const View& before, const View& after, Instant now) {
-    const bool stands = before.role != Role::candidate || after.epoch > before.epoch;
-    if (!stands || before.role == Role::paused) {
+    const bool is_new_candidacy = before.role != Role::candidate || after.epoch > before.epoch;
+    if (!is_new_candidacy || before.role == Role::paused) {
         return;
     }
     ++measures_.candidacies;
@@ -205,21 +205,21 @@ void Monitor::note_candidacy(const View& before, const View& after, Instant now)
         failovers_.back().detected = now;
     }
     EpochRecord* const record = after.epoch > 0 ? record_of(after.epoch) : nullptr;
-    if (record == nullptr || record->stood) {
+    if (record == nullptr || record->contested) {
         return;
     }
-    record->stood = true;
+    record->contested = true;
     ++measures_.epochs_stood;
     if (record->won) {
         ++measures_.epochs_won;
-    } else if (after.epoch < last_epoch_stood_) {
+    } else if (after.epoch < last_contested_epoch_) {
         ++measures_.split_votes;
     }
-    if (after.epoch > last_epoch_stood_) {
+    if (after.epoch > last_contested_epoch_) {
         const EpochRecord* const last =
-            last_epoch_stood_ > 0 ? record_of(last_epoch_stood_) : nullptr;
+            last_contested_epoch_ > 0 ? record_of(last_contested_epoch_) : nullptr;
         measures_.split_votes += last != nullptr && !last->won ? 1 : 0;
-        last_epoch_stood_ = after.epoch;
+        last_contested_epoch_ = after.epoch;
     }
 }
 
@@ -230,9 +230,9 @@ void Monitor::note_win(Epoch epoch) {
         return;
     }
     record->won = true;
-    if (record->stood) {
+    if (record->contested) {
         ++measures_.epochs_won;
-        measures_.split_votes -= epoch < last_epoch_stood_ ? 1 : 0;
+        measures_.split_votes -= epoch < last_contested_epoch_ ? 1 : 0;
     }
 }
 
@@ -261,15 +261,15 @@ Monitor::EpochRecord* Monitor::find_record(Epoch epoch) {
 
 void Monitor::begin_leadership(NodeId node, const View& before, const View& after, Instant now,
                                std::int64_t step) {
-    check_uniqueness(node, after, now, step);
+    check_election_safety(node, after, now, step);
     ++measures_.leaderships;
     measures_.first_leader = std::min(measures_.first_leader, now);
     if (before.role != Role::paused) {
         measures_.false_elections +=
             last_leader_ != no_node && node != last_leader_ && !gave_up_ ? 1 : 0;
-        lead_changes(node, after.epoch);
+        set_leader(node, after.epoch);
     } else if (!acts(last_leader_) && after.epoch >= last_leaders_epoch_) {  // nobody replaced it
-        lead_changes(node, after.epoch);
+        set_leader(node, after.epoch);
     }
     fault_since_change_ = false;
     note_win(after.epoch);
@@ -283,7 +283,7 @@ void Monitor::begin_leadership(NodeId node, const View& before, const View& afte
 
 // The leader is now that node. Not so if a node that was paused wakes up as a leader that has been
 // replaced; but if the one that replaced it gives way to it, the leader has changed once more.
-void Monitor::lead_changes(NodeId node, Epoch epoch) {
+void Monitor::set_leader(NodeId node, Epoch epoch) {
     if (last_leader_ != no_node && node != last_leader_) {
         ++measures_.leader_changes;
         measures_.unexplained_changes += fault_since_change_ ? 0 : 1;
@@ -297,17 +297,18 @@ void Monitor::lead_changes(NodeId node, Epoch epoch) {
 // protocol without epochs, another node's election.
 void Monitor::end_leadership(NodeId node, const View& before, const View& after,
                              std::span<const View> views) {
-    const NodeId others = standing_ - (after.role == Role::candidate ? 1 : 0);
+    const NodeId others = candidates_ - (after.role == Role::candidate ? 1 : 0);
     const bool unseated = after.epoch > before.epoch || (before.epoch == 0 && others > 0);
     gave_up_ = gave_up_ || after.role == Role::down ||
                (before.leads() && after.role != Role::paused && !unseated);
     const NodeId other = before.leads() ? leader(views) : no_node;
     if (other != no_node && other != node && views[other - 1].epoch >= last_leaders_epoch_) {
-        lead_changes(other, views[other - 1].epoch);
+        set_leader(other, views[other - 1].epoch);
     }
 }
 
-void Monitor::check_uniqueness(NodeId node, const View& after, Instant now, std::int64_t step) {
+void Monitor::check_election_safety(NodeId node, const View& after, Instant now,
+                                    std::int64_t step) {
     if (checks_.one_leader_at_a_time && acting_.size() > 1) {
         const NodeId highest = acting_.back();
         const NodeId other = highest == node ? acting_[acting_.size() - 2] : highest;
@@ -327,7 +328,7 @@ void Monitor::note_loss(NodeId node, const View& after, Instant now) {
     failover.leader = node;
     failover.by_fault = !live(after);
     failures_open_ += failover.by_fault ? 1 : 0;
-    if (standing_ > 0) {
+    if (candidates_ > 0) {
         failover.detected = now;
     }
     failovers_.push_back(failover);

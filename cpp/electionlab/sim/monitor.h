@@ -51,7 +51,7 @@ struct Violation {
 
 /// A leader that a blocking write or a slow message keeps busy for so long handles nothing
 /// meanwhile, and so does not act: it counts as one that is paused.
-inline constexpr Duration long_halt = ms(100);
+inline constexpr Duration stall_threshold = ms(100);
 
 /// Sums over a run. "Acts as leader" is: up, in role leader, and not at a halt.
 struct Measures {
@@ -87,15 +87,15 @@ class Monitor {
     EL_HOT void on_view(NodeId node, const View& before, const View& after, Instant now,
                         std::int64_t step, std::span<const View> views) {
         advance(now);
-        count_believer(before, -1);
-        count_believer(after, 1);
+        count_follower(before, -1);
+        count_follower(after, 1);
         if (before.role != after.role || after.role != Role::follower) {
             change_role(node, before, after, now, step, views);
         }
         if (acting_.empty()) {
             majority_ = agreed_ = connected_ = false;
         } else {
-            judge_agreement(views, now);
+            update_agreement(views, now);
         }
     }
     /// A member was taken down or paused before it started: agreement does not wait for it any
@@ -152,32 +152,32 @@ class Monitor {
  private:
     struct EpochRecord {
         Epoch epoch = 0;
-        bool stood = false;  ///< somebody ran in it
-        bool won = false;    ///< somebody came to lead in it
+        bool contested = false;  ///< somebody ran in it
+        bool won = false;        ///< somebody came to lead in it
     };
 
     /// What is counted of each member.
-    struct Member {
-        NodeId believers = 0;    ///< live nodes that name it
+    struct MemberInfo {
+        NodeId followers = 0;    ///< live nodes that name it
         bool has_begun = false;  ///< it was live once, or taken down before
     };
 
     void add_time(Instant now);
     static bool live(const View& v) { return v.role != Role::down && v.role != Role::paused; }
-    EL_HOT void count_believer(const View& view, int by) {
+    EL_HOT void count_follower(const View& view, int by) {
         if (live(view) && view.leader != no_node && view.leader <= members_) {
-            known_[view.leader].believers += static_cast<NodeId>(by);
+            member_info_[view.leader].followers += static_cast<NodeId>(by);
         }
     }
     void change_role(NodeId node, const View& before, const View& after, Instant now,
                      std::int64_t step, std::span<const View> views);
-    void check_uniqueness(NodeId node, const View& after, Instant now, std::int64_t step);
+    void check_election_safety(NodeId node, const View& after, Instant now, std::int64_t step);
     void begin_leadership(NodeId node, const View& before, const View& after, Instant now,
                           std::int64_t step);
     [[nodiscard]] bool acts(NodeId node) const {
         return std::binary_search(acting_.begin(), acting_.end(), node);
     }
-    void lead_changes(NodeId node, Epoch epoch);
+    void set_leader(NodeId node, Epoch epoch);
     void end_leadership(NodeId node, const View& before, const View& after,
                         std::span<const View> views);
     void note_candidacy(const View& before, const View& after, Instant now);
@@ -188,12 +188,12 @@ class Monitor {
         return is_last ? &epochs_.back() : find_record(epoch);
     }
     EpochRecord* find_record(Epoch epoch);
-    EL_COLD NodeId named_of_several(std::span<const View> views) const;
+    EL_COLD NodeId pick_among_leaders(std::span<const View> views) const;
     [[nodiscard]] bool is_member(NodeId node) const {
         return configuration_.empty() || configuration_.has_member(node);
     }
-    EL_COLD void judge_configuration(std::span<const View> views);
-    void judge_agreement(std::span<const View> views, Instant now);
+    EL_COLD void update_agreement_with_configuration(std::span<const View> views);
+    void update_agreement(std::span<const View> views, Instant now);
 
     NodeId members_ = 0;
     Checks checks_;
@@ -202,16 +202,16 @@ class Monitor {
     CopiedList<Failover> failovers_;
     CopiedList<Violation> violations_;
     EpochLeaders leader_of_epoch_;
-    CopiedList<Member> known_;   // by node
-    CopiedList<NodeId> acting_;  // who acts as leader, ascending
-    NodeId standing_ = 0;        // members that run for election
+    CopiedList<MemberInfo> member_info_;  // by node
+    CopiedList<NodeId> acting_;           // who acts as leader, ascending
+    NodeId candidates_ = 0;               // members that run for election
     NodeId live_ = 0;
     NodeId begun_ = 0;  // members that have begun
     NodeId last_leader_ = no_node;
     Epoch last_leaders_epoch_ = 0;
     bool gave_up_ = false;            // the last leader crashed or stepped down by itself
     CopiedList<EpochRecord> epochs_;  // ascending
-    Epoch last_epoch_stood_ = 0;      // the highest
+    Epoch last_contested_epoch_ = 0;  // the highest
     Epoch forgotten_ = 0;             // epochs up to this one are no longer known
     std::int64_t failures_open_ = 0;  // leaders lost to a fault, with no agreement since
     Instant last_fault_;

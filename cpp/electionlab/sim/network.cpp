@@ -100,13 +100,13 @@ Network::Network(Link everywhere, std::vector<LinkOverride> exceptions)
     for (const LinkOverride& exception : exceptions) {
         set(exception.from, exception.to, exception.link);
     }
-    judge_calm();
+    update_fault_free();
 }
 
-void Network::judge_calm() {
+void Network::update_fault_free() {
     const Link& l = everywhere_;
-    calm_ = exceptions_.empty() && cuts_ == 0 && l.loss <= 0 && l.duplicate <= 0 &&
-            l.reorder <= 0 && !l.keeps_order();
+    fault_free_ = exceptions_.empty() && cuts_ == 0 && l.loss <= 0 && l.duplicate <= 0 &&
+                  l.reorder <= 0 && !l.keeps_order();
 }
 
 const Link& Network::find(NodeId from, NodeId to) const {
@@ -128,7 +128,7 @@ bool Network::change_all(const Value& change) {
     for (LinkOverride& exception : exceptions_) {
         apply(exception.link);
     }
-    judge_calm();
+    update_fault_free();
     return changed;
 }
 
@@ -141,7 +141,7 @@ void Network::set(NodeId from, NodeId to, const Link& link) {
     } else {
         exceptions_.insert(place, wanted);
     }
-    judge_calm();
+    update_fault_free();
 }
 
 bool Network::set_cut(NodeId from, NodeId to, bool cut, NodeId actors) {
@@ -157,7 +157,7 @@ bool Network::set_cut(NodeId from, NodeId to, bool cut, NodeId actors) {
     }
     word ^= bit;
     cuts_ = cut ? cuts_ + 1 : cuts_ - 1;
-    judge_calm();
+    update_fault_free();
     return true;
 }
 
@@ -165,7 +165,7 @@ std::size_t Network::heal() {
     const std::size_t healed = cuts_;
     std::fill(cut_.begin(), cut_.end(), 0);
     cuts_ = 0;
-    judge_calm();
+    update_fault_free();
     return healed;
 }
 

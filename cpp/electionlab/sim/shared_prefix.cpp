@@ -5,27 +5,28 @@
 
 namespace electionlab {
 
-Opening::Opening(Simulation& simulation, Instant until) {
-    if (!is_alike(simulation)) {
+SharedPrefix::SharedPrefix(Simulation& simulation, Instant until) {
+    if (!can_share_prefix(simulation)) {
         return;
     }
     simulation.reset(simulation.config_->seed, simulation.config_->trial);
     std::vector<RandomTimer> timers;
-    for (int events = 0; events < max_events && positions_.size() < max_positions; ++events) {
+    for (int events = 0; events < max_events && snapshots_.size() < max_snapshots; ++events) {
         // Starts come before all else at their time, whatever is drawn.
         const bool starts = events < static_cast<int>(simulation.actors_);
         const Instant next = simulation.next_time();
-        if (next > until || (!starts && next >= first_chance(simulation, timers))) {
+        if (next > until || (!starts && next >= first_random_event(simulation, timers))) {
             return;
         }
         simulation.run(next, 1);
-        if (!note_timers(simulation, timers)) {
+        if (!track_timers(simulation, timers)) {
             return;
         }
-        const Instant later = std::min(simulation.next_time(), first_chance(simulation, timers));
+        const Instant later =
+            std::min(simulation.next_time(), first_random_event(simulation, timers));
         if (later > simulation.now_ && events + 1 >= static_cast<int>(simulation.actors_)) {
-            positions_.push_back({simulation, timers, random_messages(simulation)});
-            Simulation& beginning = positions_.back().simulation;
+            snapshots_.push_back({simulation, timers, random_messages(simulation)});
+            Simulation& beginning = snapshots_.back().simulation;
             beginning.timers_.forget_streams();
             for (std::size_t i = 0; i < beginning.slots_.size(); ++i) {
                 beginning.slots_[i].network_key = 0;
@@ -35,7 +36,7 @@ Opening::Opening(Simulation& simulation, Instant until) {
 }
 
 // Whether chance decides nothing but how long random timers and messages take.
-bool Opening::is_alike(const Simulation& simulation) {
+bool SharedPrefix::can_share_prefix(const Simulation& simulation) {
     const SimulationConfig& config = *simulation.config_;
     const auto is_plain = [](const NodeConfig& node) {
         return node.processing.is_zero() && node.timer_lateness.is_zero() && node.start.is_zero() &&
@@ -45,13 +46,13 @@ bool Opening::is_alike(const Simulation& simulation) {
     return is_plain(config.every_node) &&
            std::all_of(config.nodes.begin(), config.nodes.end(),
                        [&](const auto& node) { return is_plain(node.second); }) &&
-           config.actions.empty() && config.network.is_calm() && !simulation.has_.lots &&
-           config.options.empty() && simulation.write_rules_.timers_after_write == 0 &&
-           !simulation.trace_;
+           config.actions.empty() && config.network.is_fault_free() &&
+           !simulation.has_.randomness && config.options.empty() &&
+           simulation.write_rules_.timers_after_write == 0 && !simulation.trace_;
 }
 
 // Keeps `timers` the random ones that are armed; false if one is drawn in an unusual way.
-bool Opening::note_timers(const Simulation& simulation, std::vector<RandomTimer>& timers) {
+bool SharedPrefix::track_timers(const Simulation& simulation, std::vector<RandomTimer>& timers) {
     for (const EffectBuffer::TimerChange& change : simulation.effects_->timers()) {
         const NodeId node = simulation.last_.node;
         const std::size_t slot = simulation.slot_of(node, change.timer, change.about);
@@ -71,8 +72,8 @@ bool Opening::note_timers(const Simulation& simulation, std::vector<RandomTimer>
 }
 
 // The earliest moment at which something could happen, or not, by chance.
-Instant Opening::first_chance(const Simulation& simulation,
-                              const std::vector<RandomTimer>& timers) {
+Instant SharedPrefix::first_random_event(const Simulation& simulation,
+                                         const std::vector<RandomTimer>& timers) {
     Instant first = Instant::never();
     for (const RandomTimer& timer : timers) {
         first = std::min(first, timer.armed + timer.min);
@@ -91,7 +92,8 @@ Instant Opening::first_chance(const Simulation& simulation,
 
 // Those in flight, if their delays are random. None has arrived then, so that the draws of each
 // node go by the order in which it has sent.
-std::vector<Opening::RandomMessage> Opening::random_messages(const Simulation& simulation) {
+std::vector<SharedPrefix::RandomMessage> SharedPrefix::random_messages(
+    const Simulation& simulation) {
     std::vector<RandomMessage> messages;
     if (simulation.network_.everywhere().delay.kind() == Distribution::Kind::constant) {
         return messages;
@@ -107,17 +109,17 @@ std::vector<Opening::RandomMessage> Opening::random_messages(const Simulation& s
     return messages;
 }
 
-void Opening::start(Simulation& simulation, std::uint64_t seed, std::uint64_t trial,
-                    Instant until) const {
-    const auto later = std::find_if(positions_.begin(), positions_.end(),
-                                    [&](const Position& p) { return p.simulation.now_ > until; });
-    if (later == positions_.begin()) {
+void SharedPrefix::start(Simulation& simulation, std::uint64_t seed, std::uint64_t trial,
+                         Instant until) const {
+    const auto later = std::find_if(snapshots_.begin(), snapshots_.end(),
+                                    [&](const Snapshot& p) { return p.simulation.now_ > until; });
+    if (later == snapshots_.begin()) {
         return simulation.reset(seed, trial);
     }
-    const Position& position = *std::prev(later);
-    simulation.take_over(position.simulation);
+    const Snapshot& snapshot = *std::prev(later);
+    simulation.copy_from(snapshot.simulation);
     simulation.key_ = trial_key(seed, trial);
-    for (const RandomTimer& timer : position.timers) {
+    for (const RandomTimer& timer : snapshot.timers) {
         RandomStream& stream = simulation.timers_.stream(timer.slot);
         stream = simulation.timer_stream(Purpose::timer, timer.node, timer.timer, timer.about);
         const Duration wait{uniform_integer(stream.word(simulation.timers_.at(timer.slot).draws),
@@ -125,9 +127,9 @@ void Opening::start(Simulation& simulation, std::uint64_t seed, std::uint64_t tr
         simulation.timers_.set(timer.slot, timer.armed + wait,
                                simulation.timers_.at(timer.slot).order);
     }
-    if (!position.messages.empty()) {
+    if (!snapshot.messages.empty()) {
         simulation.queue_.clear();
-        for (const RandomMessage& message : position.messages) {
+        for (const RandomMessage& message : snapshot.messages) {
             const auto& pending = simulation.bodies_[message.place];
             const Duration delay = simulation.draw_delay(
                 pending.from, simulation.slots_[pending.from - 1], message.draw);

@@ -15,10 +15,10 @@
 
 namespace electionlab {
 
-class Opening {
+class SharedPrefix {
  public:
     /// Runs the opening in `simulation`, but not beyond `until`.
-    Opening(Simulation& simulation, Instant until);
+    SharedPrefix(Simulation& simulation, Instant until);
 
     /// Makes `simulation` a trial that has gone on to some moment not later than `until`; to time 0
     /// where trials have nothing in common.
@@ -41,21 +41,21 @@ class Opening {
         std::uint64_t draw;
     };
     /// After all events up to its time.
-    struct Position {
+    struct Snapshot {
         Simulation simulation;
         std::vector<RandomTimer> timers;
         std::vector<RandomMessage> messages;
     };
     static constexpr int max_events = 1000;
-    static constexpr std::size_t max_positions = 32;
+    static constexpr std::size_t max_snapshots = 32;
 
-    static bool is_alike(const Simulation& simulation);
-    static bool note_timers(const Simulation& simulation, std::vector<RandomTimer>& timers);
-    static Instant first_chance(const Simulation& simulation,
-                                const std::vector<RandomTimer>& timers);
+    static bool can_share_prefix(const Simulation& simulation);
+    static bool track_timers(const Simulation& simulation, std::vector<RandomTimer>& timers);
+    static Instant first_random_event(const Simulation& simulation,
+                                      const std::vector<RandomTimer>& timers);
     static std::vector<RandomMessage> random_messages(const Simulation& simulation);
 
-    std::vector<Position> positions_;  // ascending
+    std::vector<Snapshot> snapshots_;  // ascending
 };
 
 }  // namespace electionlab

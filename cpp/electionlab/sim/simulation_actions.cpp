@@ -6,7 +6,7 @@
 
 namespace electionlab {
 
-[[noreturn]] static void refuse_nobody(Target target) {
+[[noreturn]] static void throw_no_such_node(Target target) {
     invalid("node", "'" + std::string(enum_name(target)) + "'",
             target == Target::leader     ? "nobody leads"
             : target == Target::follower ? "no live node is a follower"
@@ -15,16 +15,18 @@ namespace electionlab {
 
 const Event& Simulation::apply(const Action& asked) {
     const std::uint64_t draws = target_draws_;
-    const std::optional<Action> made =
-        asked.is_open() ? std::optional(closed(asked, no_node, nullptr)) : std::nullopt;
-    const Action& action = made ? *made : asked;
+    const std::optional<Action> resolved =
+        asked.is_unresolved() ? std::optional(resolve_action(asked, no_node, nullptr))
+                              : std::nullopt;
+    const Action& action = resolved ? *resolved : asked;
     try {
-        for (std::size_t i = 0; made && i < asked.groups.size() && i < action.groups.size(); ++i) {
+        for (std::size_t i = 0; resolved && i < asked.groups.size() && i < action.groups.size();
+             ++i) {
             if (action.groups[i].empty() && !asked.groups[i].empty()) {
-                refuse_nobody(target_of(asked.groups[i][0]));
+                throw_no_such_node(target_of(asked.groups[i][0]));
             }
         }
-        refuse_nonsense(action);
+        validate_action(action);
         if (action.kind == ActionKind::set_options) {
             const NodeId node = action.target == Target::node
                                     ? action.node
@@ -39,13 +41,13 @@ const Event& Simulation::apply(const Action& asked) {
         throw;
     }
     begin_event(RowKind::action, no_node);
-    carry_out(action, no_node);
-    whole_step_ = step_;
+    execute(action, no_node);
+    completed_step_ = step_;
     return last_;
 }
 
 // What is done by hand to something that is not there.
-void Simulation::refuse_nonsense(const Action& action) {
+void Simulation::validate_action(const Action& action) {
     NodeId node = action.node;
     switch (action.kind) {
         case ActionKind::deliver:
@@ -53,7 +55,7 @@ void Simulation::refuse_nonsense(const Action& action) {
         case ActionKind::duplicate:
         case ActionKind::delay:
             if (const auto key = find_message(action); !key) {
-                refuse_message(action);
+                throw_no_such_message(action);
             } else if (action.kind == ActionKind::deliver && !has_left(key->slot())) {
                 invalid("message", std::to_string(action.message),
                         "has not been sent yet, because its sender is still writing to its disk");
@@ -76,7 +78,7 @@ void Simulation::refuse_nonsense(const Action& action) {
             }
             const std::string who = std::to_string(node);
             if (node == no_node) {
-                refuse_nobody(action.target);
+                throw_no_such_node(action.target);
             }
             if (const Slot& slot = slots_[node - 1]; !slot.up) {
                 invalid("node", who,
@@ -113,7 +115,7 @@ void Simulation::refuse_nonsense(const Action& action) {
 }
 
 // The action with numbers in place of what stands for nodes, and for a message in flight.
-Action Simulation::closed(Action action, NodeId trigger, const std::uint64_t* word) {
+Action Simulation::resolve_action(Action action, NodeId trigger, const std::uint64_t* word) {
     std::uint64_t drawn = word != nullptr ? *word : 0;
     for (auto& group : action.groups) {
         for (NodeId& node : group) {
@@ -145,12 +147,12 @@ Action Simulation::closed(Action action, NodeId trigger, const std::uint64_t* wo
 }
 
 // `word` decides whom a random target means, in place of the run's own stream.
-bool Simulation::carry_out(const Action& asked, NodeId trigger, const std::uint64_t* word) {
-    const std::optional<Action> made =
-        asked.is_open() ? std::optional(closed(asked, trigger, word)) : std::nullopt;
-    const Action& action = made ? *made : asked;
+bool Simulation::execute(const Action& asked, NodeId trigger, const std::uint64_t* word) {
+    const std::optional<Action> resolved =
+        asked.is_unresolved() ? std::optional(resolve_action(asked, trigger, word)) : std::nullopt;
+    const Action& action = resolved ? *resolved : asked;
     const auto kind = static_cast<std::size_t>(action.kind);
-    surroundings_changed_ |= action.kind != ActionKind::crash && action.kind != ActionKind::restart;
+    environment_changed_ |= action.kind != ActionKind::crash && action.kind != ActionKind::restart;
     ++counts_.asked[kind];
     properties_hold_ = false;  // perhaps no more: a crash is no handler
     const NodeId node = action.target == Target::node
@@ -185,7 +187,7 @@ bool Simulation::carry_out(const Action& asked, NodeId trigger, const std::uint6
                 effective = cut_links(action, true);
                 break;
             case ActionKind::heal:
-                doom_departed();
+                mark_sent_into_cut();
                 if (action.groups.empty()) {
                     effective = network_.heal() > 0;
                     cut_since_.reset(0);
@@ -217,7 +219,7 @@ bool Simulation::carry_out(const Action& asked, NodeId trigger, const std::uint6
             case ActionKind::drop:
             case ActionKind::duplicate:
             case ActionKind::delay:
-                effective = touch_message(action);
+                effective = act_on_message(action);
                 break;
             case ActionKind::fire:
                 effective = fire(node, action.timer, action.about);
@@ -246,13 +248,13 @@ bool Simulation::carry_out(const Action& asked, NodeId trigger, const std::uint6
             case ActionKind::at:
             case ActionKind::when:
             case ActionKind::at_random:
-                effective = later(action);
+                effective = defer(action);
                 break;
         }
     }
     counts_.effective[kind] += effective ? 1 : 0;
     if (effective && action.kind >= ActionKind::partition && action.kind <= ActionKind::set_link) {
-        judge_links();
+        update_connectivity();
     }
     // A restart and a resume explain a change of leader within them: they have said so before it.
     if (effective && action.kind < ActionKind::deliver && action.kind != ActionKind::restart &&
@@ -319,7 +321,7 @@ bool Simulation::fire(NodeId node, std::uint32_t timer, NodeId about) {
     }
     --step_;
     timers_.expire(slot_of(node, timer, about));
-    expire_later(node, timer, about);
+    expire_slow_path(node, timer, about);
     return true;
 }
 
@@ -358,9 +360,9 @@ void Simulation::run_plan(int number) {
     Plan& plan = plans_[static_cast<std::size_t>(number)];
     const auto stream = plan_stream(number);
     Action action = draw_plan_action(plan, number);
-    if (action.is_open()) {  // what is repaired later is what it means now
+    if (action.is_unresolved()) {  // what is repaired later is what it means now
         const std::uint64_t word = stream.word(plan.draws++);
-        action = closed(std::move(action), no_node, &word);
+        action = resolve_action(std::move(action), no_node, &word);
     }
     const std::uint64_t target = action.target == Target::random ? stream.word(plan.draws++) : 0;
     const Duration repair_after = plan.plan.repair_after.draw(stream.word(plan.draws++));
@@ -372,9 +374,9 @@ void Simulation::run_plan(int number) {
     }
     begin_event(RowKind::action, no_node);
     if (takes_down && monitor_.live_members() <= plan.plan.keep_up) {
-        return pass_over(action.kind, no_node, "is skipped because too few members are up");
+        return skip_action(action.kind, no_node, "is skipped because too few members are up");
     }
-    if (carry_out(action, no_node, &target) && repairs && !action.repair_after) {
+    if (execute(action, no_node, &target) && repairs && !action.repair_after) {
         repair(action, last_.node, repair_after);
     }
 }

@@ -18,10 +18,10 @@ SimulationCore::SimulationCore(const SimulationCore&) = default;
 SimulationCore& SimulationCore::operator=(const SimulationCore&) = default;
 SimulationCore::~SimulationCore() = default;
 
-void SimulationCore::take_over_run(const SimulationCore& other) {
+void SimulationCore::copy_run_from(const SimulationCore& other) {
     RunState::operator=(other);
-    if (surroundings_changed_) {
-        Surroundings::operator=(other);
+    if (environment_changed_) {
+        Environment::operator=(other);
     }
 }
 
@@ -29,12 +29,12 @@ void SimulationCore::take_over_run(const SimulationCore& other) {
 void SimulationCore::reset_core(std::uint64_t seed, std::uint64_t trial, std::size_t timers) {
     key_ = trial_key(seed, trial);
     now_ = {};
-    step_ = whole_step_ = 0;
+    step_ = completed_step_ = 0;
     order_ = 1;
     next_message_ = 1;
     queue_.clear();
     first_free_ = no_slot;
-    stopped_.clear();
+    held_messages_.clear();
     scheduled_.clear();
     triggers_.clear();
     plans_.clear();
@@ -44,7 +44,7 @@ void SimulationCore::reset_core(std::uint64_t seed, std::uint64_t trial, std::si
     cut_since_.reset(0);
     tracks_overtaking_ = false;
     message_triggers_ = false;
-    surroundings_changed_ = false;
+    environment_changed_ = false;
     target_draws_ = 0;
     counts_ = {};
     by_kind_.assign(description_->messages.size(), {});
@@ -71,7 +71,7 @@ void SimulationCore::reset_core(std::uint64_t seed, std::uint64_t trial, std::si
         }
     }
     clock_since_.assign(actors_, Instant{});
-    lines_.assign(actors_, Line{});
+    inboxes_.assign(actors_, Inbox{});
     monitor_.reset(members_, {.one_leader_per_epoch = description_->about.epochs,
                               .one_leader_at_a_time = config_->one_leader_at_a_time});
 }
@@ -237,19 +237,20 @@ std::vector<PendingEvent> SimulationCore::in_order(std::vector<OrderedPending> a
     return events;
 }
 
-std::vector<SimulationCore::Due> SimulationCore::dues() const {
-    std::vector<Due> dues;
-    queue_.for_each(
-        [&](const QueueKey& key) { dues.push_back({key.at, key.order(), key.slot(), false}); });
+std::vector<SimulationCore::Due> SimulationCore::due_events() const {
+    std::vector<Due> due_events;
+    queue_.for_each([&](const QueueKey& key) {
+        due_events.push_back({key.at, key.order(), key.slot(), false});
+    });
     for (std::size_t slot = 0; slot < timers_.size(); ++slot) {
         if (timers_.armed(slot)) {
-            dues.push_back({timers_.at(slot).at, timers_.at(slot).order, slot, true});
+            due_events.push_back({timers_.at(slot).at, timers_.at(slot).order, slot, true});
         }
     }
-    std::sort(dues.begin(), dues.end(), [](const Due& a, const Due& b) {
+    std::sort(due_events.begin(), due_events.end(), [](const Due& a, const Due& b) {
         return a.at != b.at ? a.at < b.at : a.order < b.order;
     });
-    return dues;
+    return due_events;
 }
 
 void SimulationCore::hash_config(std::uint64_t& hash, NodeId node) const {
@@ -271,7 +272,7 @@ void SimulationCore::hash_config(std::uint64_t& hash, NodeId node) const {
     }
 }
 
-void SimulationCore::hash_surroundings(std::uint64_t& hash) const {
+void SimulationCore::hash_environment(std::uint64_t& hash) const {
     const auto word = [&](auto value) { hash_word(hash, static_cast<std::uint64_t>(value)); };
     const auto hash_action = [&](const Action& action) {
         for (const char c : action.to_value().to_json()) {
@@ -307,7 +308,7 @@ void SimulationCore::hash_surroundings(std::uint64_t& hash) const {
 
 // --- what is done later ---
 
-bool SimulationCore::later(const Action& action) {
+bool SimulationCore::defer(const Action& action) {
     if (action.kind == ActionKind::at) {
         schedule(std::max(action.at, now_), action.inner);
     } else if (action.kind == ActionKind::when) {
@@ -424,7 +425,7 @@ void SimulationCore::repair_later(const Action& action, NodeId node, Duration af
 }
 
 // An event that asks for an action and does nothing; every event has a row.
-void SimulationCore::pass_over(ActionKind kind, NodeId node, std::string_view why) {
+void SimulationCore::skip_action(ActionKind kind, NodeId node, std::string_view why) {
     ++counts_.asked[static_cast<std::size_t>(kind)];
     last_.node = node;
     last_.detail = static_cast<std::uint8_t>(kind);
@@ -493,7 +494,7 @@ void SimulationCore::match_message_triggers(NodeId node, std::size_t kind) {
 
 // --- links ---
 
-void SimulationCore::judge_links() {
+void SimulationCore::update_connectivity() {
     const auto is_open = [&](NodeId from, NodeId to) {
         return !network_.is_cut(from, to) && network_.link(from, to).loss < 1;
     };
@@ -519,7 +520,7 @@ void SimulationCore::judge_links() {
 void SimulationCore::note_never_started(NodeId node) {
     if (node <= members_) {
         monitor_.on_never_started(node, now_, views());
-        judge_links();
+        update_connectivity();
     }
 }
 

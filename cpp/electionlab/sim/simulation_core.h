@@ -54,7 +54,7 @@ class RunState {
     std::uint64_t key_ = 0;  // of this trial's random streams
     Instant now_;
     std::int64_t step_ = 0;
-    std::int64_t whole_step_ = 0;
+    std::int64_t completed_step_ = 0;
     std::uint64_t order_ = 1;
     std::int64_t next_message_ = 1;
     std::uint64_t target_draws_ = 0;
@@ -71,7 +71,7 @@ class RunState {
 };
 
 /// What is counted for whoever asks, and decides nothing.
-class Tallies {
+class Counters {
  public:
     struct Traffic {
         std::int64_t sent = 0;
@@ -87,15 +87,15 @@ class Tallies {
 };
 
 /// What a run changes only when somebody interferes, or when something must wait.
-class Surroundings {
+class Environment {
  protected:
     // What waits at a node, first come, first served: a list through the bodies.
-    struct Line {
+    struct Inbox {
         std::uint32_t first = no_slot;
         std::uint32_t last = no_slot;
-        std::uint32_t turn = no_slot;  // the place of the turn; none while it is paused
-        bool taken_up = false;         // the node is at the first, which takes its time
-        Duration left{};               // of that time, while a pause stops it
+        std::uint32_t wakeup = no_slot;  // the place of the turn; none while it is paused
+        bool in_progress = false;        // the node is at the first, which takes its time
+        Duration left{};                 // of that time, while a pause stops it
     };
     struct Trigger {
         std::shared_ptr<const Action> when;
@@ -110,9 +110,9 @@ class Surroundings {
     std::vector<NodeConfig> node_configs_;  // one for all, as long as they are alike
     OptionsByNode own_options_;
     std::vector<Instant> clock_since_;  // when a clock's rate last changed
-    std::vector<Line> lines_;
+    std::vector<Inbox> inboxes_;
     Network network_;
-    std::vector<QueueKey> stopped_;  // messages that a pause keeps from leaving, in order
+    std::vector<QueueKey> held_messages_;  // messages that a pause keeps from leaving, in order
     std::vector<Trigger> triggers_;
     std::vector<Plan> plans_;
     PerLink<Instant> last_arrival_;      // FIFO links
@@ -120,10 +120,10 @@ class Surroundings {
     PerLink<std::int64_t> last_number_;  // to count overtaken messages
     bool tracks_overtaking_ = false;
     bool message_triggers_ = false;
-    bool surroundings_changed_ = false;  // since time 0
+    bool environment_changed_ = false;  // since time 0
 };
 
-class SimulationCore : public Tallies, protected RunState, protected Surroundings {
+class SimulationCore : public Counters, protected RunState, protected Environment {
  public:
     /// Lets time pass without events; not past the next one.
     void wait_until(Instant t) {
@@ -136,7 +136,7 @@ class SimulationCore : public Tallies, protected RunState, protected Surrounding
     [[nodiscard]] Instant now() const { return now_; }
     [[nodiscard]] std::int64_t steps() const { return step_; }
     /// The last step that was carried out to its end: `steps()`, or one less after a handler threw.
-    [[nodiscard]] std::int64_t last_whole_step() const { return whole_step_; }
+    [[nodiscard]] std::int64_t last_completed_step() const { return completed_step_; }
     [[nodiscard]] NodeId members() const { return members_; }
     [[nodiscard]] NodeId actors() const { return actors_; }
     [[nodiscard]] const View& view(NodeId node) const { return views_[node - 1]; }
@@ -162,7 +162,7 @@ class SimulationCore : public Tallies, protected RunState, protected Surrounding
     static constexpr std::int64_t billion = 1'000'000'000;
 
     // A turn is the moment at which a node goes on with the first in its line.
-    enum class PendingKind : std::uint8_t { start, message, timer, turn };
+    enum class PendingKind : std::uint8_t { start, message, timer, wakeup };
     // A trace pointer that copies as "none": a fork must never write into its parent's trace.
     struct Recorder {
         Trace* pointer = nullptr;
@@ -196,15 +196,15 @@ class SimulationCore : public Tallies, protected RunState, protected Surrounding
 
     /// Goes on from where `other` is, a run of the same configuration whose surroundings are as
     /// they were at time 0. Tallies go on from where they are: no trial tells them.
-    void take_over_run(const SimulationCore& other);
+    void copy_run_from(const SimulationCore& other);
     void reset_core(std::uint64_t seed, std::uint64_t trial, std::size_t timers);
 
     // --- events and their rows ---
     // `unseen`: nobody will ask what it was.
-    EL_HOT void begin_event(RowKind kind, NodeId node, bool unseen = false) {
+    EL_HOT void begin_event(RowKind kind, NodeId node, bool fast_path = false) {
         ++step_;
         last_.node = node;
-        if (unseen) {
+        if (fast_path) {
             return;
         }
         last_.step = step_;
@@ -237,14 +237,14 @@ class SimulationCore : public Tallies, protected RunState, protected Surrounding
     [[nodiscard]] std::vector<PendingEvent> in_order(std::vector<OrderedPending> all) const;
     void add_scheduled(std::vector<OrderedPending>& all) const;
     // What is due, in the order in which it is.
-    [[nodiscard]] std::vector<Due> dues() const;
+    [[nodiscard]] std::vector<Due> due_events() const;
     // Links, schedules, triggers and plans.
-    void hash_surroundings(std::uint64_t& hash) const;
+    void hash_environment(std::uint64_t& hash) const;
     void hash_config(std::uint64_t& hash, NodeId node) const;
 
     // --- what is done later ---
-    bool later(const Action& action);
-    void pass_over(ActionKind kind, NodeId node, std::string_view why);
+    bool defer(const Action& action);
+    void skip_action(ActionKind kind, NodeId node, std::string_view why);
     [[nodiscard]] RandomStream plan_stream(int number) const;
     Action draw_plan_action(Plan& plan, int number);
     void schedule(Instant at, std::shared_ptr<const Action> action, NodeId trigger = no_node,
@@ -253,14 +253,14 @@ class SimulationCore : public Tallies, protected RunState, protected Surrounding
     void repair_later(const Action& action, NodeId node, Duration after, std::uint32_t episode);
     [[nodiscard]] bool is_meant(const Condition& condition, NodeId node) const {
         return condition.node == no_node || condition.node == node ||
-               (condition.node == stand_in(Target::leader) && leader() == node);
+               (condition.node == placeholder(Target::leader) && leader() == node);
     }
     void match_triggers(NodeId node, const View& before, const View& after);
     void match_message_triggers(NodeId node, std::size_t kind);
 
     // --- links ---
     // Tells the monitor whether a leader has links both ways to a majority of live members.
-    void judge_links();
+    void update_connectivity();
     // A member that has never started is down or paused now.
     void note_never_started(NodeId node);
     bool set_cut(NodeId from, NodeId to, bool cut);

@@ -18,7 +18,7 @@ constexpr std::string_view impossible = "no leader is possible: ";
 bool is_up(const View& view) { return view.role != Role::down && view.role != Role::paused; }
 
 // What a distribution gives in half of all cases.
-Duration usual(const Distribution& distribution) {
+Duration median(const Distribution& distribution) {
     return distribution.draw(std::uint64_t{1} << 63);
 }
 
@@ -37,7 +37,7 @@ double max_ms(const Value& option) {
 }  // namespace
 
 // Where membership can change, each candidate needs a quorum of its own configuration.
-std::string Simulation::too_few_voters(std::span<const View> views) const {
+std::string Simulation::why_no_voter_quorum(std::span<const View> views) const {
     const auto can_vote = [&](NodeId node) {
         return node <= members_ && is_up(views[node - 1]) &&
                !protocol_->configuration(cell(node))->empty();
@@ -58,7 +58,7 @@ std::string Simulation::too_few_voters(std::span<const View> views) const {
     return std::string(impossible) + why;
 }
 
-std::string Simulation::too_few(std::span<const View> views) const {
+std::string Simulation::why_no_quorum(std::span<const View> views) const {
     if (auto why = protocol_->why_no_leader(options_.get(), views)) {
         for (const auto& [node, own] : own_options_) {  // its own options may allow a leader
             if (protocol_->why_no_leader(own.all.get(), views).value_or("").empty()) {
@@ -68,7 +68,7 @@ std::string Simulation::too_few(std::span<const View> views) const {
         return *std::move(why);
     }
     if (protocol_->configuration(cell(1)) != nullptr) {
-        return too_few_voters(views);
+        return why_no_voter_quorum(views);
     }
     const auto live = static_cast<NodeId>(std::ranges::count_if(views, is_up));
     if (!description_->about.majority || has_quorum(live, members_)) {
@@ -116,7 +116,7 @@ std::string Simulation::why_no_leader() const {
                                           : waiting == members_ ? "no node has started yet"
                                                                 : "no node is up");
     }
-    if (std::string why = too_few(views()); !why.empty()) {
+    if (std::string why = why_no_quorum(views()); !why.empty()) {
         return why + (waiting == 0 ? "" : "; not started yet: " + std::to_string(waiting));
     }
     const std::vector<NodeId> services = needed_services();
@@ -127,7 +127,7 @@ std::string Simulation::why_no_leader() const {
                    std::to_string(service) + ")";
         }
     }
-    if (!network_.may_part()) {
+    if (!network_.may_be_partitioned()) {
         return "";
     }
     // Is there a node with links to all that an election needs?
@@ -142,7 +142,7 @@ std::string Simulation::why_no_leader() const {
                 seen[other - 1].role = Role::down;
             }
         }
-        if (too_few(seen).empty()) {
+        if (why_no_quorum(seen).empty()) {
             return "";
         }
     }
@@ -151,11 +151,12 @@ std::string Simulation::why_no_leader() const {
            ", and no node can talk to " + (services.empty() ? "a quorum" : "the service");
 }
 
-std::optional<Duration> Simulation::usual_round_trip() const {
+std::optional<Duration> Simulation::median_round_trip() const {
     const auto trip = [&](NodeId a, NodeId b) {
-        Duration sum = usual(network_.link(a, b).delay) + usual(network_.link(b, a).delay);
+        Duration sum = median(network_.link(a, b).delay) + median(network_.link(b, a).delay);
         for (const NodeId node : {a, b}) {
-            sum = sum + usual(node_config(node).processing) + usual(node_config(node).write_delay);
+            sum =
+                sum + median(node_config(node).processing) + median(node_config(node).write_delay);
         }
         return sum;
     };
@@ -183,7 +184,7 @@ std::optional<Duration> Simulation::usual_round_trip() const {
 }
 
 std::string Simulation::what_hinders() const {
-    const std::optional<Duration> trip = usual_round_trip();
+    const std::optional<Duration> trip = median_round_trip();
     const Value options = protocol_->options_to_value(options_.get());
     const auto* const named = options.get_if<Value::Dict>();
     for (const std::string_view word :

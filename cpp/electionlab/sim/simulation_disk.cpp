@@ -9,14 +9,14 @@ namespace electionlab {
 // Writes the disk and keeps account of what is known of it; returns when messages may leave.
 Instant Simulation::use_disk(NodeId node, Slot& slot) {
     const Instant leaves = effects_->persists() ? write(node) : std::max(now_, slot.disk_ready);
-    if (has_.promises) {
+    if (has_.invariants) {
         if (!effects_->has_sends()) {
             return leaves;
         }
         settle_writes(now_);  // what was written before is known before this
-        if (!protocol_->disk_type().equal(told_of(slot), cell_of(slot))) {
+        if (!protocol_->disk_type().equal(published_of(slot), cell_of(slot))) {
             if (leaves == now_) {
-                copy_disk(told_of(slot), cell_of(slot));
+                copy_disk(published_of(slot), cell_of(slot));
             } else if (!effects_->persists()) {
                 add_write({leaves, node, false});
             }
@@ -56,7 +56,7 @@ Instant Simulation::write(NodeId node) {
         r.other_ns = done.ns;
         trace_->append(r);
     }
-    note_halt(node);
+    check_stall(node);
     return done;
 }
 
@@ -85,7 +85,7 @@ void Simulation::settle_writes(Instant t) {
         }
         const void* const disk = Cells<Write>::value(write);
         Slot& slot = slots_[write.node - 1];
-        copy_disk(told_of(slot), disk);
+        copy_disk(published_of(slot), disk);
         if (write.persists) {
             copy_disk(stable_of(slot), disk);
         }

@@ -14,11 +14,11 @@ void Simulation::record_afresh_into(Trace* trace) {
     for (const QueueKey& key : queue_.keys()) {
         add(key.slot());
     }
-    for (const QueueKey& key : stopped_) {
+    for (const QueueKey& key : held_messages_) {
         add(key.slot());
     }
-    for (const Line& line : lines_) {
-        for (std::uint32_t slot = line.first; slot != no_slot; slot = bodies_[slot].next) {
+    for (const Inbox& inbox : inboxes_) {
+        for (std::uint32_t slot = inbox.first; slot != no_slot; slot = bodies_[slot].next) {
             add(slot);
         }
     }
@@ -47,17 +47,17 @@ std::vector<PendingEvent> Simulation::pending() const {
         }
         return e;
     };
-    const auto add_line = [&](NodeId node, Instant at, std::uint64_t order) {
-        const Line& line = lines_[node - 1];
-        for (std::uint32_t slot = line.first; slot != no_slot; slot = bodies_[slot].next) {
+    const auto add_inbox = [&](NodeId node, Instant at, std::uint64_t order) {
+        const Inbox& inbox = inboxes_[node - 1];
+        for (std::uint32_t slot = inbox.first; slot != no_slot; slot = bodies_[slot].next) {
             PendingEvent e = describe(slot);
-            const bool first = slot == line.first;
-            const bool writes = at > now_ && !line.taken_up;
+            const bool first = slot == inbox.first;
+            const bool writes = at > now_ && !inbox.in_progress;
             e.kind = PendingEvent::Kind::waiting;
             e.at = at;
             e.waits = slots_[node - 1].paused ? WaitReason::paused
                       : !first                ? WaitReason::busy
-                      : line.taken_up         ? WaitReason::handled
+                      : inbox.in_progress     ? WaitReason::handled
                       : writes                ? WaitReason::writing
                                               : WaitReason::busy;
             all.push_back({std::move(e), first ? order : last_of_its_instant});
@@ -65,8 +65,8 @@ std::vector<PendingEvent> Simulation::pending() const {
     };
     add_scheduled(all);
     for (const QueueKey& key : queue_.keys()) {
-        if (bodies_[key.slot()].tags.kind == PendingKind::turn) {
-            add_line(bodies_[key.slot()].to, Instant{key.at}, key.order());
+        if (bodies_[key.slot()].tags.kind == PendingKind::wakeup) {
+            add_inbox(bodies_[key.slot()].to, Instant{key.at}, key.order());
             continue;
         }
         PendingEvent e = describe(key.slot());
@@ -87,10 +87,10 @@ std::vector<PendingEvent> Simulation::pending() const {
     }
     for (NodeId node = 1; node <= actors_; ++node) {
         if (slots_[node - 1].paused) {
-            add_line(node, Instant::never(), last_of_its_instant);
+            add_inbox(node, Instant::never(), last_of_its_instant);
         }
     }
-    for (const QueueKey& key : stopped_) {
+    for (const QueueKey& key : held_messages_) {
         PendingEvent e = describe(key.slot());
         e.kind = PendingEvent::Kind::waiting;
         e.at = Instant::never();
@@ -154,7 +154,7 @@ std::uint64_t Simulation::fingerprint() const {
             word(p.number);
             protocol_->message_type().hash(hash, message_of(p));
             word(p.sent.ns);
-            word(p.tags.copy << 1 | std::uint8_t{p.tags.doomed});
+            word(p.tags.copy << 1 | std::uint8_t{p.tags.sent_into_cut});
         } else if (p.tags.kind ==
                    PendingKind::timer) {  // that waits: only whether it is stale matters
             const std::size_t timer = slot_of(p.to, p.timer, p.from);
@@ -171,11 +171,11 @@ std::uint64_t Simulation::fingerprint() const {
 
     for (NodeId node = 1; node <= actors_; ++node) {
         const Slot& slot = slots_[node - 1];
-        const Line& line = lines_[node - 1];
+        const Inbox& inbox = inboxes_[node - 1];
         protocol_->disk_type().hash(hash, disk(node));
         protocol_->memory_type().hash(hash, memory(node));
         protocol_->disk_type().hash(hash, durable(node));
-        const void* visible = protocol_->node_type().told(cell(node));
+        const void* visible = protocol_->node_type().published(cell(node));
         for (std::size_t i = 0; i < writes_.size(); ++i) {
             const Write& write = writes_[i];
             visible =
@@ -183,19 +183,19 @@ std::uint64_t Simulation::fingerprint() const {
         }
         protocol_->disk_type().hash(hash, visible);
         hash_into(hash, views_[node - 1]);
-        word(slot.up << 3 | slot.paused << 2 | slot.started << 1 | line.taken_up);
+        word(slot.up << 3 | slot.paused << 2 | slot.started << 1 | inbox.in_progress);
         word(std::max(slot.busy_until, now_).ns);
         word(std::max(slot.disk_ready, now_).ns);
         word(slot.messages.sent);
         word(slot.writes);
-        word(slot.services);
+        word(slot.processing_draws);
         word(std::uint64_t{slot.incarnation} << 32 | slot.pauses);
         word(clock(node).ns);
         word(slot.clock_step.ns);
         word(clock_since_[node - 1].ns);
         hash_config(hash, node);
-        word(line.taken_up && slot.paused ? line.left.ns : 0);
-        for (std::uint32_t place = line.first; place != no_slot; place = bodies_[place].next) {
+        word(inbox.in_progress && slot.paused ? inbox.left.ns : 0);
+        for (std::uint32_t place = inbox.first; place != no_slot; place = bodies_[place].next) {
             hash_pending(place);
         }
     }
@@ -206,7 +206,7 @@ std::uint64_t Simulation::fingerprint() const {
         word(broken_ >> i & 1);
     }
 
-    for (const Due& due : dues()) {
+    for (const Due& due : due_events()) {
         word(due.at);
         if (due.is_timer) {
             word(due.what);
@@ -214,8 +214,8 @@ std::uint64_t Simulation::fingerprint() const {
             hash_pending(due.what);
         }
     }
-    word(stopped_.size());
-    for (const QueueKey& key : stopped_) {
+    word(held_messages_.size());
+    for (const QueueKey& key : held_messages_) {
         word(key.at);
         hash_pending(key.slot());
     }
@@ -228,7 +228,7 @@ std::uint64_t Simulation::fingerprint() const {
         }
     }
 
-    hash_surroundings(hash);
+    hash_environment(hash);
     return hash;
 }
 

@@ -200,7 +200,7 @@ bool Simulation::send_by_hand(const Action& action) {
     return any;
 }
 
-void Simulation::refuse_message(const Action& which) const {
+void Simulation::throw_no_such_message(const Action& which) const {
     const std::int64_t number = which.message;
     if (number == 0) {
         invalid("message", "'" + which.message_kind + "'",
@@ -210,8 +210,8 @@ void Simulation::refuse_message(const Action& which) const {
     const auto is_it = [&](std::uint32_t slot) {
         return bodies_[slot].tags.kind == PendingKind::message && bodies_[slot].number == number;
     };
-    for (const Line& line : lines_) {
-        for (std::uint32_t slot = line.first; slot != no_slot; slot = bodies_[slot].next) {
+    for (const Inbox& inbox : inboxes_) {
+        for (std::uint32_t slot = inbox.first; slot != no_slot; slot = bodies_[slot].next) {
             if (is_it(slot)) {
                 invalid("message", shown,
                         "has arrived at node " + std::to_string(bodies_[slot].to) +
@@ -219,7 +219,7 @@ void Simulation::refuse_message(const Action& which) const {
             }
         }
     }
-    for (const QueueKey& key : stopped_) {
+    for (const QueueKey& key : held_messages_) {
         if (is_it(key.slot())) {
             invalid("message", shown,
                     "has not left node " + std::to_string(bodies_[key.slot()].from) +
@@ -231,7 +231,7 @@ void Simulation::refuse_message(const Action& which) const {
                                         : "this copy of it is not in flight; see pending");
 }
 
-bool Simulation::touch_message(const Action& action) {
+bool Simulation::act_on_message(const Action& action) {
     const std::optional<QueueKey> key = find_message(action);
     if (!key || (action.kind == ActionKind::deliver && !has_left(key->slot()))) {
         return false;  // a scheduled action: the message is gone by now, or still to come
@@ -274,14 +274,14 @@ bool Simulation::touch_message(const Action& action) {
     if (action.kind == ActionKind::drop) {
         drop_at_arrival(slot, DropReason::by_hand);
     } else {
-        handle_unusual(slot);
+        handle_slow_path(slot);
     }
     return true;
 }
 
 // Before links are healed: messages that left into a cut one will be lost all the same. A message
 // leaves when the write before it is done, at the beginning of that instant.
-void Simulation::doom_departed() {
+void Simulation::mark_sent_into_cut() {
     if (network_.cuts() == 0) {
         return;
     }
@@ -289,7 +289,7 @@ void Simulation::doom_departed() {
         Pending& p = bodies_[key.slot()];
         if (p.tags.kind == PendingKind::message && p.sent <= now_ &&
             network_.is_cut(p.from, p.to) && p.sent > cut_since_.at(p.from, p.to)) {
-            p.tags.doomed = true;
+            p.tags.sent_into_cut = true;
         }
     });
 }
@@ -304,7 +304,7 @@ void Simulation::keep_order_of_links() {
         }
     };
     queue_.for_each(note);
-    std::for_each(stopped_.begin(), stopped_.end(), note);
+    std::for_each(held_messages_.begin(), held_messages_.end(), note);
 }
 
 }  // namespace electionlab

@@ -22,7 +22,7 @@ void Simulation::follow_configuration() {
     const auto* members = leader == no_node ? nullptr : protocol_->configuration(cell(leader));
     if (members != nullptr && *members != monitor_.configuration()) {
         monitor_.on_configuration(*members, now_, views());
-        judge_links();
+        update_connectivity();
         view_changed_ = true;
     }
 }
@@ -47,7 +47,7 @@ bool Simulation::start(NodeId node, Duration after) {
         queue_.push(QueueKey::make(now_ + after, next_order(), place));
     } else {
         --step_;  // this very step
-        handle_unusual(place);
+        handle_slow_path(place);
     }
     return true;
 }
@@ -113,7 +113,7 @@ bool Simulation::set_state(NodeId node, const Action& action) {
     }
     writes_.erase_if([&](const Write& write) { return write.node == node; });
     copy_disk(stable_of(slot), cell_of(slot));
-    copy_disk(told_of(slot), cell_of(slot));
+    copy_disk(published_of(slot), cell_of(slot));
     change_view(node, current_view(node));
     if (has_.properties) {
         check_properties(node, true);
@@ -174,7 +174,7 @@ void Simulation::handle_restart(NodeId node) {
     if (trace_) {
         add_notes(node, effects_->notes());
     }
-    finish_late(node, slot);
+    apply_effects_slow_path(node, slot);
 }
 
 void Simulation::handle_command(NodeId node, const Action& action) {
@@ -184,7 +184,7 @@ void Simulation::handle_command(NodeId node, const Action& action) {
     if (trace_) {
         add_notes(node, effects_->notes());
     }
-    finish_late(node, slot);
+    apply_effects_slow_path(node, slot);
 }
 
 bool Simulation::crash(NodeId node) {
@@ -195,7 +195,7 @@ bool Simulation::crash(NodeId node) {
     ++slot.incarnation;
     slot.paused = false;
     if (!slot.plain) {  // else nothing waits there
-        clear_line(node);
+        clear_inbox(node);
     }
     if (!slot.up) {  // it does not start
         slot.started = true;
@@ -206,7 +206,7 @@ bool Simulation::crash(NodeId node) {
         if (config_->initial_leader != no_node) {  // it ran before time 0, and wrote its state
             protocol_->on_start(cell_of(slot), context(node, slot), emptied_effects(slot));
             copy_disk(stable_of(slot), cell_of(slot));
-            copy_disk(told_of(slot), cell_of(slot));
+            copy_disk(published_of(slot), cell_of(slot));
             forget_memory(node);
         }
         note_never_started(node);
@@ -230,7 +230,7 @@ bool Simulation::crash(NodeId node) {
     for (std::size_t i = 0; i < layout_.per_node(); ++i) {
         timers_.cancel(first_slot(node) + i);
     }
-    std::erase_if(stopped_, [&](const QueueKey& key) {
+    std::erase_if(held_messages_, [&](const QueueKey& key) {
         if (bodies_[key.slot()].from != node) {
             return false;
         }
@@ -269,9 +269,9 @@ bool Simulation::pause(NodeId node) {
     }
     slot.paused = true;
     ++slot.pauses;
-    forget_turn(node);
-    if (Line& line = lines_[node - 1]; line.taken_up) {
-        line.left = slot.busy_until - now_;
+    cancel_wakeup(node);
+    if (Inbox& inbox = inboxes_[node - 1]; inbox.in_progress) {
+        inbox.left = slot.busy_until - now_;
     }
     hold_unsent(node);
     refresh_plain(node);
@@ -295,12 +295,12 @@ bool Simulation::resume(NodeId node) {
         monitor_.on_fault(now_);
         change_view(node, current_view(node));
     }
-    if (const Line& line = lines_[node - 1]; line.taken_up) {
-        slot.busy_until = now_ + line.left;
+    if (const Inbox& inbox = inboxes_[node - 1]; inbox.in_progress) {
+        slot.busy_until = now_ + inbox.left;
     }
     release_unsent(node);
-    call_first(node);
-    note_halt(node);
+    schedule_wakeup(node);
+    check_stall(node);
     return true;
 }
 

@@ -9,19 +9,19 @@ namespace electionlab {
 
 // Whether what has come must wait, which is an event: a paused node holds it, a busy one takes it
 // up in turn, a slow one needs time for it.
-bool Simulation::wait_for_turn(std::uint32_t slot) {
+bool Simulation::enqueue_if_blocked(std::uint32_t slot) {
     const NodeId node = bodies_[slot].to;
     const Slot& there = slots_[node - 1];
-    Line& line = lines_[node - 1];
-    const bool alone = line.first == no_slot, busy = there.busy_until > now_;
+    Inbox& inbox = inboxes_[node - 1];
+    const bool alone = inbox.first == no_slot, busy = there.busy_until > now_;
     const bool takes_time =
         bodies_[slot].tags.kind == PendingKind::message && !node_config(node).processing.is_zero();
     if (!there.paused && !busy && alone && !takes_time) {
         return false;
     }
-    surroundings_changed_ = true;
-    (alone ? line.first : bodies_[line.last].next) = slot;
-    line.last = slot;
+    environment_changed_ = true;
+    (alone ? inbox.first : bodies_[inbox.last].next) = slot;
+    inbox.last = slot;
     bodies_[slot].next = no_slot;
     WaitReason why = WaitReason::handled;
     if (there.paused) {
@@ -32,32 +32,33 @@ bool Simulation::wait_for_turn(std::uint32_t slot) {
         if (busy || !alone) {
             why = alone ? WaitReason::writing : WaitReason::busy;
         } else {
-            take_up_first(node);
+            start_processing(node);
         }
-        call_first(node);
+        schedule_wakeup(node);
     }
     refresh_plain(node);
-    tell_wait(slot, why);
+    record_wait(slot, why);
     return true;
 }
 
 // The node is free and goes on with the first that waits.
-void Simulation::take_turn(NodeId node) {
-    Line& line = lines_[node - 1];
-    free_slot(std::exchange(line.turn, no_slot));
-    const std::uint32_t slot = line.first;
+void Simulation::process_inbox(NodeId node) {
+    Inbox& inbox = inboxes_[node - 1];
+    free_slot(std::exchange(inbox.wakeup, no_slot));
+    const std::uint32_t slot = inbox.first;
     const PendingKind kind = bodies_[slot].tags.kind;
-    if (kind == PendingKind::message && !line.taken_up && !node_config(node).processing.is_zero()) {
-        take_up_first(node);
-        call_first(node);
-        return tell_wait(slot, WaitReason::handled);
+    if (kind == PendingKind::message && !inbox.in_progress &&
+        !node_config(node).processing.is_zero()) {
+        start_processing(node);
+        schedule_wakeup(node);
+        return record_wait(slot, WaitReason::handled);
     }
-    line.first = bodies_[slot].next;
-    line.last = line.first == no_slot ? no_slot : line.last;
-    line.taken_up = false;
+    inbox.first = bodies_[slot].next;
+    inbox.last = inbox.first == no_slot ? no_slot : inbox.last;
+    inbox.in_progress = false;
     refresh_plain(node);
     if (kind == PendingKind::message) {
-        handle_late_message(slot);
+        handle_message_slow_path(slot);
     } else {
         const std::uint32_t timer = bodies_[slot].timer;
         const NodeId about = bodies_[slot].from;
@@ -66,43 +67,46 @@ void Simulation::take_turn(NodeId node) {
         if (kind == PendingKind::start) {
             handle_start(node);
         } else if (timers_.at(slot_of(node, timer, about)).order == order) {
-            handle_late_timer(node, timer, about);
+            handle_timer_slow_path(node, timer, about);
         } else {
             lapse(node, timer, about);
         }
     }
-    call_first(node);
+    schedule_wakeup(node);
 }
 
 // A slow node begins to handle the message that is first in its line.
-void Simulation::take_up_first(NodeId node) {
+void Simulation::start_processing(NodeId node) {
     Slot& slot = slots_[node - 1];
     const auto stream = random_stream(key_, node, Purpose::processing);
-    slot.busy_until = now_ + node_config(node).processing.draw(stream.word(slot.services++));
-    lines_[node - 1].taken_up = true;
+    slot.busy_until =
+        now_ + node_config(node).processing.draw(stream.word(slot.processing_draws++));
+    inboxes_[node - 1].in_progress = true;
 }
 
 // Sees to it that the first in line gets its turn as soon as the node is free.
-void Simulation::call_first(NodeId node) {
+void Simulation::schedule_wakeup(NodeId node) {
     const Slot& slot = slots_[node - 1];
-    if (lines_[node - 1].first == no_slot || lines_[node - 1].turn != no_slot || slot.paused) {
+    if (inboxes_[node - 1].first == no_slot || inboxes_[node - 1].wakeup != no_slot ||
+        slot.paused) {
         return;
     }
     const std::uint32_t place = take_slot();
-    bodies_[place].tags = {PendingKind::turn, false, 0};
+    bodies_[place].tags = {PendingKind::wakeup, false, 0};
     bodies_[place].to = node;
-    lines_[node - 1].turn = place;
+    inboxes_[node - 1].wakeup = place;
     queue_.push(QueueKey::make(std::max(now_, slot.busy_until), next_order(), place));
 }
 
-void Simulation::forget_turn(NodeId node) {
-    if (const std::uint32_t turn = std::exchange(lines_[node - 1].turn, no_slot); turn != no_slot) {
-        queue_.remove(turn);
-        free_slot(turn);
+void Simulation::cancel_wakeup(NodeId node) {
+    if (const std::uint32_t wakeup = std::exchange(inboxes_[node - 1].wakeup, no_slot);
+        wakeup != no_slot) {
+        queue_.remove(wakeup);
+        free_slot(wakeup);
     }
 }
 
-void Simulation::tell_wait(std::uint32_t slot, WaitReason why) {
+void Simulation::record_wait(std::uint32_t slot, WaitReason why) {
     const Pending& what = bodies_[slot];
     begin_event(RowKind::wait, what.to);
     last_.detail = static_cast<std::uint8_t>(why);
@@ -126,15 +130,15 @@ void Simulation::tell_wait(std::uint32_t slot, WaitReason why) {
         trace_->append(r);
     }
     if (why == WaitReason::handled) {
-        note_halt(what.to);
+        check_stall(what.to);
     }
 }
 
 // A leader that will handle nothing for long does not act meanwhile, as if it were paused. It acts
 // again with the next thing that it handles.
-void Simulation::note_halt(NodeId node) {
+void Simulation::check_stall(NodeId node) {
     View view = views_[node - 1];
-    if (view.leads() && slots_[node - 1].busy_until - now_ >= long_halt) {
+    if (view.leads() && slots_[node - 1].busy_until - now_ >= stall_threshold) {
         view.role = Role::paused;
         change_view(node, view);
     }
@@ -154,10 +158,10 @@ void Simulation::lapse(NodeId node, std::uint32_t timer, NodeId about) {
 }
 
 // What waits at a node goes with it.
-void Simulation::clear_line(NodeId node) {
-    forget_turn(node);
-    Line& line = lines_[node - 1];
-    for (std::uint32_t slot = line.first; slot != no_slot;) {
+void Simulation::clear_inbox(NodeId node) {
+    cancel_wakeup(node);
+    Inbox& inbox = inboxes_[node - 1];
+    for (std::uint32_t slot = inbox.first; slot != no_slot;) {
         const std::uint32_t next = bodies_[slot].next;
         if (bodies_[slot].tags.kind == PendingKind::message) {
             lose(slot, DropReason::receiver_down);
@@ -166,33 +170,34 @@ void Simulation::clear_line(NodeId node) {
         }
         slot = next;
     }
-    line = Line{};
+    inbox = Inbox{};
     refresh_plain(node);
 }
 
 // Takes the messages that a node has not sent yet out of the queue, earliest first.
 void Simulation::hold_unsent(NodeId node) {
-    const std::size_t known = stopped_.size();
+    const std::size_t known = held_messages_.size();
     queue_.for_each([&](const QueueKey& key) {
         const Pending& p = bodies_[key.slot()];
         if (p.tags.kind == PendingKind::message && p.from == node && p.sent > now_) {
-            stopped_.push_back(key);
+            held_messages_.push_back(key);
         }
     });
-    const auto added = stopped_.begin() + static_cast<std::ptrdiff_t>(known);
-    std::sort(added, stopped_.end(), [](const auto& a, const auto& b) { return a.before(b); });
-    for (std::size_t i = known; i < stopped_.size(); ++i) {
-        queue_.remove(stopped_[i].slot());
+    const auto added = held_messages_.begin() + static_cast<std::ptrdiff_t>(known);
+    std::sort(added, held_messages_.end(),
+              [](const auto& a, const auto& b) { return a.before(b); });
+    for (std::size_t i = known; i < held_messages_.size(); ++i) {
+        queue_.remove(held_messages_[i].slot());
     }
 }
 
 // They leave when their writes are done, but not before now, and take the delay that they drew.
 void Simulation::release_unsent(NodeId node) {
-    if (stopped_.empty()) {
+    if (held_messages_.empty()) {
         return;
     }
     std::vector<Instant> latest(std::size_t{actors_} + 1);  // arrival by receiver
-    std::erase_if(stopped_, [&](const QueueKey& key) {
+    std::erase_if(held_messages_, [&](const QueueKey& key) {
         Pending& p = bodies_[key.slot()];
         if (p.from != node) {
             return false;

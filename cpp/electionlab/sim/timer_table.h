@@ -60,7 +60,7 @@ class TimerTable {
             others_ = due;
         }
         if (!levels_.empty()) {
-            note_in_blocks(slot);
+            update_blocks(slot);
         }
     }
     /// Also of a timer that is not armed: an expiry of it that still waits becomes stale.
@@ -110,7 +110,7 @@ class TimerTable {
     }
 
     // When the earliest slot of a block changes, it may be so no longer.
-    EL_COLD void note_in_blocks(std::size_t slot) {
+    EL_COLD void update_blocks(std::size_t slot) {
         std::size_t block = slot;
         for (std::vector<std::size_t>& level : levels_) {
             block /= block_size;

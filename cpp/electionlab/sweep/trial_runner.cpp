@@ -41,7 +41,7 @@ bool is_over(const Simulation& simulation, Until until) {
 TrialRunner::TrialRunner(Simulation simulation, std::shared_ptr<const Experiment> experiment)
     : simulation_(std::move(simulation)),
       experiment_(std::move(experiment)),
-      opening_(simulation_, latest_first_moment(*experiment_)),
+      prefix_(simulation_, latest_first_moment(*experiment_)),
       seed_(simulation_.config().seed) {}
 
 std::int64_t TrialRunner::run(std::int64_t first, std::int64_t count, TrialTable& table,
@@ -66,7 +66,7 @@ std::int64_t TrialRunner::run(std::int64_t first, std::int64_t count, TrialTable
 // As `Simulation::run`; returns false if the work was cancelled meanwhile.
 template <class Stop>
 bool TrialRunner::run_until(Instant until, const Stop& stop, bool& found) {
-    for (LivelockGuard instant(simulation_.actors());;) {
+    for (LivelockGuard livelock(simulation_.actors());;) {
         const std::int64_t before = simulation_.steps();
         if constexpr (std::is_null_pointer_v<Stop>) {
             simulation_.run(until, slice);
@@ -79,8 +79,8 @@ bool TrialRunner::run_until(Instant until, const Stop& stop, bool& found) {
         if (cancelled_->load(std::memory_order_relaxed)) {
             return false;
         }
-        if (simulation_.protocol().has().handled_once) {  // a user's protocol
-            instant.refuse(simulation_.now(), slice);
+        if (simulation_.protocol().has().side_effects) {  // a user's protocol
+            livelock.count(simulation_.now(), slice);
         }
     }
 }
@@ -104,7 +104,7 @@ bool TrialRunner::run_trial(std::uint64_t trial, TrialTable& table, std::size_t 
     if (due_.empty()) {
         simulation_.reset(seed_, trial);
     } else {
-        opening_.start(simulation_, seed_, trial, due_.front().first);
+        prefix_.start(simulation_, seed_, trial, due_.front().first);
     }
     baseline_.measured = true;
     bool found = false;

@@ -41,7 +41,7 @@ class TrialRunner {
 
     Simulation simulation_;
     std::shared_ptr<const Experiment> experiment_;
-    Opening opening_;
+    SharedPrefix prefix_;
     std::uint64_t seed_;
     std::vector<std::pair<Instant, std::size_t>> due_;  // when each moment comes in this trial
     Baseline baseline_;  // of this trial; of every one that is measured from time 0

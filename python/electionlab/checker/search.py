@@ -516,7 +516,7 @@ def check(
         protocol: The protocol to check, such as `Raft(nodes=3)` or a `UserProtocol`.
         invariants: What must always hold, as functions of a `CheckedState` or as names:
             ``"one_leader_per_epoch"``, ``"one_leader_at_a_time"``, or a promise or property from
-            ``protocol.about``. The default is all of the protocol's promises, plus one leader per
+            ``protocol.about``. The default is all of the protocol's invariants, plus one leader per
             epoch if it has epochs.
         faults: Which faults may occur, and how often. By default there are none.
         bounds: Limits on the search. By default it stops at 1 GB of memory. A protocol whose epochs

@@ -79,7 +79,7 @@ def check(
             "-i",
             metavar="NAME",
             help="An invariant to check: one_leader_per_epoch, one_leader_at_a_time, or a promise "
-            "or property of the protocol. By default, all of its promises are checked.",
+            "or property of the protocol. By default, all of its invariants are checked.",
         ),
     ] = None,
     option: NodeOptions = None,

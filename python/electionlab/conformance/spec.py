@@ -1,7 +1,7 @@
 """Asks the engine's Raft what a server may do.
 
 Each question puts one node of an `electionlab.RaftLog` cluster into a state, gives it one input and
-looks at the result, or at the promises that the engine finds broken. Raft's rules only compare
+looks at the result, or at the invariants that the engine finds broken. Raft's rules only compare
 terms and indexes, so a question replaces them with their ranks. A long record then asks just a few
 hundred different questions, and these are cached.
 """

@@ -33,7 +33,7 @@ class Protocol:
             hold text. The flags are epochs (epochs increase, and each has at most one leader),
             majority (an election needs more than half of all members) and fails_over (a crashed
             leader is replaced). The other keys are max_nodes, messages, commands, timers,
-            peer_timers, disk and memory (the fields of a node's state), options, promises,
+            peer_timers, disk and memory (the fields of a node's state), options, invariants,
             properties and epoch_word (its own word for an epoch, such as "term").
         library: The path of the library that it was loaded from. Empty for built-in protocols.
         engine_name: Its identifier in the engine: its name, or the build of its library.

@@ -163,13 +163,13 @@ struct Watch {
                 .cost = "",
                 .weaknesses = ""};
     }
-    static constexpr std::array<electionlab::Promise<Watch>, 2> invariants() {
-        using Known = electionlab::Known<Watch>;
+    static constexpr std::array<electionlab::Invariant<Watch>, 2> invariants() {
+        using Observable = electionlab::Observable<Watch>;
         return {{{"log_never_shrinks",
-                  [](const Known& before, const Known& after) {
+                  [](const Observable& before, const Observable& after) {
                       return after.disk.log.size() >= before.disk.log.size();
                   }},
-                 {"stays_formatted", [](const Known& before, const Known& after) {
+                 {"stays_formatted", [](const Observable& before, const Observable& after) {
                       return after.disk.formatted || !before.disk.formatted;
                   }}}};
     }

@@ -76,8 +76,9 @@ struct Probe {
         s.memory.handled = true;
     }
     static View view(const Probe::State&, const Context&) { return {Role::follower, no_node, 0}; }
-    static constexpr std::array<Promise<Probe>, 1> invariants() {
-        return {{{"always", [](const Known<Probe>&, const Known<Probe>&) { return true; }}}};
+    static constexpr std::array<Invariant<Probe>, 1> invariants() {
+        return {
+            {{"always", [](const Observable<Probe>&, const Observable<Probe>&) { return true; }}}};
     }
     static About about() {
         return {.name = "probe",

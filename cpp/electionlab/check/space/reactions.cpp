@@ -46,9 +46,9 @@ std::uint32_t Reactions::work_out(LocalId local, Input input) {
         }
         k.delta.push_back(delta);
     }
-    for (std::size_t i = 0; i < asked_.promise_bits.size(); ++i) {
-        if ((r.broken >> i & 1) != 0 && asked_.promise_bits[i] != not_asked) {
-            k.broken |= std::uint64_t{1} << asked_.promise_bits[i];
+    for (std::size_t i = 0; i < asked_.node_invariant_bits.size(); ++i) {
+        if ((r.broken >> i & 1) != 0 && asked_.node_invariant_bits[i] != not_asked) {
+            k.broken |= std::uint64_t{1} << asked_.node_invariant_bits[i];
         }
     }
     k.too_far = asked_.max_epoch && rules_.local(r.after).view.epoch > *asked_.max_epoch;

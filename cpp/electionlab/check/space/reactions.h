@@ -22,10 +22,10 @@ class Reactions {
  public:
     /// What the searches ask of a reaction.
     struct Asked {
-        std::vector<std::uint32_t> promise_bits;  ///< invariant of each promise; `not_asked`
-        bool per_epoch = false;                   ///< who claims to lead
-        std::optional<Epoch> max_epoch{};         ///< nodes go no further
-        bool elections = false;                   ///< which reactions start one
+        std::vector<std::uint32_t> node_invariant_bits;  ///< invariant of each promise; `not_asked`
+        bool per_epoch = false;                          ///< who claims to lead
+        std::optional<Epoch> max_epoch{};                ///< nodes go no further
+        bool elections = false;                          ///< which reactions start one
     };
     static constexpr std::uint32_t not_asked = ~std::uint32_t{0};
 

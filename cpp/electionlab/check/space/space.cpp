@@ -38,7 +38,7 @@ Space::Space(Rules& rules, SpaceSettings settings)
       hashes_(rules, settings_.symmetry, settings_.pinned),
       histories_(hashes_.names()),
       reactions_(rules, hashes_, name_invariants(rules.description(), settings_, invariants_)) {
-    per_epoch_bit_ = static_cast<std::size_t>(std::popcount(settings_.promises));
+    per_epoch_bit_ = static_cast<std::size_t>(std::popcount(settings_.node_invariants));
     if (settings_.timing) {
         deadlines_.emplace(rules, *settings_.timing);
     }
@@ -51,12 +51,12 @@ Reactions::Asked Space::name_invariants(const Description& protocol, const Space
     asked.per_epoch = settings.per_epoch;
     asked.max_epoch = settings.bounds.epoch;
     asked.elections = settings.bounds.elections.has_value();
-    for (std::size_t i = 0; i < protocol.promises.size(); ++i) {
-        const bool is_asked = (settings.promises >> i & 1) != 0;
-        asked.promise_bits.push_back(is_asked ? static_cast<std::uint32_t>(names.size())
-                                              : Reactions::not_asked);
+    for (std::size_t i = 0; i < protocol.invariants.size(); ++i) {
+        const bool is_asked = (settings.node_invariants >> i & 1) != 0;
+        asked.node_invariant_bits.push_back(is_asked ? static_cast<std::uint32_t>(names.size())
+                                                     : Reactions::not_asked);
         if (is_asked) {
-            names.push_back(protocol.promises[i]);
+            names.push_back(protocol.invariants[i]);
         }
     }
     if (settings.per_epoch) {

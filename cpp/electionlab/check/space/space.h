@@ -21,14 +21,14 @@
 #include <vector>
 
 #include "electionlab/check/space/budget.h"
+#include "electionlab/check/space/budget_used.h"
 #include "electionlab/check/space/deadlines.h"
 #include "electionlab/check/space/hashes.h"
 #include "electionlab/check/space/histories.h"
 #include "electionlab/check/space/partitions.h"
 #include "electionlab/check/space/reactions.h"
-#include "electionlab/check/transitions/rules.h"
 #include "electionlab/check/space/step.h"
-#include "electionlab/check/space/budget_used.h"
+#include "electionlab/check/transitions/rules.h"
 #include "electionlab/core/random.h"
 
 namespace electionlab::check {
@@ -58,9 +58,10 @@ struct SpaceSettings {
     /// Messages that can do nothing any more are taken out of flight: fewer states, and the same
     /// states of nodes.
     bool drop_stale = false;
-    bool per_epoch = false;      ///< ask for one leader per epoch; states then tell who led
-    bool at_a_time = false;      ///< ask for one leader at a time
-    std::uint64_t promises = 0;  ///< which of the protocol's promises and properties are asked
+    bool per_epoch = false;  ///< ask for one leader per epoch; states then tell who led
+    bool at_a_time = false;  ///< ask for one leader at a time
+    std::uint64_t node_invariants =
+        0;  ///< which of the protocol's promises and properties are asked
     std::uint64_t properties = 0;
     std::vector<Predicate> always{};
     std::vector<BetweenPredicate> between{};

@@ -165,7 +165,7 @@ Outcome Moments::run_older(Situation situation, int way, std::int64_t oldest) {
     using Part = AnyProtocol::Part;
     const KeptNode& node = situation.node;
     Instants found;
-    for (void* disk : {subject_.stable(node), subject_.told(node), subject_.disk(node)}) {
+    for (void* disk : {subject_.stable(node), subject_.published(node), subject_.disk(node)}) {
         i = 0;  // the three copies of the disk alike
         found.clear();
         subject_.protocol.find_instants(Part::disk, disk, found);

@@ -14,8 +14,8 @@ Handlers::Handlers(const Subject& subject, std::vector<GivenCommand> commands)
       commands_(std::move(commands)),
       effects_(protocol_.make_effects()) {
     constexpr std::int64_t max_choices = 16;
-    if (protocol_.has().counted_lots) {
-        const std::int64_t range = protocol_.lot_range(subject.options.get(), subject.members);
+    if (protocol_.has().counted_draws) {
+        const std::int64_t range = protocol_.draw_range(subject.options.get(), subject.members);
         choices_ = range >= 1 && range <= max_choices ? static_cast<std::uint32_t>(range) : 0;
     }
 }
@@ -26,7 +26,7 @@ void Handlers::run(const Situation& situation, Outcome& outcome, Duration on) {
     outcome.timers.clear();
     outcome.broken = outcome.draws = 0;
     const InputKind kind = situation.input.kind;
-    const View before = protocol_.has().promises ? subject_.view(node) : View{};
+    const View before = protocol_.has().invariants ? subject_.view(node) : View{};
     if (kind == InputKind::restart_empty) {
         protocol_.empty_disk(subject_.stable(node), subject_.options_of(node.node), node.node);
     }
@@ -40,14 +40,14 @@ void Handlers::run(const Situation& situation, Outcome& outcome, Duration on) {
     }
     Subject::Context context(subject_, node);
     (*context).clock = (*context).clock + on;
-    if (protocol_.has().lots) {
+    if (protocol_.has().randomness) {
         (*context).random = stream(node, situation.input.choice);
     }
-    const std::uint64_t drawn = lots_drawn(node);
+    const std::uint64_t drawn = draws_made(node);
     effects_->clear();
-    effects_->set_told(subject_.told(node));
+    effects_->set_published(subject_.published(node));
     call(situation, node, *context);
-    outcome.draws = lots_drawn(node) - drawn;
+    outcome.draws = draws_made(node) - drawn;
     finish(before, outcome);
 }
 
@@ -102,15 +102,15 @@ void Handlers::crash(KeptNode& node) const {
 void Handlers::finish(const View& before, Outcome& outcome) {
     KeptNode& node = outcome.after;
     const ValueType& disks = protocol_.disk_type();
-    if (protocol_.has().promises) {
-        const bool tells_news = effects_->tells_news();
+    if (protocol_.has().invariants) {
+        const bool publishes_disk = effects_->publishes_disk();
         const View after = subject_.view(node);
-        if (tells_news || after != before) {
-            outcome.broken =
-                protocol_.broken_promises(subject_.told(node), before, subject_.disk(node), after);
+        if (publishes_disk || after != before) {
+            outcome.broken = protocol_.broken_invariants(subject_.published(node), before,
+                                                         subject_.disk(node), after);
         }
-        if (tells_news || outcome.broken != 0) {
-            disks.assign(subject_.told(node), subject_.disk(node));
+        if (publishes_disk || outcome.broken != 0) {
+            disks.assign(subject_.published(node), subject_.disk(node));
         }
     }
     if (effects_->persists()) {
@@ -119,7 +119,7 @@ void Handlers::finish(const View& before, Outcome& outcome) {
     for (const auto& change : effects_->timers()) {
         EL_ASSERT(subject_.timers.has(node.node, change.timer, change.about));
         const auto slot =
-            static_cast<std::uint32_t>(subject_.timers.slot_of_one(change.timer, change.about));
+            static_cast<std::uint32_t>(subject_.timers.slot_in_node(change.timer, change.about));
         const std::uint64_t bit = std::uint64_t{1} << slot;
         node.armed = change.set ? node.armed | bit : node.armed & ~bit;
         outcome.timers.push_back({slot, change.set, change.spec});
@@ -168,16 +168,16 @@ bool Handlers::same(const Outcome& a, const Outcome& b) const {
 // --- draws by lot: the context has a stream of words, of which each is a choice ---
 
 RandomStream Handlers::stream(const KeptNode& node, std::uint32_t choice) const {
-    return choices_ > 0 ? stream_with(lots_drawn(node), choice, choices_)
+    return choices_ > 0 ? stream_with(draws_made(node), choice, choices_)
                         : RandomStream{mix64(choice)};
 }
 
-std::uint64_t Handlers::lots_drawn(const KeptNode& node) const {
-    return protocol_.has().counted_lots ? protocol_.lots_drawn(node.cell.get()) : 0;
+std::uint64_t Handlers::draws_made(const KeptNode& node) const {
+    return protocol_.has().counted_draws ? protocol_.draws_made(node.cell.get()) : 0;
 }
 
 bool Handlers::draws_unseen(Situation situation, const Outcome& first) {
-    if (!protocol_.has().lots) {
+    if (!protocol_.has().randomness) {
         return false;
     }
     if (choices_ > 0) {

@@ -57,7 +57,7 @@ class Handlers {
 
  private:
     [[nodiscard]] RandomStream stream(const KeptNode& node, std::uint32_t choice) const;
-    [[nodiscard]] std::uint64_t lots_drawn(const KeptNode& node) const;
+    [[nodiscard]] std::uint64_t draws_made(const KeptNode& node) const;
     void crash(KeptNode& node) const;
     void call(const Situation& situation, KeptNode& node, const ContextBase& context);
     void finish(const View& before, Outcome& outcome);

@@ -10,11 +10,11 @@
 #include <utility>
 
 #include "electionlab/check/storage/interner.h"
+#include "electionlab/check/transitions/clocks.h"
 #include "electionlab/check/transitions/epochs.h"
 #include "electionlab/check/transitions/handlers.h"
-#include "electionlab/check/transitions/clocks.h"
-#include "electionlab/check/transitions/symmetry.h"
 #include "electionlab/check/transitions/subject.h"
+#include "electionlab/check/transitions/symmetry.h"
 #include "electionlab/core/errors.h"
 
 namespace electionlab::check {
@@ -45,8 +45,8 @@ class ProtocolRules final : public Rules {
         protocol.initial_disk(subject_.disk(kept), subject_.options_of(node), node,
                               subject_.initial_leader);
         protocol.disk_type().assign(subject_.stable(kept), subject_.disk(kept));
-        if (protocol.has().promises) {
-            protocol.disk_type().assign(subject_.told(kept), subject_.disk(kept));
+        if (protocol.has().invariants) {
+            protocol.disk_type().assign(subject_.published(kept), subject_.disk(kept));
         }
         return keep(kept);
     }

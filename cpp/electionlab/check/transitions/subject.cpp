@@ -71,7 +71,7 @@ std::vector<Instant*> Subject::instants(const KeptNode& node) const {
     protocol.find_instants(Part::disk, disk(node), found);
     protocol.find_instants(Part::memory, memory(node), found);
     protocol.find_instants(Part::disk, stable(node), found);
-    protocol.find_instants(Part::disk, told(node), found);
+    protocol.find_instants(Part::disk, published(node), found);
     return found;
 }
 
@@ -87,7 +87,7 @@ std::vector<Epoch> Subject::epochs(const KeptNode& node) const {
         protocol.find_epochs(Part::disk, disk(node), found);
         protocol.find_epochs(Part::memory, memory(node), found);
         protocol.find_epochs(Part::disk, stable(node), found);
-        protocol.find_epochs(Part::disk, told(node), found);
+        protocol.find_epochs(Part::disk, published(node), found);
     }
     return found;
 }
@@ -104,7 +104,7 @@ void Subject::raise_epochs(KeptNode& node, Epoch by) const {
     protocol.raise_epochs(Part::disk, disk(node), by);
     protocol.raise_epochs(Part::memory, memory(node), by);
     protocol.raise_epochs(Part::disk, stable(node), by);
-    protocol.raise_epochs(Part::disk, told(node), by);
+    protocol.raise_epochs(Part::disk, published(node), by);
 }
 
 void Subject::raise_epochs(KeptMessage& message, Epoch by) const {
@@ -117,7 +117,7 @@ std::uint64_t Subject::hash(const KeptNode& node) const {
     hash_word(h, node.node);
     disks.hash(h, disk(node));
     protocol.memory_type().hash(h, memory(node));
-    for (const void* copy : {stable(node), told(node)}) {
+    for (const void* copy : {stable(node), published(node)}) {
         std::uint64_t of_copy = 0;
         if (!disks.equal(copy, disk(node))) {
             of_copy = golden_gamma;

@@ -70,7 +70,7 @@ class Subject {
     // --- the parts of a node: whoever changes them has a copy of it ---
     [[nodiscard]] void* disk(const KeptNode& n) const { return type().disk(cell(n)); }
     [[nodiscard]] void* memory(const KeptNode& n) const { return type().memory(cell(n)); }
-    [[nodiscard]] void* told(const KeptNode& n) const { return type().told(cell(n)); }
+    [[nodiscard]] void* published(const KeptNode& n) const { return type().published(cell(n)); }
     [[nodiscard]] void* stable(const KeptNode& n) const { return type().stable(cell(n)); }
     /// All moments in it, in the order of its parts (disk, memory, stable, told) and their fields.
     [[nodiscard]] std::vector<Instant*> instants(const KeptNode& node) const;

@@ -19,7 +19,7 @@ void rename(std::vector<NodeId>& owners, std::span<const NodeId> names) {
 
 KeptNode renamed(const Subject& subject, KeptNode node, std::span<const NodeId> names) {
     node.node = names[node.node - 1];
-    for (void* disk : {subject.disk(node), subject.stable(node), subject.told(node)}) {
+    for (void* disk : {subject.disk(node), subject.stable(node), subject.published(node)}) {
         subject.protocol.rename(Part::disk, disk, names);
     }
     subject.protocol.rename(Part::memory, subject.memory(node), names);
@@ -30,7 +30,7 @@ KeptNode renamed(const Subject& subject, KeptNode node, std::span<const NodeId> 
         if ((node.armed >> slot & 1) != 0) {
             const auto place = subject.timers.place(slot);
             armed |= std::uint64_t{1}
-                     << subject.timers.slot_of_one(place.timer, name_of(place.about, names));
+                     << subject.timers.slot_in_node(place.timer, name_of(place.about, names));
         }
     }
     node.armed = armed;

@@ -355,9 +355,9 @@ void Invitation::set_idle_timer(const State& s, const Context& ctx, Effects& eff
     }
 }
 
-constexpr std::array<Promise<Invitation>, 1> Invitation::invariants() {
-    using Known = electionlab::Known<Invitation>;
-    return {{{"counter_never_decreases", [](const Known& before, const Known& after) {
+constexpr std::array<Invariant<Invitation>, 1> Invitation::invariants() {
+    using Observable = electionlab::Observable<Invitation>;
+    return {{{"counter_never_decreases", [](const Observable& before, const Observable& after) {
                   return after.disk.counter >= before.disk.counter;
               }}}};
 }

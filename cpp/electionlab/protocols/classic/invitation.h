@@ -153,7 +153,7 @@ struct Invitation {
 
     static View view(const State& s, const Context& ctx);
     static About about();
-    static constexpr std::array<Promise<Invitation>, 1> invariants();
+    static constexpr std::array<Invariant<Invitation>, 1> invariants();
     static std::vector<Property<Invitation>> properties();
     /// Encodes a group number as one integer, whose last decimal digits are the coordinator's id.
     /// With up to 9 nodes, 32 is group 3 of node 2.

@@ -313,8 +313,8 @@ void MultiPaxos::on(State& s, const Context&, NodeId from, const Missing& m, Eff
 
 // --- invariants and properties -------------------------------------------------------------------
 
-constexpr std::array<electionlab::Promise<MultiPaxos>, 2> MultiPaxos::invariants() {
-    using Node = Known<MultiPaxos>;
+constexpr std::array<electionlab::Invariant<MultiPaxos>, 2> MultiPaxos::invariants() {
+    using Node = Observable<MultiPaxos>;
     return {{{"promise_never_decreases",
               [](const Node& before, const Node& after) {
                   return before.disk.promised <= after.disk.promised;

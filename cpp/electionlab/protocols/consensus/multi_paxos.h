@@ -196,7 +196,7 @@ struct MultiPaxos {
     static constexpr bool is_epoch(std::string_view of, std::string_view field) {
         return (of == "Ballot" && field == "round") || field == "round_seen";
     }
-    static constexpr std::array<electionlab::Promise<MultiPaxos>, 2> invariants();
+    static constexpr std::array<electionlab::Invariant<MultiPaxos>, 2> invariants();
     static std::vector<Property<MultiPaxos>> properties();
 
     // --- access to the log for the log invariants ---

@@ -304,8 +304,8 @@ View Paxos::view(const State& s, const Context& ctx) {
     return {proposes ? Role::candidate : Role::follower, no_node, disk.promised.epoch()};
 }
 
-constexpr std::array<electionlab::Promise<Paxos>, 4> Paxos::invariants() {
-    using Node = Known<Paxos>;
+constexpr std::array<electionlab::Invariant<Paxos>, 4> Paxos::invariants() {
+    using Node = Observable<Paxos>;
     return {{{"promise_never_decreases",
               [](const Node& before, const Node& after) {
                   return before.disk.promised <= after.disk.promised;

@@ -175,7 +175,7 @@ struct Paxos {
     static constexpr bool is_epoch(std::string_view of, std::string_view field) {
         return (of == "Ballot" && field == "round") || field == "round_seen";
     }
-    static constexpr std::array<electionlab::Promise<Paxos>, 4> invariants();
+    static constexpr std::array<electionlab::Invariant<Paxos>, 4> invariants();
     static std::vector<Property<Paxos>> properties();
 
  private:

@@ -399,8 +399,8 @@ View Viewstamped::view(const State& s, const Context& ctx) {
     return {primary == ctx.self ? Role::leader : Role::follower, primary, m.view};
 }
 
-constexpr std::array<Promise<Viewstamped>, 3> Viewstamped::invariants() {
-    using Node = Known<Viewstamped>;
+constexpr std::array<Invariant<Viewstamped>, 3> Viewstamped::invariants() {
+    using Node = Observable<Viewstamped>;
     return {{{"view_never_decreases",
               [](const Node& before, const Node& after) {
                   const bool forgot = after.view.epoch == 0;  // the node is down or recovering

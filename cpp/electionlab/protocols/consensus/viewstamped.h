@@ -197,7 +197,7 @@ struct Viewstamped {
     static void on_command(State& s, const Context& ctx, const Command& command, Effects& effects);
     static View view(const State& s, const Context& ctx);
     static About about();
-    static constexpr std::array<Promise<Viewstamped>, 3> invariants();
+    static constexpr std::array<Invariant<Viewstamped>, 3> invariants();
     static std::vector<Property<Viewstamped>> properties();
 
     // --- access to the log for the log invariants ---

@@ -755,20 +755,20 @@ void Zab::close_silent(State& s, Effects& effects) {
     }
 }
 
-constexpr std::array<Promise<Zab>, 3> Zab::invariants() {
-    using Known = electionlab::Known<Zab>;
+constexpr std::array<Invariant<Zab>, 3> Zab::invariants() {
+    using Observable = electionlab::Observable<Zab>;
     return {{
         {"epochs_never_decrease",
-         [](const Known& before, const Known& after) {
+         [](const Observable& before, const Observable& after) {
              return after.disk.accepted_epoch >= before.disk.accepted_epoch &&
                     after.disk.current_epoch >= before.disk.current_epoch;
          }},
         {"accepts_before_it_takes_part",
-         [](const Known&, const Known& after) {
+         [](const Observable&, const Observable& after) {
              return after.disk.current_epoch <= after.disk.accepted_epoch;
          }},
         {"leader_keeps_its_epoch",
-         [](const Known& before, const Known& after) {
+         [](const Observable& before, const Observable& after) {
              return !before.view.leads() || !after.view.leads() ||
                     before.view.epoch == after.view.epoch;
          }},

@@ -364,7 +364,7 @@ struct Zab {
 
     static View view(const State& s, const Context& ctx);
     static About about();
-    static constexpr std::array<Promise<Zab>, 3> invariants();
+    static constexpr std::array<Invariant<Zab>, 3> invariants();
     static std::vector<Property<Zab>> properties();
 
     // --- access to the log for the log invariants ---

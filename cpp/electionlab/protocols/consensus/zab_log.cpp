@@ -23,7 +23,7 @@ bool extend(Zab::Disk& disk, std::int64_t after, const std::vector<Zab::Transact
 }
 
 bool a_quorum_has_the_epoch_of_a_leader(const AllNodes<Zab>& nodes) {
-    for (NodeId node = 1; nodes.known_changed() && node <= nodes.members(); ++node) {
+    for (NodeId node = 1; nodes.observable_changed() && node <= nodes.members(); ++node) {
         if (!nodes.view(node).leads()) {
             continue;
         }

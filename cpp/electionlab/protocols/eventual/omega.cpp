@@ -158,11 +158,11 @@ void Omega::restart_timeout(State& s, const Context& ctx, NodeId peer, Effects& 
     effects.set_timer(Timer::silence, peer, TimerSpec::fixed(ctx.options.timeout + step * steps));
 }
 
-constexpr std::array<Promise<Omega>, 1> Omega::invariants() {
-    return {
-        {{"accusations_never_decrease", [](const Known<Omega>& before, const Known<Omega>& after) {
-              return after.disk.accusations >= before.disk.accusations;
-          }}}};
+constexpr std::array<Invariant<Omega>, 1> Omega::invariants() {
+    return {{{"accusations_never_decrease",
+              [](const Observable<Omega>& before, const Observable<Omega>& after) {
+                  return after.disk.accusations >= before.disk.accusations;
+              }}}};
 }
 
 std::vector<Property<Omega>> Omega::properties() {

@@ -114,7 +114,7 @@ struct Omega {
         return {leads ? Role::leader : Role::follower, s.memory.leader, 0};
     }
     static About about();
-    static constexpr std::array<Promise<Omega>, 1> invariants();
+    static constexpr std::array<Invariant<Omega>, 1> invariants();
     static std::vector<Property<Omega>> properties();
 
  private:

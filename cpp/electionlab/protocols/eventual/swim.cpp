@@ -301,11 +301,11 @@ std::uint64_t Swim::draw(State& s, std::uint64_t below) {
     return scale_word(stream.word(static_cast<std::uint64_t>(s.memory.draws++)), below);
 }
 
-constexpr std::array<Promise<Swim>, 1> Swim::invariants() {
-    return {
-        {{"incarnation_never_decreases", [](const Known<Swim>& before, const Known<Swim>& after) {
-              return after.disk.incarnation >= before.disk.incarnation;
-          }}}};
+constexpr std::array<Invariant<Swim>, 1> Swim::invariants() {
+    return {{{"incarnation_never_decreases",
+              [](const Observable<Swim>& before, const Observable<Swim>& after) {
+                  return after.disk.incarnation >= before.disk.incarnation;
+              }}}};
 }
 
 std::vector<Property<Swim>> Swim::properties() {

@@ -163,7 +163,7 @@ struct Swim {
         return {leads ? Role::leader : Role::follower, s.memory.leader, 0};
     }
     static About about();
-    static constexpr std::array<Promise<Swim>, 1> invariants();
+    static constexpr std::array<Invariant<Swim>, 1> invariants();
     static std::vector<Property<Swim>> properties();
 
     /// Returns how often each update is sent, which is lambda * ceil(log2(n + 1)).

@@ -76,9 +76,9 @@ View EtcdRecipe::view(const State& s, const Context& ctx) {
     return {Role::follower, m.leader == ctx.self ? no_node : m.leader, m.leader_revision};
 }
 
-constexpr std::array<Promise<EtcdRecipe>, 1> EtcdRecipe::invariants() {
+constexpr std::array<Invariant<EtcdRecipe>, 1> EtcdRecipe::invariants() {
     return {{{"revision_never_falls",
-              [](const Known<EtcdRecipe>& before, const Known<EtcdRecipe>& after) {
+              [](const Observable<EtcdRecipe>& before, const Observable<EtcdRecipe>& after) {
                   return after.disk.store.revision >= before.disk.store.revision;
               }}}};
 }
@@ -86,7 +86,7 @@ constexpr std::array<Promise<EtcdRecipe>, 1> EtcdRecipe::invariants() {
 std::vector<Property<EtcdRecipe>> EtcdRecipe::properties() {
     return {
         {"keys_are_tied_to_leases", [](const AllNodes<EtcdRecipe>& nodes) {
-             if (!nodes.known_changed(nodes.actors())) {
+             if (!nodes.observable_changed(nodes.actors())) {
                  return true;
              }
              const kv::Store& store = nodes.state(nodes.actors()).disk.store;

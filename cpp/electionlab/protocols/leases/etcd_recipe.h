@@ -163,7 +163,7 @@ struct EtcdRecipe {
 
     static View view(const State& s, const Context& ctx);
     static About about();
-    static constexpr std::array<Promise<EtcdRecipe>, 1> invariants();
+    static constexpr std::array<Invariant<EtcdRecipe>, 1> invariants();
     static std::vector<Property<EtcdRecipe>> properties();
 
  private:

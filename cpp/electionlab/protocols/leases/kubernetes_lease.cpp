@@ -105,9 +105,9 @@ View KubernetesLease::view(const State& s, const Context& ctx) {
     return {Role::follower, other ? known.holder : no_node, known.leader_transitions};
 }
 
-constexpr std::array<Promise<KubernetesLease>, 1> KubernetesLease::invariants() {
-    return {{{"resource_version_rises",
-              [](const Known<KubernetesLease>& before, const Known<KubernetesLease>& after) {
+constexpr std::array<Invariant<KubernetesLease>, 1> KubernetesLease::invariants() {
+    return {{{"resource_version_rises", [](const Observable<KubernetesLease>& before,
+                                           const Observable<KubernetesLease>& after) {
                   return after.disk.resource_version >= before.disk.resource_version &&
                          (after.disk.resource_version != before.disk.resource_version ||
                           after.disk.record == before.disk.record);

@@ -192,7 +192,7 @@ struct KubernetesLease {
 
     static View view(const State& s, const Context& ctx);
     static About about();
-    static constexpr std::array<Promise<KubernetesLease>, 1> invariants();
+    static constexpr std::array<Invariant<KubernetesLease>, 1> invariants();
 
  private:
     // --- the API server ---

@@ -61,8 +61,9 @@ View Lease::view(const State& s, const Context& ctx) {
     return {leads ? Role::leader : Role::follower, s.memory.holder, s.memory.token};
 }
 
-constexpr std::array<Promise<Lease>, 1> Lease::invariants() {
-    return {{{"numbers_never_fall", [](const Known<Lease>& before, const Known<Lease>& after) {
+constexpr std::array<Invariant<Lease>, 1> Lease::invariants() {
+    return {{{"numbers_never_fall",
+              [](const Observable<Lease>& before, const Observable<Lease>& after) {
                   return after.disk.token >= before.disk.token;
               }}}};
 }

@@ -135,7 +135,7 @@ struct Lease {
 
     static View view(const State& s, const Context& ctx);
     static About about();
-    static constexpr std::array<Promise<Lease>, 1> invariants();
+    static constexpr std::array<Invariant<Lease>, 1> invariants();
     static std::vector<Property<Lease>> properties();
 
  private:

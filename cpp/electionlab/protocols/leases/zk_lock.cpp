@@ -492,15 +492,15 @@ void ZkLock::send_next_request(State& s, const Context& ctx, ClientEffects& work
 
 // --- invariants and properties -------------------------------------------------------------------
 
-constexpr std::array<Promise<ZkLock>, 2> ZkLock::invariants() {
-    using Known = electionlab::Known<ZkLock>;
+constexpr std::array<Invariant<ZkLock>, 2> ZkLock::invariants() {
+    using Observable = electionlab::Observable<ZkLock>;
     return {{
         {"zxid_never_falls",
-         [](const Known& before, const Known& after) {
+         [](const Observable& before, const Observable& after) {
              return after.disk.service.zxid >= before.disk.service.zxid;
          }},
         {"controller_epoch_never_falls",
-         [](const Known& before, const Known& after) {
+         [](const Observable& before, const Observable& after) {
              const Znode* const was = before.disk.service.find(epoch_znode);
              const Znode* const is = after.disk.service.find(epoch_znode);
              return was == nullptr ||
@@ -515,7 +515,8 @@ std::vector<Property<ZkLock>> ZkLock::properties() {
         {"ephemerals_have_sessions",
          [](const All& all) {
              const NodeId service = all.members() + 1;
-             return !all.known_changed(service) || all.state(service).disk.service.is_consistent();
+             return !all.observable_changed(service) ||
+                    all.state(service).disk.service.is_consistent();
          }},
         {"leader_of_a_live_session_has_the_lock",
          [](const All& all) {

@@ -161,7 +161,7 @@ struct ZkLock {
 
     static View view(const State& s, const Context& ctx);
     static About about();
-    static constexpr std::array<Promise<ZkLock>, 2> invariants();
+    static constexpr std::array<Invariant<ZkLock>, 2> invariants();
     static std::vector<Property<ZkLock>> properties();
 
  private:

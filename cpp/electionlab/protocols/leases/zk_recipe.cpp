@@ -39,7 +39,7 @@ using Place = std::pair<std::int64_t, std::size_t>;
 // Sorts a listing by sequence number. The result is cached, because all members of a large cluster
 // get the same listing.
 const std::vector<Place>& in_order(const SharedList<std::string>& names) {
-    static thread_local LastMade<std::string, std::vector<Place>> last;
+    static thread_local ListCache<std::string, std::vector<Place>> last;
     return last.of(names, [](const SharedList<std::string>& all) {
         std::vector<Place> places;
         for (const std::string& name : all) {
@@ -411,15 +411,15 @@ void ZkRecipe::send_next_request(State& s, const Context& ctx, ClientEffects& wo
 
 // --- invariants and properties -------------------------------------------------------------------
 
-constexpr std::array<Promise<ZkRecipe>, 2> ZkRecipe::invariants() {
-    using Known = electionlab::Known<ZkRecipe>;
+constexpr std::array<Invariant<ZkRecipe>, 2> ZkRecipe::invariants() {
+    using Observable = electionlab::Observable<ZkRecipe>;
     return {{
         {"zxid_never_falls",
-         [](const Known& before, const Known& after) {
+         [](const Observable& before, const Observable& after) {
              return after.disk.service.zxid >= before.disk.service.zxid;
          }},
         {"numbers_are_not_used_twice",
-         [](const Known& before, const Known& after) {
+         [](const Observable& before, const Observable& after) {
              const Znode* const was = before.disk.service.find(election);
              const Znode* const is = after.disk.service.find(election);
              return was == nullptr || (is != nullptr && is->creates >= was->creates);
@@ -433,7 +433,7 @@ std::vector<Property<ZkRecipe>> ZkRecipe::properties() {
         {"one_znode_per_session",
          [](const All& all) {
              const NodeId service = all.members() + 1;
-             if (!all.known_changed(service)) {
+             if (!all.observable_changed(service)) {
                  return true;
              }
              const Database& db = all.state(service).disk.service;
@@ -449,7 +449,8 @@ std::vector<Property<ZkRecipe>> ZkRecipe::properties() {
         {"ephemerals_have_sessions",
          [](const All& all) {
              const NodeId service = all.members() + 1;
-             return !all.known_changed(service) || all.state(service).disk.service.is_consistent();
+             return !all.observable_changed(service) ||
+                    all.state(service).disk.service.is_consistent();
          }},
         {"leader_of_a_live_session_is_first",
          [](const All& all) {

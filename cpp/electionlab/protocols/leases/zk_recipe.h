@@ -143,7 +143,7 @@ struct ZkRecipe {
 
     static View view(const State& s, const Context& ctx);
     static About about();
-    static constexpr std::array<Promise<ZkRecipe>, 2> invariants();
+    static constexpr std::array<Invariant<ZkRecipe>, 2> invariants();
     static std::vector<Property<ZkRecipe>> properties();
 
  private:

@@ -184,7 +184,7 @@ std::uint64_t Raft<MaxNodes>::heartbeat_kinds() {
 }
 
 template <std::size_t MaxNodes>
-constexpr std::array<Promise<Raft<MaxNodes>>, 3> Raft<MaxNodes>::invariants() {
+constexpr std::array<Invariant<Raft<MaxNodes>>, 3> Raft<MaxNodes>::invariants() {
     return Election::invariants();
 }
 

@@ -235,7 +235,7 @@ struct RaftElection : RaftMessages {
                            Effects& effects);
     /// Whether the message is an answer that can no longer have an effect.
     static bool is_stale(const State& s, const Context& ctx, const Message& message);
-    static constexpr std::array<Promise<P>, 3> invariants();
+    static constexpr std::array<Invariant<P>, 3> invariants();
 
     static void on(State& s, const Context& ctx, NodeId from, const VoteRequest& m,
                    Effects& effects);
@@ -429,7 +429,7 @@ struct Raft : RaftMessages {
         return of != "LogEnd" &&
                (field == "current_term" || field == "term" || field == "next_term");
     }
-    static constexpr std::array<Promise<Raft>, 3> invariants();
+    static constexpr std::array<Invariant<Raft>, 3> invariants();
 
     /// Nodes differ by their names only, unless they were given different parts.
     static bool symmetric(const Options& options) {

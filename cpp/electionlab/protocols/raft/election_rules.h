@@ -313,21 +313,21 @@ bool RaftElection<P>::is_stale(const State& s, const Context& ctx, const Message
 }
 
 template <class P>
-constexpr std::array<Promise<P>, 3> RaftElection<P>::invariants() {
-    using Known = electionlab::Known<P>;
+constexpr std::array<Invariant<P>, 3> RaftElection<P>::invariants() {
+    using Observable = electionlab::Observable<P>;
     return {{
         {"term_never_decreases",
-         [](const Known& before, const Known& after) {
+         [](const Observable& before, const Observable& after) {
              return after.disk.current_term >= before.disk.current_term;
          }},
         {"one_vote_per_term",
-         [](const Known& before, const Known& after) {
+         [](const Observable& before, const Observable& after) {
              return after.disk.current_term != before.disk.current_term ||
                     before.disk.voted_for == no_node ||
                     after.disk.voted_for == before.disk.voted_for;
          }},
         {"leader_keeps_its_term",
-         [](const Known& before, const Known& after) {
+         [](const Observable& before, const Observable& after) {
              return !before.view.leads() || !after.view.leads() ||
                     before.view.epoch == after.view.epoch;
          }},

@@ -217,14 +217,15 @@ void RaftLog::on_command(State& s, const Context& ctx, const Command& command, E
 // --- promises, and what the checker asks ---------------------------------------------------------
 
 // The election's promises do not bind a node that has lost its disk and left for good.
-constexpr std::array<Promise<RaftLog>, 3> RaftLog::invariants() {
+constexpr std::array<Invariant<RaftLog>, 3> RaftLog::invariants() {
     return []<std::size_t... i>(std::index_sequence<i...>) {
-        return std::array{Promise<RaftLog>{Election::invariants()[i].name, keeps_promise<i>}...};
+        return std::array{
+            Invariant<RaftLog>{Election::invariants()[i].name, keeps_invariant<i>}...};
     }(std::make_index_sequence<3>{});
 }
 
 template <std::size_t i>
-bool RaftLog::keeps_promise(const Known<RaftLog>& before, const Known<RaftLog>& after) {
+bool RaftLog::keeps_invariant(const Observable<RaftLog>& before, const Observable<RaftLog>& after) {
     return is_lost(after.disk) || Election::invariants()[i].holds(before, after);
 }
 

@@ -197,7 +197,7 @@ struct RaftLog : RaftMessages {
     static const Configuration& configuration(const State& s) { return latest(s).members; }
     static About about();
     static WriteRules write_rules(const Options& options);
-    static constexpr std::array<Promise<RaftLog>, 3> invariants();
+    static constexpr std::array<Invariant<RaftLog>, 3> invariants();
     static std::vector<Property<RaftLog>> properties();
     /// Every term, including those of entries.
     static constexpr bool is_epoch(std::string_view, std::string_view field) {
@@ -267,7 +267,8 @@ struct RaftLog : RaftMessages {
     static void lead(State& s, const Context& ctx, Effects& effects);
     static void forget_election(State& s, const Context& ctx);
     template <std::size_t i>
-    static bool keeps_promise(const Known<RaftLog>& before, const Known<RaftLog>& after);
+    static bool keeps_invariant(const Observable<RaftLog>& before,
+                                const Observable<RaftLog>& after);
 
     // --- replication and snapshots ---
     static void append(State& s, const Entry& entry);

@@ -142,7 +142,8 @@ class LogPromises {
         };
         return nodes.every_member([&](NodeId node) {
             const State<P>& s = nodes.state(node);
-            if (nodes.view(node).leads() && (nodes.known_changed() || s.memory.witness.overwrote) &&
+            if (nodes.view(node).leads() &&
+                (nodes.observable_changed() || s.memory.witness.overwrote) &&
                 !all(nodes, [&](NodeId other) { return has_commits_of(node, other); })) {
                 return false;
             }
@@ -193,7 +194,7 @@ class LogPromises {
             return true;
         };
         return nodes.every_member(keeps_its_own) &&
-               (!nodes.known_changed() || all(nodes, survives));
+               (!nodes.observable_changed() || all(nodes, survives));
     }
 
     static bool match(const State<P>& a, const State<P>& b) {
