@@ -1,4 +1,5 @@
-// A vector for what is copied over its like again and again, as the state of a run for each trial.
+// A vector whose copy assignment is fast if the source is empty or has the same size. Each trial
+// copies the state of a run in this way.
 #pragma once
 
 #include <algorithm>

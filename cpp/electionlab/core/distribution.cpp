@@ -44,7 +44,8 @@ double positive_shape(Reader& in, std::string_view key) {
 
 struct Distribution::Table {
     std::vector<Duration> quantiles;
-    // Only for percentiles: the level of each quantile, and its place on a log-normal plot.
+    // Used only by `percentiles`. For each quantile, these hold its percentage, its z-score and the
+    // logarithm of its time.
     std::vector<double> percents{};
     std::vector<double> scores{};
     std::vector<double> logs{};
@@ -196,7 +197,8 @@ Duration Distribution::draw_shaped(std::uint64_t word) const {
             return rounded(min +
                            other * (exact::exp(std::min(-exact::log(u) / shape_, 600.0)) - 1));
         case Kind::hyperexponential: {
-            // One word chooses the branch, and what is left of it is uniform within the branch.
+            // The uniform number chooses the branch, and is then rescaled to be uniform within that
+            // branch.
             const bool in_tail = u < shape_;
             const double rest = in_tail ? u / shape_ : (u - shape_) / (1 - shape_);
             const double mean = in_tail ? static_cast<double>(tail_.ns) : other;

@@ -1,4 +1,4 @@
-// Distributions of delays, drawn by inverting the distribution function of one uniform word.
+// Probability distributions of delays, sampled by inverse transform from one random 64-bit word.
 #pragma once
 
 #include <cstdint>
@@ -14,22 +14,23 @@
 
 namespace electionlab {
 
-/// How long something takes: a link's one-way delay, a durable write, a pause between faults.
+/// A random duration, such as a link's one-way delay, the time of a disk write or the gap between
+/// faults.
 ///
-/// Every kind is drawn from a single word (inverse transform), so a draw never disturbs another.
-/// Results are whole nanoseconds, never below 0 and never above `longest_duration`.
+/// Every kind consumes exactly one random word, so changing one distribution never shifts other
+/// draws. Results are whole nanoseconds from 0 to `longest_duration`.
 class Distribution {
  public:
     enum class Kind : std::uint8_t {
         constant,          ///< always `min`
         uniform,           ///< min..max, both included
         exponential,       ///< min + an exponential with the given mean
-        normal,            ///< mean and standard deviation, cut off below `min`
+        normal,            ///< a normal distribution, with values below `min` raised to `min`
         lognormal,         ///< min + exp(N(log median, sigma))
-        pareto,            ///< min + scale * (U^(-1/shape) - 1): heavy tail
-        hyperexponential,  ///< min + an exponential, of a larger mean with the given probability
-        empirical,         ///< quantiles at equal steps of probability, linear between them
-        percentiles,       ///< log-normal between given percentiles, and beyond the outermost ones
+        pareto,            ///< min + scale * (U^(-1/shape) - 1), which has a heavy tail
+        hyperexponential,  ///< min + a mixture of two exponentials, one of them for the tail
+        empirical,         ///< interpolates linearly between equally spaced quantiles
+        percentiles,       ///< piecewise log-normal through the given percentiles
     };
 
     constexpr Distribution() = default;
@@ -43,7 +44,7 @@ class Distribution {
                                          Duration min = {});
     static Distribution empirical(std::vector<Duration> quantiles);
 
-    /// The duration that belongs to a uniform word.
+    /// Maps a uniformly random word to a duration.
     [[nodiscard]] EL_HOT Duration draw(std::uint64_t word) const {
         switch (kind_) {
             case Kind::constant:
@@ -54,7 +55,8 @@ class Distribution {
                 return draw_shaped(word);
         }
     }
-    /// The same for a word of a stream, which is not drawn where nothing depends on it.
+    /// Draws a duration from word `index` of a stream. A constant distribution skips computing the
+    /// word.
     [[nodiscard]] EL_HOT Duration draw(RandomStream stream, std::uint64_t index) const {
         return kind_ == Kind::constant ? min_ : draw(stream.word(index));
     }
@@ -62,11 +64,12 @@ class Distribution {
     [[nodiscard]] Kind kind() const { return kind_; }
     /// The smallest duration that can be drawn.
     [[nodiscard]] Duration lowest() const { return min_; }
-    /// The largest duration that can be drawn; `longest_duration` where the tail has no end.
+    /// The largest duration that can be drawn, or `longest_duration` if the tail is unbounded.
     [[nodiscard]] Duration highest() const;
 
-    /// {"kind": "uniform", "min_ms": 5.0, "max_ms": 10.0}; `from_value` reads it, and also takes
-    /// a number (constant) and a pair [min, max] (uniform), in milliseconds.
+    /// Returns a dictionary such as {"kind": "uniform", "min_ms": 5.0, "max_ms": 10.0}.
+    /// `from_value` parses this form, and also a number (constant) or a pair [min, max] (uniform)
+    /// in milliseconds.
     [[nodiscard]] Value to_value() const;
     static Distribution from_value(const Value& value, std::string_view name);
 
@@ -82,19 +85,21 @@ class Distribution {
 
     Kind kind_ = Kind::constant;
     Duration min_;
-    Duration
-        other_;  // uniform: max; exponential: mean; normal: mean; lognormal: median; pareto: scale
-    double shape_ = 0;  // normal: deviation in ns; lognormal: sigma; pareto: shape;
-                        // hyperexponential: the tail's probability
-    Duration tail_;     // hyperexponential: the tail's mean
-    std::shared_ptr<const Table> table_{};  // empirical and percentiles
+    // The maximum (uniform), the mean (exponential, normal), the median (lognormal) or the
+    // scale (pareto).
+    Duration other_;
+    // The standard deviation in ns (normal), sigma (lognormal), the shape (pareto) or the tail's
+    // probability (hyperexponential).
+    double shape_ = 0;
+    Duration tail_;                         // the mean of a hyperexponential's tail
+    std::shared_ptr<const Table> table_{};  // the data of `empirical` and `percentiles`
 };
 
-/// A duration from milliseconds, rounded to the nearest nanosecond; `InvalidArgument` when it is
-/// no number, negative or above `longest_duration`.
+/// Parses a duration in milliseconds, rounded to the nearest nanosecond. Throws `InvalidArgument`
+/// if it is not a number, is negative or exceeds `longest_duration`.
 Duration duration_from_ms(const Value& value, std::string_view name);
 
-/// (min, max) in milliseconds, or one number for both.
+/// Parses a pair (min, max) of milliseconds, or a single number that serves as both.
 DurationRange range_from_ms(const Value& value, std::string_view name);
 
 }  // namespace electionlab

@@ -18,7 +18,7 @@ std::string decode_text(const std::int64_t*& at) {
     return text;
 }
 
-// The kinds are those of `Value`'s variant, in its order.
+// Decodes the output of `encode_any`. The case numbers are the indices in `Value`'s variant.
 Value decode_any(const std::int64_t*& at) {
     switch (*at++) {
         case 1:

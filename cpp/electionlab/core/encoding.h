@@ -1,4 +1,5 @@
-// Fields as a trace keeps them: a few whole numbers each, read back with the types of the fields.
+// Encodes fields as sequences of integers for the trace, and decodes them with the help of their
+// `FieldInfo`.
 #pragma once
 
 #include <bit>
@@ -22,12 +23,12 @@ enum class FieldType : std::uint8_t {
     node_list,
     record,
     text,
-    optional,  ///< 0, or 1 and then the value
-    list,      ///< its length, then its items
-    any,       ///< a `Value` of whatever make: messages of protocols written in Python
+    optional,  ///< encoded as 0, or as 1 followed by the value
+    list,      ///< encoded as its length, followed by its items
+    any,       ///< a `Value` of any type, used for the messages of Python protocols
 };
 
-/// "integer", "nodes", ...: what the catalogue says to users; durations are in milliseconds.
+/// The name of a field type as the catalogue shows it to users. Durations are in milliseconds.
 constexpr std::string_view enum_name(FieldType type) {
     constexpr std::string_view names[] = {"integer", "boolean", "enumeration", "duration_ms",
                                           "nodes",   "record",  "text",        "optional",
@@ -38,9 +39,10 @@ constexpr std::string_view enum_name(FieldType type) {
 struct FieldInfo {
     std::string name;
     FieldType type = FieldType::integer;
-    std::vector<std::string> names{};  ///< of an enumeration's values, counted from 0
-    std::vector<FieldInfo> fields{};   ///< of a record; of an optional or a list: the one inside
-    std::int64_t low = INT64_MIN;      ///< of an integer, and of the ids in a list of nodes
+    std::vector<std::string> names{};  ///< an enumeration's value names, in order
+    /// a record's fields, or the element type of an optional or list
+    std::vector<FieldInfo> fields{};
+    std::int64_t low = INT64_MIN;  ///< the lowest allowed integer, or node id in a list of nodes
     std::int64_t high = INT64_MAX;
 
     friend bool operator==(const FieldInfo&, const FieldInfo&) = default;
@@ -139,7 +141,7 @@ void encode_fields(const T& value, Sink& sink) {
     encode_field(value, sink);
 }
 
-/// Text as a count of bytes and then eight bytes a word.
+/// Encodes text as its length in bytes, followed by the bytes packed eight to a word.
 template <class Sink>
 void encode_text(std::string_view text, Sink& sink) {
     sink.push_back(static_cast<std::int64_t>(text.size()));
@@ -152,7 +154,7 @@ void encode_text(std::string_view text, Sink& sink) {
     }
 }
 
-/// A value of any make: a number for its kind, then what it holds.
+/// Encodes a `Value` as the index of its type, followed by its contents.
 template <class Sink>
 void encode_any(const Value& value, Sink& sink) {
     sink.push_back(static_cast<std::int64_t>(value.data().index()));
@@ -178,13 +180,14 @@ void encode_any(const Value& value, Sink& sink) {
     }
 }
 
-/// The dictionary that `encode_fields` wrote, given the field types; moves `at` past it.
+/// Decodes the output of `encode_fields` into a dictionary, and advances `at` past it.
 Value decode_fields(const std::vector<FieldInfo>& infos, const std::int64_t*& at);
 
-/// What `encode_field` wrote for one field.
+/// Decodes the output of `encode_field`, and advances `at` past it.
 Value decode_field(const FieldInfo& info, const std::int64_t*& at);
 
-/// `InvalidArgument` unless `value` can be read into such a field; `name` is what it is called.
+/// Throws `InvalidArgument` unless `value` is valid for the field. The error message calls it
+/// `name`.
 void check_value(const FieldInfo& info, const Value& value, const std::string& name);
 
 }  // namespace electionlab

@@ -1,4 +1,4 @@
-// The names of an enumeration's values, as the source spells them.
+// Compile-time reflection for the names of an enumeration's values.
 #pragma once
 
 #include <array>
@@ -11,8 +11,8 @@ namespace electionlab {
 
 namespace detail {
 
-// The compiler spells the value in the name of this function; a number without a name it spells as
-// one, with the type before it in parentheses.
+// Extracts an enumerator's name from the compiler's signature of this function. A value without a
+// name appears there as a cast, such as "(Role)7", and gives an empty result.
 template <auto Value>
 constexpr std::string_view spelled() {
 #if defined(_MSC_VER) && !defined(__clang__)
@@ -27,7 +27,7 @@ constexpr std::string_view spelled() {
     return text.find(')') == std::string_view::npos ? text : std::string_view();
 }
 
-// A copy of the name alone, so that the rest does not stay in the program.
+// Copies just the name, so that the whole function signature does not end up in the binary.
 template <auto Value>
 inline constexpr auto kept_name = [] {
     std::array<char, spelled<Value>().size()> name{};
@@ -54,9 +54,9 @@ inline constexpr auto value_names = []<std::size_t... Value>(std::index_sequence
 
 }  // namespace detail
 
-/// The name of a value, empty past the last one; values count up from 0. An enumeration whose
-/// values are called otherwise than they are spelled has a function of its own. It must not be a
-/// member of a class template: clang may not know the names of its values yet.
+/// The name of an enumerator, or empty past the last one. The values must count up from 0. An
+/// enumeration can overload this function to use other names. The enumeration must not be a member
+/// of a class template, because clang may not know its enumerators' names yet.
 template <class Enum>
     requires std::is_enum_v<Enum>
 constexpr std::string_view enum_name(Enum value) {

@@ -1,5 +1,5 @@
-// The three kinds of trouble, never mixed: a caller's mistake throws `InvalidArgument`, our own
-// mistake fails `EL_ASSERT`, and a broken property (split brain) is a result, not an error.
+// Error handling. A caller's mistake throws `InvalidArgument`, and a bug in the engine fails an
+// `EL_ASSERT`. A violated property, such as split brain, is a result and not an error.
 #pragma once
 
 #include <cstdio>
@@ -9,7 +9,7 @@
 
 namespace electionlab {
 
-/// A caller's mistake; the text names the parameter, the value and what is allowed.
+/// A caller's mistake. The message names the parameter, its value and the allowed values.
 class InvalidArgument : public std::invalid_argument {
  public:
     using std::invalid_argument::invalid_argument;
@@ -20,7 +20,7 @@ class InvalidArgument : public std::invalid_argument {
     throw InvalidArgument(parameter + "=" + value + ": " + allowed);
 }
 
-/// Our own mistake. Thrown, so that a bug in the engine never takes the interpreter down.
+/// A bug in the engine. It throws instead of aborting, so that the Python interpreter survives.
 class EngineBug : public std::logic_error {
  public:
     using std::logic_error::logic_error;
@@ -33,6 +33,6 @@ class EngineBug : public std::logic_error {
 
 }  // namespace electionlab
 
-/// Always on, in release builds too: it guards what the engine itself promises.
+/// Asserts an internal invariant of the engine. It is also active in release builds.
 #define EL_ASSERT(condition) \
     ((condition) ? void(0) : ::electionlab::engine_bug(#condition, __FILE__, __LINE__))

@@ -7,7 +7,8 @@
 namespace electionlab::exact {
 namespace {
 
-constexpr double ln2_high = 6.93147180369123816490e-01;  // the leading bits: k * ln2_high is exact
+// Only the leading bits of ln 2, so that k * ln2_high is exact.
+constexpr double ln2_high = 6.93147180369123816490e-01;
 constexpr double ln2_low = 1.90821492927058770002e-10;
 constexpr double sqrt_half = 0.70710678118654752440;
 

@@ -1,16 +1,16 @@
-// log, exp and the normal quantile from +, -, *, / and sqrt alone.
+// Reproducible versions of log, exp and the normal quantile, built only from +, -, *, / and sqrt.
 //
-// Those five are exactly rounded by IEEE 754, so these functions give the same bits with every
-// compiler, library and optimisation level (contraction into fused operations is switched off in
-// the build). The C library's versions differ in the last bit, and a last bit can move an event.
+// IEEE 754 rounds those five operations exactly, and the build disables fused multiply-add, so
+// these functions give the same bits with every compiler and optimisation level. The C libraries'
+// versions differ in the last bit, which is enough to change the time of an event.
 #pragma once
 
 namespace electionlab::exact {
 
-/// Natural logarithm of a positive finite number; error below 1e-14 relative.
+/// The natural logarithm of a positive finite number, with a relative error below 1e-14.
 double log(double x);
 
-/// e to the power x, for |x| <= 700; error below 1e-14 relative.
+/// e to the power x for |x| <= 700, with a relative error below 1e-14.
 double exp(double x);
 
 /// The x with P(N(0, 1) <= x) = p, 0 < p < 1 (Acklam's rational fit, relative error below 1.2e-9).

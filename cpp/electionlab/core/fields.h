@@ -1,5 +1,5 @@
-// One field list per state and per message. It feeds equality, hashing, printing, JSON and the
-// trace, so that none of them can forget a field the others know.
+// Each state and message lists its fields once with EL_FIELDS. Equality, hashing, printing, JSON
+// and the trace all use that list, so none of them can miss a field.
 //
 //     struct VoteReply {
 //         Term term = 0;
@@ -7,10 +7,10 @@
 //         EL_FIELDS(VoteReply, term, granted)
 //     };
 //
-// `check_fields<VoteReply>()` fails to compile when a member is missing from the list, or is of a
-// type that a field cannot have. A field is a whole number, a truth value, an enumeration with
-// names, a `Duration` or `Instant`, an `IdList` or `NodeSet`, text (`std::string`), another struct
-// with EL_FIELDS, or a `std::optional` or `std::vector` of any of these.
+// `check_fields<VoteReply>()` fails to compile if a member is missing from the list or has an
+// unsupported type. A field can be an integer, a bool, an enumeration, a `Duration` or `Instant`,
+// an `IdList` or `NodeSet`, a `std::string`, another struct with EL_FIELDS, or a `std::optional` or
+// `std::vector` of any of these.
 #pragma once
 
 #include <concepts>
@@ -33,7 +33,7 @@
 #include "electionlab/core/time.h"
 #include "electionlab/core/value.h"
 
-// EL_EACH(macro, Type, a, b, c) writes macro(Type, a) macro(Type, b) macro(Type, c).
+// EL_EACH(macro, Type, a, b, c) expands to macro(Type, a) macro(Type, b) macro(Type, c).
 #define EL_PARENS ()
 #define EL_EXPAND(...) EL_EXPAND_3(EL_EXPAND_3(EL_EXPAND_3(__VA_ARGS__)))
 #define EL_EXPAND_3(...) EL_EXPAND_2(EL_EXPAND_2(EL_EXPAND_2(__VA_ARGS__)))
@@ -47,7 +47,7 @@
 #define EL_COUNT_FIELD(Type, field) +1
 #define EL_EQUAL_FIELD(Type, field) &&a.field == b.field
 
-/// Declares the fields of a struct, all of them, in printing order.
+/// Declares all fields of a struct, in the order in which they are printed.
 #define EL_FIELDS(Type, ...)                                                                 \
     static constexpr std::string_view type_name = #Type;                                     \
     static constexpr std::size_t field_total =                                               \
@@ -66,8 +66,8 @@ namespace electionlab {
 template <class T>
 concept HasFields = requires { T::type_name; };
 
-/// An enumeration whose values print by name: `constexpr std::string_view enum_name(E)`, by ADL,
-/// empty past the last value; values count up from 0.
+/// An enumeration whose values have names. The values must count up from 0, and `enum_name` must
+/// return an empty name past the last one.
 template <class E>
 concept NamedEnum = std::is_enum_v<E> && requires(E e) {
     { enum_name(e) } -> std::convertible_to<std::string_view>;
@@ -84,7 +84,7 @@ concept NodeIds =
 template <class T>
 concept TimeField = std::same_as<T, Duration> || std::same_as<T, Instant>;
 
-/// A value that brings its own hash and plain form: a Python object.
+/// A type that provides its own hash and its own conversion to `Value`, such as a Python object.
 template <class T>
 concept OpaqueField = requires(const T& value) {
     { value.hash() } -> std::same_as<std::uint64_t>;
@@ -126,17 +126,17 @@ constexpr std::size_t member_count() {
 
 }  // namespace detail
 
-/// What a field of a message or of a state may be.
+/// The types that a field of a message or a state may have.
 template <class T>
 concept FieldValue =
     HasFields<T> || NamedEnum<T> || std::integral<T> || TimeField<T> || NodeIds<T> ||
     std::same_as<T, std::string> || OpaqueField<T> || detail::is_optional<T> || detail::is_list<T>;
 
-/// Fails to compile when T cannot be the type of a field, or has members that cannot.
+/// Fails to compile if T, or any type nested in T, is not allowed as a field.
 template <class T>
 constexpr bool check_field();
 
-/// Fails to compile unless the field list of T names every member of T, and each can be a field.
+/// Fails to compile unless T's field list names every member, and every member has an allowed type.
 template <HasFields T>
 constexpr bool check_fields() {
     static_assert(std::is_aggregate_v<T>);
@@ -145,7 +145,7 @@ constexpr bool check_fields() {
     constexpr auto check = [](std::string_view, const auto& field) {
         static_assert(check_field<std::remove_cvref_t<decltype(field)>>());
     };
-    // Naming the function instantiates it, and with it the check of every field.
+    // Taking the function's address instantiates it, which runs the static_assert for every field.
     [[maybe_unused]] constexpr auto checked =
         &T::template for_each_field<const T, decltype(check)&>;
     return true;
@@ -166,7 +166,7 @@ constexpr bool check_field() {
     }
 }
 
-// --- hashing: one 64-bit word after the other, equal on every platform ----------------------
+// --- hashing, with the same result on every platform ---
 
 template <class T>
 void hash_into(std::uint64_t& hash, const T& value);
@@ -199,7 +199,7 @@ void hash_into(std::uint64_t& hash, const T& value) {
         for (const std::uint64_t word : value.words()) {
             hash_word(hash, word);
         }
-    } else {  // a list: its length first, so that neighbours cannot be confused
+    } else {  // a list; its length comes first, so that adjacent lists cannot run together
         hash_word(hash, value.size());
         for (const auto& item : value) {
             hash_into(hash, item);
@@ -207,7 +207,7 @@ void hash_into(std::uint64_t& hash, const T& value) {
     }
 }
 
-/// A 64-bit hash of all fields; equal values hash equal, on every platform and in every run.
+/// A 64-bit hash of all fields. Equal values have equal hashes on every platform and in every run.
 template <class T>
 std::uint64_t hash_of(const T& value) {
     std::uint64_t hash = golden_gamma;
@@ -215,7 +215,7 @@ std::uint64_t hash_of(const T& value) {
     return hash;
 }
 
-// --- printing ---------------------------------------------------------------------------------
+// --- printing ---
 
 template <class T>
 Value to_value(const T& value) {
@@ -252,10 +252,10 @@ Value to_value(const T& value) {
     }
 }
 
-// --- reading: what a user gives for a command -------------------------------------------------
+// --- parsing the fields that a user gives ---
 
-/// Reads a field that `check_value` has let pass; what is not given keeps its default.
-/// (Not inlined: GCC 12 would warn of the inside of an empty `std::optional`.)
+/// Parses a value that `check_value` has accepted. Missing fields keep their current values. It is
+/// not inlined, because GCC 12 would give a false warning about an empty `std::optional`.
 template <class T>
 EL_SMALL void from_value(const Value& value, T& field) {
     if constexpr (HasFields<T>) {
@@ -280,7 +280,7 @@ EL_SMALL void from_value(const Value& value, T& field) {
     } else if constexpr (detail::is_optional<T>) {
         field.reset();
         if (!value.is_null()) {
-            typename T::value_type inner{};  // clang 14 sees no default constructor in emplace()
+            typename T::value_type inner{};  // clang 14 rejects emplace() for this type
             from_value(value, inner);
             field = std::move(inner);
         }

@@ -9,9 +9,10 @@
 
 namespace electionlab {
 
-// The ids follow the header in the same piece of memory.
+// The header of a list. The ids follow it in the same allocation.
 struct IdList::Block {
-    std::atomic<std::uint32_t> references;  // atomic: forks of a cluster may live in two threads
+    // Atomic, because forks of a cluster may run in different threads.
+    std::atomic<std::uint32_t> references;
     std::uint32_t size;
     std::uint32_t size_class;
     Block* next_free;
@@ -19,7 +20,8 @@ struct IdList::Block {
     NodeId* ids() { return reinterpret_cast<NodeId*>(this + 1); }
 };
 
-// One free list per power of two, per thread; a block freed by another thread just changes pools.
+// A per-thread pool with one free list for each power of two. A block that another thread frees
+// joins that thread's pool.
 class IdList::Pool {
  public:
     ~Pool() {
@@ -61,7 +63,8 @@ class IdList::Pool {
         static thread_local Pool pool;
         return pool;
     }
-    // Lists may outlive the thread's pool (static destruction): then they go back to the heap.
+    // Whether this thread's pool still exists. Lists that outlive it, during static destruction,
+    // are freed directly.
     static bool& alive() {
         static thread_local bool alive = true;
         return alive;

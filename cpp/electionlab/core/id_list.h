@@ -1,7 +1,8 @@
-// An immutable, shared list of node ids: the payload of messages that grow (the ring's list).
+// An immutable, reference-counted list of node ids, for messages that grow as they travel, such as
+// Ring's election message.
 //
-// Copying is a reference count; blocks come from a pool of the thread, so that a running ring
-// allocates nothing. Equality and hashing go by content: it behaves as a value.
+// Its memory comes from a per-thread pool, so a running ring election does not allocate. Lists are
+// compared and hashed by content.
 #pragma once
 
 #include <cstddef>
@@ -26,14 +27,14 @@ class IdList {
     }
     ~IdList();
 
-    /// This list with one more id at its end.
+    /// Returns a copy of this list with `node` appended.
     [[nodiscard]] IdList with(NodeId node) const;
 
     [[nodiscard]] std::span<const NodeId> ids() const;
     [[nodiscard]] std::size_t size() const { return ids().size(); }
     [[nodiscard]] bool empty() const { return block_ == nullptr; }
     [[nodiscard]] bool contains(NodeId node) const;
-    /// The first id; `no_node` of an empty list.
+    /// The first id, or `no_node` if the list is empty.
     [[nodiscard]] NodeId front() const { return empty() ? no_node : ids().front(); }
     [[nodiscard]] auto begin() const { return ids().begin(); }
     [[nodiscard]] auto end() const { return ids().end(); }

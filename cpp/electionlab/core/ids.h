@@ -1,4 +1,4 @@
-// Who takes part: nodes are numbered 1..n, and 0 means "nobody".
+// Node ids and epochs. Nodes are numbered 1..n, and 0 means "no node".
 #pragma once
 
 #include <cstdint>
@@ -8,10 +8,11 @@ namespace electionlab {
 /// A node of the cluster, 1..n. In Bully and Ring the number is also the priority.
 using NodeId = std::uint32_t;
 
-/// The absent node: no leader known, no vote given.
+/// Means "no node", for example when no leader is known or no vote has been cast.
 inline constexpr NodeId no_node = 0;
 
-/// A protocol's monotone number (Raft's term, Paxos' ballot, Zab's epoch); 0 where it has none.
+/// A protocol's logical clock, such as Raft's term or Paxos' ballot. It is 0 if the protocol has
+/// none.
 using Epoch = std::int64_t;
 
 }  // namespace electionlab

@@ -1,12 +1,14 @@
-// What a compiler cannot know: kept out of the loop's code is what happens rarely, or only while
-// recording; kept in it is what happens at every event.
+// Inlining hints for the event loop. EL_HOT marks code that runs at every event and must be
+// inlined. EL_COLD marks code that runs rarely, or only while recording, and must stay out of the
+// loop.
 #pragma once
 
-#if defined(__GNUC__) && !defined(__wasm__)  // in a page, size matters more than speed
+// In a browser, code size matters more than speed, so WebAssembly builds get no hints.
+#if defined(__GNUC__) && !defined(__wasm__)
 #define EL_COLD [[gnu::noinline]]
 #define EL_HOT [[gnu::always_inline]] inline
-#define EL_FLAT [[gnu::flatten]]               // with all that it calls, except for what is cold
-#define EL_SMALL [[gnu::cold, gnu::noinline]]  // runs only while setting up: optimised for size
+#define EL_FLAT [[gnu::flatten]]               // inlines all callees, except the cold ones
+#define EL_SMALL [[gnu::cold, gnu::noinline]]  // for setup code, which is optimised for size
 #else
 #define EL_SMALL
 #define EL_COLD

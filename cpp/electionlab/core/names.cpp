@@ -8,13 +8,13 @@
 namespace electionlab {
 namespace {
 
-// Words that other programs use for what has another name here.
+// Words that other programs use, each paired with the word that this project uses.
 constexpr std::pair<std::string_view, std::string_view> synonyms[] = {
     {"latency", "delay"}, {"drop", "loss"},      {"period", "interval"}, {"size", "nodes"},
     {"servers", "nodes"}, {"replicas", "nodes"}, {"n", "nodes"},         {"probability", "chance"},
 };
 
-// In lower case, with the words that are used here.
+// Splits a name into lower-case words, and replaces synonyms with this project's words.
 std::vector<std::string> words_of(std::string_view name) {
     std::vector<std::string> words(1);
     for (const char c : name) {
@@ -42,7 +42,7 @@ std::string joined(const std::vector<std::string>& words) {
     return all;
 }
 
-// Length of the longest text that both contain, with gaps.
+// The length of the longest common subsequence of two strings.
 std::size_t common_length(std::string_view a, std::string_view b) {
     std::vector<std::size_t> row(b.size() + 1);
     for (const char c : a) {
@@ -56,7 +56,7 @@ std::size_t common_length(std::string_view a, std::string_view b) {
     return row.back();
 }
 
-// From 0 to 1.
+// How similar two names are, from 0 (unrelated) to 1 (equal).
 double similarity(const std::vector<std::string>& given, const std::vector<std::string>& name) {
     const std::string a = joined(given), b = joined(name);
     if (a.empty() || b.empty()) {
@@ -84,7 +84,8 @@ std::string listed(const std::vector<std::string>& names, std::string_view quote
 }  // namespace
 
 std::string closest(std::string_view given, const std::vector<std::string>& names) {
-    constexpr std::size_t longest = 100;  // nobody types more, and it takes the square of the time
+    // Longer names are truncated, because the comparison takes quadratic time.
+    constexpr std::size_t longest = 100;
     constexpr double near = 0.7;
     std::string found;
     double best = near;

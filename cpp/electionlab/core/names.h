@@ -1,4 +1,4 @@
-// Names that callers give: which one somebody probably meant, and which ones there are.
+// Helpers for errors about unknown names, which suggest the closest name and list the valid ones.
 #pragma once
 
 #include <cstddef>
@@ -11,13 +11,14 @@
 
 namespace electionlab {
 
-/// The name that is most like `given`; empty if none is near it.
+/// The name that is most similar to `given`, or empty if none is close.
 std::string closest(std::string_view given, const std::vector<std::string>& names);
 
-/// For an error about a value: "did you mean 'raft'? Must be one of 'raft', 'ring'".
+/// The error text for an unknown value, such as "did you mean 'raft'? Must be one of 'raft',
+/// 'ring'".
 std::string must_be_one_of(std::string_view given, const std::vector<std::string>& names);
 
-/// For an error about an entry: "did you mean term? Valid names are: term, index".
+/// The error text for an unknown key, such as "did you mean term? Valid names are: term, index".
 std::string unknown_name_hint(std::string_view given, const std::vector<std::string>& names);
 
 /// All names of an enumeration's values.
@@ -30,7 +31,8 @@ std::vector<std::string> names_of() {
     return names;
 }
 
-/// The value of this name; `InvalidArgument` tells which names there are.
+/// The enumerator with the given name. Throws `InvalidArgument` with the valid names if there is
+/// none.
 template <class Enum>
 Enum value_named(const std::string& parameter, std::string_view given) {
     const std::vector<std::string> names = names_of<Enum>();

@@ -1,4 +1,4 @@
-// A set of nodes as bits: votes received, answers heard.
+// A bit set of nodes, for example the nodes whose votes a candidate has received.
 #pragma once
 
 #include <array>

@@ -11,9 +11,10 @@ namespace electionlab {
 namespace {
 
 constexpr NodeId max_to_enumerate = 20;
-constexpr std::int64_t longest_side = 32;  // of a grid
+constexpr std::int64_t longest_side = 32;  // the most rows or columns of a grid quorum
 
-// How many nodes make a quorum, whichever they are; 0 when it matters which.
+// The quorum size if any nodes of that number form a quorum. Returns 0 for weighted or listed
+// quorums.
 std::int64_t count_of(const Quorum& q, NodeId nodes) {
     return q.kind == Quorum::Kind::majority   ? static_cast<std::int64_t>(quorum_size(nodes))
            : q.kind == Quorum::Kind::at_least ? q.needed
@@ -24,7 +25,8 @@ bool share_a_node(const IdList& a, const IdList& b) {
     return std::any_of(a.begin(), a.end(), [&](NodeId node) { return b.contains(node); });
 }
 
-// Whether every quorum of `q` holds one of these nodes: what is left without them is none.
+// Whether every quorum of `q` intersects `set`, which means that the other nodes cannot form a
+// quorum.
 bool all_touch(const Quorum& q, const IdList& set, NodeId nodes) {
     if (q.kind == Quorum::Kind::listed) {
         return std::all_of(q.sets.begin(), q.sets.end(),
@@ -51,7 +53,7 @@ bool meet_by_enumeration(const Quorum& a, const Quorum& b, NodeId nodes) {
     return true;
 }
 
-// The rows and columns of what `Quorum::grid` makes; no rows: these sets are something else.
+// Returns (rows, columns) if `sets` is the result of `Quorum::grid`, and (0, 0) otherwise.
 std::pair<NodeId, NodeId> sides_of(const std::vector<IdList>& sets) {
     for (NodeId rows = 1; rows <= std::min<std::size_t>(sets.size(), longest_side); ++rows) {
         const std::size_t columns = sets.size() / rows;

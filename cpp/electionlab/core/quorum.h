@@ -1,4 +1,4 @@
-// Quorums, in one place: no protocol writes n / 2 + 1 itself, and none counts votes otherwise.
+// Quorum rules. All protocols count votes through this header, and none computes n / 2 + 1 itself.
 #pragma once
 
 #include <cstddef>
@@ -11,19 +11,20 @@
 
 namespace electionlab {
 
-/// The smallest number of nodes of which any two sets share a member: more than half of n.
+/// The size of a majority, which is the smallest size at which any two sets of nodes intersect.
 constexpr std::size_t quorum_size(std::size_t nodes) { return nodes / 2 + 1; }
 
-/// Whether so many nodes are a majority of the cluster (of all of it, the dead included).
+/// Whether `count` nodes are a majority of the whole cluster, including its crashed nodes.
 constexpr bool has_quorum(std::size_t count, std::size_t nodes) {
     return count >= quorum_size(nodes);
 }
 
-/// Which sets of nodes may decide: a value that a protocol takes as an option.
+/// A quorum system, which defines the sets of nodes that may decide. Protocols take it as an
+/// option.
 ///
-/// `validate` refuses a system with two quorums that share no member, because both could decide;
-/// who wants to see what then happens says so with `unsafe`. Of two systems that must only meet
-/// each other (Flexible Paxos) `intersect` tells, and each may be `unsafe` by itself.
+/// `validate` rejects a system with two disjoint quorums, because both could decide. Set `unsafe`
+/// to allow this. In Flexible Paxos, each of the two systems may be unsafe by itself, and
+/// `intersect` tests that they overlap with each other.
 struct Quorum {
     enum class Kind : std::uint8_t { majority, at_least, weighted, listed };
     friend constexpr std::string_view enum_name(Kind which) {
@@ -32,25 +33,27 @@ struct Quorum {
     }
 
     Kind kind = Kind::majority;
-    std::int64_t needed = 0;            ///< at_least: how many nodes; weighted: how much weight
-    std::vector<std::int64_t> weights;  ///< weighted: node 1 first, 0 and up
-    std::vector<IdList> sets;           ///< listed: a quorum is whatever holds one of them
-    bool unsafe = false;                ///< two quorums may share no member
+    /// the number of nodes (`at_least`) or the weight (`weighted`) needed
+    std::int64_t needed = 0;
+    std::vector<std::int64_t> weights;  ///< for `weighted`: each node's weight, from node 1 on
+    std::vector<IdList> sets;  ///< for `listed`: any superset of one of these sets is a quorum
+    bool unsafe = false;       ///< allows disjoint quorums
 
     EL_FIELDS(Quorum, kind, needed, weights, sets, unsafe)
 
     static Quorum at_least(std::int64_t nodes) { return {Kind::at_least, nodes, {}, {}, false}; }
-    /// At least so much weight; 0: more than half of all.
+    /// A quorum needs a total weight of at least `least`. If `least` is 0, it needs more than half
+    /// of all weight.
     static Quorum weighted(std::vector<std::int64_t> node_weights, std::int64_t least = 0);
     static Quorum of_sets(std::vector<IdList> quorums) {
         return {Kind::listed, 0, {}, std::move(quorums), false};
     }
 
-    /// Nodes 1, 2, ... in rows of so many columns: a quorum is a whole row and a whole column
-    /// (Maekawa 1985), rows + columns - 1 nodes, and any two share a node.
+    /// Arranges the nodes in a grid, row by row. A quorum is one whole row plus one whole column,
+    /// so any two quorums intersect (Maekawa 1985).
     static Quorum grid(NodeId rows, NodeId columns);
 
-    /// Whether these votes are a quorum of a cluster of so many nodes. `votes` is a `NodeSet`.
+    /// Whether `votes`, a `NodeSet`, is a quorum in a cluster of `nodes` nodes.
     template <class Set>
     [[nodiscard]] bool is_met(const Set& votes, NodeId nodes) const {
         if (kind == Kind::majority) {
@@ -59,14 +62,15 @@ struct Quorum {
         return is_met_otherwise(votes);
     }
 
-    /// `InvalidArgument` naming the option, unless it fits so many nodes and is safe, or says that
-    /// it is not.
+    /// Throws `InvalidArgument` for the option `name` if the system does not fit the cluster size,
+    /// or if it has disjoint quorums and `unsafe` is not set.
     void validate(NodeId nodes, std::string_view name) const;
 
-    // --- as an option ---
+    // --- use as a protocol option ---
     static constexpr std::string_view option_type = "quorum";
-    /// "majority", {"at_least": 2}, {"weights": [2, 1, 1], "needed": 3}, {"sets": [[1, 2], [3]]} or
-    /// {"grid": [rows, columns]} (kept as its sets), all but the first also with "unsafe": true.
+    /// Parses "majority", {"at_least": 2}, {"weights": [2, 1, 1], "needed": 3}, {"sets": [[1, 2],
+    /// [3]]} or {"grid": [rows, columns]}. A grid is stored as its sets. Each dictionary may also
+    /// have "unsafe": true.
     static Quorum from_value(const Value& value, std::string_view name);
     [[nodiscard]] Value to_value() const;
 
@@ -95,8 +99,8 @@ struct Quorum {
     }
 };
 
-/// Whether every quorum of `a` shares a member with every quorum of `b`. Weights are compared
-/// exactly up to 20 nodes; beyond, systems of different weights count as not meeting.
+/// Whether every quorum of `a` intersects every quorum of `b`. The test is exact for up to 20
+/// nodes. For more nodes, it may return false for weighted systems that do intersect.
 bool intersect(const Quorum& a, const Quorum& b, NodeId nodes);
 
 }  // namespace electionlab

@@ -1,10 +1,11 @@
 // Counter-based random streams: draw i of stream k is a pure function of (k, i).
 //
-// Source: SplitMix64, Steele, Lea and Flood, "Fast Splittable Pseudorandom Number Generators",
-//         OOPSLA 2014; the constants are the published ones. The bounded draw is the high word of
-//         a 64 x 64 product (Lemire 2019, without rejection: the bias is below range / 2^64).
-// Why own: the standard's distributions differ between libraries, and one more draw in one place
-//         must disturb nothing elsewhere.
+// The generator is SplitMix64 with its published constants (Steele, Lea and Flood, "Fast Splittable
+// Pseudorandom Number Generators", OOPSLA 2014). A bounded draw is the high word of a 64 x 64 bit
+// product (Lemire 2019). It omits the rejection step, so its bias is below range / 2^64.
+//
+// We do not use <random>, because its distributions differ between standard libraries, and because
+// an extra draw in one place must not shift the draws elsewhere.
 #pragma once
 
 #include <cstdint>
@@ -22,22 +23,23 @@ constexpr std::uint64_t mix64(std::uint64_t z) {
 
 inline constexpr std::uint64_t golden_gamma = 0x9e3779b97f4a7c15ULL;
 
-/// What a stream is for. The numbers are part of every golden trace: append, never renumber.
+/// The purpose of a random stream. The golden traces depend on these numbers, so append new
+/// purposes and never renumber.
 enum class Purpose : std::uint32_t {
     network = 1,  ///< loss, duplication, delay and reordering of a node's messages
-    timer = 2,    ///< election timeouts and the like; plus the timer's number times 256
+    timer = 2,    ///< timeouts; `extra` is the timer's number
     timer_lateness = 3,
     disk = 4,
     processing = 5,
     start = 6,
     fault_plan = 7,  ///< `extra` is the plan's number
     fault_target = 8,
-    scenario = 9,  ///< choices of a trial: where in the heartbeat interval a leader crashes
+    scenario = 9,  ///< a trial's own choices, such as when between heartbeats the leader crashes
     clock = 10,
-    protocol = 11,  ///< what a protocol draws itself; `extra` counts the node's crashes
+    protocol = 11,  ///< a protocol's own draws; `extra` is the node's number of crashes
 };
 
-/// A stream of 64-bit words, keyed by who draws and what for.
+/// A stream of random 64-bit words. Its key identifies the trial, the node and the purpose.
 struct RandomStream {
     std::uint64_t key = 0;
 
@@ -47,13 +49,13 @@ struct RandomStream {
     }
 };
 
-/// What all streams of one trial have in common.
+/// The key from which all random streams of one trial are derived.
 constexpr std::uint64_t trial_key(std::uint64_t seed, std::uint64_t trial) {
     return mix64(mix64(seed + golden_gamma) ^ (trial * golden_gamma + 1));
 }
 
-/// The stream of (trial, node, purpose); `extra` (below 2^24) tells the streams of one purpose
-/// apart.
+/// The random stream for a trial key, a node and a purpose. `extra`, which must be below 2^24,
+/// distinguishes several streams with the same purpose.
 constexpr RandomStream random_stream(std::uint64_t key, NodeId node, Purpose purpose,
                                      std::uint32_t extra = 0) {
     return {mix64(key ^ ((std::uint64_t{node} << 32 | std::uint64_t{extra} << 8 |
@@ -61,7 +63,7 @@ constexpr RandomStream random_stream(std::uint64_t key, NodeId node, Purpose pur
                          golden_gamma))};
 }
 
-/// High word of the 128-bit product: maps a uniform word to 0..span-1 (all of it when span is 0).
+/// Maps a uniform word to 0..span-1 by taking the high word of their 128-bit product.
 constexpr std::uint64_t scale_word(std::uint64_t word, std::uint64_t span) {
 #ifdef __SIZEOF_INT128__
     __extension__ using Wide = unsigned __int128;
@@ -86,11 +88,12 @@ constexpr bool chance(std::uint64_t word, double p) {
     if (p <= 0) {
         return false;
     }
-    // 2^53 steps: the comparison is between exactly represented numbers.
+    // Compare with 53 bits, so that both sides are exact as doubles.
     return static_cast<double>(word >> 11) < p * 9007199254740992.0;
 }
 
-/// Uniform in the open interval (0, 1), never 0 or 1: the middle of one of 2^52 equal cells.
+/// A uniform number in the open interval (0, 1). It is the midpoint of one of 2^52 equal cells, so
+/// it is never 0 or 1.
 constexpr double open_unit(std::uint64_t word) {
     return (static_cast<double>(word >> 12) + 0.5) * (1.0 / 4503599627370496.0);
 }

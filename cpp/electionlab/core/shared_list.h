@@ -1,5 +1,5 @@
-// A list that its copies share until one of them changes it: for large parts of states and messages
-// that are copied and compared at every event.
+// A copy-on-write list, for large parts of states and messages that are copied and compared at
+// every event.
 #pragma once
 
 #include <algorithm>
@@ -31,17 +31,17 @@ class SharedList {
     [[nodiscard]] auto end() const { return all().end(); }
     [[nodiscard]] const T& operator[](std::size_t i) const { return all()[i]; }
 
-    /// The items, to be changed: from now on no other list has them.
+    /// Returns the items for modification, after copying them if another list shares them.
     [[nodiscard]] std::vector<T>& own() {
         if (items_ == nullptr || items_.use_count() != 1) {
             items_ = std::make_shared<std::vector<T>>(begin(), end());
         }
-        std::atomic_thread_fence(
-            std::memory_order_acquire);  // others, in other threads, have read them
+        // Order our writes after the reads of other threads that have since released the items.
+        std::atomic_thread_fence(std::memory_order_acquire);
         return *items_;
     }
 
-    /// Whether it is certain without a look at the items that they are equal.
+    /// Whether both lists use the same storage, which proves that they are equal.
     [[nodiscard]] bool shares_with(const SharedList& other) const { return items_ == other.items_; }
     friend bool operator==(const SharedList& a, const SharedList& b) {
         return a.shares_with(b) ||
@@ -62,7 +62,8 @@ template <class T>
 inline constexpr bool is_list<SharedList<T>> = true;
 }  // namespace detail
 
-/// What was last made of a list: many who ask the same of one list share the answer.
+/// Caches the result of a function for the most recent list, so that copies of that list share one
+/// computation.
 template <class T, class Result>
 class ListCache {
  public:
@@ -70,7 +71,7 @@ class ListCache {
     const Result& of(const SharedList<T>& list, const Make& make) {
         if (!is_cached_ || !list.shares_with(list_)) {
             result_ = make(list);
-            list_ = list;  // kept, so that no other list can take its place in memory
+            list_ = list;  // holding a reference keeps another list from reusing its address
             is_cached_ = true;
         }
         return result_;

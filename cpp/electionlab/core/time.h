@@ -1,4 +1,5 @@
-// Simulated time: whole nanoseconds, so that sums are exact and runs are equal everywhere.
+// Simulated time is counted in whole nanoseconds, so that sums are exact and runs are equal on
+// every platform.
 #pragma once
 
 #include <compare>
@@ -7,7 +8,7 @@
 
 namespace electionlab {
 
-/// A span of time in nanoseconds. 64 bits reach 292 years.
+/// A span of time in nanoseconds. The 64 bits are enough for 292 years.
 struct Duration {
     std::int64_t ns = 0;
 
@@ -19,11 +20,11 @@ struct Duration {
         ns += other.ns;
         return *this;
     }
-    /// This span in milliseconds, for people and plots; never used to decide anything.
+    /// The span in milliseconds, for display only. The engine never bases a decision on it.
     [[nodiscard]] constexpr double to_ms() const { return static_cast<double>(ns) / 1e6; }
 };
 
-/// A point of simulated time: nanoseconds since the cluster was started.
+/// A point in simulated time, in nanoseconds since the cluster started.
 struct Instant {
     std::int64_t ns = 0;
 
@@ -32,7 +33,7 @@ struct Instant {
     friend constexpr Duration operator-(Instant a, Instant b) { return {a.ns - b.ns}; }
     [[nodiscard]] constexpr double to_ms() const { return static_cast<double>(ns) / 1e6; }
 
-    /// Later than everything that happens: an unarmed timer, a schedule that is empty.
+    /// A time after all events. It is the deadline of an unarmed timer, for example.
     static constexpr Instant never() { return {std::numeric_limits<std::int64_t>::max()}; }
 };
 
@@ -41,10 +42,11 @@ constexpr Duration us(std::int64_t n) { return {n * 1'000}; }
 constexpr Duration ms(std::int64_t n) { return {n * 1'000'000}; }
 constexpr Duration seconds(std::int64_t n) { return {n * 1'000'000'000}; }
 
-/// The longest duration an option may have (about 11 days); keeps every sum far from overflow.
+/// The longest duration that an option may have, about 11 days. The limit keeps sums of durations
+/// from overflowing.
 inline constexpr Duration longest_duration = seconds(1'000'000);
 
-/// A closed interval of durations; both ends can be drawn.
+/// A range of durations that includes both ends.
 struct DurationRange {
     Duration min;
     Duration max;

@@ -1,4 +1,5 @@
-// A JSON-like value: how options, states, messages and reports get into the engine and out.
+// A JSON-like value, which carries options, states, messages and reports into and out of the
+// engine.
 #pragma once
 
 #include <cstdint>
@@ -10,7 +11,8 @@
 
 namespace electionlab {
 
-/// null, true/false, a whole number, a number, text, a list, or a dictionary that keeps its order.
+/// Holds null, a bool, an integer, a double, a string, a list, or a dictionary that keeps its
+/// insertion order.
 class Value {
  public:
     using List = std::vector<Value>;
@@ -28,7 +30,8 @@ class Value {
     Value(std::string v) : data_(std::move(v)) {}
     Value(List v) : data_(std::move(v)) {}
     Value(Dict v) : data_(std::move(v)) {}
-    // Not inline: these recurse through a variant, which every source file would compile again.
+    // These are defined out of line, because they recurse through the variant and would be slow to
+    // compile in every source file.
     Value(const Value&);
     Value(Value&&) noexcept;
     Value& operator=(const Value&);
@@ -41,7 +44,8 @@ class Value {
     [[nodiscard]] const T* get_if() const {
         return std::get_if<T>(&data_);
     }
-    /// The entry of a dictionary; nullptr when there is none, or when this is no dictionary.
+    /// The dictionary entry for `key`. Returns nullptr if it is missing, or if this value is not a
+    /// dictionary.
     [[nodiscard]] const Value* find(std::string_view key) const;
     /// Like `find`, but a missing entry is a null value.
     const Value& operator[](std::string_view key) const;
@@ -58,15 +62,16 @@ class Value {
     std::variant<std::monostate, bool, std::int64_t, double, std::string, List, Dict> data_;
 };
 
-/// Reads the entries of a dictionary that a caller gave, and refuses what it does not know.
+/// Reads the entries of a dictionary that a caller has given, and rejects unknown keys.
 ///
-/// Each `take` removes a key's claim; `finish` throws `InvalidArgument` for a key nobody took.
+/// Each `take` marks a key as known. `finish` throws `InvalidArgument` for any key that was never
+/// taken.
 class Reader {
  public:
     Reader(const Value& source, std::string what);
 
     [[nodiscard]] bool has(std::string_view key) const;
-    /// The entry, or a null value; marks the key as known.
+    /// Marks the key as known, and returns its entry, or a null value if it is missing.
     const Value& take(std::string_view key);
     std::int64_t integer(std::string_view key, std::int64_t otherwise, std::int64_t low,
                          std::int64_t high);
@@ -82,10 +87,10 @@ class Reader {
     std::vector<std::string> known_;
 };
 
-/// "term 3, last_log (term 1, index 4)": a dictionary as a sentence shows it.
+/// Formats a dictionary for use in a sentence, such as "term 3, last_log (term 1, index 4)".
 std::string in_words(const Value& dict);
 
-/// "3", "0.25", "'text'", "[1, 2]": a value as an error message shows it.
+/// Formats a value for an error message, such as "3", "'text'" or "[1, 2]".
 std::string show(const Value& value);
 
 }  // namespace electionlab

@@ -1,4 +1,5 @@
-// That there is one leader: asked of the views of every protocol alike, by simulator and checker.
+// Election safety: at most one leader per epoch, or at a time. The simulator and the checker test
+// it on the nodes' views, in the same way for every protocol.
 #pragma once
 
 #include <algorithm>
@@ -16,7 +17,7 @@ namespace electionlab {
 inline constexpr std::string_view one_leader_per_epoch = "one_leader_per_epoch";
 inline constexpr std::string_view one_leader_at_a_time = "one_leader_at_a_time";
 
-/// Another node than `node` that acts as leader now, the highest; `no_node`: there is none.
+/// The highest-numbered node other than `node` that acts as leader, or `no_node` if there is none.
 constexpr NodeId other_leader(std::span<const View> views, NodeId node) {
     for (auto i = static_cast<NodeId>(views.size()); i > 0; --i) {
         if (i != node && views[i - 1].leads()) {
@@ -26,19 +27,20 @@ constexpr NodeId other_leader(std::span<const View> views, NodeId node) {
     return no_node;
 }
 
-/// Who has led in each epoch so far. The history that "at most one leader per epoch" is about: two
-/// leaders of one epoch need not act at the same moment.
+/// The leader of each epoch so far. "At most one leader per epoch" needs this history, because two
+/// leaders of one epoch need not act at the same time.
 struct EpochLeaders {
     struct Entry {
         Epoch epoch = 0;
         NodeId leader = no_node;
         EL_FIELDS(Entry, epoch, leader)
     };
-    std::vector<Entry> entries;  ///< ascending
+    std::vector<Entry> entries;  ///< sorted by epoch
 
     EL_FIELDS(EpochLeaders, entries)
 
-    /// A node begins to lead in an epoch; returns another one that led in it, or `no_node`.
+    /// Records that `node` leads in `epoch`. Returns a different node that has already led in that
+    /// epoch, or `no_node`.
     NodeId claim(Epoch epoch, NodeId node) {
         const auto place =
             std::lower_bound(entries.begin(), entries.end(), epoch,

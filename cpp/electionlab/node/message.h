@@ -1,4 +1,4 @@
-// Messages and commands: their kinds and names, read off a variant of small structs.
+// The kinds, names and fields of messages and commands, derived from a variant of small structs.
 #pragma once
 
 #include <cstddef>
@@ -20,16 +20,16 @@ struct KindInfo {
     std::string name;
     std::vector<FieldInfo> fields;
 
-    /// Its fields are known at run time only: it is written in Python.
+    /// Whether the fields are known only at run time, as for a protocol written in Python.
     [[nodiscard]] bool is_dynamic() const { return fields.size() == 1 && fields[0].name.empty(); }
-    /// What `MessageTraits::encode` wrote, as a dictionary; moves `at` past it.
+    /// Decodes the output of `MessageTraits::encode` into a dictionary, and advances `at` past it.
     [[nodiscard]] Value decode(const std::int64_t*& at) const {
         return is_dynamic() ? decode_field(fields[0], at) : decode_fields(fields, at);
     }
 };
 
-/// How to read the messages of a type: specialised for variants; a protocol whose messages are
-/// made at run time (Python) provides its own.
+/// Encodes, prints and hashes the messages of a type. It is specialised for variants below, and
+/// Python protocols provide their own specialisation.
 template <class Message>
 struct MessageTraits;
 
@@ -57,8 +57,8 @@ EL_SMALL std::vector<KindInfo> message_kinds(std::type_identity<std::variant<Kin
     return {KindInfo{std::string(Kinds::type_name), field_infos<Kinds>()}...};
 }
 
-/// How to make a command from its name and fields, which `check_command` has let pass:
-/// specialised for variants; a protocol written in Python provides its own.
+/// Builds a command from a name and fields that `check_command` has accepted. It is specialised for
+/// variants below, and Python protocols provide their own specialisation.
 template <class Command>
 struct CommandTraits;
 
@@ -82,7 +82,7 @@ struct CommandTraits<std::variant<Kinds...>> {
     }
 };
 
-/// `InvalidArgument` unless one of the kinds has this name and just these fields.
+/// Throws `InvalidArgument` unless one of the kinds has this name and exactly these fields.
 void check_command(const std::vector<KindInfo>& kinds, const std::string& name,
                    const Value& fields);
 

@@ -1,10 +1,10 @@
-// Documented bugs of real systems, as flags of a protocol that has the rule they break.
+// Mutations are flags that make a protocol reproduce a documented bug of a real system.
 //
 //     enum class RaftMutation : std::uint8_t { double_vote, ... };        // with enum_name
 //     Mutations<RaftMutation> mutations;                                  // in its options
 //     if (ctx.options.mutations.has(RaftMutation::double_vote)) { ... }   // where the rule is
 //
-// All are off unless their names are given: mutations={"double_vote"}.
+// All mutations are off by default. A user turns one on by name: mutations={"double_vote"}.
 #pragma once
 
 #include <cstdint>
@@ -28,7 +28,7 @@ class Mutations {
     }
     [[nodiscard]] bool empty() const { return bits_ == 0; }
 
-    /// A list of names; `InvalidArgument` names what is unknown.
+    /// Parses a list of names. Throws `InvalidArgument` for an unknown name.
     EL_SMALL static Mutations from_value(const Value& value, std::string_view name) {
         const auto* list = value.get_if<Value::List>();
         if (list == nullptr) {
@@ -53,7 +53,7 @@ class Mutations {
         }
         return mutations;
     }
-    /// The names, in the order of the enumeration.
+    /// The names of the active mutations, in the order of the enumeration.
     [[nodiscard]] Value to_value() const {
         Value::List names;
         for (unsigned v = 0; !enum_name(static_cast<Mutation>(v)).empty(); ++v) {

@@ -24,7 +24,8 @@ void check_change(const OptionInfo& option, const Value& before, const Value& af
                 "describes the whole cluster, so it cannot differ between nodes or change; pass it "
                 "to the protocol");
     }
-    // A time of 0 usually turns a feature off, whose timers and state would be left behind.
+    // A duration of 0 usually turns a feature off. Switching it on a running node would leave the
+    // feature's timers and state behind.
     const bool switches = option.type == "ms" && (before == Value(0.0) || after == Value(0.0));
     if (running && (option.scope == OptionScope::restart || switches)) {
         invalid(option.name, show(after),

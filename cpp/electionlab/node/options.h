@@ -1,4 +1,5 @@
-// How a protocol describes its options once, for reading, printing, documentation and Python.
+// A protocol describes its options once. Parsing, printing, the documentation and the Python
+// classes all use that description.
 //
 //     struct RaftOptions {
 //         DurationRange election_timeout{ms(150), ms(300)};
@@ -7,8 +8,8 @@
 //             option("election_timeout_ms", self.election_timeout, "How long ... [ms]");
 //         }
 //         void validate(NodeId nodes) const;
-//         std::vector<std::string> warnings() const;  // optional: allowed, but hardly meant
-//         void prepare(NodeId nodes);   // optional: tables that handlers look things up in
+//         std::vector<std::string> warnings() const;  // optional: about dubious values
+//         void prepare(NodeId nodes);   // optional: precomputes lookup tables
 //         static constexpr std::array cluster_wide{"topology"};  // optional: see OptionScope
 //         static constexpr std::array live{"pre_vote"};          // optional: see OptionScope
 //     };
@@ -35,18 +36,18 @@ namespace electionlab {
 
 /// Whether one node may have its own value of an option, and when that value may change.
 enum class OptionScope : std::uint8_t {
-    cluster,  ///< never: lists, quorums, and the options named in `Options::cluster_wide`
-    restart,  ///< while the node is down: all other options
-    live,     ///< at any time: times, and the options named in `Options::live`
+    cluster,  ///< the same at all nodes: lists, quorums, and those in `Options::cluster_wide`
+    restart,  ///< may change while the node is down; this is the default
+    live,     ///< may change at any time: durations, and those in `Options::live`
 };
 
-/// One option as documentation and Python see it.
+/// The description of one option, for the documentation and for Python.
 struct OptionInfo {
-    std::string name;  ///< with its unit: election_timeout_ms
+    std::string name;  ///< includes the unit, as in election_timeout_ms
     std::string type;  ///< range_ms, ms, integer, number, boolean, choice, list, quorum, mutations
     Value default_value;
     std::string doc;
-    std::vector<std::string> choices;  ///< of a choice, or of mutations
+    std::vector<std::string> choices;  ///< the allowed names, for a choice or for mutations
     OptionScope scope = OptionScope::restart;
 };
 
@@ -121,7 +122,7 @@ EL_SMALL void read_option(T& option, const Value& value, std::string_view name) 
                     "must be at most " + std::to_string(std::numeric_limits<T>::max()));
         }
         option = static_cast<T>(*i);
-    } else if constexpr (HasFields<T>) {  // (1, 2) or {"term": 1, "index": 2}
+    } else if constexpr (HasFields<T>) {  // a struct is given as (1, 2) or {"term": 1, "index": 2}
         const auto* list = value.get_if<Value::List>();
         std::size_t at = 0;
         T::for_each_field(option, [&](std::string_view field, auto& target) {
@@ -168,7 +169,7 @@ OptionScope option_scope(const OptionInfo& option) {
 
 }  // namespace detail
 
-/// The options as a dictionary of Python-style names and units.
+/// The options as a dictionary, with the names and units that Python uses.
 template <class Options>
 EL_SMALL Value options_to_value(const Options& options) {
     Value::Dict dict;
@@ -178,7 +179,7 @@ EL_SMALL Value options_to_value(const Options& options) {
     return dict;
 }
 
-/// What a user should know of options that are allowed; one sentence each.
+/// Warnings about option values that are valid but probably unintended, one sentence each.
 template <class Options>
 std::vector<std::string> option_warnings(const Options& options) {
     if constexpr (requires { options.warnings(); }) {
@@ -188,8 +189,8 @@ std::vector<std::string> option_warnings(const Options& options) {
     }
 }
 
-/// The warning that a leader's signs of life are not more frequent than the silence `silence` (an
-/// option called `name`) after which it is suspected, if so: such a cluster elects forever.
+/// Returns a warning if the heartbeat interval is not shorter than the timeout `silence`, whose
+/// option is called `name`. Such a cluster would suspect its leader and hold elections forever.
 template <class Silence>
 std::vector<std::string> late_heartbeats(Duration interval, std::string_view name,
                                          const Silence& silence) {
@@ -207,8 +208,8 @@ std::vector<std::string> late_heartbeats(Duration interval, std::string_view nam
             ", so followers may suspect a leader that is alive"};
 }
 
-/// Reads a dictionary over the defaults; `InvalidArgument` for a bad or unknown entry. The caller
-/// then calls `validate`.
+/// Parses a dictionary of options, using defaults for missing ones. Throws `InvalidArgument` for a
+/// bad or unknown entry. The caller must then call `validate`.
 template <class Options>
 EL_SMALL Options options_from_value(const Value& value) {
     Options options;

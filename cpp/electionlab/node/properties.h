@@ -1,6 +1,6 @@
-// What must always hold, said once and checked by whoever runs a protocol: promises of one node
-// across an event, and properties of all nodes at one moment. (That no two nodes lead at once, or
-// in one epoch, is asked of every protocol's views: uniqueness.h.)
+// A protocol's safety conditions, which both the simulator and the checker test. An invariant
+// relates one node's state before and after an event. A property is about all nodes at one moment.
+// Election safety is the same for all protocols, and is in election_safety.h.
 #pragma once
 
 #include <cstddef>
@@ -14,29 +14,30 @@
 
 namespace electionlab {
 
-/// A node as the outside knows it: what its messages may depend on, and its view.
+/// The part of a node that others can observe: its view, and the disk state that its messages may
+/// depend on.
 template <class P>
 struct Observable {
     const typename P::Disk& disk;
     const View& view;
 };
 
-/// A promise about one node across one event, crashes and restarts included. It must hold between
-/// equal states, so that nothing needs checking where nothing changed.
+/// An invariant of one node across one event, including crashes and restarts. It must hold when
+/// `before` equals `after`, because the engine skips the check if nothing has changed.
 template <class P>
 struct Invariant {
     std::string_view name;
     bool (*holds)(const Observable<P>& before, const Observable<P>& after);
 };
 
-/// What may have changed since all properties held.
+/// Describes the changes since all properties last held, so that a check can skip unchanged nodes.
 struct Change {
-    NodeId node =
-        no_node;  ///< one of its handlers ran, and nothing else happened; `no_node`: anything
-    bool observable = true;  ///< its disk or its view may be another, not only its memory
+    /// The only node whose handler has run, or `no_node` if anything may have changed.
+    NodeId node = no_node;
+    bool observable = true;  ///< its disk or view may have changed, not just its memory
 };
 
-/// The states of all actors, wherever whoever runs them keeps them.
+/// A non-owning accessor for the type-erased states of all actors.
 class AllStates {
  public:
     /// `first` is node 1's state, and the others follow every `stride` bytes.
@@ -62,18 +63,20 @@ class AllStates {
 
  private:
     const void* const* each_ = nullptr;
-    std::size_t offset_ = 0;  // added to each of them
+    std::size_t offset_ = 0;  // added to each pointer in `each_`
     const std::byte* first_ = nullptr;
     std::size_t stride_ = 0;
     Change change_;
 };
 
-/// Every actor's state and view at one moment; it refers to them and keeps nothing.
+/// A non-owning view of every actor's state and `View` at one moment.
 ///
-/// A node that is down has role `down`, the disk that a restart will find, and an empty memory.
+/// A node that is down has the role `down`, an empty memory, and the disk that it will restart
+/// with.
 ///
-/// A simulation asks after every event. In a large cluster a property should therefore look only at
-/// what can have broken it since it held: `every_member`, `changed` and `known_changed` tell.
+/// A simulation checks properties after every event. To stay fast in a large cluster, a property
+/// should use `every_member`, `changed` and `observable_changed` to examine only the nodes that
+/// have changed.
 template <class P>
 class AllNodes {
  public:
@@ -83,28 +86,29 @@ class AllNodes {
 
     [[nodiscard]] const typename P::Options& options() const { return *options_; }
     [[nodiscard]] NodeId members() const { return members_; }
-    /// Members and services.
+    /// The number of members plus services.
     [[nodiscard]] NodeId actors() const { return static_cast<NodeId>(views_.size()); }
     [[nodiscard]] const State<P>& state(NodeId node) const {
         return *static_cast<const State<P>*>(states_.of(node));
     }
     [[nodiscard]] const View& view(NodeId node) const { return views_[node - 1]; }
-    /// Of all actors, node 1 first.
+    /// The views of all actors, starting with node 1.
     [[nodiscard]] std::span<const View> views() const { return views_; }
 
     /// Whether a node's state or view may have changed since all properties held.
     [[nodiscard]] bool changed(NodeId node) const {
         return states_.change().node == no_node || states_.change().node == node;
     }
-    /// The same of its disk and its view alone. A handler that changes its disk must say `persist`.
+    /// Whether a node's disk or view may have changed. This relies on handlers calling `persist`
+    /// whenever they change the disk.
     [[nodiscard]] bool observable_changed(NodeId node) const {
         return changed(node) && states_.change().observable;
     }
     /// Whether any node's disk or view may have changed.
     [[nodiscard]] bool observable_changed() const { return states_.change().observable; }
-    /// Whether `holds(node)` is true for each member, asked only of those for which that may have
-    /// changed. So it must depend on this node's state and view alone, and on the disk of `service`
-    /// if one is given; or on pairs of nodes, with the same answer from both sides.
+    /// Whether `holds(node)` is true for every member. Members that have not changed are skipped.
+    /// So `holds` may depend only on that node's state and view, and on the disk of `service` if
+    /// one is given. It may also compare the node with others, if the comparison is symmetric.
     template <class Holds>
     [[nodiscard]] bool every_member(const Holds& holds, NodeId service = no_node) const {
         const NodeId only = states_.change().node;
@@ -126,7 +130,7 @@ class AllNodes {
     NodeId members_;
 };
 
-/// Something about all nodes together that holds in every state that can be reached.
+/// A condition on all nodes together that must hold in every reachable state.
 template <class P>
 struct Property {
     std::string_view name;

@@ -1,6 +1,8 @@
-// Makes what the engine runs (any_protocol.h) from the struct that an author writes (protocol.h).
+// Adapts the struct that a protocol's author writes (protocol.h) to the type-erased interface that
+// the engine runs (any_protocol.h).
 //
-// Only the protocol's own source file includes this, so that its handlers are compiled into it:
+// Only the protocol's own source file includes this header, so that the handlers can be inlined
+// into the adapter. That file registers the protocol like this:
 //
 //     EL_PROTOCOL(bully, Bully)
 #pragma once
@@ -165,8 +167,7 @@ class ProtocolOf final : public AnyProtocol {
                                     [[maybe_unused]] const void* disk,
                                     [[maybe_unused]] const View& after) const override {
         if constexpr (has_invariants) {
-            static constexpr auto invariants =
-                P::invariants();  // constant, so that they are inlined
+            static constexpr auto invariants = P::invariants();  // constexpr, so the checks inline
             const Observable<P> known{*static_cast<const Disk*>(published), before};
             const Observable<P> now{*static_cast<const Disk*>(disk), after};
             return [&]<std::size_t... i>(std::index_sequence<i...>) {
@@ -284,7 +285,8 @@ class ProtocolOf final : public AnyProtocol {
         return static_cast<const PContext&>(context);
     }
 
-    // Runs a handler, and tells whether its messages are news of the disk.
+    // Runs a handler and returns the new view. Also records whether the handler's messages publish
+    // a changed disk state.
     template <class Handler>
     static View after(void* state, const ContextBase& context, EffectBuffer& effects,
                       const Handler& handler) {
@@ -314,7 +316,7 @@ class ProtocolOf final : public AnyProtocol {
     }
 };
 
-/// The one of P.
+/// The single adapter instance for protocol P.
 template <class P>
 const AnyProtocol& protocol_of() {
     static const ProtocolOf<P> protocol;
@@ -323,7 +325,7 @@ const AnyProtocol& protocol_of() {
 
 }  // namespace electionlab
 
-/// Defines `name_protocol()`, which the list in catalog/catalog.cpp names.
+/// Defines the function `<name>_protocol()`, which the list in catalog/catalog.cpp refers to.
 #define EL_PROTOCOL(name, ...)                            \
     const ::electionlab::AnyProtocol& name##_protocol();  \
     const ::electionlab::AnyProtocol& name##_protocol() { \

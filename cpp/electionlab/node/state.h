@@ -1,11 +1,12 @@
-// A node's state, in the two parts that a crash tells apart.
+// A node's state, split into a durable part and a volatile part.
 #pragma once
 
 #include "electionlab/core/fields.h"
 
 namespace electionlab {
 
-/// A node's state: a plain value. `disk` survives a crash as far as it was persisted.
+/// A node's state, as a plain value. A crash erases `memory`, and resets `disk` to its last
+/// persisted value.
 template <class P>
 struct State {
     typename P::Disk disk;

@@ -1,5 +1,5 @@
-// Types that the engine does not know: it keeps, copies, compares and shows their values through
-// these functions.
+// Type erasure for protocol values. The engine stores, copies, compares and prints a protocol's
+// states and messages through the virtual functions of `ValueType`.
 #pragma once
 
 #include <cstddef>
@@ -16,7 +16,7 @@ namespace electionlab {
 
 class ValueType {
  public:
-    /// Values lie in memory that is aligned to this, and their sizes are multiples of it.
+    /// Values are aligned to this many bytes, and their sizes are rounded up to a multiple of it.
     static constexpr std::size_t alignment = 8;
 
     ValueType(std::size_t size, bool is_plain)
@@ -26,7 +26,7 @@ class ValueType {
     virtual ~ValueType() = default;
 
     [[nodiscard]] std::size_t size() const { return size_; }
-    /// Its bytes may be copied, and nothing needs to be destroyed.
+    /// Whether the type is trivially copyable, so that it needs no constructor or destructor calls.
     [[nodiscard]] bool is_plain() const { return is_plain_; }
 
     virtual void create(void* at) const = 0;
@@ -41,7 +41,7 @@ class ValueType {
     bool is_plain_;
 };
 
-/// The type of a part of a state, or of a message, that somebody wrote in C++.
+/// The `ValueType` of a C++ type T, which is a protocol's disk, memory or message.
 template <class T>
 class ValueTypeOf final : public ValueType {
  public:
@@ -73,17 +73,17 @@ class ValueTypeOf final : public ValueType {
     static const T& of(const void* value) { return *static_cast<const T*>(value); }
 };
 
-/// The one of T.
+/// The single `ValueType` instance for T.
 template <class T>
 const ValueType& value_type() {
     static const ValueTypeOf<T> type;
     return type;
 }
 
-/// All that is kept of a node: its state, what messages told of its disk, and what a crash leaves.
+/// The storage of one node: its state (disk and memory), its published disk and its stable disk.
 class NodeType final : public ValueType {
  public:
-    /// The state has the disk at its beginning, and the memory at `memory_at`.
+    /// The disk is at offset 0, and the memory at offset `memory_at`.
     NodeType(const ValueType& disk, const ValueType& memory, std::size_t memory_at)
         : ValueType(memory_at + memory.size() + 2 * disk.size(),
                     disk.is_plain() && memory.is_plain()),
@@ -93,13 +93,13 @@ class NodeType final : public ValueType {
           published_at_(memory_at_ + memory_->size()),
           stable_at_(published_at_ + disk_->size()) {}
 
-    // --- the parts of a node; the first two are its state ---
+    // --- the parts of a node; disk and memory together are its `State` ---
     [[nodiscard]] std::size_t memory_at() const { return memory_at_; }
     EL_HOT void* disk(void* node) const { return node; }
     EL_HOT void* memory(void* node) const { return at(node, memory_at_); }
-    /// What messages that left may depend on.
+    /// The disk state that the messages sent so far may depend on.
     EL_HOT void* published(void* node) const { return at(node, published_at_); }
-    /// What a crash leaves.
+    /// The disk state that would survive a crash.
     EL_HOT void* stable(void* node) const { return at(node, stable_at_); }
     [[nodiscard]] const void* disk(const void* node) const { return node; }
     [[nodiscard]] const void* memory(const void* node) const { return at(node, memory_at_); }

@@ -1,4 +1,4 @@
-// What the outside sees of a node, whatever its protocol: its role, its leader, its epoch.
+// A node's role, leader and epoch, in a form that all protocols share.
 #pragma once
 
 #include <cstdint>
@@ -9,14 +9,14 @@
 
 namespace electionlab {
 
-/// What a node is doing. `down` and `paused` are the cluster's doing, the others the protocol's.
+/// A node's role. The simulator sets `down` and `paused`, and the protocol reports the others.
 enum class Role : std::uint8_t { follower, candidate, leader, down, paused, service };
 
-/// A node as every protocol can be asked about it.
+/// The protocol-independent summary of a node's state.
 struct View {
     Role role = Role::follower;
-    NodeId leader = no_node;  ///< whom this node believes to lead; itself when it leads
-    Epoch epoch = 0;          ///< term, ballot, ...; 0 in protocols that have none
+    NodeId leader = no_node;  ///< the leader that this node follows, or itself if it leads
+    Epoch epoch = 0;          ///< its term or ballot, or 0 if the protocol has no epochs
 
     [[nodiscard]] constexpr bool leads() const { return role == Role::leader; }
 

@@ -1,5 +1,4 @@
-// Looking inside values for the checker: their moments of a clock, their epochs, their names of
-// nodes.
+// Visitors with which the checker finds the timestamps, epochs and node ids inside a value.
 #pragma once
 
 #include <concepts>
@@ -17,7 +16,7 @@
 
 namespace electionlab {
 
-/// visit(instant) for each `Instant` in a value, in the order of its fields.
+/// Calls visit(instant) for each `Instant` in a value, in field order.
 template <class T, class Visit>
 void for_each_instant(T& value, Visit&& visit) {
     using Plain = std::remove_const_t<T>;
@@ -39,15 +38,15 @@ void for_each_instant(T& value, Visit&& visit) {
     }
 }
 
-/// A protocol that tells which of its fields are epochs, by the name of the struct and of the
-/// field: terms, rounds of ballots. Whatever a node does, it does as well when all epochs that are
-/// not 0 are greater by one number; 0 means that there is none, and stays.
+/// A protocol that declares which of its fields are epochs (terms, ballot rounds), by struct name
+/// and field name. Its behaviour must not change if the same number is added to every nonzero
+/// epoch. An epoch of 0 means "none" and is never shifted.
 template <class P>
 concept HasEpochFields = requires(std::string_view name) {
     { P::is_epoch(name, name) } -> std::same_as<bool>;
 };
 
-/// visit(epoch) for each field in a value that P declares to be one.
+/// Calls visit(epoch) for each field of a value that P declares to be an epoch.
 template <class P, class T, class Visit>
 void for_each_epoch(T& value, Visit&& visit) {
     using Plain = std::remove_const_t<T>;
@@ -76,8 +75,9 @@ void for_each_epoch(T& value, Visit&& visit) {
     }
 }
 
-/// Replaces every node id in a value: node i becomes names[i - 1]. A field of type `NodeId` is
-/// taken for one; a protocol whose `symmetric` says yes has no other numbers of that type.
+/// Replaces every node id in a value, so that node i becomes names[i - 1]. Every field of type
+/// `NodeId` is treated as a node id, so a symmetric protocol must not use that type for other
+/// numbers.
 template <class T>
 void rename_nodes(T& value, std::span<const NodeId> names) {
     if constexpr (std::same_as<T, NodeId>) {

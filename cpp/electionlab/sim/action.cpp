@@ -12,8 +12,8 @@
 namespace electionlab {
 namespace {
 
-// How many of the targets may stand for a node, in their order: only what a condition does may mean
-// the node that met it.
+// The symbolic targets that are allowed, as the number of the last allowed `Target`. Only the
+// action of a `when` may use `trigger`.
 enum class Targets : std::uint8_t { none, leader, untriggered = 3, all };
 Action read_action(const Value& value, const ActionScope& scope, Targets targets);
 
@@ -101,7 +101,7 @@ void read_target(Action& action, Reader& in, const ActionScope& scope, Targets t
     action.node = action.target == Target::node ? node : no_node;
 }
 
-// The place of a name in a list of them, or of things that have one.
+// Reads the name under `key` and returns its index in `all`, a list of names or of named items.
 template <class Named>
 std::uint32_t read_name(Reader& in, std::string_view key, const std::vector<Named>& all) {
     const std::string text = in.text(key, "");
@@ -140,7 +140,7 @@ void read_timer(Action& action, Reader& in, const ActionScope& scope) {
     action.about = per_peer ? read_node(about, scope, in.name("about"), Targets::none) : no_node;
 }
 
-// Fields that hold nodes, with no more of them than there are.
+// Restricts all fields that hold node ids to the nodes that exist in this cluster.
 std::vector<FieldInfo> within(std::vector<FieldInfo> fields, NodeId least, NodeId actors) {
     for (FieldInfo& field : fields) {
         const bool is_node = field.high == std::numeric_limits<NodeId>::max();
@@ -175,7 +175,8 @@ void read_message_to_send(Action& action, Reader& in, const ActionScope& scope) 
                 action.fields, kind.name);
 }
 
-// Of a protocol written in Python nobody knows the fields before it runs.
+// Validates the fields of a `set_state` action. A Python protocol's fields are unknown until it
+// runs, so they are not checked here.
 void check_state(const Action& action, const ActionScope& scope) {
     std::vector<FieldInfo> all;
     for (const auto* part : {&description_of(scope).disk, &description_of(scope).memory}) {
@@ -243,7 +244,7 @@ FaultPlan read_plan(const Value& value, const ActionScope& scope) {
     if (const Value& interval = in.take("interval_ms"); !interval.is_null()) {
         plan.interval = Distribution::from_value(interval, "plan.interval_ms");
     }
-    // Its longest draw: an interval that is always 0 would stop the clock.
+    // Test the largest possible draw, because an interval that is always 0 would stop time.
     if (std::max(plan.interval.draw(0), plan.interval.draw(~std::uint64_t{0})).ns == 0) {
         invalid("plan.interval_ms", "0", "must be above 0");
     }
@@ -287,7 +288,8 @@ bool has_links(ActionKind kind) {
     return kind == ActionKind::cut || kind == ActionKind::heal || kind == ActionKind::set_link;
 }
 
-// Senders and receivers, or neither; of a message in flight either may be left open.
+// Reads the senders and receivers, which must be given together. An action on a message in flight
+// may omit either one.
 void read_ends(Action& action, Reader& in, const ActionScope& scope, Targets targets) {
     const Value& sender = in.take("sender");
     const Value& receiver = in.take("receiver");
@@ -417,7 +419,7 @@ Action read_action(const Value& value, const ActionScope& scope, Targets targets
                                    {"clock", "set_clock"},
                                    {"disk", "set_disk"},
                                    {"plan", "at_random"}}) {
-        name = name == old ? now : name;  // trace files and scenarios may be older
+        name = name == old ? now : name;  // older trace files and scenarios use these names
     }
     action.kind = value_named<ActionKind>(kind_only.name("action"), name);
     Reader in(value, std::string(enum_name(action.kind)));

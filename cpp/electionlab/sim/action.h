@@ -1,8 +1,7 @@
-// Everything that is done to a running cluster from outside, as one kind of value.
+// An `Action` is any outside intervention in a running cluster, such as a fault or a command.
 //
-// A fault by hand, a fault at a time, at a condition or at random, and a message chosen by the
-// user are the same `Action`; a run is its configuration, its seed and the actions with the step
-// before which each was taken. That is all a replay needs.
+// Manual, scheduled, conditional and random faults all use this one type. A run can therefore be
+// replayed from its configuration, its seed, and its actions with their step numbers.
 #pragma once
 
 #include <cstdint>
@@ -22,79 +21,83 @@
 
 namespace electionlab {
 
-/// What can be done to a cluster. The numbers are part of every trace file: append, never renumber.
+/// The kinds of action. Trace files store these numbers, so append new kinds and never renumber.
 enum class ActionKind : std::uint8_t {
-    crash,    ///< a node stops at once: memory lost, unfinished writes lost, unsent messages lost;
-              ///< before its start: it does not start
-    restart,  ///< it starts again with its disk, or with an empty one
-    pause,    ///< it stands still (garbage collection, SIGSTOP): its events happen late, and
-              ///< what it was about to send leaves late
+    /// Stops a node. It loses its memory, its unfinished writes and its unsent messages. A node
+    /// that has not started yet will not start.
+    crash,
+    restart,  ///< starts a crashed node again, with its old disk or an empty one
+    /// Freezes a node, like a garbage collection or SIGSTOP. Its events and its unsent messages are
+    /// held until it resumes.
+    pause,
     resume,
-    partition,  ///< cuts every link between nodes of different groups
-    cut,        ///< cuts the links from some nodes to some others, one way or both
-    heal,       ///< restores the cut links from some nodes to others, or all cut links
-    set_link,   ///< gives links another delay, loss, duplication, ...
-    set_clock,  ///< sets a node's clock: its offset, its rate, or both
-    slow,       ///< every message takes a node this long to handle; timers and starts take no time
-    set_disk,   ///< every durable write of a node takes this long
-    deliver,    ///< a message in flight arrives now; of several that are meant, the earliest
-    drop,       ///< a message in flight is lost
-    duplicate,  ///< a second copy of a message in flight
-    delay,      ///< a message in flight takes longer
-    fire,       ///< an armed timer expires now
-    at,         ///< an action at a time
-    when,       ///< an action at a condition
-    at_random,  ///< actions at random
-    command,    ///< a client or user asks a node for something that its protocol knows
-    send,       ///< a message leaves a node that did not send it
-    tick,       ///< time passes at one node only
-    set_timer,  ///< a timer of a node will expire after so long
-    set_state,  ///< fields of a node's disk or memory get other values: a vote, a term
-    start,      ///< a node that has not started yet starts now, or after so long
-    set_options,  ///< a node gets other values for some of the protocol's options
+    partition,    ///< cuts every link between nodes of different groups
+    cut,          ///< cuts the links from some nodes to others, in one or both directions
+    heal,         ///< restores the cut links from some nodes to others, or all cut links
+    set_link,     ///< changes the delay, loss rate or other settings of links
+    set_clock,    ///< sets a node's clock: its offset, its rate, or both
+    slow,         ///< sets a node's processing time per message; timers and starts take no time
+    set_disk,     ///< sets how long each durable write of a node takes
+    deliver,      ///< delivers a message in flight now; if several match, the one due first
+    drop,         ///< drops a message in flight
+    duplicate,    ///< duplicates a message in flight
+    delay,        ///< delays a message in flight
+    fire,         ///< makes an armed timer expire now
+    at,           ///< schedules another action for a given time
+    when,         ///< applies another action when a condition is met
+    at_random,    ///< repeats another action at random times
+    command,      ///< passes a request from a client or user to a node's protocol
+    send,         ///< injects a message as if a node had sent it
+    tick,         ///< advances time for one node only
+    set_timer,    ///< arms a node's timer with a given timeout
+    set_state,    ///< overwrites fields of a node's disk or memory, such as its vote or term
+    start,        ///< starts a node that has not started yet, now or after a delay
+    set_options,  ///< changes some of the protocol's options for one node
 };
 
-/// How many kinds there are: one more than the last.
+/// The number of action kinds.
 inline constexpr std::size_t action_kinds = static_cast<std::size_t>(ActionKind::set_options) + 1;
 
-/// Which node an action means; all but `node` are looked up when the action is carried out.
+/// Selects the node that an action applies to. Symbolic targets are resolved when the action is
+/// executed.
 enum class Target : std::uint8_t {
-    node,      ///< the given one
-    leader,    ///< the acting leader of the highest epoch
-    follower,  ///< the lowest live node that does not lead
-    random,    ///< a live member, drawn from the seed
-    trigger,   ///< of a condition: the node that met it
+    node,      ///< the node given by number
+    leader,    ///< the acting leader with the highest epoch
+    follower,  ///< the lowest-numbered live node that is not a leader
+    random,    ///< a random live member, chosen by the seed
+    trigger,   ///< the node that met the condition of a `when`
 };
 
-/// In a list of nodes: whom a target means, in place of a number.
+/// A reserved node id that represents a symbolic target in a list of nodes.
 constexpr NodeId placeholder(Target target) { return ~NodeId{0} - static_cast<NodeId>(target); }
-/// What a node in a list stands for; `Target::node`: for itself.
+/// The target that a placeholder id represents, or `Target::node` for an ordinary id.
 constexpr Target target_of(NodeId node) {
     return node >= placeholder(Target::trigger) ? static_cast<Target>(~NodeId{0} - node)
                                                 : Target::node;
 }
 
-/// Met when a node's view changes to this, or when it sends a message of this kind.
+/// The condition of a `when` action. It is met when a node takes the given role and epoch, or sends
+/// a message of the given kind.
 struct Condition {
-    NodeId node = no_node;       ///< `no_node`: any node; or whoever leads by then
-    std::optional<Role> role{};  ///< it takes this role
-    Epoch epoch = 0;             ///< and its epoch is at least this
-    std::string message{};       ///< it sends a message of this kind (instead of a role)
-    int occurrence = 1;          ///< at the how-manieth time, 1 and up
+    NodeId node = no_node;       ///< a node, `no_node` for any node, or the leader's placeholder
+    std::optional<Role> role{};  ///< the role that the node must take
+    Epoch epoch = 0;             ///< the lowest epoch that meets the condition
+    std::string message{};       ///< the kind of message that the node must send, instead of a role
+    int occurrence = 1;          ///< the action is applied the nth time that the condition is met
 };
 
 struct Action;
 
-/// Actions at random times, from the seed. `action` with target `random`, a partition without
-/// groups or a cut without nodes is drawn anew each time, all from a stream of the plan's own.
+/// Repeats an action at random times. A `random` target, a partition without groups and a cut
+/// without nodes are drawn again each time. Each plan has its own random stream.
 struct FaultPlan {
     std::shared_ptr<const Action> action{};
-    Distribution interval = Distribution::exponential(seconds(10));  ///< between two of them
+    Distribution interval = Distribution::exponential(seconds(10));  ///< time between actions
     Distribution repair_after = Distribution::exponential(seconds(1));
-    bool repair = true;  ///< restart, resume, heal after `repair_after`
+    bool repair = true;  ///< whether each fault is undone after `repair_after`
     Instant from{};
     Instant until = Instant::never();
-    NodeId keep_up = 0;  ///< crash or pause nobody when no more than so many members are up
+    NodeId keep_up = 0;  ///< crashes and pauses are skipped unless more members than this are up
     std::uint64_t seed = 0;
 };
 
@@ -102,67 +105,71 @@ struct Action {
     ActionKind kind = ActionKind::heal;
     Target target = Target::node;
     NodeId node = no_node;
-    bool lose_disk = false;                  ///< restart
-    std::optional<Duration> repair_after{};  ///< crash: restart, pause: resume, after so long
-    /// partition: the groups, a single one against all others; cut, heal, set_link, send and
-    /// messages in flight: senders and receivers
+    bool lose_disk = false;                  ///< whether a restart finds an empty disk
+    std::optional<Duration> repair_after{};  ///< if set, a crash or pause ends after this long
+    /// For a partition, these are its groups, and a single group is cut off from all other nodes.
+    /// For actions on links and messages, groups[0] holds the senders and groups[1] the receivers.
     std::vector<std::vector<NodeId>> groups{};
-    bool both_ways = false;              ///< cut, heal, set_link; unless told, set_link only
-    std::int64_t message = 0;            ///< deliver, drop, duplicate, delay: its number; 0:
-                                         ///< the first of `message_kind` between `groups`
-    std::optional<std::uint8_t> copy{};  ///< which of those that share the number
-    std::string message_kind{};          ///< send as well
-    std::uint32_t timer = 0;             ///< fire, set_timer
-    std::string timer_name{};            ///< the same timer, by name
-    NodeId about = no_node;              ///< whom the timer is about
-    std::string command{};               ///< command: its name
-    Value fields{};                      ///< command, send, set_state, set_options
-    bool waited = false;                 ///< of a command: it was put off because its node was busy
-    Duration duration{};                 ///< delay: by how much; tick, set_timer, start
-    std::optional<Duration> clock_offset{};   ///< set_clock: to so much ahead of true time
-    std::optional<std::int64_t> drift_ppb{};  ///< set_clock: from now on so much faster
-    Distribution distribution{};              ///< slow, set_disk
-    Value link{};                             ///< set_link: what to change
-    Instant at{};                             ///< at
-    Condition condition{};                    ///< when
-    std::shared_ptr<const Action> inner{};    ///< at, when
-    FaultPlan plan{};                         ///< at_random
+    /// Whether an action on links affects both directions. By default only `set_link` does.
+    bool both_ways = false;
+    /// The number of the message to deliver, drop, duplicate or delay. If it is 0, the action takes
+    /// the first message of `message_kind` between `groups`.
+    std::int64_t message = 0;
+    std::optional<std::uint8_t> copy{};  ///< selects one copy of a duplicated message
+    std::string message_kind{};          ///< the kind of message to select, or to send
+    std::uint32_t timer = 0;             ///< the timer's index, for `fire` and `set_timer`
+    std::string timer_name{};            ///< the name of that timer
+    NodeId about = no_node;              ///< the peer, for a per-peer timer
+    std::string command{};               ///< the name of the command
+    Value fields{};       ///< the values for `command`, `send`, `set_state` and `set_options`
+    bool waited = false;  ///< whether this command was deferred because its node was busy
+    Duration duration{};  ///< the time span for `delay`, `tick`, `set_timer` and `start`
+    std::optional<Duration> clock_offset{};   ///< for `set_clock`: the offset from true time
+    std::optional<std::int64_t> drift_ppb{};  ///< for `set_clock`: the new drift
+    Distribution distribution{};  ///< the processing time for `slow`, or write time for `set_disk`
+    Value link{};                 ///< the link settings that `set_link` changes
+    Instant at{};                 ///< the time at which an `at` action is due
+    Condition condition{};        ///< the condition of a `when` action
+    std::shared_ptr<const Action> inner{};  ///< the action that `at` or `when` applies
+    FaultPlan plan{};                       ///< the plan of an `at_random` action
 
-    /// It is done to one node.
+    /// Whether the action applies to a single node.
     [[nodiscard]] bool has_node() const;
-    /// It is done to a message in flight.
+    /// Whether the action applies to a message in flight.
     [[nodiscard]] bool has_message() const {
         return kind >= ActionKind::deliver && kind <= ActionKind::delay;
     }
-    /// Completes a partition of which only one side is given.
+    /// Completes a partition with only one group by adding all other actors as the second group.
     void cut_from_all_others(NodeId actors);
-    /// Which nodes or which message it means depends on when it is carried out.
+    /// Whether the action has placeholder nodes, or selects a message by kind. Such an action must
+    /// be resolved when it is executed.
     [[nodiscard]] bool is_unresolved() const;
     [[nodiscard]] Value to_value() const;
 };
 
-/// What an action may refer to, for reading it from a dictionary.
+/// The nodes, services and protocol names that an action may refer to. Parsing checks against them.
 struct ActionScope {
     NodeId actors = 0;
-    const Description* protocol = nullptr;  ///< nullptr: one without messages, timers and commands
-    std::vector<std::string> services{};    ///< names of the actors after the members
+    const Description* protocol = nullptr;  ///< if null, there are no messages, timers or commands
+    std::vector<std::string> services{};    ///< the names of the services, in node order
     ClusterOptions options{};
 };
-/// That of a cluster.
+/// The scope of a cluster with this protocol, these options and this many members.
 ActionScope scope_of(const AnyProtocol& protocol, const void* options, NodeId members);
 
-/// Reads {"action": "crash", "node": 3} and the like; `InvalidArgument` names the bad entry.
+/// Parses an action such as {"action": "crash", "node": 3}. Throws `InvalidArgument` for a bad
+/// entry.
 Action action_from_value(const Value& value, const ActionScope& scope);
-/// Reads {"role": "candidate", "node": 2} and the like; `name` is what errors call it.
+/// Parses a condition such as {"role": "candidate", "node": 2}. Error messages call it `name`.
 Condition condition_from_value(const Value& value, const ActionScope& scope,
                                const std::string& name);
-/// A node by its number or by the name of a service.
+/// Parses a node, given by its number or by the name of a service.
 NodeId node_from_value(const Value& value, const ActionScope& scope, const std::string& name);
-/// One of those, or a list of them.
+/// Parses a node or a list of nodes.
 std::vector<NodeId> nodes_from_value(const Value& value, const ActionScope& scope,
                                      const std::string& name);
 
-/// The offset or drift bounds of a clock: rates from half to double speed.
+/// The largest clock drift in either direction. A clock runs at 0.5 to 1.5 times the true rate.
 inline constexpr std::int64_t max_drift_ppb = 500'000'000;
 
 }  // namespace electionlab

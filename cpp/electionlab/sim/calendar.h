@@ -1,8 +1,8 @@
-// A queue of many keys: a heap of today's, and a ring of days after Brown's calendar queue (1988).
+// A calendar queue (Brown 1988), used as the event queue when many events are pending.
 //
-// A day holds its keys unsorted: they are sorted when it comes. What lies beyond the ring waits in
-// a heap. However badly the length of a day suits the keys, one costs no more than two heaps; days
-// are made longer or shorter by what was seen.
+// Time is divided into buckets of equal length, called days. Today's keys are in a heap, the next
+// days are unsorted lists in a ring, and keys beyond the ring are in an overflow heap. In the worst
+// case a key passes through both heaps. The length of a day adapts to the observed rate of events.
 #pragma once
 
 #include <algorithm>
@@ -20,7 +20,7 @@ namespace electionlab {
 
 class Calendar {
  public:
-    /// Begins with these, at least two.
+    /// Builds the queue from at least two keys.
     explicit Calendar(std::span<const QueueKey> keys) {
         for (const QueueKey& key : keys) {
             near_.push(key);
@@ -44,7 +44,7 @@ class Calendar {
         if (near_.empty()) {
             advance_day();
         }
-        if (++popped_ + skipped_ >= retune_after_ && !near_.empty()) {  // now and then
+        if (++popped_ + skipped_ >= retune_after_ && !near_.empty()) {  // retune periodically
             retune();
         }
     }
@@ -122,7 +122,8 @@ class Calendar {
         mark(day, true);
         ++in_ring_;
     }
-    // When most lie beyond the ring, its days are too short.
+    // Adds a key to the overflow heap. If that heap gets large, the days are too short, so the ring
+    // is rebuilt.
     EL_COLD void put_far(QueueKey key) {
         far_.push(key);
         if (far_.size() > heads_.size()) {
@@ -130,7 +131,7 @@ class Calendar {
         }
     }
 
-    // The next day that has keys begins, if there is one.
+    // Advances to the next day that has keys, if any, and moves its keys into today's heap.
     EL_COLD void advance_day() {
         if (in_ring_ + far_.size() == 0) {
             return;
@@ -171,7 +172,7 @@ class Calendar {
         links_.resize(std::max<std::size_t>(std::bit_ceil(std::size_t{slot} + 1), 128));
     }
 
-    // A bit for each day that has keys, so that empty ones are passed over 64 at a time.
+    // Updates the bitmap of non-empty days, which lets `next_day` skip 64 empty days at a time.
     EL_HOT void mark(std::int64_t day, bool has_keys) {
         const std::uint64_t bit = std::uint64_t{1} << (bucket_of(day) % 64);
         std::uint64_t& word = marks_[bucket_of(day) / 64];
@@ -198,9 +199,9 @@ class Calendar {
         return today_ + 1 + static_cast<std::int64_t>((found - from) & (heads_.size() - 1));
     }
 
-    // A day is as long as the time between two keys, or a quarter of it where they come in bursts,
-    // and the ring has four days for each key. Found by trying: half or twice as much matters
-    // little.
+    // Sets the length of a day to the mean gap between keys, or to a quarter of that if keys come
+    // in bursts, with four days per key in the ring. These factors were found by experiment, and
+    // halving or doubling them matters little.
     EL_COLD void retune() {
         const std::size_t queued = std::max(max_size_, size());
         const std::int64_t gap = (near_.top().at - tuned_at_) / popped_;
@@ -218,7 +219,8 @@ class Calendar {
         rebuild(bits, queued, all_keys());
     }
 
-    // Nothing is known of how often keys come: the earlier half of those that wait must do.
+    // Rebuilds the ring when no event rate has been measured. It estimates the mean gap from the
+    // earlier half of the queued keys.
     EL_COLD void rebuild_from_keys() {
         std::vector<QueueKey> keys = all_keys();
         const auto middle = keys.begin() + static_cast<std::ptrdiff_t>(keys.size() / 2);
@@ -256,16 +258,16 @@ class Calendar {
         retune_after_ = static_cast<std::int64_t>(1024 + 4 * keys);
     }
 
-    KeyHeap near_;                      // due today; the earliest key is always here
-    std::vector<Link> links_;           // by slot of the body
-    std::vector<std::uint32_t> heads_;  // by day: the first of its chain
-    std::vector<std::uint64_t> marks_;  // a bit by day
-    KeyHeap far_;                       // beyond the ring
+    KeyHeap near_;             // today's keys, which always include the earliest key
+    std::vector<Link> links_;  // the nodes of the days' linked lists, indexed by event slot
+    std::vector<std::uint32_t> heads_;  // the first slot in each day's list
+    std::vector<std::uint64_t> marks_;  // one bit per day, set if the day has keys
+    KeyHeap far_;                       // the overflow heap, for keys beyond the ring
     std::int64_t today_ = 0;
-    int day_bits_ = 0;  // a day has 2^day_bits_ ns
+    int day_bits_ = 0;  // a day lasts 2^day_bits_ ns
     std::size_t in_ring_ = 0;
-    // Since the days' length was last looked at: keys that came out, days that began, words of
-    // marks that were passed over.
+    // Statistics since the last retuning: the keys popped, the days advanced, and the empty bitmap
+    // words skipped.
     std::int64_t tuned_at_ = 0, popped_ = 0, days_advanced_ = 0, skipped_ = 0, retune_after_ = 0;
     std::size_t max_size_ = 0;
 };

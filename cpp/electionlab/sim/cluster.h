@@ -1,7 +1,7 @@
-// A running cluster as the bindings and Python see it.
+// The interface to a running cluster that the bindings and Python use.
 //
-// It is a simulation with the history that undo needs: the actions taken, and copies of the
-// simulation at some steps.
+// A cluster is a simulation plus the history that undo needs, which consists of a journal of
+// actions and periodic checkpoints.
 #pragma once
 
 #include <cstdint>
@@ -21,28 +21,29 @@
 
 namespace electionlab {
 
-/// What ends a run before its time is up.
+/// A condition that stops a run before its time limit.
 enum class StopWhen : std::uint8_t {
     never,
     leader,     ///< a node acts as leader
     agreement,  ///< one node acts as leader and every live member follows it
-    no_leader,  ///< nobody acts as leader
-    violation,  ///< an invariant breaks
+    no_leader,  ///< no node acts as leader
+    violation,  ///< an invariant is violated
 };
 
-/// Something done from outside, and when: after which step, at what time. Without an action it
-/// tells that time was let pass.
+/// An action, with the step after which it was applied and the time. An entry without an action
+/// records that time advanced to `at`.
 struct JournalEntry {
     std::int64_t after_step = 0;
     Instant at;
     std::shared_ptr<const Action> action{};
 };
 
-/// Asked at the start of long work, and whenever so many steps were made as it last said. It may
-/// throw to end the work.
+/// A callback that returns how many steps to run before it is called again. A long operation calls
+/// it first at its start. It may throw to cancel the operation.
 using NextStretch = std::function<std::int64_t()>;
 
-/// Parts of a node's state, of the types of its protocol; `durable`: the disk after a crash now.
+/// Pointers to the type-erased parts of a node's state. `durable` is the disk that the node would
+/// have if it crashed now.
 struct NodeState {
     const void* disk;
     const void* durable;
@@ -53,15 +54,15 @@ class Cluster {
  public:
     virtual ~Cluster() = default;
 
-    // --- driving; see Simulation ---
+    // --- running; see `Simulation` ---
     virtual const Event& step() = 0;
     virtual const Event& apply(const Action& action) = 0;
-    /// What is due now happens; if nothing is, the message in flight that was sent first arrives.
-    /// nullptr: neither; only time can bring more.
+    /// Runs an event that is due now. If there is none, it delivers the oldest message in flight.
+    /// Returns nullptr if there is no such message either.
     virtual const Event* settle_step() = 0;
-    /// Runs until `until`, or `max_steps` were made, or `stop` holds (also at once), or `watch`
-    /// returns true. Time is let pass up to `until` when nothing else ended the run. Returns
-    /// whether `stop` or `watch` ended it.
+    /// Runs until the time `until`, for at most `max_steps` steps, or until `stop` holds or `watch`
+    /// returns true. `stop` is also tested before the first step. If nothing else ends the run, the
+    /// clock advances to `until`. Returns whether `stop` or `watch` ended the run.
     virtual bool run(Instant until, std::int64_t max_steps, StopWhen stop,
                      const std::function<bool(const Event&)>& watch) = 0;
 
@@ -69,69 +70,75 @@ class Cluster {
     /// Throws `InvalidArgument` if the cluster records its history.
     virtual void start_trial(std::uint64_t trial) = 0;
 
-    // --- history; `InvalidArgument` when the cluster does not record ---
+    // --- history, which needs a recording cluster (otherwise `InvalidArgument` is thrown) ---
     virtual std::unique_ptr<Cluster> fork() const = 0;
-    /// Goes to the state right after step `step`, backwards or forwards within what happened.
+    /// Moves backwards or forwards in the recorded run, to the state right after step `step`.
     virtual void seek(std::int64_t step) = 0;
-    /// The last step of the recorded run; beyond `steps()` after going back.
+    /// The last step of the recorded run. It exceeds `steps()` after seeking backwards.
     [[nodiscard]] virtual std::int64_t last_step() const = 0;
     [[nodiscard]] virtual std::vector<JournalEntry> journal() const = 0;
-    /// Repeats a journal and natural events on a fresh cluster, up to step `last` and time `end`.
+    /// Replays a run from its journal on a fresh cluster, up to step `last` and time `end`.
     virtual void replay(
         const std::vector<JournalEntry>& journal, std::int64_t last, Instant end,
         const NextStretch& next_stretch = [] { return INT64_MAX; }) = 0;
-    /// What the next event, or an action, would do: a trace of that one step, on a copy.
+    /// Previews an action, or the next event if `action` is null. It runs that step on a copy and
+    /// returns its trace.
     [[nodiscard]] virtual Trace peek(const Action* action) const = 0;
 
-    // --- looking ---
+    // --- inspection ---
     [[nodiscard]] virtual Instant now() const = 0;
     [[nodiscard]] virtual std::int64_t steps() const = 0;
     [[nodiscard]] virtual NodeId members() const = 0;
     [[nodiscard]] virtual NodeId actors() const = 0;
     [[nodiscard]] virtual std::string actor_kind(NodeId node) const = 0;
-    /// What actions may name.
+    /// The nodes, messages and timers that actions on this cluster may refer to.
     [[nodiscard]] virtual const ActionScope& scope() const = 0;
     [[nodiscard]] virtual View view(NodeId node) const = 0;
     [[nodiscard]] virtual NodeId leader() const = 0;
     [[nodiscard]] virtual std::vector<PendingEvent> pending() const = 0;
     /// Whether a node has this role and epoch, or such a message is in flight.
     [[nodiscard]] virtual bool holds(const Condition& condition) const = 0;
-    /// A node by field: {"disk": {...}, "memory": {...}, "timers": {...}, "clock_ms": ...}.
+    /// A node's state as a dictionary: {"disk": {...}, "memory": {...}, "clock_ms": ..., ...}.
     [[nodiscard]] virtual Value node(NodeId node) const = 0;
-    /// The same as its protocol keeps it.
+    /// A node's state in the protocol's own types.
     [[nodiscard]] virtual NodeState state(NodeId node) const = 0;
     [[nodiscard]] virtual bool is_cut(NodeId from, NodeId to) const = 0;
     [[nodiscard]] virtual const Monitor& monitor() = 0;
     [[nodiscard]] virtual const FaultCounts& fault_counts() const = 0;
-    /// Messages, by kind and by node, drops by reason, the leaders' share.
+    /// Message counts by kind and by node, drops by reason, and the leaders' share of the traffic.
     [[nodiscard]] virtual Value traffic() const = 0;
-    /// The trace of all steps so far. It is made when somebody looks: until the next step or look.
+    /// The trace of all steps so far, which is computed on demand. The reference is valid until the
+    /// cluster is next used.
     [[nodiscard]] virtual const Trace& trace() const = 0;
-    /// Makes the trace of at most so many more steps, for a caller that must not be away for long;
-    /// returns whether it is complete.
+    /// Extends the trace by at most `max_steps` steps, so that the caller can stay responsive.
+    /// Returns whether the trace is complete.
     virtual bool write_trace(std::int64_t max_steps) const = 0;
     [[nodiscard]] virtual bool records() const = 0;
     [[nodiscard]] virtual std::uint64_t fingerprint() const = 0;
     [[nodiscard]] virtual const Description& description() const = 0;
     [[nodiscard]] virtual Value options() const = 0;
     [[nodiscard]] virtual const SimulationConfig& config() const = 0;
-    /// Why no leader can come to be as things stand, in words; empty when one can.
+    /// Explains why no leader can be elected in the current state. Empty if one can be.
     [[nodiscard]] virtual std::string why_no_leader() const = 0;
-    /// What probably keeps the nodes from electing one although they can; empty when nothing is
+    /// The likely reason why no leader has been elected although one could be. Empty if none is
     /// known.
     [[nodiscard]] virtual std::string what_hinders() const = 0;
 
-    /// Kept by a caller that shares the cluster, to refuse what must not happen meanwhile.
+    /// The bindings set this while a call runs, so that they can reject unsafe concurrent or
+    /// reentrant calls.
     enum class Use : std::uint8_t { idle, between_events, inside_event } use = Use::idle;
 };
 
-/// A node by its number, by the name of a service, or 'leader'; `InvalidArgument` if nobody leads.
+/// Parses a node number, the name of a service, or 'leader'. Throws `InvalidArgument` for 'leader'
+/// if there is none.
 NodeId find_node(const Cluster& cluster, const Value& node);
-/// What keeps the members from agreement while somebody acts as leader, in words; else empty.
+/// Explains why the members do not agree although a node acts as leader. Empty if they agree or
+/// have no leader.
 std::string why_not_agreed(Cluster& cluster);
-/// The measures of a run as a dictionary of names with units; what Python's `metrics` shows.
+/// The measures of a run as a dictionary, which Python shows as `metrics`. The keys include their
+/// units.
 Value measures_to_value(const Monitor& monitor, Instant now);
-/// A journal as it appears in a trace file, and back.
+/// Converts a journal to and from its form in a trace file.
 Value journal_to_value(std::span<const JournalEntry> journal);
 std::vector<JournalEntry> journal_from_value(const Value& journal, const ActionScope& scope);
 Value faults_to_value(const FaultCounts& counts);

@@ -9,7 +9,7 @@
 namespace electionlab {
 namespace {
 
-// One number, or a pair (min, max) to draw from, in parts per million.
+// Reads the clock drift in parts per million, given as one number or as a range (min, max).
 void read_drift(Reader& in, NodeConfig& node) {
     const Value& given = in.take("clock_drift_ppm");
     if (given.is_null()) {
@@ -36,7 +36,8 @@ void read_drift(Reader& in, NodeConfig& node) {
     node.clock_drift_max_ppb = ppb[1];
 }
 
-// Nobody is up, leads or has sent anything before the first event: what needs that is a mistake.
+// Rejects an initial action that needs a running node, a leader, a timer or a message, because none
+// of these exists before the first event.
 void refuse_before_start(const Action& action) {
     const auto refuse = [&](const std::string& what, const char* because) {
         invalid("actions", what,

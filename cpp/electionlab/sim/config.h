@@ -1,4 +1,5 @@
-// What a simulated cluster is made of, besides its protocol: network, nodes, seed, schedule.
+// The configuration of a simulated cluster apart from its protocol: network, nodes, seed and
+// initial actions.
 #pragma once
 
 #include <cstdint>
@@ -13,25 +14,29 @@
 
 namespace electionlab {
 
-/// What a durable write does to its node while it lasts.
+/// How a node behaves while one of its durable writes is in progress.
 enum class WriteMode : std::uint8_t {
-    blocking,   ///< the node handles nothing until the write is done (a synchronous fsync)
-    pipelined,  ///< the node goes on, but nothing it sends leaves before its earlier writes are
-                ///< done
+    blocking,  ///< the node handles nothing until the write is done (a synchronous fsync)
+    /// The node keeps handling events, but its messages wait until its earlier writes are done.
+    pipelined,
 };
 
-/// A node's surroundings: its machine, disk and clock.
+/// The performance of a node's machine and disk, and the accuracy of its clock.
 struct NodeConfig {
-    Distribution processing;      ///< time to handle a message, one after the other; 0: at once.
-                                  ///< Timers and the start take no time, but wait their turn
-    Distribution write_delay;     ///< of a durable write
-    Distribution timer_lateness;  ///< how late an expired timer's handler runs
-    Distribution start;           ///< when the node is switched on
-    Duration clock_offset{};      ///< what its clock shows at time 0
-    std::int64_t clock_drift_ppb = 0;      ///< its clock runs this many parts per billion fast, ...
-    std::int64_t clock_drift_max_ppb = 0;  ///< ... or between the two, drawn once a trial
-    bool monotonic_clock = true;           ///< else rules read the wall clock; timers never do
-    std::uint32_t timeout_seed = 0;  ///< nodes with the same seed draw the same timeouts; 0: none
+    /// The time to handle one message. Messages are handled one at a time. Timers and the start
+    /// take no time, but they queue behind messages.
+    Distribution processing;
+    Distribution write_delay;          ///< the time that a durable write takes
+    Distribution timer_lateness;       ///< how late an expired timer's handler runs
+    Distribution start;                ///< when the node is switched on
+    Duration clock_offset{};           ///< the reading of the node's clock at time 0
+    std::int64_t clock_drift_ppb = 0;  ///< how fast the clock runs, in parts per billion
+    /// If this is larger than `clock_drift_ppb`, each trial draws the drift between the two.
+    std::int64_t clock_drift_max_ppb = 0;
+    /// If false, setting the wall clock also changes `context.clock`. Timers are never affected.
+    bool monotonic_clock = true;
+    /// Nodes with the same nonzero seed draw the same sequence of timeouts.
+    std::uint32_t timeout_seed = 0;
 
     [[nodiscard]] Value to_value() const;
     static NodeConfig from_value(const Value& value, const NodeConfig& otherwise,
@@ -44,15 +49,17 @@ struct SimulationConfig {
     Network network;
     WriteMode write_mode = WriteMode::blocking;
     NodeConfig every_node;
-    std::vector<std::pair<NodeId, NodeConfig>> nodes;  ///< exceptions, ascending
+    std::vector<std::pair<NodeId, NodeConfig>> nodes;  ///< overrides, sorted by node
     OptionsByNode options;
     NodeId initial_leader = no_node;
-    std::vector<Action> actions;        ///< taken before the first event: schedules
-    bool one_leader_at_a_time = false;  ///< also report two that act at one instant
+    std::vector<Action> actions;  ///< applied before the first event, usually to schedule faults
+    /// Whether two simultaneous leaders are a violation even if their epochs differ.
+    bool one_leader_at_a_time = false;
 
     [[nodiscard]] const NodeConfig& node(NodeId id) const;
     [[nodiscard]] Value to_value() const;
-    /// `InvalidArgument` names the bad entry, its value and what is allowed.
+    /// Parses a configuration. Throws `InvalidArgument` with the bad entry, its value and the
+    /// allowed values.
     static SimulationConfig from_value(const Value& value, NodeId members,
                                        const ActionScope& scope);
 };

@@ -1,4 +1,4 @@
-// What one step of a cluster did, and what may happen next.
+// Descriptions of a completed step (`Event`) and of a possible next step (`PendingEvent`).
 #pragma once
 
 #include <cstdint>
@@ -13,36 +13,39 @@
 
 namespace electionlab {
 
-/// One step: an input that a node handled, a message lost on arrival, or an action.
+/// One step of a run, in which a node handles an input, a message is lost on arrival, or an action
+/// is applied.
 struct Event {
-    std::int64_t step = 0;  ///< 1 and up; 0: nothing was left to happen
+    std::int64_t step = 0;  ///< counts from 1; 0 means that no event was left
     Instant at;
     RowKind kind = RowKind::start;  ///< start, deliver, drop, timer, wait, lapse or action
-    std::uint8_t detail = 0;  ///< drop: `DropReason`; action: `ActionKind`; wait: `WaitReason`
+    /// A `DropReason`, an `ActionKind` or a `WaitReason`, depending on `kind`.
+    std::uint8_t detail = 0;
     std::int8_t message_kind = -1;
     std::int8_t timer = -1;
     NodeId node = no_node;
     NodeId peer = no_node;
     std::int64_t message = -1;
-    View view;  ///< of `node`, after the step
+    View view;  ///< the view of `node` after the step
 
     explicit operator bool() const { return step != 0; }
 };
 
-/// Something that may happen next: a message in flight, an armed timer, a scheduled action, a
-/// start; or something that waits: it has arrived, but its node is paused or busy, or it has not
-/// left, because its sender is paused. What waits happens in its turn only.
+/// An event that has not happened yet: a message in flight, an armed timer, a scheduled action or a
+/// node's start. An event of kind `waiting` is queued at a paused or busy node, or held back by a
+/// paused sender. Such an event cannot be run out of order.
 struct PendingEvent {
     enum class Kind : std::uint8_t { message, timer, action, start, waiting };
 
     Kind kind = Kind::message;
-    Instant at;  ///< when it is due, if nobody interferes; of what waits: the earliest
-                 ///< moment; `Instant::never()` while a pause holds it
-    WaitReason waits = WaitReason::none;  ///< why it waits
-    NodeId node = no_node;                ///< receiver, or the timer's node
-    NodeId peer = no_node;                ///< sender
-    std::int64_t message = -1;            ///< its number, for `deliver`, `drop`, ...
-    std::uint8_t copy = 0;                ///< tells those that share a number apart
+    /// When the event is due, unless an action interferes. For a queued event this is the earliest
+    /// possible time, or `Instant::never()` while a pause holds it.
+    Instant at;
+    WaitReason waits = WaitReason::none;  ///< why the event is queued
+    NodeId node = no_node;                ///< the message's receiver, or the timer's owner
+    NodeId peer = no_node;                ///< the message's sender, or the peer of a per-peer timer
+    std::int64_t message = -1;            ///< the message's number, by which actions refer to it
+    std::uint8_t copy = 0;                ///< distinguishes the copies of a duplicated message
     std::int8_t message_kind = -1;
     std::int8_t timer = -1;
     Instant sent;
@@ -51,21 +54,22 @@ struct PendingEvent {
 
 /// How often each fault was asked for and how often it changed anything.
 struct FaultCounts {
-    std::int64_t asked[action_kinds] = {};  ///< by `ActionKind`
+    std::int64_t asked[action_kinds] = {};  ///< indexed by `ActionKind`
     std::int64_t effective[action_kinds] = {};
-    std::int64_t lost = 0;  ///< messages lost by chance
+    std::int64_t lost = 0;  ///< messages lost at random
     std::int64_t duplicated = 0;
-    std::int64_t held_up = 0;    ///< messages delayed by reordering or retransmission
-    std::int64_t overtaken = 0;  ///< messages that arrived after one sent later on their link;
-                                 ///< counted once a link that reorders has carried something
-    std::int64_t cut = 0;        ///< messages lost to a cut link
+    std::int64_t held_up = 0;  ///< messages delayed by reordering or retransmission
+    /// Messages that arrived after a later message on the same link. Counting starts with the first
+    /// message on a link that reorders.
+    std::int64_t overtaken = 0;
+    std::int64_t cut = 0;  ///< messages lost to a cut link
     std::int64_t receiver_down = 0;
-    std::int64_t unsent = 0;         ///< messages that a crash kept from leaving
+    std::int64_t unsent = 0;         ///< messages never sent because their sender crashed
     std::int64_t writes_lost = 0;    ///< durable writes that a crash interrupted
-    std::int64_t disks_lost = 0;     ///< disks that were lost with something on them
-    std::int64_t held_by_pause = 0;  ///< arrivals, expiries and starts that came to a paused node
-    std::int64_t held_by_load = 0;   ///< those that waited for a busy node or took a slow one time,
-                                     ///< each once
+    std::int64_t disks_lost = 0;     ///< lost disks that were not empty
+    std::int64_t held_by_pause = 0;  ///< messages, timeouts and starts queued at a paused node
+    /// Events that were queued at a busy node, or that took processing time. Each counts once.
+    std::int64_t held_by_load = 0;
     std::int64_t timers_on_odd_clocks = 0;  ///< timers set on a clock that drifts
 };
 

@@ -1,7 +1,8 @@
-// The queue of events to come: few of them lie in order, many in a calendar.
+// The priority queue of future events. It is a sorted array while it is small, and a calendar queue
+// once it is large.
 //
-// The order is (time, order number) and nothing else, so that any other queue with that order may
-// take its place without changing a single run.
+// Keys are ordered only by (time, sequence number), so the choice of data structure never changes a
+// run.
 #pragma once
 
 #include <algorithm>
@@ -19,12 +20,13 @@
 
 namespace electionlab {
 
-/// A few keys, the earliest first: what comes usually goes to the end.
+/// A small sorted array of keys, earliest first. Insertion scans from the back, where most new keys
+/// belong.
 class SortedKeys {
  public:
     SortedKeys() = default;
     SortedKeys(const SortedKeys& other) { *this = other; }
-    // Keys keep their places, and so one that is closed stays closed.
+    // The copy keeps the keys at the same offsets, so that a closed array stays closed.
     SortedKeys& operator=(const SortedKeys& other) {
         begin_ = keys_ + (other.begin_ - other.keys_);
         end_ = std::copy(other.begin_, other.end_, begin_);
@@ -36,9 +38,10 @@ class SortedKeys {
     [[nodiscard]] std::span<const QueueKey> keys() const { return {begin_, end_}; }
     void clear() { begin_ = end_ = keys_; }
 
-    /// No more can come before `move_down`.
+    /// Whether the keys reach the end of the storage, so that `push` needs a `move_down` first.
     [[nodiscard]] bool is_at_end() const { return end_ == limit_; }
-    /// Empty, and at its end for good: all keys are in a calendar.
+    /// Makes the array permanently both empty and full, after its keys have moved to a calendar
+    /// queue.
     void close() { begin_ = end_ = limit_; }
     void move_down() {
         end_ = std::copy(begin_, end_, keys_);
@@ -52,7 +55,7 @@ class SortedKeys {
         *at = key;
     }
     void pop() { ++begin_; }
-    /// Takes out the key of a body.
+    /// Removes the key of the event in `slot`. Returns whether there was one.
     EL_COLD bool remove(std::uint32_t slot) {
         const auto is_it = [&](const QueueKey& key) { return key.slot() == slot; };
         QueueKey* const end = std::exchange(end_, std::remove_if(begin_, end_, is_it));
@@ -63,7 +66,7 @@ class SortedKeys {
     QueueKey keys_[64];
     QueueKey* begin_ = keys_;
     QueueKey* end_ = keys_;
-    QueueKey* const limit_ = std::end(keys_);  // so that no push works it out
+    QueueKey* const limit_ = std::end(keys_);  // stored so that `push` need not compute it
 };
 
 class EventQueue {
@@ -82,7 +85,7 @@ class EventQueue {
     EventQueue& operator=(EventQueue&&) = default;
     ~EventQueue() = default;
 
-    // Few keys are asked first, so that a calendar costs nothing where there is none.
+    // The sorted array is tested first, so that small clusters never pay for the calendar queue.
     [[nodiscard]] bool empty() const {
         return sorted_.empty() && (!calendar_ || calendar_->empty());
     }
@@ -93,7 +96,7 @@ class EventQueue {
         return sorted_.empty() ? calendar_->top() : sorted_.top();
     }
 
-    /// Shows all keys to `visit`, in no particular order.
+    /// Calls `visit` for every key, in no particular order.
     template <class Visit>
     void for_each(const Visit& visit) const {
         if (calendar_) {
@@ -123,13 +126,14 @@ class EventQueue {
     }
     EL_HOT void pop() { sorted_.empty() ? calendar_->pop() : sorted_.pop(); }
 
-    /// Takes out the key of a body; linear, for what users do by hand.
+    /// Removes the key of the event in `slot`. This takes linear time, so only actions use it.
     EL_COLD bool remove(std::uint32_t slot) {
         return calendar_ ? calendar_->remove(slot) : sorted_.remove(slot);
     }
 
  private:
-    static constexpr std::size_t calendar_threshold = 32;  // beyond these a calendar is faster
+    // With more keys than this, a calendar queue is faster than the sorted array.
+    static constexpr std::size_t calendar_threshold = 32;
 
     static std::unique_ptr<Calendar> copy(const std::unique_ptr<Calendar>& other) {
         return other ? std::make_unique<Calendar>(*other) : nullptr;
@@ -144,7 +148,7 @@ class EventQueue {
     }
 
     SortedKeys sorted_;
-    std::unique_ptr<Calendar> calendar_;  // if there is one, all keys are in it
+    std::unique_ptr<Calendar> calendar_;  // once it exists, it holds all keys
 };
 
 }  // namespace electionlab

@@ -1,4 +1,5 @@
-// A 4-ary heap of the queue's 16-byte keys. Bodies stay where they are; only keys move.
+// A 4-ary min-heap of the event queue's 16-byte keys. The events themselves are stored elsewhere
+// and never move.
 #pragma once
 
 #include <algorithm>
@@ -12,7 +13,8 @@
 
 namespace electionlab {
 
-/// A key of the queue: when, then in which order it was scheduled, and where its body lies.
+/// A key of the event queue. It holds the event's time, a sequence number that breaks ties, and the
+/// slot that stores the event.
 struct QueueKey {
     static constexpr int slot_bits = 24;
 
@@ -35,7 +37,7 @@ class KeyHeap {
  public:
     [[nodiscard]] bool empty() const { return size_ == 0; }
     [[nodiscard]] std::size_t size() const { return size_; }
-    /// Whether the next one makes it grow.
+    /// Whether the next `push` must allocate.
     [[nodiscard]] bool full() const { return size_ == heap_.size(); }
     [[nodiscard]] const QueueKey& top() const { return heap_.front(); }
     /// All keys, in no particular order.
@@ -55,7 +57,7 @@ class KeyHeap {
         }
     }
 
-    /// Takes out the key of a body; linear.
+    /// Removes the key of the event in `slot`, in linear time. Returns whether there was one.
     EL_COLD bool remove(std::uint32_t slot) {
         for (std::size_t i = 0; i < size_; ++i) {
             if (heap_[i].slot() == slot) {
@@ -108,7 +110,7 @@ class KeyHeap {
         heap_[hole] = key;
     }
 
-    std::vector<QueueKey> heap_;  // the first `size_` of them; the others are room
+    std::vector<QueueKey> heap_;  // only the first `size_` entries are in use
     std::size_t size_ = 0;
 };
 

@@ -1,4 +1,5 @@
-// Finds out that time stands still: a user's protocol may set a timer of 0 ms forever.
+// Detects a run in which time never advances, for example because a protocol keeps setting a timer
+// of 0 ms.
 #pragma once
 
 #include <cstdint>
@@ -12,8 +13,8 @@ class LivelockGuard {
  public:
     explicit LivelockGuard(NodeId actors) : actors_(actors) {}
 
-    /// So many events have happened since the last call, the last of them `now`. Throws
-    /// `std::runtime_error` after more at one instant than nodes need that all hear from all.
+    /// Adds `events` to the number of events since time last advanced. Throws `std::runtime_error`
+    /// at max(100,000, 20 n²) events for n actors, which is more than an all-to-all exchange needs.
     void count(Instant now, std::int64_t events);
 
  private:

@@ -68,7 +68,8 @@ NodeId Monitor::leader(std::span<const View> views) const {
     return best;
 }
 
-// Of several that act as leader: one that a majority names, else the last.
+// Of several acting leaders, returns the one that a majority follows, or else the one with the
+// highest epoch.
 NodeId Monitor::pick_among_leaders(std::span<const View> views) const {
     NodeId named = leader(views);
     for (const NodeId i : acting_) {
@@ -99,7 +100,7 @@ void Monitor::update_agreement_with_configuration(std::span<const View> views) {
 }
 
 void Monitor::update_agreement(std::span<const View> views, Instant now) {
-    // At most one acting leader can be named by a majority; look no further than that one.
+    // A majority can follow at most one acting leader, so only that leader needs to be examined.
     NodeId named = no_node;
     if (acting_.size() == 1) {
         named = acting_.front();
@@ -107,11 +108,11 @@ void Monitor::update_agreement(std::span<const View> views, Instant now) {
         named = pick_among_leaders(views);
     }
     majority_ = named != no_node && has_quorum(member_info_[named].followers, members_);
-    connected_ = !acting_.empty() && has_quorum(live_, members_);  // where no link is cut
+    connected_ = !acting_.empty() && has_quorum(live_, members_);  // assumes no link is cut
     const bool agreed_before = agreed_;
     agreed_ = named != no_node && acting_.size() == 1 && member_info_[named].followers == live_ &&
               begun_ == members_;
-    if (configuration_.voters.words()[0] != 0) [[unlikely]] {  // `empty` would call memcmp
+    if (configuration_.voters.words()[0] != 0) [[unlikely]] {  // inlined test for `!empty()`
         update_agreement_with_configuration(views);
     }
     if (!majority_ && !agreed_) {
@@ -133,7 +134,8 @@ void Monitor::update_agreement(std::span<const View> views, Instant now) {
     }
 }
 
-// Its role changed, or it goes on as candidate or leader, perhaps in another epoch.
+// Called when a node's role changes, or when a node that is not a follower changes its leader or
+// epoch.
 void Monitor::change_role(NodeId node, const View& before, const View& after, Instant now,
                           std::int64_t step, std::span<const View> views) {
     live_ += live(after) ? 1 : 0;
@@ -223,7 +225,8 @@ void Monitor::note_candidacy(const View& before, const View& after, Instant now)
     }
 }
 
-// Early or late: an epoch that is won was no split vote.
+// Records that an epoch has a leader. If the epoch was already counted as a split vote, that count
+// is taken back.
 void Monitor::note_win(Epoch epoch) {
     EpochRecord* const record = epoch > 0 ? record_of(epoch) : nullptr;
     if (record == nullptr || record->won) {
@@ -236,7 +239,8 @@ void Monitor::note_win(Epoch epoch) {
     }
 }
 
-// The record of an epoch, made if there is none; null for an epoch too old to be known.
+// Finds or creates the record of an epoch. Returns null if the epoch is so old that its record was
+// discarded.
 Monitor::EpochRecord* Monitor::find_record(Epoch epoch) {
     auto place = epochs_.end();
     if (!epochs_.empty() && epochs_.back().epoch > epoch) {
@@ -268,7 +272,8 @@ void Monitor::begin_leadership(NodeId node, const View& before, const View& afte
         measures_.false_elections +=
             last_leader_ != no_node && node != last_leader_ && !gave_up_ ? 1 : 0;
         set_leader(node, after.epoch);
-    } else if (!acts(last_leader_) && after.epoch >= last_leaders_epoch_) {  // nobody replaced it
+    } else if (!acts(last_leader_) && after.epoch >= last_leaders_epoch_) {
+        // The node has resumed from a pause, and no other node has replaced it.
         set_leader(node, after.epoch);
     }
     fault_since_change_ = false;
@@ -281,8 +286,8 @@ void Monitor::begin_leadership(NodeId node, const View& before, const View& afte
     }
 }
 
-// The leader is now that node. Not so if a node that was paused wakes up as a leader that has been
-// replaced; but if the one that replaced it gives way to it, the leader has changed once more.
+// Records `node` as the current leader, and counts a leader change if it is a new one. A replaced
+// leader that resumes from a pause does not count, unless its successor then steps down.
 void Monitor::set_leader(NodeId node, Epoch epoch) {
     if (last_leader_ != no_node && node != last_leader_) {
         ++measures_.leader_changes;
@@ -293,8 +298,8 @@ void Monitor::set_leader(NodeId node, Epoch epoch) {
     gave_up_ = false;
 }
 
-// The last leader acts no longer. It gave up by itself unless a newer epoch made it do so, or, in a
-// protocol without epochs, another node's election.
+// Called when the most recent leader stops acting. It counts as having given up voluntarily, unless
+// it saw a newer epoch or (in a protocol without epochs) another node is a candidate.
 void Monitor::end_leadership(NodeId node, const View& before, const View& after,
                              std::span<const View> views) {
     const NodeId others = candidates_ - (after.role == Role::candidate ? 1 : 0);

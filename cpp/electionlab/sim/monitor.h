@@ -1,6 +1,7 @@
-// What is measured while a cluster runs, and what is checked: one definition each, used everywhere.
+// The monitor computes a run's measures and checks election safety, in the same way for every
+// protocol.
 //
-// It sees changes of views only (and the faults that explain them), never a protocol's state.
+// It sees only the changes of the nodes' views and the times of faults, never a protocol's state.
 #pragma once
 
 #include <algorithm>
@@ -26,20 +27,21 @@ namespace electionlab {
 
 /// One loss of an acting leader, and how long each stage of the recovery took.
 ///
-/// All are instants; `Instant::never()` where the stage was not reached.
+/// A time is `Instant::never()` if the recovery has not reached that stage.
 struct Failover {
-    Instant lost;             ///< the last acting leader crashed, was paused or stepped down
-    NodeId leader = no_node;  ///< who it was
-    bool by_fault = false;    ///< it crashed or was paused
-    /// A live node first runs for election, or begins to act without: at `lost` if one ran.
+    Instant lost;             ///< when the last acting leader crashed, was paused or stepped down
+    NodeId leader = no_node;  ///< the leader that was lost
+    bool by_fault = false;    ///< whether it crashed or was paused
+    /// When a live node first became a candidate or a leader. It equals `lost` if there already was
+    /// a candidate.
     Instant detected = Instant::never();
-    Instant elected = Instant::never();   ///< a live node first acts as leader again
-    Instant followed = Instant::never();  ///< and a majority of all members follows it
-    Instant agreed = Instant::never();    ///< and every live node follows it
+    Instant elected = Instant::never();   ///< when a node acted as leader again
+    Instant followed = Instant::never();  ///< when a majority of all members followed it
+    Instant agreed = Instant::never();    ///< when all live members followed it
     NodeId successor = no_node;
 };
 
-/// A property that broke: a result, not an error.
+/// A violated invariant or property. It is reported as a result of the run, and is not an error.
 struct Violation {
     std::int64_t step = 0;
     Instant at;
@@ -49,29 +51,34 @@ struct Violation {
     Epoch epoch = 0;
 };
 
-/// A leader that a blocking write or a slow message keeps busy for so long handles nothing
-/// meanwhile, and so does not act: it counts as one that is paused.
+/// A leader that is blocked for at least this long, by a disk write or by a slow message, counts as
+/// paused.
 inline constexpr Duration stall_threshold = ms(100);
 
-/// Sums over a run. "Acts as leader" is: up, in role leader, and not at a halt.
+/// Totals over a run. A node "acts as leader" if it is up, has the leader role, and is neither
+/// paused nor stalled.
 struct Measures {
-    Instant first_leader = Instant::never();  ///< a node first acts as leader
+    Instant first_leader = Instant::never();  ///< when a node first acted as leader
     Instant first_agreement = Instant::never();
-    Duration no_leader{};             ///< nobody acts as leader
-    Duration no_majority_leader{};    ///< no acting leader is named by a majority of all members
-    Duration no_agreed_leader{};      ///< the live nodes do not all name one acting leader
-    Duration no_connected_leader{};   ///< no acting leader hears a majority and is heard by it
-    Duration split_brain{};           ///< two or more act as leader
-    std::int64_t leaderships = 0;     ///< a node begins to act as leader
-    std::int64_t leader_changes = 0;  ///< another node leads than before, see `lead_changes`
-    std::int64_t unexplained_changes = 0;  ///< ... with no fault since the last change
-    /// A leader was replaced that had neither crashed nor stepped down by itself.
+    Duration no_leader{};  ///< time without an acting leader
+    /// time without a leader that a majority of all members follows
+    Duration no_majority_leader{};
+    Duration no_agreed_leader{};  ///< time without a single leader that all live members follow
+    /// time without a leader that has links to and from a majority
+    Duration no_connected_leader{};
+    Duration split_brain{};                ///< time with two or more acting leaders
+    std::int64_t leaderships = 0;          ///< how often a node began to act as leader
+    std::int64_t leader_changes = 0;       ///< how often leadership moved to a different node
+    std::int64_t unexplained_changes = 0;  ///< leader changes with no fault since the previous one
+    /// How often a leader was replaced although it had neither crashed nor stepped down by itself.
     std::int64_t false_elections = 0;
-    std::int64_t candidacies = 0;   ///< a node runs for election (a new role or a new epoch)
-    std::int64_t epochs_stood = 0;  ///< epochs in which somebody ran
-    std::int64_t epochs_won = 0;    ///< ... and somebody came to lead
-    std::int64_t split_votes = 0;   ///< ... and nobody did so far, and somebody ran in a later one
-    std::int64_t failures_survived = 0;  ///< leaders lost to a fault, with agreement since
+    std::int64_t candidacies = 0;   ///< how often a node became a candidate, or ran in a new epoch
+    std::int64_t epochs_stood = 0;  ///< epochs that had a candidate
+    std::int64_t epochs_won = 0;    ///< epochs that had a candidate and a leader
+    /// Epochs that had a candidate but no leader, and were followed by a candidacy in a later
+    /// epoch.
+    std::int64_t split_votes = 0;
+    std::int64_t failures_survived = 0;  ///< leader failures after which the members agreed again
 };
 
 class Monitor {
@@ -83,7 +90,8 @@ class Monitor {
 
     void reset(NodeId members, Checks checks);
 
-    /// A member's view changed. `views` are those of all members, the change made.
+    /// Called when a member's view changes. `views` holds the views of all members, after the
+    /// change.
     EL_HOT void on_view(NodeId node, const View& before, const View& after, Instant now,
                         std::int64_t step, std::span<const View> views) {
         advance(now);
@@ -98,11 +106,11 @@ class Monitor {
             update_agreement(views, now);
         }
     }
-    /// A member was taken down or paused before it started: agreement does not wait for it any
-    /// more.
+    /// Called when a member crashes or is paused before its start. Agreement no longer waits for
+    /// that member.
     void on_never_started(NodeId node, Instant now, std::span<const View> views);
-    /// Whether an acting leader has links both ways to live members that make a majority with it.
-    /// To be told after each change of a link, and of a view while some links may be cut.
+    /// Records whether an acting leader has two-way links to a majority of live members, counting
+    /// itself. Call it after every link change, and after every view change while links may be cut.
     void on_links(bool connected, Instant now) {
         advance(now);
         connected_ = connected;
@@ -110,14 +118,14 @@ class Monitor {
     /// The leader's configuration changed. From now on, only its members count for agreement, and
     /// only its voters for a majority.
     void on_configuration(const Configuration& members, Instant now, std::span<const View> views);
-    /// Empty if all nodes are members.
+    /// The leader's configuration, which is empty if membership never changes.
     [[nodiscard]] const Configuration& configuration() const { return configuration_; }
-    /// A fault was injected now: it explains the next change of leader.
+    /// Records a fault. The next leader change then counts as explained.
     void on_fault(Instant now) {
         fault_since_change_ = true;
         last_fault_ = now;
     }
-    /// Brings the sums of time up to `now`.
+    /// Updates the durations in the measures up to the time `now`.
     EL_HOT void advance(Instant now) {
         if (now != counted_to_) {
             add_time(now);
@@ -132,34 +140,36 @@ class Monitor {
     [[nodiscard]] NodeId acting_leaders() const { return static_cast<NodeId>(acting_.size()); }
     [[nodiscard]] std::span<const NodeId> acting() const { return acting_; }
     [[nodiscard]] NodeId live_members() const { return live_; }
-    /// One acting leader, every live member follows it, and nobody is still to be switched on.
+    /// Whether there is exactly one acting leader, all live members follow it, and no member is
+    /// still waiting to start.
     [[nodiscard]] bool agreed() const { return agreed_; }
-    /// What keeps the members from agreement while somebody acts as leader, in words.
+    /// Explains why the members do not agree although a node acts as leader.
     [[nodiscard]] std::string why_not_agreed(std::span<const View> views) const;
-    /// From the last fault (or the start) to the agreement that holds now; none if none holds.
+    /// The time from the last fault, or from the start, until the current agreement began. Nullopt
+    /// if the members do not agree.
     [[nodiscard]] std::optional<Duration> recovery() const {
         return agreed_ ? std::optional(std::max(Duration{}, agreed_since_ - last_fault_))
                        : std::nullopt;
     }
-    /// The last node that began to act as leader and still does, of the highest epoch.
+    /// The acting leader with the highest epoch, or `no_node`. Ties go to the highest node id.
     [[nodiscard]] NodeId leader(std::span<const View> views) const;
 
-    /// Of so many of the highest epochs it is known one by one whether they were contested and won;
-    /// a node that stands in a lower one, thousands of elections too late, counts in no epoch.
+    /// The monitor keeps records of at most this many epochs, and discards the oldest. A candidacy
+    /// in a discarded epoch is left out of the per-epoch counts.
     static constexpr std::size_t max_epochs_kept = 65536;
     [[nodiscard]] std::size_t epochs_kept() const { return epochs_.size(); }
 
  private:
     struct EpochRecord {
         Epoch epoch = 0;
-        bool contested = false;  ///< somebody ran in it
-        bool won = false;        ///< somebody came to lead in it
+        bool contested = false;  ///< the epoch had a candidate
+        bool won = false;        ///< the epoch had a leader
     };
 
-    /// What is counted of each member.
+    /// The monitor's counters for one member.
     struct MemberInfo {
-        NodeId followers = 0;    ///< live nodes that name it
-        bool has_begun = false;  ///< it was live once, or taken down before
+        NodeId followers = 0;    ///< the number of live nodes that consider it the leader
+        bool has_begun = false;  ///< it has started, or it crashed or was paused before its start
     };
 
     void add_time(Instant now);
@@ -202,18 +212,18 @@ class Monitor {
     CopiedList<Failover> failovers_;
     CopiedList<Violation> violations_;
     EpochLeaders leader_of_epoch_;
-    CopiedList<MemberInfo> member_info_;  // by node
-    CopiedList<NodeId> acting_;           // who acts as leader, ascending
-    NodeId candidates_ = 0;               // members that run for election
+    CopiedList<MemberInfo> member_info_;  // indexed by node id
+    CopiedList<NodeId> acting_;           // the acting leaders, in ascending order
+    NodeId candidates_ = 0;               // the number of members that are candidates
     NodeId live_ = 0;
-    NodeId begun_ = 0;  // members that have begun
+    NodeId begun_ = 0;  // the number of members with `has_begun` set
     NodeId last_leader_ = no_node;
     Epoch last_leaders_epoch_ = 0;
     bool gave_up_ = false;            // the last leader crashed or stepped down by itself
-    CopiedList<EpochRecord> epochs_;  // ascending
-    Epoch last_contested_epoch_ = 0;  // the highest
-    Epoch forgotten_ = 0;             // epochs up to this one are no longer known
-    std::int64_t failures_open_ = 0;  // leaders lost to a fault, with no agreement since
+    CopiedList<EpochRecord> epochs_;  // sorted by epoch
+    Epoch last_contested_epoch_ = 0;  // the highest epoch that had a candidate
+    Epoch forgotten_ = 0;             // the records of epochs up to this one have been discarded
+    std::int64_t failures_open_ = 0;  // leader failures since the members last agreed
     Instant last_fault_;
     Instant agreed_since_;
     bool fault_since_change_ = false;

@@ -1,4 +1,5 @@
-// Links between nodes: what a message meets in flight, per direction.
+// The simulated network. Each direction of a link has its own delay, loss, duplication and
+// reordering.
 #pragma once
 
 #include <cstdint>
@@ -17,24 +18,26 @@ namespace electionlab {
 
 struct ActionScope;
 
-/// One direction of a link. Chances are per message, 0..1.
+/// One direction of a link. Probabilities are per message, from 0 to 1.
 struct Link {
-    Distribution delay = Distribution::uniform(ms(5), ms(10));  ///< one way
+    Distribution delay = Distribution::uniform(ms(5), ms(10));  ///< the one-way delay
     double loss = 0;
-    double duplicate = 0;  ///< a second copy travels with a delay of its own
-    double reorder = 0;    ///< the message is held up by `reorder_delay` on top
+    double duplicate = 0;  ///< the probability of a second copy, which has its own delay
+    double reorder = 0;    ///< the probability that `reorder_delay` is added to the delay
     Distribution reorder_delay = Distribution::constant(ms(20));
-    bool fifo = false;  ///< never overtakes an earlier message of the same link
+    bool fifo = false;  ///< if true, messages arrive in the order in which they were sent
     /// Above 0, the link behaves like TCP. It resends a lost message after this time, doubles the
     /// time after each further loss, and delivers in order.
     Duration retransmission_timeout{};
 
     [[nodiscard]] bool keeps_order() const { return fifo || retransmission_timeout.ns > 0; }
-    /// How long losses delay the message that drew this word; nothing if it never arrives.
+    /// The delay that retransmissions add to a message with the random number `word`. Nullopt if
+    /// the message is lost for good.
     [[nodiscard]] std::optional<Duration> delay_by_loss(std::uint64_t word) const;
 
     [[nodiscard]] Value to_value() const;
-    /// Reads a dictionary over `otherwise`; `InvalidArgument` names the bad entry.
+    /// Parses a link, and takes missing settings from `otherwise`. Throws `InvalidArgument` for a
+    /// bad entry.
     static Link from_value(const Value& value, const Link& otherwise, std::string_view name);
 
     [[nodiscard]] std::uint64_t hash() const;
@@ -48,15 +51,17 @@ struct LinkOverride {
     Link link;
 };
 
-/// All links of a cluster: one kind for all, exceptions by direction, and which are cut.
+/// All links of a cluster. It stores a default link, overrides for single directions, and the set
+/// of cut links.
 class Network {
  public:
     Network() = default;
     Network(Link everywhere, std::vector<LinkOverride> exceptions);
 
-    /// Every message of every link just takes its delay: nothing is lost, copied, held up or cut.
+    /// Whether all links are the same and only delay messages, with no loss, duplication,
+    /// reordering, FIFO order or cuts.
     [[nodiscard]] bool is_fault_free() const { return fault_free_; }
-    /// Some links may let nothing through.
+    /// Whether some link might block all messages. It can be true although none does.
     [[nodiscard]] bool may_be_partitioned() const {
         return cuts_ != 0 || !exceptions_.empty() || everywhere_.loss >= 1;
     }
@@ -64,8 +69,8 @@ class Network {
         return exceptions_.empty() ? everywhere_ : find(from, to);
     }
     [[nodiscard]] const Link& everywhere() const { return everywhere_; }
-    /// Changes every link from what it is, `change` read as by `Link::from_value`; returns whether
-    /// that changed anything.
+    /// Applies the settings in `change` to every link, as `Link::from_value` parses them. Returns
+    /// whether any link changed.
     bool change_all(const Value& change);
     void set(NodeId from, NodeId to, const Link& link);
     [[nodiscard]] const std::vector<LinkOverride>& exceptions() const { return exceptions_; }
@@ -73,17 +78,17 @@ class Network {
     [[nodiscard]] bool is_cut(NodeId from, NodeId to) const {
         return cuts_ != 0 && (cut_[row(from) + to / 64] >> (to % 64) & 1) != 0;
     }
-    /// Returns whether this changed anything.
+    /// Cuts or restores one direction of a link. Returns whether its state changed.
     bool set_cut(NodeId from, NodeId to, bool cut, NodeId actors);
-    /// Mends every link; returns how many were cut.
+    /// Restores every cut link, and returns how many there were.
     std::size_t heal();
     [[nodiscard]] std::size_t cuts() const { return cuts_; }
 
-    /// Of all links and cuts.
+    /// A hash of all link settings and cuts.
     [[nodiscard]] std::uint64_t hash() const;
 
     [[nodiscard]] Value to_value() const;
-    /// Exceptions are between nodes, or groups of them.
+    /// Parses a network. Each override under "links" names single nodes or groups of nodes.
     static Network from_value(const Value& value, const ActionScope& scope);
 
  private:
@@ -94,19 +99,20 @@ class Network {
 
     Link everywhere_;
     std::vector<LinkOverride> exceptions_;  // sorted by (from, to)
-    std::vector<std::uint64_t> cut_;        // a bit per direction; allocated at the first cut
+    std::vector<std::uint64_t> cut_;        // one bit per direction, allocated at the first cut
     std::size_t words_ = 0;
     std::size_t cuts_ = 0;
     bool fault_free_ = true;
 };
 
-/// A value per direction of a link: dense for small clusters, else only for links in use.
+/// Stores a value for each direction of each link. It uses an array in small clusters, and a hash
+/// map in large ones.
 template <class T>
 class PerLink {
  public:
     void reset(NodeId actors) {
         if (actors == 0 && actors_ == 0) {
-            return;  // nothing was ever kept: as it is
+            return;  // the table was never used
         }
         actors_ = actors;
         dense_.assign(actors <= dense_limit ? std::size_t{actors} * actors : 0, T{});
@@ -118,10 +124,10 @@ class PerLink {
                                       : sparse_[std::uint64_t{from} << 32 | to];
     }
 
-    /// Of what `of(value)` gives for each link; a link for which that is 0 does not count.
+    /// Hashes `of(value)` over all links. Links for which it is 0 are ignored.
     template <class Of>
     [[nodiscard]] std::uint64_t hash(Of&& of) const {
-        std::uint64_t sum = 0;  // in any order
+        std::uint64_t sum = 0;  // a sum does not depend on the order of iteration
         const auto add = [&](std::uint64_t link, const T& value) {
             const auto word = static_cast<std::uint64_t>(of(value));
             sum += word == 0 ? 0 : mix64(mix64(link) + word);
@@ -139,7 +145,7 @@ class PerLink {
     static constexpr NodeId dense_limit = 64;
     NodeId actors_ = 0;
     std::vector<T> dense_;
-    std::unordered_map<std::uint64_t, T> sparse_;  // its order decides nothing
+    std::unordered_map<std::uint64_t, T> sparse_;  // its iteration order never affects a run
 };
 
 }  // namespace electionlab

@@ -12,7 +12,7 @@ SharedPrefix::SharedPrefix(Simulation& simulation, Instant until) {
     simulation.reset(simulation.config_->seed, simulation.config_->trial);
     std::vector<RandomTimer> timers;
     for (int events = 0; events < max_events && snapshots_.size() < max_snapshots; ++events) {
-        // Starts come before all else at their time, whatever is drawn.
+        // The nodes' starts precede all other events at time 0, whatever the random draws are.
         const bool starts = events < static_cast<int>(simulation.actors_);
         const Instant next = simulation.next_time();
         if (next > until || (!starts && next >= first_random_event(simulation, timers))) {
@@ -35,7 +35,7 @@ SharedPrefix::SharedPrefix(Simulation& simulation, Instant until) {
     }
 }
 
-// Whether chance decides nothing but how long random timers and messages take.
+// Whether timeouts and message delays are the only random quantities in this configuration.
 bool SharedPrefix::can_share_prefix(const Simulation& simulation) {
     const SimulationConfig& config = *simulation.config_;
     const auto is_plain = [](const NodeConfig& node) {
@@ -51,7 +51,8 @@ bool SharedPrefix::can_share_prefix(const Simulation& simulation) {
            simulation.write_rules_.timers_after_write == 0 && !simulation.trace_;
 }
 
-// Keeps `timers` the random ones that are armed; false if one is drawn in an unusual way.
+// Updates `timers`, the list of armed timers with a random timeout, from the last event's effects.
+// Returns false if a timer uses a policy other than `redrawn`.
 bool SharedPrefix::track_timers(const Simulation& simulation, std::vector<RandomTimer>& timers) {
     for (const EffectBuffer::TimerChange& change : simulation.effects_->timers()) {
         const NodeId node = simulation.last_.node;
@@ -71,7 +72,8 @@ bool SharedPrefix::track_timers(const Simulation& simulation, std::vector<Random
     return true;
 }
 
-// The earliest moment at which something could happen, or not, by chance.
+// The earliest time at which a random timer could expire, or a message with a random delay could
+// arrive.
 Instant SharedPrefix::first_random_event(const Simulation& simulation,
                                          const std::vector<RandomTimer>& timers) {
     Instant first = Instant::never();
@@ -90,8 +92,8 @@ Instant SharedPrefix::first_random_event(const Simulation& simulation,
     return first;
 }
 
-// Those in flight, if their delays are random. None has arrived then, so that the draws of each
-// node go by the order in which it has sent.
+// Lists the messages in flight if their delays are random. In that case none has arrived yet, so a
+// message's position among its sender's messages gives the index of its random draw.
 std::vector<SharedPrefix::RandomMessage> SharedPrefix::random_messages(
     const Simulation& simulation) {
     std::vector<RandomMessage> messages;

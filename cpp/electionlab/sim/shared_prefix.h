@@ -1,8 +1,8 @@
-// How every trial of one configuration begins.
+// Speeds up trials by simulating their common beginning only once.
 //
-// Up to the first event that chance could move, trials differ only in the times at which their
-// random timers will expire and their messages will arrive. That part is run once. A trial copies
-// it and draws these times, which gives the same run, event for event, as to start from nothing.
+// Until the first event whose time is random, trials differ only in when their pending timers will
+// expire and their messages will arrive. Each trial copies that prefix and draws these times. The
+// result is exactly the run that it would get by starting from time 0.
 #pragma once
 
 #include <cstddef>
@@ -17,11 +17,11 @@ namespace electionlab {
 
 class SharedPrefix {
  public:
-    /// Runs the opening in `simulation`, but not beyond `until`.
+    /// Runs the shared prefix in `simulation`, but not beyond the time `until`.
     SharedPrefix(Simulation& simulation, Instant until);
 
-    /// Makes `simulation` a trial that has gone on to some moment not later than `until`; to time 0
-    /// where trials have nothing in common.
+    /// Starts a trial in `simulation` from the latest snapshot that is not after `until`. If there
+    /// is no such snapshot, the trial starts at time 0.
     void start(Simulation& simulation, std::uint64_t seed, std::uint64_t trial,
                Instant until) const;
 
@@ -40,7 +40,8 @@ class SharedPrefix {
         std::uint64_t order;
         std::uint64_t draw;
     };
-    /// After all events up to its time.
+    /// The simulation after all events of one instant, with the timers and messages that each trial
+    /// must draw again.
     struct Snapshot {
         Simulation simulation;
         std::vector<RandomTimer> timers;
@@ -55,7 +56,7 @@ class SharedPrefix {
                                       const std::vector<RandomTimer>& timers);
     static std::vector<RandomMessage> random_messages(const Simulation& simulation);
 
-    std::vector<Snapshot> snapshots_;  // ascending
+    std::vector<Snapshot> snapshots_;  // in order of time
 };
 
 }  // namespace electionlab

@@ -1,4 +1,4 @@
-// The simulated cluster: what is done to it from outside, now and by plan.
+// The part of `Simulation` that validates and executes actions and fault plans.
 #include <algorithm>
 #include <utility>
 
@@ -31,13 +31,13 @@ const Event& Simulation::apply(const Action& asked) {
             const NodeId node = action.target == Target::node
                                     ? action.node
                                     : resolve(action.target, action.kind, no_node, nullptr);
-            target_draws_ = draws;  // `carry_out` draws the same node again
+            target_draws_ = draws;  // so that `execute` draws the same node again
             if (node != no_node) {
                 (void)changed_options(node, action);
             }
         }
     } catch (...) {
-        target_draws_ = draws;  // nothing has changed
+        target_draws_ = draws;  // a rejected action must not consume random draws
         throw;
     }
     begin_event(RowKind::action, no_node);
@@ -46,7 +46,8 @@ const Event& Simulation::apply(const Action& asked) {
     return last_;
 }
 
-// What is done by hand to something that is not there.
+// Throws `InvalidArgument` if a manual action refers to a message, timer, node or time that is not
+// available.
 void Simulation::validate_action(const Action& action) {
     NodeId node = action.node;
     switch (action.kind) {
@@ -114,7 +115,8 @@ void Simulation::validate_action(const Action& action) {
     }
 }
 
-// The action with numbers in place of what stands for nodes, and for a message in flight.
+// Replaces the action's placeholder nodes with node ids, and its message kind with the number of a
+// message in flight.
 Action Simulation::resolve_action(Action action, NodeId trigger, const std::uint64_t* word) {
     std::uint64_t drawn = word != nullptr ? *word : 0;
     for (auto& group : action.groups) {
@@ -122,14 +124,17 @@ Action Simulation::resolve_action(Action action, NodeId trigger, const std::uint
             if (const Target target = target_of(node); target != Target::node) {
                 node = resolve(target, action.kind, trigger, word != nullptr ? &drawn : nullptr);
                 drawn = mix64(drawn);
-                for (auto& other : action.groups) {  // the leader against all: it is on one side
+                // Remove the resolved node from the other groups, as in "the leader against all
+                // nodes".
+                for (auto& other : action.groups) {
                     if (action.kind == ActionKind::partition && &other != &group) {
                         std::erase(other, node);
                     }
                 }
             }
         }
-        if (!action.has_message()) {  // there nobody means no message, and an empty group any
+        // A message filter must keep `no_node`, because an empty group would match every node.
+        if (!action.has_message()) {
             std::erase(group, no_node);
         }
     }
@@ -146,7 +151,8 @@ Action Simulation::resolve_action(Action action, NodeId trigger, const std::uint
     return action;
 }
 
-// `word` decides whom a random target means, in place of the run's own stream.
+// Executes an action, and returns whether it had an effect. If `word` is given, it selects a random
+// target instead of the run's own stream.
 bool Simulation::execute(const Action& asked, NodeId trigger, const std::uint64_t* word) {
     const std::optional<Action> resolved =
         asked.is_unresolved() ? std::optional(resolve_action(asked, trigger, word)) : std::nullopt;
@@ -154,7 +160,7 @@ bool Simulation::execute(const Action& asked, NodeId trigger, const std::uint64_
     const auto kind = static_cast<std::size_t>(action.kind);
     environment_changed_ |= action.kind != ActionKind::crash && action.kind != ActionKind::restart;
     ++counts_.asked[kind];
-    properties_hold_ = false;  // perhaps no more: a crash is no handler
+    properties_hold_ = false;  // an action may change any node, so the next check covers all
     const NodeId node = action.target == Target::node
                             ? action.node
                             : resolve(action.target, action.kind, trigger, word);
@@ -256,7 +262,8 @@ bool Simulation::execute(const Action& asked, NodeId trigger, const std::uint64_
     if (effective && action.kind >= ActionKind::partition && action.kind <= ActionKind::set_link) {
         update_connectivity();
     }
-    // A restart and a resume explain a change of leader within them: they have said so before it.
+    // Tell the monitor about the fault. `restart` and `resume` have already done so, because they
+    // can change the leader within the same step.
     if (effective && action.kind < ActionKind::deliver && action.kind != ActionKind::restart &&
         action.kind != ActionKind::resume) {
         monitor_.on_fault(now_);
@@ -287,7 +294,8 @@ NodeId Simulation::resolve(Target target, ActionKind kind, NodeId trigger,
             }
             return no_node;
         case Target::random: {
-            // A restart or a resume means one that is down or paused; all else one that is live.
+            // A restart picks a crashed node, and a resume picks a paused one. All other actions
+            // pick a live node.
             const auto fits = [&](NodeId node) {
                 const Slot& slot = slots_[node - 1];
                 return kind == ActionKind::restart  ? slot.started && !slot.up
@@ -325,13 +333,15 @@ bool Simulation::fire(NodeId node, std::uint32_t timer, NodeId about) {
     return true;
 }
 
-// A node that is down or paused does not hear who asks; one that is busy does when it is free.
+// Passes a command to a node. A node that is down or paused ignores it, and a busy node handles it
+// once it is free.
 bool Simulation::command(NodeId node, const Action& action) {
     const Slot& slot = slots_[node - 1];
     if (!has_.commands || !slot.up || slot.paused) {
         return false;
     }
-    // A new command lines up behind those that already wait, so that it cannot overtake them.
+    // A new command is queued behind the commands that are already waiting, so that it cannot
+    // overtake them.
     Instant turn = std::max(slot.busy_until, now_);
     bool behind = false;
     for (auto s = scheduled_.rbegin(); !action.waited && s != scheduled_.rend() && s->at <= turn;
@@ -348,8 +358,8 @@ bool Simulation::command(NodeId node, const Action& action) {
         when_free.target = Target::node;
         when_free.node = node;
         schedule(turn, std::make_shared<const Action>(std::move(when_free)));
-        --counts_
-              .asked[static_cast<std::size_t>(ActionKind::command)];  // counted when it is taken up
+        // The command is counted when it finally runs.
+        --counts_.asked[static_cast<std::size_t>(ActionKind::command)];
         return false;
     }
     handle_command(node, action);
@@ -360,7 +370,8 @@ void Simulation::run_plan(int number) {
     Plan& plan = plans_[static_cast<std::size_t>(number)];
     const auto stream = plan_stream(number);
     Action action = draw_plan_action(plan, number);
-    if (action.is_unresolved()) {  // what is repaired later is what it means now
+    // Resolve the targets now, so that the later repair applies to the same nodes.
+    if (action.is_unresolved()) {
         const std::uint64_t word = stream.word(plan.draws++);
         action = resolve_action(std::move(action), no_node, &word);
     }

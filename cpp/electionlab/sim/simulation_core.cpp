@@ -25,7 +25,7 @@ void SimulationCore::copy_run_from(const SimulationCore& other) {
     }
 }
 
-// Back to time 0; places for so many timers.
+// Resets the run to time 0, with `timers` timer slots.
 void SimulationCore::reset_core(std::uint64_t seed, std::uint64_t trial, std::size_t timers) {
     key_ = trial_key(seed, trial);
     now_ = {};
@@ -63,7 +63,8 @@ void SimulationCore::reset_core(std::uint64_t seed, std::uint64_t trial, std::si
         return c.clock_drift_ppb != c.clock_drift_max_ppb;
     };
     if (std::any_of(node_configs_.begin(), node_configs_.end(), drifts)) {
-        for (NodeId node = 1; node <= actors_; ++node) {  // a spread of rates is drawn once a trial
+        // If a node's drift is given as a range, each trial draws one value from it.
+        for (NodeId node = 1; node <= actors_; ++node) {
             if (drifts(node_config(node))) {
                 NodeConfig& c = own_config(node);
                 c.clock_drift_ppb = c.clock_drift_max_ppb = configured_drift(node);
@@ -91,7 +92,7 @@ NodeConfig& SimulationCore::own_config(NodeId node) {
     return node_configs_[node - 1];
 }
 
-// --- events and their rows ---
+// --- events and their trace rows ---
 
 TraceRow SimulationCore::row_of(RowKind kind, NodeId node, NodeId peer) const {
     TraceRow r;
@@ -113,7 +114,8 @@ void SimulationCore::add_row(RowKind kind, NodeId node, NodeId peer) {
     trace_->append(row_of(kind, node, peer));
 }
 
-// The row of an input shows the view after it; then come the handler's reasons.
+// Adds the trace row of the event that a node has just handled. The row holds the node's view after
+// the handler.
 void SimulationCore::add_input_row(std::int64_t body, std::int64_t sent_ns) {
     TraceRow r = row_of(last_.kind, last_.node, last_.peer);
     r.role = last_.view.role;
@@ -137,7 +139,7 @@ void SimulationCore::add_notes(NodeId node, std::span<const Note> notes) {
     }
 }
 
-// What a line about an action says besides its kind and its node.
+// The text of an action's trace row, apart from the action's kind and node.
 static std::string details_of(const Action& action) {
     if (action.kind == ActionKind::command) {
         const auto* fields = action.fields.get_if<Value::Dict>();
@@ -186,7 +188,7 @@ void SimulationCore::add_drop_row(NodeId to, NodeId from, std::int64_t number, s
     trace_->append(r);
 }
 
-// After the view changed, and with it what the monitor knows: violations beyond those known before.
+// Adds the trace rows for a view change, and for any violations after the first `known` ones.
 void SimulationCore::add_view_rows(NodeId node, const View& before, std::size_t known) {
     add_row(RowKind::view, node);
     if (node <= members_ && views_[node - 1].leads() && !before.leads()) {
@@ -213,7 +215,7 @@ void SimulationCore::report_violations(const std::vector<std::string>& names, st
     }
 }
 
-// --- looking ---
+// --- inspection ---
 
 void SimulationCore::add_scheduled(std::vector<OrderedPending>& all) const {
     for (auto s = scheduled_.rbegin(); s != scheduled_.rend(); ++s) {
@@ -221,7 +223,7 @@ void SimulationCore::add_scheduled(std::vector<OrderedPending>& all) const {
         e.kind = PendingEvent::Kind::action;
         e.at = s->at;
         e.fields = s->action->to_value();
-        all.push_back({std::move(e), 0});  // before everything else of its instant
+        all.push_back({std::move(e), 0});  // actions come first within their instant
     }
 }
 
@@ -306,7 +308,7 @@ void SimulationCore::hash_environment(std::uint64_t& hash) const {
     }
 }
 
-// --- what is done later ---
+// --- deferred actions ---
 
 bool SimulationCore::defer(const Action& action) {
     if (action.kind == ActionKind::at) {
@@ -370,7 +372,8 @@ void SimulationCore::repair_later(const Action& action, NodeId node, Duration af
             if (action.drift_ppb) {
                 repair.drift_ppb = configured_drift(node);
             }
-            if (action.clock_offset) {  // to what it would show if nobody had touched it
+            // Restore the offset that the clock would have had without the fault.
+            if (action.clock_offset) {
                 const std::int64_t then = (now_ + after).ns;
                 repair.clock_offset =
                     config_->node(node).clock_offset +
@@ -405,7 +408,7 @@ void SimulationCore::repair_later(const Action& action, NodeId node, Duration af
     if (action.kind != ActionKind::set_link) {
         return;
     }
-    // Links that were made unlike the others get back what is their own.
+    // Links that have an override in the configuration get that override back.
     const auto between = [&](NodeId from, NodeId to) {
         const auto in = [](const std::vector<NodeId>& group, NodeId id) {
             return std::find(group.begin(), group.end(), id) != group.end();
@@ -424,7 +427,7 @@ void SimulationCore::repair_later(const Action& action, NodeId node, Duration af
     }
 }
 
-// An event that asks for an action and does nothing; every event has a row.
+// Records an action that is skipped. It still gets a trace row, because every step must have one.
 void SimulationCore::skip_action(ActionKind kind, NodeId node, std::string_view why) {
     ++counts_.asked[static_cast<std::size_t>(kind)];
     last_.node = node;
@@ -443,8 +446,9 @@ RandomStream SimulationCore::plan_stream(int number) const {
                          Purpose::fault_plan, static_cast<std::uint32_t>(number));
 }
 
-// The plan's action with what is left open drawn from the seed: the sides of a partition (each
-// node tosses a coin; the first two nodes of a shuffled order are kept apart) or the ends of a cut.
+// Returns the plan's action, with random nodes if the plan names none. A cut gets two different
+// nodes as its ends. A partition puts two different nodes on opposite sides, and every other node
+// on a random side.
 Action SimulationCore::draw_plan_action(Plan& plan, int number) {
     Action action = *plan.plan.action;
     const auto stream = plan_stream(number);
@@ -595,7 +599,8 @@ bool SimulationCore::change_links(const Action& action) {
 
 // --- clocks ---
 
-// The first moment at which a node's clock has gone on by so much: never early by that clock.
+// The earliest true time at which the node's clock has advanced by `local`. It rounds up, so that a
+// timer never fires early by that clock.
 Instant SimulationCore::after_local(NodeId node, Duration local) const {
     const Instant since = clock_since_[node - 1];
     const std::int64_t span = (now_ - since).ns, rate = clock_rate(node);
@@ -603,7 +608,8 @@ Instant SimulationCore::after_local(NodeId node, Duration local) const {
     return since + Duration{std::max(end, span)};
 }
 
-// The rate of a node's clock as configured; of a spread, what was drawn for this trial.
+// The configured drift of a node's clock. If the configuration gives a range, this is the value
+// drawn for this trial.
 std::int64_t SimulationCore::configured_drift(NodeId node) const {
     const NodeConfig& c = config_->node(node);
     return c.clock_drift_ppb == c.clock_drift_max_ppb
@@ -612,7 +618,7 @@ std::int64_t SimulationCore::configured_drift(NodeId node) const {
                                  c.clock_drift_ppb, c.clock_drift_max_ppb);
 }
 
-// A span of the node's own clock, drawn by the less common policies.
+// Draws a timeout on the node's own clock, for any policy other than `redrawn`.
 Duration SimulationCore::draw_by_policy(const TimerSpec& spec, std::uint64_t word, NodeId node,
                                         Instant clock) const {
     switch (spec.policy) {
@@ -620,7 +626,8 @@ Duration SimulationCore::draw_by_policy(const TimerSpec& spec, std::uint64_t wor
             return {uniform_integer(word, spec.min.ns, spec.max.ns)};
         case TimeoutPolicy::quantised_per_term:
         case TimeoutPolicy::quantised: {
-            // The timer counts the node's ticks, which run whatever it does: the first comes early.
+            // The node's ticker runs independently of the timer, so the first tick comes after less
+            // than a full period.
             const std::int64_t tick = spec.tick.ns;
             const auto phase =
                 uniform_integer(random_stream(key_, node, Purpose::clock).word(0), 0, tick - 1);

@@ -1,6 +1,7 @@
-// What a simulation is made of besides its protocol: time, links, timers, schedules, measures.
+// The protocol-independent part of a simulation: time, links, timers, scheduled actions and
+// measures.
 //
-// simulation.cpp handles the events.
+// The event loop is in simulation.cpp.
 #pragma once
 
 #include <cstddef>
@@ -31,10 +32,10 @@
 
 namespace electionlab {
 
-/// In place of the number of a body.
+/// A slot index that means "none".
 inline constexpr std::uint32_t no_slot = ~std::uint32_t{0};
 
-/// What every run changes.
+/// The part of a simulation's state that changes in every run.
 class RunState {
  protected:
     struct Scheduled {
@@ -43,7 +44,9 @@ class RunState {
         std::shared_ptr<const Action> action;
         NodeId trigger = no_node;
         int plan = -1;
-        std::uint32_t episode = 0;  // of a repair: the crash or pause of the node that it ends
+        // For a repair, the number of the crash or pause that it ends. A repair of an earlier one
+        // is skipped.
+        std::uint32_t episode = 0;
 
         /// Whether this is a command that waits until the node is free.
         [[nodiscard]] bool waits_for(NodeId node) const {
@@ -51,7 +54,7 @@ class RunState {
         }
     };
 
-    std::uint64_t key_ = 0;  // of this trial's random streams
+    std::uint64_t key_ = 0;  // the key from which this trial's random streams derive
     Instant now_;
     std::int64_t step_ = 0;
     std::int64_t completed_step_ = 0;
@@ -61,16 +64,18 @@ class RunState {
     CopiedList<View> views_;
     TimerTable timers_;
     EventQueue queue_;
-    std::uint32_t first_free_ = no_slot;  // a list through the bodies
-    CopiedList<Scheduled> scheduled_;     // latest first
-    std::uint64_t broken_ = 0;            // which properties: each is reported once
+    std::uint32_t first_free_ = no_slot;  // the head of the free list of event slots
+    CopiedList<Scheduled> scheduled_;     // sorted by time, latest first
+    std::uint64_t broken_ = 0;  // one bit per violated property, so that each is reported once
 
     Monitor monitor_;
     Event last_;
-    bool view_changed_ = false;  // with a leader, since the loop last looked
+    // A view has changed while there was a leader, and the stop condition has not been tested
+    // since.
+    bool view_changed_ = false;
 };
 
-/// What is counted for whoever asks, and decides nothing.
+/// Statistics that are only reported, and never influence the run.
 class Counters {
  public:
     struct Traffic {
@@ -82,20 +87,23 @@ class Counters {
  protected:
     FaultCounts counts_;
     std::vector<Traffic> by_kind_;
-    std::int64_t led_traffic_ = 0;  // of leaderships that are over, less what came before others
+    // The messages sent and received by leaders. For each current leader, it includes minus its
+    // total at the start of its leadership.
+    std::int64_t led_traffic_ = 0;
     std::int64_t drops_[drop_reasons] = {};
 };
 
-/// What a run changes only when somebody interferes, or when something must wait.
+/// The part of a simulation's state that changes only through actions, or when events must be
+/// queued at a node.
 class Environment {
  protected:
-    // What waits at a node, first come, first served: a list through the bodies.
+    // The FIFO queue of events at a paused or busy node, as a linked list of event slots.
     struct Inbox {
         std::uint32_t first = no_slot;
         std::uint32_t last = no_slot;
-        std::uint32_t wakeup = no_slot;  // the place of the turn; none while it is paused
-        bool in_progress = false;        // the node is at the first, which takes its time
-        Duration left{};                 // of that time, while a pause stops it
+        std::uint32_t wakeup = no_slot;  // the slot of the node's wakeup event, if it has one
+        bool in_progress = false;        // the node is processing the first message
+        Duration left{};                 // the remaining processing time, while the node is paused
     };
     struct Trigger {
         std::shared_ptr<const Action> when;
@@ -107,35 +115,36 @@ class Environment {
         std::uint64_t draws = 0;
     };
 
-    std::vector<NodeConfig> node_configs_;  // one for all, as long as they are alike
+    std::vector<NodeConfig> node_configs_;  // a single entry while all nodes have the same one
     OptionsByNode own_options_;
-    std::vector<Instant> clock_since_;  // when a clock's rate last changed
+    std::vector<Instant> clock_since_;  // when each node's clock rate last changed
     std::vector<Inbox> inboxes_;
     Network network_;
-    std::vector<QueueKey> held_messages_;  // messages that a pause keeps from leaving, in order
+    std::vector<QueueKey> held_messages_;  // outgoing messages held back by a pause, in order
     std::vector<Trigger> triggers_;
     std::vector<Plan> plans_;
-    PerLink<Instant> last_arrival_;      // FIFO links
-    PerLink<Instant> cut_since_;         // links that are cut
-    PerLink<std::int64_t> last_number_;  // to count overtaken messages
+    PerLink<Instant> last_arrival_;      // the latest arrival time on each FIFO link
+    PerLink<Instant> cut_since_;         // when each cut link was cut
+    PerLink<std::int64_t> last_number_;  // the highest message number to arrive on each link
     bool tracks_overtaking_ = false;
     bool message_triggers_ = false;
-    bool environment_changed_ = false;  // since time 0
+    bool environment_changed_ = false;  // whether this state may differ from that at time 0
 };
 
 class SimulationCore : public Counters, protected RunState, protected Environment {
  public:
-    /// Lets time pass without events; not past the next one.
+    /// Advances the clock to `t`, which must not be later than the next event.
     void wait_until(Instant t) {
         EL_ASSERT(t >= now_ && t <= next_time());
         now_ = t;
     }
 
-    // --- looking ---
+    // --- inspection ---
 
     [[nodiscard]] Instant now() const { return now_; }
     [[nodiscard]] std::int64_t steps() const { return step_; }
-    /// The last step that was carried out to its end: `steps()`, or one less after a handler threw.
+    /// The last step that ran to completion. It equals `steps()`, or is one less if a handler
+    /// threw.
     [[nodiscard]] std::int64_t last_completed_step() const { return completed_step_; }
     [[nodiscard]] NodeId members() const { return members_; }
     [[nodiscard]] NodeId actors() const { return actors_; }
@@ -146,24 +155,25 @@ class SimulationCore : public Counters, protected RunState, protected Environmen
     [[nodiscard]] const SimulationConfig& config() const { return *config_; }
     [[nodiscard]] const Network& network() const { return network_; }
     [[nodiscard]] const FaultCounts& fault_counts() const { return counts_; }
-    /// To be asked in a condition to stop that is asked after every event.
+    /// The most recent event. It is complete only after `step`, `apply`, or inside a stop condition
+    /// of `run`, because the fast path does not fill it in.
     [[nodiscard]] const Event& last_event() const { return last_; }
-    /// Sums of time in the measures reach up to now after this.
+    /// Updates the durations in the measures up to the current time.
     void settle() { monitor_.advance(now_); }
 
     [[nodiscard]] std::int64_t messages_sent() const { return next_message_ - 1; }
     [[nodiscard]] const std::vector<Traffic>& traffic_by_kind() const { return by_kind_; }
     [[nodiscard]] const std::int64_t* drops_by_reason() const { return drops_; }
 
-    /// When the next event is due; `Instant::never()` when there is none.
+    /// When the next event is due, or `Instant::never()` if there is none.
     [[nodiscard]] Instant next_time();
 
  protected:
     static constexpr std::int64_t billion = 1'000'000'000;
 
-    // A turn is the moment at which a node goes on with the first in its line.
+    // A wakeup is the event at which a node takes the next entry from its inbox.
     enum class PendingKind : std::uint8_t { start, message, timer, wakeup };
-    // A trace pointer that copies as "none": a fork must never write into its parent's trace.
+    // A trace pointer that is not copied, because a fork must never write into its parent's trace.
     struct Recorder {
         Trace* pointer = nullptr;
         Recorder() = default;
@@ -175,7 +185,8 @@ class SimulationCore : public Counters, protected RunState, protected Environmen
         explicit operator bool() const { return pointer != nullptr; }
         Trace* operator->() const { return pointer; }
     };
-    // What may happen next, and its place among what happens at the same instant.
+    // A pending event, with the sequence number that orders it among the events of the same
+    // instant.
     struct OrderedPending {
         PendingEvent event;
         std::uint64_t order;
@@ -194,13 +205,13 @@ class SimulationCore : public Counters, protected RunState, protected Environmen
     SimulationCore& operator=(const SimulationCore&);
     ~SimulationCore();
 
-    /// Goes on from where `other` is, a run of the same configuration whose surroundings are as
-    /// they were at time 0. Tallies go on from where they are: no trial tells them.
+    /// Copies the state of `other`, which must have the same configuration and an unchanged
+    /// `Environment`. The counters are not copied, because trials do not report them.
     void copy_run_from(const SimulationCore& other);
     void reset_core(std::uint64_t seed, std::uint64_t trial, std::size_t timers);
 
-    // --- events and their rows ---
-    // `unseen`: nobody will ask what it was.
+    // --- events and their trace rows ---
+    // Starts a new step. The fast path skips the details of the event, because nothing reads them.
     EL_HOT void begin_event(RowKind kind, NodeId node, bool fast_path = false) {
         ++step_;
         last_.node = node;
@@ -225,31 +236,33 @@ class SimulationCore : public Counters, protected RunState, protected Environmen
     [[nodiscard]] TraceRow row_of(RowKind kind, NodeId node, NodeId peer) const;
     void add_row(RowKind kind, NodeId node, NodeId peer = no_node);
     EL_COLD void add_view_rows(NodeId node, const View& before, std::size_t known);
-    // The row of an input; of a message: its body, and when it left.
+    // Adds the trace row of a handled event. For a message, `body` locates its fields and `sent_ns`
+    // is when it was sent.
     void add_input_row(std::int64_t body, std::int64_t sent_ns);
     void add_notes(NodeId node, std::span<const Note> notes);
     void add_action_row(const Action& action, NodeId node);
     void add_drop_row(NodeId to, NodeId from, std::int64_t number, std::size_t kind,
                       DropReason reason, std::int64_t body);
-    // A bit for each of `names` that is broken.
+    // Reports a violation of names[i] for each bit i that is set in `broken`.
     void report_violations(const std::vector<std::string>& names, std::uint64_t broken,
                            NodeId node);
     [[nodiscard]] std::vector<PendingEvent> in_order(std::vector<OrderedPending> all) const;
     void add_scheduled(std::vector<OrderedPending>& all) const;
-    // What is due, in the order in which it is.
+    // All queued events and armed timers, in the order in which they are due.
     [[nodiscard]] std::vector<Due> due_events() const;
-    // Links, schedules, triggers and plans.
+    // Hashes the links, scheduled actions, triggers and fault plans.
     void hash_environment(std::uint64_t& hash) const;
     void hash_config(std::uint64_t& hash, NodeId node) const;
 
-    // --- what is done later ---
+    // --- deferred actions ---
     bool defer(const Action& action);
     void skip_action(ActionKind kind, NodeId node, std::string_view why);
     [[nodiscard]] RandomStream plan_stream(int number) const;
     Action draw_plan_action(Plan& plan, int number);
     void schedule(Instant at, std::shared_ptr<const Action> action, NodeId trigger = no_node,
                   int plan = -1, std::uint32_t episode = 0);
-    // `episode`: of the crash or pause that is repaired.
+    // Schedules the action that undoes a fault. `episode` is the number of the crash or pause that
+    // it ends.
     void repair_later(const Action& action, NodeId node, Duration after, std::uint32_t episode);
     [[nodiscard]] bool is_meant(const Condition& condition, NodeId node) const {
         return condition.node == no_node || condition.node == node ||
@@ -261,17 +274,17 @@ class SimulationCore : public Counters, protected RunState, protected Environmen
     // --- links ---
     // Tells the monitor whether a leader has links both ways to a majority of live members.
     void update_connectivity();
-    // A member that has never started is down or paused now.
+    // Tells the monitor that a member has crashed or was paused before its start.
     void note_never_started(NodeId node);
     bool set_cut(NodeId from, NodeId to, bool cut);
     bool cut_links(const Action& action, bool cut);
     bool partition(const Action& action);
-    // Without regard to what is in flight.
+    // Applies a `set_link` action. Messages that are already in flight are not affected.
     bool change_links(const Action& action);
 
     // --- clocks ---
-    /// a * b / c, rounded down (or up by `more` = c - 1), for a >= 0; does not overflow for a up to
-    /// 2^60 and b, c from 0.5e9 to 1.5e9, as they are here.
+    /// Computes a * b / c for a >= 0, rounded down, or up if `more` is c - 1. It does not overflow
+    /// for a <= 2^60 and clock rates b and c between 0.5e9 and 1.5e9.
     static std::int64_t scaled(std::int64_t a, std::int64_t b, std::int64_t c,
                                std::int64_t more = 0) {
         return (a / c) * b + ((a % c) * b + more) / c;
@@ -279,23 +292,23 @@ class SimulationCore : public Counters, protected RunState, protected Environmen
     [[nodiscard]] std::int64_t clock_rate(NodeId node) const {
         return billion + node_config(node).clock_drift_ppb;
     }
-    /// How far a node's clock goes in a span of true time that begins at `clock_since_`.
+    /// How far a node's clock advances during `span` nanoseconds of true time after `clock_since_`.
     [[nodiscard]] std::int64_t local_span(NodeId node, std::int64_t span) const {
         return scaled(span, clock_rate(node), billion);
     }
     [[nodiscard]] Instant after_local(NodeId node, Duration local) const;
     [[nodiscard]] std::int64_t configured_drift(NodeId node) const;
-    // A span of the node's own clock, which shows `clock`, by one of the less common policies.
-    // `word` is the random number that decides it.
+    // Draws a timeout from the random number `word`, for any policy other than `redrawn`. `clock`
+    // is the current reading of the node's clock.
     [[nodiscard]] Duration draw_by_policy(const TimerSpec& spec, std::uint64_t word, NodeId node,
                                           Instant clock) const;
 
-    // --- small things ---
+    // --- helpers ---
     std::uint64_t next_order() { return order_++; }
     [[nodiscard]] const NodeConfig& node_config(NodeId node) const {
         return node_configs_[node_configs_.size() == 1 ? 0 : node - 1];
     }
-    // To be changed.
+    // A node's configuration, for modification. The first call gives every node its own copy.
     NodeConfig& own_config(NodeId node);
 
     std::shared_ptr<const SimulationConfig> config_;

@@ -1,4 +1,5 @@
-// Why nobody leads, in words: what makes a leader impossible, and what only makes one unlikely.
+// Explains why a cluster has no leader, which can be because an election is impossible or merely
+// unlikely.
 
 #include <algorithm>
 #include <cmath>
@@ -17,7 +18,6 @@ constexpr std::string_view impossible = "no leader is possible: ";
 
 bool is_up(const View& view) { return view.role != Role::down && view.role != Role::paused; }
 
-// What a distribution gives in half of all cases.
 Duration median(const Distribution& distribution) {
     return distribution.draw(std::uint64_t{1} << 63);
 }
@@ -26,7 +26,7 @@ std::string whole_ms(Duration duration) {
     return std::to_string(std::llround(duration.to_ms())) + " ms";
 }
 
-// The longest duration that an option stands for: a number of ms, or the second of a pair.
+// The value of a duration option in milliseconds, or its upper end if it is a range.
 double max_ms(const Value& option) {
     const auto* pair = option.get_if<Value::List>();
     const Value& last = pair != nullptr && !pair->empty() ? pair->back() : option;
@@ -60,7 +60,8 @@ std::string Simulation::why_no_voter_quorum(std::span<const View> views) const {
 
 std::string Simulation::why_no_quorum(std::span<const View> views) const {
     if (auto why = protocol_->why_no_leader(options_.get(), views)) {
-        for (const auto& [node, own] : own_options_) {  // its own options may allow a leader
+        // A node with its own options may still be able to win.
+        for (const auto& [node, own] : own_options_) {
             if (protocol_->why_no_leader(own.all.get(), views).value_or("").empty()) {
                 return "";
             }
@@ -85,7 +86,7 @@ std::vector<NodeId> Simulation::needed_services() const {
     for (const ActorKind& kind : protocol_->actors(options_.get(), members_)) {
         for (NodeId left = kind.count; left > 0; --left) {
             ++node;
-            if (kind.name != "resource") {  // leaders work on it; they are elected without it
+            if (kind.name != "resource") {  // an election does not need the resource
                 services.push_back(node);
             }
         }
@@ -101,14 +102,14 @@ bool Simulation::linked(NodeId a, NodeId b) const {
 }
 
 std::string Simulation::why_no_leader() const {
-    NodeId waiting = 0;  // to be switched on
+    NodeId waiting = 0;  // the members that have not started yet
     NodeId paused = 0;
     for (NodeId node = 1; node <= members_; ++node) {
         const Slot& slot = slots_[node - 1];
         paused += slot.paused;
         waiting += !slot.up && !slot.started;
     }
-    if (waiting > 0 && now_ == Instant{}) {  // most are switched on at this instant
+    if (waiting > 0 && now_ == Instant{}) {  // the nodes are just about to start
         return "";
     }
     if (std::ranges::none_of(views(), is_up)) {
@@ -130,7 +131,7 @@ std::string Simulation::why_no_leader() const {
     if (!network_.may_be_partitioned()) {
         return "";
     }
-    // Is there a node with links to all that an election needs?
+    // Look for a node that has links to a quorum and to all the services that an election needs.
     for (NodeId node = 1; node <= members_; ++node) {
         if (!is_up(view(node)) ||
             !std::ranges::all_of(services, [&](NodeId service) { return linked(node, service); })) {
@@ -162,7 +163,8 @@ std::optional<Duration> Simulation::median_round_trip() const {
     };
     const std::vector<NodeId> services = needed_services();
     const std::size_t answers = description_->about.majority ? quorum_size(members_) - 1 : 1;
-    constexpr NodeId most = 50;  // nodes that are asked: in a large cluster they are much alike
+    // Examine only this many nodes, because the nodes of a large cluster are much alike.
+    constexpr NodeId most = 50;
     std::optional<Duration> shortest;
     for (NodeId node = 1; node <= std::min(members_, most); ++node) {
         std::vector<Duration> trips;
@@ -188,7 +190,8 @@ std::string Simulation::what_hinders() const {
     const Value options = protocol_->options_to_value(options_.get());
     const auto* const named = options.get_if<Value::Dict>();
     for (const std::string_view word :
-         {"timeout", "ttl", "retry"}) {  // what ends a wait for an answer
+         // Options with these words in their names limit how long a node waits for a reply.
+         {"timeout", "ttl", "retry"}) {
         for (const auto& [name, value] : named != nullptr ? *named : Value::Dict{}) {
             const double limit = max_ms(value);
             if (trip && name.ends_with("_ms") && name.find(word) != std::string::npos &&
@@ -205,7 +208,8 @@ std::string Simulation::what_hinders() const {
                " % of all messages were lost";
     }
     const auto candidacies = monitor_.measures().candidacies;
-    if (!description_->about.majority) {  // `why_no_leader` cannot tell which nodes it needs
+    // Without a majority rule, `why_no_leader` cannot know which nodes the protocol needs.
+    if (!description_->about.majority) {
         if (const NodeId missing = members_ - monitor_.live_members(); missing > 0) {
             return std::to_string(missing) + " of " + std::to_string(members_) + " nodes " +
                    (missing == 1 ? "is" : "are") + " down or paused";

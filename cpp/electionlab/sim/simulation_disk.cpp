@@ -1,4 +1,4 @@
-// The simulated cluster: disks, and what is known of their writes.
+// The part of `Simulation` that models disk writes and their delays.
 #include <algorithm>
 #include <utility>
 
@@ -6,14 +6,15 @@
 
 namespace electionlab {
 
-// Writes the disk and keeps account of what is known of it; returns when messages may leave.
+// Starts the write that the handler requested, if any, and updates the published disk. Returns when
+// the handler's messages may be sent.
 Instant Simulation::use_disk(NodeId node, Slot& slot) {
     const Instant leaves = effects_->persists() ? write(node) : std::max(now_, slot.disk_ready);
     if (has_.invariants) {
         if (!effects_->has_sends()) {
             return leaves;
         }
-        settle_writes(now_);  // what was written before is known before this
+        settle_writes(now_);  // apply earlier writes first
         if (!protocol_->disk_type().equal(published_of(slot), cell_of(slot))) {
             if (leaves == now_) {
                 copy_disk(published_of(slot), cell_of(slot));
@@ -25,12 +26,12 @@ Instant Simulation::use_disk(NodeId node, Slot& slot) {
     return leaves;
 }
 
-// Begins a durable write; returns when it is done.
+// Starts a durable write, and returns the time at which it finishes.
 Instant Simulation::write(NodeId node) {
     Slot& slot = slots_[node - 1];
     const Distribution& delay = node_config(node).write_delay;
     if (!writes_.empty()) {
-        settle_writes(now_);  // an older write must not come after this one
+        settle_writes(now_);  // an older write must not overwrite this one
     }
     if (delay.is_zero() && slot.disk_ready <= now_) {
         copy_disk(stable_of(slot), cell_of(slot));
@@ -60,7 +61,7 @@ Instant Simulation::write(NodeId node) {
     return done;
 }
 
-// Whether the node handles nothing during the write that its handler has just asked for.
+// Whether the node is blocked during the write that its handler has just requested.
 bool Simulation::write_blocks(NodeId node) const {
     const WriteRules rules = write_rules(node);
     for (const EffectBuffer::Head& head : effects_->sends()) {
@@ -77,7 +78,7 @@ void Simulation::add_write(const Write& write) {
     copy_disk(Cells<Write>::value(added), cell(write.node));
 }
 
-// Takes note of the writes that are done by now, oldest first.
+// Applies the writes that have finished by the time `t`, oldest first.
 void Simulation::settle_writes(Instant t) {
     writes_.erase_if([&](const Write& write) {
         if (write.done > t) {
@@ -95,7 +96,8 @@ void Simulation::settle_writes(Instant t) {
 
 const void* Simulation::durable(NodeId node) const {
     const void* disk = protocol_->node_type().stable(cell(node));
-    for (std::size_t i = 0; i < writes_.size(); ++i) {  // oldest first
+    // The writes are in order of age, so the newest finished one wins.
+    for (std::size_t i = 0; i < writes_.size(); ++i) {
         const Write& write = writes_[i];
         if (write.node == node && write.persists && write.done <= now_) {
             disk = Cells<Write>::value(write);

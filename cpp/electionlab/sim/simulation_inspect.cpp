@@ -1,4 +1,4 @@
-// The simulated cluster: looking without touching: what may happen next, and the fingerprint.
+// The part of `Simulation` that reports its state: pending events, traffic and the fingerprint.
 #include <algorithm>
 #include <utility>
 
@@ -141,7 +141,8 @@ std::int64_t Simulation::leader_traffic() const {
     return sum;
 }
 
-// Order numbers count as the order that they give, not as numbers: only that decides anything.
+// Sequence numbers are not hashed. Only the order that they define is, because their values do not
+// affect the run.
 std::uint64_t Simulation::fingerprint() const {
     std::uint64_t hash = golden_gamma;
     const auto word = [&](auto value) { hash_word(hash, static_cast<std::uint64_t>(value)); };
@@ -155,8 +156,8 @@ std::uint64_t Simulation::fingerprint() const {
             protocol_->message_type().hash(hash, message_of(p));
             word(p.sent.ns);
             word(p.tags.copy << 1 | std::uint8_t{p.tags.sent_into_cut});
-        } else if (p.tags.kind ==
-                   PendingKind::timer) {  // that waits: only whether it is stale matters
+        } else if (p.tags.kind == PendingKind::timer) {
+            // For a queued timer, hash whether it is stale instead of its sequence number.
             const std::size_t timer = slot_of(p.to, p.timer, p.from);
             word(p.from);
             const bool stale = timers_.at(timer).order != static_cast<std::uint64_t>(p.number);

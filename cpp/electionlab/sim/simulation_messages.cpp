@@ -1,4 +1,5 @@
-// The simulated cluster: messages that are lost, copied, overtaken, or chosen by hand.
+// The part of `Simulation` that loses, duplicates and reorders messages, and applies actions to
+// them.
 #include <algorithm>
 #include <utility>
 
@@ -21,7 +22,8 @@ void Simulation::send_through_faults(NodeId from, NodeId to, std::uint32_t kind,
 
     Instant arrives = leaves + link.delay.draw(stream, draw + 1);
     DropReason lost = DropReason::none;
-    if (leaves == now_ && network_.is_cut(from, to)) {  // else it is judged when it leaves
+    // A message that waits for a disk write is checked against cuts later.
+    if (leaves == now_ && network_.is_cut(from, to)) {
         lost = DropReason::cut;
         ++counts_.cut;
     } else if (link.loss > 0 && chance(stream.word(draw), link.loss)) {
@@ -80,8 +82,8 @@ Instant& Simulation::last_arrival(NodeId from, NodeId to) {
     return last_arrival_.at(from, to);
 }
 
-// When the last message that has already left on a link arrives. A message that does not wait for
-// the disk stays behind that one, but passes those that do wait.
+// The latest arrival time among the messages that have already left on a link. A message that does
+// not wait for the disk must arrive after that time, but it may overtake messages that still wait.
 Instant Simulation::link_clear_at(NodeId from, NodeId to) const {
     Instant last;
     queue_.for_each([&](const QueueKey& key) {
@@ -125,7 +127,7 @@ void Simulation::drop_at_arrival(std::uint32_t slot, DropReason reason) {
     free_slot(slot, what);
 }
 
-// What is lost as part of another event.
+// Drops a message as part of the current event, without a step of its own.
 void Simulation::lose(std::uint32_t slot, DropReason reason) {
     const Pending& what = bodies_[slot];
     ++drops_[static_cast<std::size_t>(reason)];
@@ -135,7 +137,7 @@ void Simulation::lose(std::uint32_t slot, DropReason reason) {
     free_slot(slot);
 }
 
-// Of the messages that an action may mean, the one that is due first.
+// Finds the earliest message in flight that matches an action.
 std::optional<QueueKey> Simulation::find_message(const Action& which) const {
     const auto is_end = [&](std::size_t end, NodeId node) {
         return which.groups.size() <= end || which.groups[end].empty() ||
@@ -234,7 +236,7 @@ void Simulation::throw_no_such_message(const Action& which) const {
 bool Simulation::act_on_message(const Action& action) {
     const std::optional<QueueKey> key = find_message(action);
     if (!key || (action.kind == ActionKind::deliver && !has_left(key->slot()))) {
-        return false;  // a scheduled action: the message is gone by now, or still to come
+        return false;  // the action was scheduled, and its message is gone or has not left yet
     }
     const std::uint32_t slot = key->slot();
     const Instant due{key->at};
@@ -268,7 +270,7 @@ bool Simulation::act_on_message(const Action& action) {
         queue_.push(QueueKey::make(due + action.duration, next_order(), slot));
         return action.duration.ns > 0;
     }
-    // What happens to the message is this very step, not a step after the action's.
+    // The drop or delivery begins a step, which replaces the action's own step.
     queue_.remove(slot);
     --step_;
     if (action.kind == ActionKind::drop) {
@@ -279,8 +281,9 @@ bool Simulation::act_on_message(const Action& action) {
     return true;
 }
 
-// Before links are healed: messages that left into a cut one will be lost all the same. A message
-// leaves when the write before it is done, at the beginning of that instant.
+// Called before links are healed. It marks the messages that waited for a disk write and then left
+// while their link was cut, so that they are still lost. Such a message leaves at the very start of
+// the instant in which the write finishes.
 void Simulation::mark_sent_into_cut() {
     if (network_.cuts() == 0) {
         return;
@@ -294,7 +297,8 @@ void Simulation::mark_sent_into_cut() {
     });
 }
 
-// What is in flight arrives before what is sent from now on, on links that are FIFO.
+// Called after links have changed. On FIFO links, it ensures that new messages arrive after those
+// already in flight.
 void Simulation::keep_order_of_links() {
     const auto note = [&](const QueueKey& key) {
         const Pending& p = bodies_[key.slot()];

@@ -1,4 +1,5 @@
-// The simulated cluster: what is done to a node: crash, restart, pause, resume, another clock.
+// The part of `Simulation` that applies actions to a node, such as crash, restart, pause and clock
+// changes.
 #include <algorithm>
 #include <utility>
 
@@ -27,7 +28,7 @@ void Simulation::follow_configuration() {
     }
 }
 
-// The place of a node's start that is still to come.
+// The slot of a node's pending start event, or `no_slot` if it has none.
 std::uint32_t Simulation::find_start(NodeId node) const {
     std::uint32_t start = no_slot;
     queue_.for_each([&](const QueueKey& key) {
@@ -46,16 +47,17 @@ bool Simulation::start(NodeId node, Duration after) {
     if (step_ == 0 || after.ns > 0) {
         queue_.push(QueueKey::make(now_ + after, next_order(), place));
     } else {
-        --step_;  // this very step
+        --step_;  // the start event replaces the action's own step
         handle_slow_path(place);
     }
     return true;
 }
 
-// Time passes at one node only: its clocks go on, and what its timers wait for comes nearer. Those
-// that run out expire in this very step, one after the other, and so do those that they set anew.
+// Advances time by `span` for one node only, which moves its clocks and brings its timers closer.
+// All timers that expire within the span fire in order in this one step, including those that their
+// handlers set.
 bool Simulation::pass_time(NodeId node, Duration span) {
-    constexpr int most = 100'000;  // of a timer that takes no time and sets itself again
+    constexpr int most = 100'000;  // stops a timer of length 0 that keeps setting itself
     const auto pass = [&](Duration part) {
         slots_[node - 1].clock_offset += Duration{scaled(part.ns, clock_rate(node), billion)};
         for (std::size_t place = first_slot(node); place < first_slot(node + 1); ++place) {
@@ -102,7 +104,8 @@ bool Simulation::set_timer(NodeId node, const Action& action) {
     return true;
 }
 
-// What is set counts as written, and as known to all: only what follows is judged.
+// Overwrites fields of a node's state. The new disk counts as durable and published, so the
+// invariants apply only to later changes.
 bool Simulation::set_state(NodeId node, const Action& action) {
     Slot& slot = slots_[node - 1];
     if (!slot.up) {
@@ -146,7 +149,8 @@ bool Simulation::set_options(NodeId node, const Action& action) {
     return std::exchange(own_options_[node], changed).given != changed.given;
 }
 
-// Gives each timer its stream now, so that `arm` need not look for a seed.
+// Sets the random stream of each of the node's timers now, so that `arm` need not check for a
+// `timeout_seed`.
 void Simulation::seed_timeouts(NodeId node) {
     for (std::size_t slot = first_slot(node); slot < first_slot(node + 1); ++slot) {
         const auto place = layout_.place(slot);
@@ -194,16 +198,17 @@ bool Simulation::crash(NodeId node) {
     }
     ++slot.incarnation;
     slot.paused = false;
-    if (!slot.plain) {  // else nothing waits there
+    if (!slot.plain) {  // the inbox of a plain node is empty
         clear_inbox(node);
     }
-    if (!slot.up) {  // it does not start
+    if (!slot.up) {  // the node has not started yet, so cancel its start
         slot.started = true;
         if (const std::uint32_t start = find_start(node); start != no_slot) {
             queue_.remove(start);
             free_slot(start);
         }
-        if (config_->initial_leader != no_node) {  // it ran before time 0, and wrote its state
+        // In a warm start the node has already run before time 0, so its disk must hold that state.
+        if (config_->initial_leader != no_node) {
             protocol_->on_start(cell_of(slot), context(node, slot), emptied_effects(slot));
             copy_disk(stable_of(slot), cell_of(slot));
             copy_disk(published_of(slot), cell_of(slot));
@@ -219,7 +224,7 @@ bool Simulation::crash(NodeId node) {
     }
     copy_disk(cell_of(slot), stable_of(slot));
     forget_memory(node);
-    if (slot.disk_ready > now_) {  // messages wait for it
+    if (slot.disk_ready > now_) {  // messages may be waiting for the unfinished write
         hold_unsent(node);
     }
     if (!scheduled_.empty() && slot.busy_until >= now_) {
@@ -261,7 +266,8 @@ bool Simulation::restart(NodeId node, bool lose_disk) {
     return true;
 }
 
-// As SIGSTOP: the process does nothing, so nothing leaves it; its disk ends what it has begun.
+// Pauses a node, like SIGSTOP. It handles and sends nothing, but its disk finishes the writes in
+// progress.
 bool Simulation::pause(NodeId node) {
     Slot& slot = slots_[node - 1];
     if (slot.paused || (!slot.up && slot.started)) {
@@ -283,7 +289,8 @@ bool Simulation::pause(NodeId node) {
     return true;
 }
 
-// What waits is handled from now on, in the order in which it came, and what was kept leaves.
+// Resumes a paused node. It handles its queued events in order, and sends the messages that the
+// pause held back.
 bool Simulation::resume(NodeId node) {
     Slot& slot = slots_[node - 1];
     if (!slot.paused) {
@@ -304,8 +311,8 @@ bool Simulation::resume(NodeId node) {
     return true;
 }
 
-// A new offset sets the wall clock, and what rules read of a node that has no other; timers do not
-// mind. A new rate is that of both clocks, from where they are.
+// A new offset makes the wall clock jump, and also `context.clock` if the node has no monotonic
+// clock. It does not affect timers. A new drift applies to both clocks from now on.
 bool Simulation::set_clock(NodeId node, const Action& action) {
     NodeConfig& config = own_config(node);
     Slot& slot = slots_[node - 1];
@@ -321,7 +328,8 @@ bool Simulation::set_clock(NodeId node, const Action& action) {
     if (!changes_rate) {
         return true;
     }
-    // Timers that run keep what is left of them on the node's clock, at its new rate.
+    // Armed timers keep their remaining time on the node's clock, so their deadlines move with the
+    // new rate.
     const Instant since = std::exchange(clock_since_[node - 1], now_);
     const std::int64_t old_rate = clock_rate(node);
     config.clock_drift_ppb = drift;

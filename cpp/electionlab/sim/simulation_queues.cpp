@@ -1,5 +1,5 @@
-// The simulated cluster: what waits, at a node that is paused, busy or slow; and messages that a
-// pause keeps from leaving.
+// The part of `Simulation` that queues events at paused, busy or slow nodes, and holds back a
+// paused node's outgoing messages.
 #include <algorithm>
 #include <utility>
 
@@ -7,8 +7,8 @@
 
 namespace electionlab {
 
-// Whether what has come must wait, which is an event: a paused node holds it, a busy one takes it
-// up in turn, a slow one needs time for it.
+// Adds an event to its node's inbox if the node is paused or busy, or needs processing time for it.
+// Queueing counts as a step. Returns false if the node can handle the event immediately.
 bool Simulation::enqueue_if_blocked(std::uint32_t slot) {
     const NodeId node = bodies_[slot].to;
     const Slot& there = slots_[node - 1];
@@ -41,7 +41,7 @@ bool Simulation::enqueue_if_blocked(std::uint32_t slot) {
     return true;
 }
 
-// The node is free and goes on with the first that waits.
+// Handles a wakeup, at which the node starts or finishes processing the first event in its inbox.
 void Simulation::process_inbox(NodeId node) {
     Inbox& inbox = inboxes_[node - 1];
     free_slot(std::exchange(inbox.wakeup, no_slot));
@@ -75,7 +75,7 @@ void Simulation::process_inbox(NodeId node) {
     schedule_wakeup(node);
 }
 
-// A slow node begins to handle the message that is first in its line.
+// A slow node starts to process the first message in its inbox, and is busy until it has finished.
 void Simulation::start_processing(NodeId node) {
     Slot& slot = slots_[node - 1];
     const auto stream = random_stream(key_, node, Purpose::processing);
@@ -84,7 +84,8 @@ void Simulation::start_processing(NodeId node) {
     inboxes_[node - 1].in_progress = true;
 }
 
-// Sees to it that the first in line gets its turn as soon as the node is free.
+// Schedules a wakeup for the time when the node becomes free, unless it is paused or its inbox is
+// empty.
 void Simulation::schedule_wakeup(NodeId node) {
     const Slot& slot = slots_[node - 1];
     if (inboxes_[node - 1].first == no_slot || inboxes_[node - 1].wakeup != no_slot ||
@@ -134,8 +135,8 @@ void Simulation::record_wait(std::uint32_t slot, WaitReason why) {
     }
 }
 
-// A leader that will handle nothing for long does not act meanwhile, as if it were paused. It acts
-// again with the next thing that it handles.
+// Marks a leader as paused if it will be blocked for at least `stall_threshold`. It counts as a
+// leader again when it handles its next event.
 void Simulation::check_stall(NodeId node) {
     View view = views_[node - 1];
     if (view.leads() && slots_[node - 1].busy_until - now_ >= stall_threshold) {
@@ -144,7 +145,8 @@ void Simulation::check_stall(NodeId node) {
     }
 }
 
-// An expiry that had to wait, and whose timer was set anew or cancelled meanwhile.
+// Records that a queued timeout is ignored, because its timer was reset or cancelled while it
+// waited.
 void Simulation::lapse(NodeId node, std::uint32_t timer, NodeId about) {
     begin_event(RowKind::lapse, node);
     last_.timer = static_cast<std::int8_t>(timer);
@@ -157,7 +159,7 @@ void Simulation::lapse(NodeId node, std::uint32_t timer, NodeId about) {
     }
 }
 
-// What waits at a node goes with it.
+// Discards the events in the inbox of a node that has crashed.
 void Simulation::clear_inbox(NodeId node) {
     cancel_wakeup(node);
     Inbox& inbox = inboxes_[node - 1];
@@ -174,7 +176,8 @@ void Simulation::clear_inbox(NodeId node) {
     refresh_plain(node);
 }
 
-// Takes the messages that a node has not sent yet out of the queue, earliest first.
+// Moves the messages that a node has not sent yet from the event queue to `held_messages_`,
+// earliest first.
 void Simulation::hold_unsent(NodeId node) {
     const std::size_t known = held_messages_.size();
     queue_.for_each([&](const QueueKey& key) {
@@ -191,12 +194,13 @@ void Simulation::hold_unsent(NodeId node) {
     }
 }
 
-// They leave when their writes are done, but not before now, and take the delay that they drew.
+// Sends the messages that a pause held back. Each leaves now, or when its disk write finishes, and
+// keeps its original delay.
 void Simulation::release_unsent(NodeId node) {
     if (held_messages_.empty()) {
         return;
     }
-    std::vector<Instant> latest(std::size_t{actors_} + 1);  // arrival by receiver
+    std::vector<Instant> latest(std::size_t{actors_} + 1);  // the last arrival per receiver
     std::erase_if(held_messages_, [&](const QueueKey& key) {
         Pending& p = bodies_[key.slot()];
         if (p.from != node) {

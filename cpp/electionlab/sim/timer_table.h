@@ -1,8 +1,8 @@
-// Timers beside the nodes: one slot per (node, timer), so that re-arming is a store.
+// The deadlines of all timers. Each timer has a fixed slot, so re-arming it is a single store.
 //
-// The earliest slot is found by scanning blocks of 64, blocks of 64 blocks, and so on; a block is
-// scanned again only after its earliest slot moved later. With few nodes that beats every heap,
-// because a heartbeat re-arms a timer that is nearly never the earliest.
+// The earliest deadline is found in a tree with 64 children per block, and a block is rescanned
+// only after its earliest timer has changed. For small clusters this is faster than a heap, because
+// the timer that a heartbeat re-arms is rarely the earliest one.
 #pragma once
 
 #include <algorithm>
@@ -21,17 +21,18 @@ namespace electionlab {
 class TimerTable {
  public:
     struct Due {
-        std::int64_t at = Instant::never().ns;  ///< never: not armed
-        std::uint64_t order = 0;  ///< among those of one instant; what has expired keeps it until
-                                  ///< it is set or cancelled
+        std::int64_t at = Instant::never().ns;  ///< `never` means that the timer is not armed
+        /// The sequence number that breaks ties. An expired timer keeps it until it is set or
+        /// cancelled.
+        std::uint64_t order = 0;
     };
     struct Slot : Due {
-        std::uint32_t draws = 0;  ///< how often it was set for a time of its own
-        RandomStream stream{};    ///< from which these are drawn; key 0: not worked out yet
+        std::uint32_t draws = 0;  ///< the number of timeouts drawn for this timer
+        RandomStream stream{};    ///< the source of those draws; key 0 means not yet computed
     };
 
     void reset(std::size_t slots) {
-        slots = std::max(slots, std::size_t{1});  // there is always an earliest one
+        slots = std::max(slots, std::size_t{1});  // so that `earliest` always has a slot to return
         slots_.assign(slots + 1, Slot{});
         std::size_t levels = 0;
         for (std::size_t blocks = slots; blocks > block_size; ++levels) {
@@ -63,17 +64,18 @@ class TimerTable {
             update_blocks(slot);
         }
     }
-    /// Also of a timer that is not armed: an expiry of it that still waits becomes stale.
+    /// Cancels a timer. If it has already expired and is queued at its node, that timeout becomes
+    /// stale.
     EL_HOT void cancel(std::size_t slot) {
-        if (slots_[slot].order != 0) {  // else it was cancelled before, or never set
+        if (slots_[slot].order != 0) {  // 0 means already cancelled, or never set
             set(slot, Instant::never(), 0);
         }
     }
     EL_HOT void expire(std::size_t slot) { set(slot, Instant::never(), slots_[slot].order); }
-    /// Counts one more time that is drawn for a timer.
+    /// Returns the index of the timer's next random draw.
     EL_HOT std::uint32_t draw(std::size_t slot) { return ++slots_[slot].draws; }
     EL_HOT RandomStream& stream(std::size_t slot) { return slots_[slot].stream; }
-    /// For another trial, which draws from others.
+    /// Clears the cached random streams, because another trial has different ones.
     void forget_streams() {
         for (Slot& slot : slots_) {
             slot.stream = {};
@@ -86,14 +88,15 @@ class TimerTable {
     [[nodiscard]] const Slot& at(std::size_t slot) const { return slots_[slot]; }
     [[nodiscard]] std::size_t size() const { return slots_.size() - 1; }
 
-    /// The slot that expires first; an unarmed one (at = never) when none is armed.
+    /// The slot that expires first. If no timer is armed, it returns a slot whose time is `never`.
     [[nodiscard]] std::size_t earliest() {
         if (earliest_ == unknown) {
             find_earliest();
         }
         return earliest_;
     }
-    /// Whether no timer expires before that; looks for the earliest only if that is not clear.
+    /// Whether every timer expires after (at, order). It searches for the earliest timer only if
+    /// the cached bound does not decide this.
     [[nodiscard]] EL_HOT bool none_before(std::int64_t at, std::uint64_t order) {
         if (before({at, order}, first_)) {
             return true;
@@ -103,13 +106,14 @@ class TimerTable {
 
  private:
     static constexpr std::size_t block_size = 64;
-    static constexpr std::size_t unknown = static_cast<std::size_t>(-1);  // to be looked for
+    static constexpr std::size_t unknown = static_cast<std::size_t>(-1);  // must be recomputed
 
     EL_HOT static bool before(const Due& a, const Due& b) {
         return a.at < b.at || (a.at == b.at && a.order < b.order);
     }
 
-    // When the earliest slot of a block changes, it may be so no longer.
+    // Updates the cached minimum of each block that contains `slot`. If `slot` was that minimum,
+    // the block must be rescanned.
     EL_COLD void update_blocks(std::size_t slot) {
         std::size_t block = slot;
         for (std::vector<std::size_t>& level : levels_) {
@@ -133,7 +137,7 @@ class TimerTable {
         first_ = slots_[earliest_];
     }
 
-    // The earliest slot of some blocks of a level.
+    // Returns the earliest slot in the blocks [begin, end) of a level.
     std::size_t find(std::size_t level, std::size_t begin, std::size_t end) {
         std::vector<std::size_t>& blocks = levels_[level];
         std::size_t best = unknown;
@@ -149,13 +153,14 @@ class TimerTable {
         return best;
     }
 
-    // The earliest slot of some; `others_` is when the second of them expires. The slot behind them
-    // is made to end the search, which so need not ask at each whether it was the last.
+    // Returns the earliest slot in [begin, end), and sets `others_` to the second earliest
+    // deadline. The slot at `end` serves as a sentinel, so that the loop needs no bounds check for
+    // most slots.
     std::size_t scan(std::size_t begin, std::size_t end) {
         Slot* const slots = slots_.data();
         const std::int64_t behind = std::exchange(slots[end].at, std::int64_t{-1});
         const Slot* best = slots + begin;
-        std::int64_t second = Instant::never().ns - 1;  // who is not armed is passed over at once
+        std::int64_t second = Instant::never().ns - 1;  // below `never`, to skip unarmed slots
         for (const Slot* slot = best + 1;; ++slot) {
             if (slot->at > second) {
                 continue;
@@ -172,11 +177,12 @@ class TimerTable {
         return static_cast<std::size_t>(best - slots);
     }
 
-    CopiedList<Slot> slots_;                       // and one more, which is never armed
-    CopiedList<std::vector<std::size_t>> levels_;  // the earliest slot of each block
+    CopiedList<Slot> slots_;  // has one extra slot at the end, as a sentinel
+    // The earliest slot of each block, for each level of the tree.
+    CopiedList<std::vector<std::size_t>> levels_;
     std::size_t earliest_ = unknown;
-    Due first_;   // when that one expires; while it is unknown, none expires before
-    Due others_;  // no other one expires before
+    Due first_;   // the earliest deadline, or a lower bound for it while `earliest_` is unknown
+    Due others_;  // a lower bound for the deadlines of all other timers
 };
 
 }  // namespace electionlab

@@ -63,7 +63,8 @@ void Trace::cut_back(std::int64_t from) {
     std::size_t body_end = bodies_.size();
     while (rows > 0 && c.step[rows - 1] >= from) {
         --rows;
-        // Arrivals point to the body that their send wrote, perhaps in a step that stays.
+        // Only a send row owns its body. An arrival row refers to the body of its send, which may
+        // be in a step that is kept.
         if (c.kind[rows] == static_cast<std::uint8_t>(RowKind::send)) {
             body_end = std::min(body_end, static_cast<std::size_t>(c.body[rows]));
         } else if (c.kind[rows] == static_cast<std::uint8_t>(RowKind::action) &&

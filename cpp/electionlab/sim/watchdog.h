@@ -9,8 +9,8 @@
 
 namespace electionlab {
 
-/// While it exists, long loops on this thread call `check`, which stops them by throwing. The
-/// cluster that was stopped must then be discarded.
+/// While a watchdog exists, long loops on its thread call `check` periodically, and `check` can
+/// stop them by throwing. A cluster that was stopped in this way must be discarded.
 class Watchdog {
  public:
     explicit Watchdog(std::function<void()> check)
