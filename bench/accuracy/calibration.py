@@ -87,7 +87,7 @@ def cut_off(contest: Contest) -> None:
 def three_contenders() -> None:
     with one_etcd() as cluster:
         trace = held(Contest(cluster, ttl_s=1, work_ms=150), crash_and_resign)
-    save(trace, "reality_contenders", "three contenders on etcd: kill -9, then a resignation")
+    save(trace, "calibration_contenders", "three contenders on etcd: kill -9, then a resignation")
 
 
 def paused_leader() -> None:
@@ -96,7 +96,7 @@ def paused_leader() -> None:
             contest = Contest(cluster, contenders=2, ttl_s=1, work_ms=150, fenced=fenced)
             trace = held(contest, pause_past_the_ttl)
         how = "with tokens: its write is refused" if fenced else "no tokens: its write lands"
-        name = "reality_fenced" if fenced else "reality_unfenced"
+        name = "calibration_fenced" if fenced else "calibration_unfenced"
         save(trace, name, f"SIGSTOP past the TTL, {how}", around="pause")
 
 
@@ -104,13 +104,13 @@ def partition() -> None:
     with one_etcd() as cluster:
         contest = Contest(cluster, ttl_s=1, work_ms=150, partitions=True)
         trace = held(contest, cut_off)
-    save(trace, "reality_cut_off", "the leader is cut off from etcd by the proxy")
+    save(trace, "calibration_cut_off", "the leader is cut off from etcd by the proxy")
 
 
 def zookeeper() -> None:
     with el.real.ZooKeeperEnsemble(1, tick_ms=200, partitions=False) as ensemble:
         trace = held(Contest(ensemble, ttl_s=1, work_ms=150), crash_and_resign)
-    save(trace, "reality_zookeeper", "ZooKeeper's recipe: kill -9, then a resignation")
+    save(trace, "calibration_zookeeper", "ZooKeeper's recipe: kill -9, then a resignation")
 
 
 def servers() -> None:
@@ -131,7 +131,7 @@ def servers() -> None:
         time.sleep(0.5)
         assert last.node != after.node
         trace = cluster.trace
-    save(trace, "reality_servers", "etcd's own leader: kill -9, restart, partition by proxy, heal")
+    save(trace, "calibration_servers", "etcd's own leader: kill -9, restart, partition by proxy, heal")
 
 
 def late_comer(contest: Contest) -> None:
@@ -162,19 +162,19 @@ def mistakes() -> None:
         contest = Contest(
             cluster, contenders=2, ttl_s=1, work_ms=150, recipe="unconditional_put", fenced=False
         )
-        save(held(contest, late_comer), "reality_unconditional_put",
+        save(held(contest, late_comer), "calibration_unconditional_put",
              "unconditional_put: whoever puts last leads, and the first as well")  # fmt: skip
         contest = Contest(
             cluster, contenders=2, ttl_s=1, work_ms=150, recipe="unread_renewal", fenced=False
         )
-        save(held(contest, pause_past_the_ttl, 1.2), "reality_unread_renewal",
+        save(held(contest, pause_past_the_ttl, 1.2), "calibration_unread_renewal",
              "unread_renewal: after a pause it leads on, beside the new leader",
              around="pause")  # fmt: skip
     with el.real.ZooKeeperEnsemble(1, tick_ms=200, partitions=False) as ensemble:
         contest = Contest(
             ensemble, contenders=2, ttl_s=1, work_ms=150, recipe="ignored_vanishing", rest_s=0.1
         )
-        save(held(contest, vanishing), "reality_ignored_vanishing",
+        save(held(contest, vanishing), "calibration_ignored_vanishing",
              "ignored_vanishing: the leader has resigned, and nobody leads")  # fmt: skip
 
 
@@ -194,7 +194,7 @@ def etcd_downtimes() -> None:
         ("etcd_3", "the same without PreVote"),
         ("etcd_5", "etcd, 5 members, heartbeat 100 ms, election 1000 ms, PreVote"),
     ]
-    downtimes("reality_etcd", rows, plot_calibration)
+    downtimes("calibration_etcd", rows, plot_calibration)
 
 
 def zookeeper_downtimes() -> None:
@@ -202,7 +202,7 @@ def zookeeper_downtimes() -> None:
         ("zookeeper_crash", "ZooKeeper, 3 members, tick 200 ms: leader killed, its sockets close"),
         ("zookeeper_pause", "the same, leader silent for more than syncLimit = 5 ticks"),
     ]
-    downtimes("reality_zab", rows, plot_calibration)
+    downtimes("calibration_zab", rows, plot_calibration)
 
 
 def renewals() -> None:
@@ -212,7 +212,7 @@ def renewals() -> None:
         ("zk_session_200", "ZooKeeper, tick 200 ms; formula: session timeout 2 s + U(0, tick)"),
         ("zk_session_500", "ZooKeeper, tick 500 ms; formula: session timeout 2 s + U(0, tick)"),
     ]
-    downtimes("reality_renewals", rows, plot_formula)
+    downtimes("calibration_renewals", rows, plot_formula)
 
 
 ALL: dict[str, Callable[[], None]] = {

@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
-"""Makes the pictures of docs/reference/gallery.md anew, each from the code above it.
+"""Redraws each image of docs/reference/gallery.md from the code above it.
 
-A block of code that leaves a `picture` is followed by an image link: that file is written, and the
-code that made it is remembered in docs/images/gallery/made_by.json. A test compares that with the
-page, so that a picture of older code is found out; pictures themselves may differ by a pixel.
+Each code block sets the variable `picture`, and the image link after it names the file to write.
+docs/images/gallery/made_by.json records a digest of the code behind each file. A test compares the
+digests with the page to find stale images, because the images themselves may differ by a pixel.
 """
 
 from __future__ import annotations
@@ -50,7 +50,7 @@ def make(text: str, folder: Path) -> None:
         else:
             axes = picture[0] if isinstance(picture, (list, tuple)) else picture
             save(axes, target, dpi=110)
-        print(target.relative_to(folder), target.stat().st_size // 1000, "kB")
+        print(target.name, target.stat().st_size // 1000, "kB")
 
 
 def main() -> int:

@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
-"""Redraws the pictures in docs/images that have no script of their own.
+"""Redraws the images in docs/images that have no script of their own.
 
     python dev/generate/images.py [runs] [cases] [checker] [measured] [reproductions] [compare]
 
-Without arguments it draws all of them. See also gallery.py, museum.py, reality.py and reports.py.
+Without arguments it draws all of them. See also gallery.py, public_reports.py, screenshots.py and
+bench/accuracy/calibration.py.
 """
 
 from __future__ import annotations
@@ -50,7 +51,7 @@ def example(page: str, containing: str) -> dict[str, Any]:
 
 
 def runs() -> None:
-    keep("conform", example("your_own_raft.md", "EXAMPLE")["result"].plot())
+    keep("conform", example("guides/your_own_raft.md", "EXAMPLE")["result"].plot())
     keep("logs", example("protocols/raft_log.md", "plot_logs(")["ax"])
     for page in sorted(DOCS.glob("protocols/*.md")):
         text = page.read_text(encoding="utf-8")
@@ -68,14 +69,16 @@ def cases() -> None:
 
 
 def checker() -> None:
-    keep("counterexample", example("checker.md", "el.check(")["result"].counterexample.plot())
-    keep("state_graph", example("checker.md", "el.checker.state_graph(")["graph"].plot())
+    keep(
+        "counterexample", example("guides/checker.md", "el.check(")["result"].counterexample.plot()
+    )
+    keep("state_graph", example("guides/checker.md", "el.checker.state_graph(")["graph"].plot())
 
 
 def measured() -> None:
     keep("advice_accuracy", advice_accuracy.plot())
-    keep("split_votes", example("sweeps.md", "split_votes.png")["ax"])
-    keep("advice", example("operators.md", "el.advise(")["advice"].plot())
+    keep("split_votes", example("guides/sweeps.md", "split_votes.png")["ax"])
+    keep("advice", example("guides/operators.md", "el.advise(")["advice"].plot())
     command("study detectors --plot docs/images/detectors.png")
     command("study fig16 --plot docs/images/fig16.png")
 

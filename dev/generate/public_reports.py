@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Writes the figures and the pictures of docs/validation/public_reports.md: runs every case in it."""
+"""Runs every case of docs/validation/public_reports.md, and updates its numbers and images."""
 
 from __future__ import annotations
 
@@ -18,9 +18,9 @@ from public_reports import CASES
 from electionlab.plot.style import write_title
 
 PAGE = Path(__file__).resolve().parents[2] / "docs/validation/public_reports.md"
-PICTURES = PAGE.parents[1] / "images" / "reports"
+IMAGES = PAGE.parents[1] / "images" / "reports"
 
-#: Of each picture: the case, from when to when it is shown (ms), and the title of each setting.
+#: For each image: the case, the start and the end of the plot (ms), and the title of each setting.
 SHOWN: dict[str, tuple[str, float, float, dict[str, str]]] = {
     "one_way": (
         "cockroach#79699",
@@ -48,7 +48,7 @@ SHOWN: dict[str, tuple[str, float, float, dict[str, str]]] = {
 
 
 def filled(text: str) -> str:
-    """The page with every figure measured again: the third cell in the row of each case."""
+    """Measures every case again, and writes the result into the third cell of its row."""
     lines = text.splitlines()
     for number, line in enumerate(lines):
         name = re.match(r"\| [^|[]*\[([^]]+)\]\(", line)
@@ -60,7 +60,7 @@ def filled(text: str) -> str:
 
 
 def runs_of(name: str) -> str:
-    """The hashes of the runs in a picture. Its file keeps them, so that an old one is found out."""
+    """The hashes of the runs in an image. The file stores them, so a test can see if it is stale."""
     case, _, _, titles = SHOWN[name]
     return " ".join(CASES[case].run(setting).trace.hash for setting in titles)
 
@@ -87,7 +87,7 @@ def main() -> None:
     PAGE.write_text(filled(PAGE.read_text(encoding="utf-8")), encoding="utf-8")
     for name in SHOWN:
         draw(name).savefig(
-            PICTURES / f"{name}.png",
+            IMAGES / f"{name}.png",
             dpi=100,
             bbox_inches="tight",
             metadata={"Comment": runs_of(name)},

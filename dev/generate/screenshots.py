@@ -81,7 +81,7 @@ def write_docs(browser: Any) -> None:
         cluster.trace.to_html(Path(folder, "raft.html"))
         watched.page.goto(f"{Path(folder, 'raft.html').as_uri()}#1@188")
         watched.page.wait_for_selector(".el-caption:not(:empty)")
-        watched.page.screenshot(path=DOCS / "first_sight.png")
+        watched.page.screenshot(path=DOCS / "debugger_simple.png")
     view = {"width": 1440, "height": 900}
     with Watched(browser, viewport=view, color_scheme="light") as watched:
         session = amid_a_change("raft", 5)

@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
 """Builds the documentation as a site into build/site: open index.html there.
 
-A dead link, a missing picture, or a page that no menu reaches ends the build with an error.
-Arguments go to Sphinx, such as -E for a build from scratch.
+A dead link, a missing image, or a page that no menu reaches ends the build with an error. Arguments
+go to Sphinx, such as -E for a build from scratch, or -D museum_figures=double-vote to save time by
+drawing only that figure of the museum.
 """
 
 from __future__ import annotations

@@ -10,14 +10,19 @@ from typing import Any
 
 import pytest
 
+import electionlab as el
 from tests.browser.pages import PICTURES, Watched
 from tests.browser.test_simple_view import go_on, label, says
 from tests.support import ROOT
 
+#: The figures of the museum that this build draws. tests/docs/test_museum_page.py draws them all.
+DRAWN = ("double-vote", "figure-8")
+
 
 def build(texts: Path, out: Path) -> subprocess.CompletedProcess[str]:
     command = [sys.executable, "-m", "sphinx", "-W", "--keep-going", "-q", "-b", "html",
-               "-c", str(ROOT / "docs/site"), str(texts), str(out)]  # fmt: skip
+               "-c", str(ROOT / "docs/site"), "-D", f"museum_figures={','.join(DRAWN)}",
+               str(texts), str(out)]  # fmt: skip
     return subprocess.run(command, capture_output=True, text=True, check=False)
 
 
@@ -42,7 +47,12 @@ def test_dead_links_missing_pictures_and_lost_pages_fail_the_build(tmp_path: Pat
 
 def test_nothing_is_loaded_from_other_servers(site: Path, browser: Any) -> None:
     watched = Watched(browser)
-    for name in ("docs/index", "docs/protocols/raft", "notebooks/01_why_elect", "docs/api"):
+    for name in (
+        "docs/index",
+        "docs/protocols/raft",
+        "notebooks/01_why_elect",
+        "docs/reference/api",
+    ):
         watched.page.goto((site / f"{name}.html").as_uri())
     assert [url for url in watched.asked if not url.startswith(("file:", "data:", "blob:"))] == []
     assert watched.complaints == []
@@ -99,6 +109,12 @@ def test_the_debugger_cells_of_notebooks_show_live_pages(site: Path) -> None:
     assert [name for name, text in pages.items() if "run this cell to see it live" in text] == []
 
 
+def test_the_museums_page_has_every_exhibit_and_the_drawn_figures(site: Path) -> None:
+    page = (site / "docs/teaching/museum.html").read_text(encoding="utf-8")
+    assert [name for name in el.museum.names() if f'id="{name}"' not in page] == []
+    assert tuple(re.findall(r'<img src="[^"]*/museum/([\w-]+)\.png"', page)) == DRAWN
+
+
 def test_every_page_embeds_only_files_of_the_site(site: Path) -> None:
     embeds = re.compile(r'<(?:script|link|img|iframe) [^>]*?(?:src|href)="(?!data:)([^"?#]+)')
     pages = [*site.glob("docs/**/*.html"), *site.glob("notebooks/*.html")]
@@ -112,8 +128,8 @@ def test_the_first_page_leads_to_the_stories(site: Path, browser: Any) -> None:
     with Watched(browser) as watched:
         page = watched.page
         page.goto((site / "docs/index.html").as_uri())
-        page.click("article a[href='stories.html']")
-        page.wait_for_url("**/docs/stories.html")
+        page.click("article a[href='teaching/stories.html']")
+        page.wait_for_url("**/docs/teaching/stories.html")
         assert page.locator(".sd-card").count() == 8
         page.click(".sd-card:has-text('A split vote')")
         page.wait_for_selector(".el-words h2:text-is('A split vote')")
@@ -124,7 +140,7 @@ def test_the_search_finds_the_handout_and_it_fits_one_sheet(site: Path, browser:
     with Watched(browser) as watched:
         page = watched.page
         page.goto((site / "search.html").as_uri() + "?q=handout")
-        page.click("#search-results a[href^='docs/handout.html']")
+        page.click("#search-results a[href^='docs/teaching/handout.html']")
         page.wait_for_url("**/handout.html*")
         for paper in ("A4", "Letter"):
             assert len(re.findall(rb"/Type /Page\b", page.pdf(format=paper))) == 2

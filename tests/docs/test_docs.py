@@ -1,4 +1,4 @@
-"""What the text says is run: docstrings, README and docs."""
+"""Runs the examples in the docstrings, the README and the docs, and checks their links."""
 
 from __future__ import annotations
 
@@ -30,6 +30,7 @@ MODULES = ["electionlab"] + [
     if not info.name.endswith(("._core", ".__main__"))
 ]
 TEXTS = [ROOT / "README.md", *sorted((ROOT / "docs").rglob("*.md"))]
+NOTEBOOKS = ROOT / "notebooks/README.md"
 FLAGS = doctest.NORMALIZE_WHITESPACE | doctest.ELLIPSIS
 BLOCK = re.compile(r"^```(?P<kind>\w+)(?P<flags>[^\n]*)\n(?P<code>.*?)^```$", re.M | re.S)
 
@@ -65,10 +66,10 @@ def test_there_are_docstring_examples() -> None:
 def test_code_in_texts_runs_and_prints_what_it_says(
     path: Path, in_a_folder: Path, pytestconfig: pytest.Config
 ) -> None:
-    """Python blocks of one file share their names; a text block after one is its output.
+    """The Python blocks of a page share their variables, and a following text block is the output.
 
-    A block of another language may be called by a file's name, and is that file; `sh run` is run.
-    With --rewrite, an output that differs is replaced.
+    A block that is marked with a file name is written to that file. A block marked `sh run` is run
+    as a command. With --rewrite, an output that differs is replaced.
     """
     text = path.read_text(encoding="utf-8")
     space: dict[str, Any] = {}
@@ -110,18 +111,29 @@ def test_code_in_texts_runs_and_prints_what_it_says(
             value.cleanup()
 
 
-def test_readme_names_files_that_are_there() -> None:
+def test_readme_names_scripts_that_exist() -> None:
     text = (ROOT / "README.md").read_text(encoding="utf-8")
-    for name in re.findall(r"\]\((?!https?:|#)([^)#\s]+)", text):
-        assert (ROOT / name).exists(), name
     for name in re.findall(r"\bdev/\w+\.sh\b", text):
         assert (ROOT / name).exists(), name
 
 
+@pytest.mark.parametrize("path", [*TEXTS, NOTEBOOKS], ids=lambda p: p.relative_to(ROOT).as_posix())
+def test_relative_links_lead_to_files(path: Path) -> None:
+    text = BLOCK.sub("", path.read_text(encoding="utf-8"))
+    for link in re.findall(r"\]\((?!https?:|#)([^)#\s]+)", text):
+        assert (path.parent / link).exists(), link
+
+
+def test_the_readme_of_the_notebooks_lists_each_one() -> None:
+    listed = re.findall(r"\]\((\w+\.ipynb)\)", NOTEBOOKS.read_text(encoding="utf-8"))
+    assert listed == sorted(path.name for path in NOTEBOOKS.parent.glob("*.ipynb"))
+
+
 def test_overview_links_each_protocol_once() -> None:
     text = (ROOT / "docs/reference/overview.md").read_text(encoding="utf-8")
-    linked = re.findall(r"\]\(protocols/(\w+)\.md\)", text)
-    assert sorted(linked) == sorted({*PROTOCOLS, "raft_variants", "logs"})
+    linked = re.findall(r"\]\(\.\./protocols/(\w+)\.md\)", text)
+    others = ("raft_variants", "logs", "coordination", "compare", "matrix")
+    assert sorted(linked) == sorted({*PROTOCOLS, *others})
 
 
 def test_overview_names_every_command_in_the_order_of_the_help() -> None:

@@ -1,4 +1,4 @@
-"""The page of pictures: each was made by the code above it, as it is now."""
+"""Each image of the gallery was drawn by the current version of the code above it."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ sys.modules["gallery_page"] = gallery
 _spec.loader.exec_module(gallery)
 
 
-def test_no_picture_is_of_older_code() -> None:
+def test_no_image_is_stale() -> None:
     made_by = json.loads(gallery.MADE_BY.read_text(encoding="utf-8"))
     now = dict(gallery.pictures(PAGE.read_text(encoding="utf-8")))
     assert made_by == now, "run python dev/generate/gallery.py, and look at what it made"
@@ -25,14 +25,10 @@ def test_no_picture_is_of_older_code() -> None:
         assert (PAGE.parent / image).stat().st_size > 1000, image
 
 
-def test_no_picture_is_left_over() -> None:
-    shown = {image for image, _ in gallery.pictures(PAGE.read_text(encoding="utf-8"))}
-    there = {
-        path.relative_to(PAGE.parent).as_posix()
-        for path in gallery.MADE_BY.parent.iterdir()
-        if path != gallery.MADE_BY
-    }
-    assert there == shown
+def test_no_image_is_left_over() -> None:
+    images = gallery.pictures(PAGE.read_text(encoding="utf-8"))
+    shown = {(PAGE.parent / image).resolve() for image, _ in images}
+    assert set(gallery.MADE_BY.parent.iterdir()) - {gallery.MADE_BY} == shown
 
 
 def test_a_change_of_code_is_noticed() -> None:

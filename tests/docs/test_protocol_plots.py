@@ -14,7 +14,8 @@ from tests.support import ROOT
 
 PAGES = ROOT / "docs/protocols"
 TAUGHT = (
-    "raft", "bully", "ring", "paxos", "multi_paxos", "zk_recipe", "zab", "lease", "kubernetes_lease",
+    "raft", "bully", "ring", "paxos", "multi_paxos", "zk_recipe", "zab", "lease",
+    "kubernetes_lease",
 )  # fmt: skip
 
 

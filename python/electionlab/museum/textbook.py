@@ -62,7 +62,7 @@ protocols/invitation.md]
 
 An election costs O(n^2), or O(n).
 => A cost must say what it counts: messages or IDs, best or worst case, per election or per attempt.
--- counted here [bully-without-dedupe, measures.md, compare.md]
+-- counted here [bully-without-dedupe, reference/measures.md, protocols/compare.md]
 
 Raft: never vote for a candidate with a shorter log.
 => The last term matters more than the length, so a shorter log may have to win.
@@ -75,7 +75,7 @@ restart.
 
 Each node has its own random timeout.
 => A node draws a new timeout for every attempt. Otherwise the same nodes may tie forever.
--- Ongaro and Ousterhout 2014, 5.2 [fixed-timeout, fig16.md]
+-- Ongaro and Ousterhout 2014, 5.2 [fixed-timeout, validation/fig16.md]
 
 Paxos: with a majority of promises the proposer sends its value, or a commit.
 => It sends accept(n, v) with the value of the highest proposal that the promises report. Acceptors
@@ -105,19 +105,19 @@ The lease expires, so there is one leader.
 
 Fencing tokens prevent two leaders.
 => Two nodes may still act as leader, but the resource refuses the older token.
--- Burrows 2006; Kleppmann 2016 [no-fencing, resource.md]
+-- Burrows 2006; Kleppmann 2016 [no-fencing, reference/workload.md]
 
 It timed out, so it is dead.
 => A timeout only suggests that a node is dead. It may just be slow.
--- Chandra and Toueg 1996 [bully-late-answers, detectors.md]
+-- Chandra and Toueg 1996 [bully-late-answers, guides/detectors.md]
 
 There is at most one leader.
 => There is at most one per term. Leaders of different terms can exist at the same time.
--- Ongaro and Ousterhout 2014, 5.2 [checker.md]
+-- Ongaro and Ousterhout 2014, 5.2 [guides/checker.md]
 
 In a partition each side elects its leader.
 => That happens in Bully and in rings, but not in protocols that require a majority.
--- Ongaro and Ousterhout 2014, 5.2 [bully-in-a-partition, compare.md]
+-- Ongaro and Ousterhout 2014, 5.2 [bully-in-a-partition, protocols/compare.md]
 
 ZooKeeper elects the leaders of Kafka's partitions.
 => It elected the controller, which appoints them. Newer versions do not use ZooKeeper.
@@ -125,11 +125,11 @@ ZooKeeper elects the leaders of Kafka's partitions.
 
 Bully is fast, ZooKeeper is fast, Raft is medium.
 => That ranking is not based on measurements.
--- measured here [compare.md]
+-- measured here [protocols/compare.md]
 
 With a leader exactly one node does the work.
 => At most one node leads each term. Doing work exactly once also needs fencing or idempotence.
--- Kleppmann 2016 [no-fencing, resource.md]
+-- Kleppmann 2016 [no-fencing, reference/workload.md]
 """
 
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import functools
-import importlib.util
 import itertools
 import json
 import os
@@ -207,22 +206,3 @@ def test_the_command_shows_draws_and_saves(tmp_path: Path) -> None:
 def test_wrong_use_of_the_command() -> None:
     assert ", double-vote, " in call("moa", code=2).stderr
     assert "does not apply to a list" in call("museum", "--plot", "it.png", code=2).stderr
-
-
-# --- the page -------------------------------------------------------------------------------------
-
-
-def test_the_page_is_that_of_the_exhibits() -> None:
-    spec = importlib.util.spec_from_file_location("museum_page", ROOT / "dev/generate/museum.py")
-    assert spec is not None
-    assert spec.loader is not None
-    module = importlib.util.module_from_spec(spec)
-    spec.loader.exec_module(module)
-    written = (ROOT / "docs/teaching/museum.md").read_text(encoding="utf-8")
-    assert written == module.page(), "run dev/generate/museum.py"
-
-
-def test_pictures_are_of_exhibits_and_small() -> None:
-    pictures = sorted((ROOT / "docs/images/museum").iterdir())
-    assert [path.stem for path in pictures] == sorted(museum.names())
-    assert all(path.stat().st_size < 60_000 for path in pictures)

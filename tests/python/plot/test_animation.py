@@ -114,8 +114,8 @@ def test_keyframes_are_in_order_and_all_are_used(trace: el.Trace) -> None:
 
 
 def test_it_is_shapes_and_nothing_that_runs_or_is_loaded(trace: el.Trace, tmp_path: Path) -> None:
-    text = trace.animate(tmp_path / "film.svg")
-    assert (tmp_path / "film.svg").read_text(encoding="utf-8") == text == trace.animate()
+    text = trace.animate(tmp_path / "animation.svg")
+    assert (tmp_path / "animation.svg").read_text(encoding="utf-8") == text == trace.animate()
     root, _ = read(text)
     kinds = {element.tag.removeprefix(SVG) for element in root.iter()}
     assert kinds <= {"svg", "title", "style", "rect", "text", "path", "g", "circle", "polygon"}

@@ -1,12 +1,13 @@
 """The documentation as a site: ``python dev/generate/site.py`` builds it into build/site.
 
-docs/internals/architecture.md explains why the generator is Sphinx with MyST. It reads the docs and the
-notebooks in place, so the same links work in a checkout and on the site.
+docs/internals/architecture.md explains why the generator is Sphinx with MyST. It reads the docs and
+the notebooks in place, so the same links work in a checkout and on the site.
 """
 
 from __future__ import annotations
 
 import re
+import sys
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Any
@@ -18,6 +19,9 @@ import electionlab as el
 from electionlab.debugger import write_runs
 
 ROOT = Path(__file__).resolve().parents[2]
+sys.path.append(str(ROOT / "dev/generate"))
+
+import museum  # noqa: E402
 
 project = "electionlab"
 author = "the electionlab authors"
@@ -30,7 +34,7 @@ extensions = [
 ]  # fmt: skip
 root_doc = "docs/index"
 include_patterns = ["docs/**", "notebooks/*.ipynb"]
-exclude_patterns = ["build", ".*", "cpp", "tests", "python", "bench", "bench/accuracy/data"]
+exclude_patterns = ["build", ".*", "cpp", "tests", "python", "bench"]
 html_theme = "furo"
 html_title = "electionlab"
 html_static_path = ["static"]
@@ -129,7 +133,7 @@ def show_run(app: Any, page: str, source: list[str]) -> None:
 
 def show_stories(app: Any, page: str, source: list[str]) -> None:
     """Writes the stories, and replaces a ``{stories}`` block with a card that opens each one."""
-    block, address = "```{stories}\n```", "../runs/stories.html"
+    block, address = "```{stories}\n```", "../../runs/stories.html"
     if block not in source[0]:
         return
     el.classroom.stories.write_stories(Path(app.outdir) / "runs/stories.html")
@@ -165,9 +169,26 @@ def explain_notebook(app: Any, tree: nodes.document, page: str) -> None:
             f"This page shows saved outputs. To run the cells, open {page}.ipynb in JupyterLab. "
             "To crash nodes right here in your browser, open "
         )
-        link = nodes.reference("", "the stories", refuri="../docs/stories.html")
+        link = nodes.reference("", "the stories", refuri="../docs/teaching/stories.html")
         note = nodes.note("", nodes.paragraph("", text, link, nodes.Text(".")))
         next(tree.findall(nodes.section)).insert(1, note)
+
+
+# --- the museum -----------------------------------------------------------------------------------
+
+
+def show_exhibits(app: Any, page: str, source: list[str]) -> None:
+    """Draws the museum's figures, and replaces an ``{exhibits}`` block with the exhibits."""
+    block = "```{exhibits}\n```"
+    if block not in source[0]:
+        return
+    for path in Path(el.museum.__file__).parent.glob("*.py"):
+        app.env.note_dependency(str(path))
+    images = {name: f"_images/museum/{name}.png" for name in app.config.museum_figures}
+    for name, image in images.items():
+        museum.draw(name, Path(app.outdir) / image)
+    addresses = {name: "../" * page.count("/") + image for name, image in images.items()}
+    source[0] = source[0].replace(block, museum.catalogue(addresses))
 
 
 # --- source files that the texts link to ----------------------------------------------------------
@@ -201,9 +222,12 @@ def source_pages(app: Any) -> Iterator[tuple[str, dict[str, str], str]]:
 
 def setup(app: Any) -> None:
     """Called by Sphinx."""
+    # The figures take most of the build's time. To draw only some: -D museum_figures=NAME,NAME
+    app.add_config_value("museum_figures", el.museum.names(), "env")
     app.connect("builder-inited", add_runs)
     app.connect("source-read", show_run)
     app.connect("source-read", show_stories)
+    app.connect("source-read", show_exhibits)
     app.connect("autodoc-process-docstring", one_signature)
     app.connect("source-read", prepare)
     app.connect("doctree-resolved", explain_notebook)
