@@ -1,4 +1,5 @@
-// The catalogue: which protocols there are, and what each is made of.
+// Python bindings for the catalog, which lists the protocols with their messages, timers and
+// options.
 #include <span>
 
 #include <pybind11/pybind11.h>
@@ -142,7 +143,7 @@ void bind_catalog(py::module_& m) {
         },
         py::arg("protocol"), py::arg("nodes"), py::arg("options"),
         "Warnings about options that are allowed but risky, one sentence each.");
-    m.attr("max_nodes") = max_nodes;  // of protocols written in Python
+    m.attr("max_nodes") = max_nodes;  // the limit for protocols written in Python
 }
 
 }  // namespace electionlab::bindings

@@ -1,4 +1,5 @@
-// The checker: every order of events to a bound, with the interpreter's lock released.
+// Python bindings for the model checker. The search releases the GIL unless the protocol is written
+// in Python.
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -28,7 +29,8 @@ namespace {
 
 using Named = std::pair<std::string, py::function>;
 
-// States as a predicate in Python sees them; each state of a node is made once.
+// Converts global states to the tuples that Python predicates receive. Each distinct node state and
+// message is converted once and then cached.
 class Worlds {
  public:
     py::object object(const check::Space& space, check::World world) {
@@ -92,7 +94,7 @@ class BoundReport {
             read.space.between.push_back({title, step_predicate(function)});
         }
         if (in_python_ || !always.empty() || !sometimes.empty() || !between.empty()) {
-            read.search.threads = 1;  // one interpreter, one lock
+            read.search.threads = 1;  // Python code needs the GIL, so more threads would not help
         }
         read.search.progress = [this, progress](const check::Progress& p) {
             const py::gil_scoped_acquire acquire;
@@ -128,7 +130,7 @@ class BoundReport {
             try {
                 std::rethrow_exception(failure);
             } catch (py::error_already_set& error) {
-                // Ctrl-C may also come while Python draws the progress or asks a predicate.
+                // Ctrl-C may also arrive inside the progress callback or a Python predicate.
                 by_signal_ = by_signal_ || error.matches(PyExc_KeyboardInterrupt);
                 failure_ = error.value();
             } catch (const std::exception& error) {
@@ -147,8 +149,8 @@ class BoundReport {
         }
         return all;
     }
-    /// The states along the steps of a violation (or of a witness, or of a lasso's two parts), the
-    /// start first.
+    /// Returns the states along a run, beginning with its first state. `of` selects the run: a
+    /// violation, a witness, or the prefix or cycle of a lasso.
     [[nodiscard]] py::list states(std::size_t number, const std::string& of) {
         const auto& found = report_->result();
         const auto& lasso = report_->liveness().counterexample;
@@ -163,7 +165,7 @@ class BoundReport {
         return list;
     }
 
-    /// The states nearest to the start and the steps between them; each state as in `states`.
+    /// Returns the `limit` states nearest to the initial state and the transitions between them.
     [[nodiscard]] py::dict graph(std::int64_t limit) {
         if (limit < 1 || limit > 100'000) {
             invalid("limit", std::to_string(limit), "must be a whole number from 1 to 100000");
@@ -178,7 +180,8 @@ class BoundReport {
         all["states"] = list;
         return all;
     }
-    /// A lasso's prefix and so many rounds of its circle: steps and states.
+    /// Returns the steps and states of a lasso's prefix, followed by `rounds` repetitions of its
+    /// cycle.
     [[nodiscard]] py::tuple unrolled(int rounds) {
         const check::Path path = report_->unrolled(rounds);
         py::list list;
@@ -189,7 +192,8 @@ class BoundReport {
     }
 
  private:
-    // Made, called and let go of with the lock only.
+    // Wraps a Python function so that a thread without the GIL can copy and release it. The deleter
+    // acquires the GIL.
     static std::shared_ptr<py::function> hold(const py::function& function) {
         return {new py::function(function), [](py::function* f) {
                     const py::gil_scoped_acquire acquire;
@@ -223,7 +227,7 @@ class BoundReport {
 }  // namespace
 
 void bind_check(py::module_& m) {
-    py::class_<BoundReport>(m, "CheckReport", "A check that has ended; see electionlab.check.")
+    py::class_<BoundReport>(m, "CheckReport", "The result of a finished check; see electionlab.check.")
         .def(py::init<const py::object&, std::int64_t, const py::dict&, const py::dict&,
                       const std::vector<Named>&, const std::vector<Named>&,
                       const std::optional<py::function>&, const std::optional<Named>&,

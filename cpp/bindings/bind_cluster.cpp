@@ -1,4 +1,5 @@
-// The running cluster: stepping, faults, history, looking.
+// Python bindings for a simulated cluster: running it, injecting faults, going back in its history
+// and inspecting it.
 #include <algorithm>
 #include <optional>
 #include <utility>
@@ -27,7 +28,8 @@ py::object pending_list(const std::vector<PendingEvent>& events, const Descripti
 
 namespace {
 
-// An event for Python; its type is looked up once, not for every event.
+// Wraps an event in a Python object. This is faster than `py::cast`, because the type is looked up
+// only once.
 py::object event_object(const Event& event, const Description& description) {
     static const py::detail::type_info* const type = py::detail::get_type_info(typeid(BoundEvent));
     return py::reinterpret_steal<py::object>(py::detail::type_caster_generic::cast(
@@ -50,9 +52,10 @@ Action read_action(const Cluster& cluster, const py::dict& action) {
     return action_from_value(from_python(action, "action"), cluster.scope());
 }
 
-// Of whatever a user gives: pybind11's own errors show signatures instead of what is allowed.
+// Converts any Python object to a node id. The check is done here because pybind11's own errors
+// print signatures instead of the allowed values.
 NodeId check_node(const Cluster& cluster, const py::handle& node, const char* name = "node") {
-    if (py::isinstance<py::str>(node)) {  // "leader", or a service
+    if (py::isinstance<py::str>(node)) {  // "leader", or the name of a service
         return find_node(cluster, Value(py::cast<std::string>(node)));
     }
     const bool whole = PyIndex_Check(node.ptr()) != 0 && !PyBool_Check(node.ptr());
@@ -82,7 +85,8 @@ StopWhen stop_of(const std::string& text) {
             "must be 'never', 'leader', 'agreement', 'no_leader' or 'violation'");
 }
 
-// A protocol written in Python needs the interpreter's lock.
+// Runs the cluster in batches, so that Ctrl-C works. The GIL is released unless `watch` is given or
+// the protocol is written in Python.
 bool run(Cluster& cluster, std::optional<double> until_ms, std::int64_t max_steps,
          const std::string& stop, const std::optional<py::function>& watch, bool in_python,
          const std::optional<py::dict>& condition) {
@@ -136,7 +140,8 @@ bool run(Cluster& cluster, std::optional<double> until_ms, std::int64_t max_step
     return false;
 }
 
-// As `type(cluster).__new__(type(cluster))`, with the copy in it.
+// Returns a copy of the cluster that has the same Python class. It is created with `__new__`, so
+// `__init__` does not run.
 py::object forked(const py::object& cluster) {
     auto copy = cluster.cast<const Cluster&>().fork();
     PyTypeObject* const type = Py_TYPE(cluster.ptr());
@@ -183,7 +188,8 @@ void replay(Cluster& cluster, const py::list& journal, std::int64_t last, std::i
 
 namespace {
 
-// An overload that is reached when none fits: pybind11 would print signatures of its own.
+// Adds a last overload that catches calls with wrong arguments and raises a readable error. Without
+// it, pybind11 would print its C++ signatures.
 template <class... Extra>
 void refuse_others(py::class_<Cluster, Extra...>& cluster, const char* method, const char* takes) {
     cluster.def(method, [=](const Cluster&, const py::args& args, const py::kwargs& named) {
@@ -216,8 +222,8 @@ void bind_cluster(py::module_& m) {
                 const Busy busy(c);
                 c.start_trial(trial);
             },
-            py::arg("trial"), "Starts over as another trial of the same seed; needs record=False.")
-        .def("forked", &forked, "An independent copy, of the same class, without attributes.")
+            py::arg("trial"), "Resets the cluster to run another trial of the same seed. Requires record=False.")
+        .def("forked", &forked, "An independent copy of the same class. Python attributes are not copied.")
         .def(
             "step",
             [](Cluster& c) -> py::typing::Optional<BoundEvent> {
@@ -281,13 +287,13 @@ void bind_cluster(py::module_& m) {
         .def(
             "pending_events",
             [](const Cluster& c) { return pending_list(c.pending(), c.description()); },
-            "Everything that may happen next, soonest first.")
+            "All pending events, in the order in which they are due.")
         .def(
             "node_fields",
             [](const Cluster& c, const py::object& node) {
                 return to_python(c.node(check_node(c, node)));
             },
-            py::arg("node"), "A node's state by field, as a dictionary.")
+            py::arg("node"), "A node's state as a dictionary of its fields.")
         .def(
             "python_state",
             [](const Cluster& c, const py::object& node) {
@@ -311,15 +317,15 @@ void bind_cluster(py::module_& m) {
             py::arg("sender"), py::arg("receiver"), "Whether messages in this direction are lost.")
         .def_property_readonly(
             "now", [](const Cluster& c) { return c.now().to_ms(); },
-            "Simulated time, ms since the start.")
+            "The simulated time in milliseconds since the start.")
         .def_property_readonly(
             "now_ns", [](const Cluster& c) { return c.now().ns; },
-            "Simulated time, whole nanoseconds since the start.")
+            "The simulated time in whole nanoseconds since the start.")
         .def_property_readonly("events", &Cluster::steps, "How many events have happened.")
         .def_property_readonly(
             "last_event", &Cluster::last_step,
             "The last event of the recorded run. It is greater than `events` after going back.")
-        .def_property_readonly("members", &Cluster::members, "How many nodes take part.")
+        .def_property_readonly("members", &Cluster::members, "The number of members, not counting services.")
         .def_property_readonly("actors", &Cluster::actors,
                                "The number of members plus the number of services.")
         .def(
@@ -327,7 +333,7 @@ void bind_cluster(py::module_& m) {
             [](const Cluster& c, const py::object& node) {
                 return c.actor_kind(check_node(c, node));
             },
-            py::arg("node"), "'member', or the kind of service.")
+            py::arg("node"), "Returns 'member' for a member, or the kind of service for a service.")
         .def_property_readonly("leader_id", &Cluster::leader,
                                "The acting leader with the highest epoch, or 0 if there is none.")
         .def_property_readonly(
@@ -359,23 +365,23 @@ void bind_cluster(py::module_& m) {
         .def(
             "violations",
             [](Cluster& c) { return to_python(violations_to_value(c.monitor().violations())); },
-            "Every broken invariant, as dictionaries.")
+            "Every violation of an invariant, as dictionaries.")
         .def(
             "faults", [](const Cluster& c) { return to_python(faults_to_value(c.fault_counts())); },
             "How often each fault was requested and took effect.")
         .def(
             "traffic", [](const Cluster& c) { return to_python(c.traffic()); },
             "Messages sent, delivered and dropped, by kind and by node.")
-        .def("trace_copy", &trace_copy, "The trace so far.")
+        .def("trace_copy", &trace_copy, "A copy of the trace so far.")
         .def_property_readonly("records", &Cluster::records, "Whether trace and history are kept.")
         .def("fingerprint", &Cluster::fingerprint,
-             "A 64-bit hash of everything that decides the future.")
+             "A 64-bit hash of all state that determines the rest of the run.")
         .def(
             "options", [](const Cluster& c) { return to_python(c.options()); },
-            "The protocol's options, defaults filled in.")
+            "The protocol's options, with defaults filled in.")
         .def(
             "config", [](const Cluster& c) { return to_python(c.config().to_value()); },
-            "Network, nodes, seed and schedule, defaults filled in.")
+            "The settings for network, nodes, seed and schedule, with defaults filled in.")
         .def("journal", &journal_list, "The actions applied to the cluster, in order.")
         .def("replay", &replay, py::arg("journal"), py::arg("last"), py::arg("end_ns"),
              py::arg("between") = py::none(),

@@ -1,4 +1,4 @@
-// Events that have happened, and events that may happen next.
+// Python bindings for `Event`, which has happened, and `PendingEvent`, which may happen next.
 #include <map>
 #include <string>
 #include <tuple>
@@ -32,7 +32,7 @@ std::string ms_text(Instant t) {
     return text;
 }
 
-// Equal in all that Python can ask for.
+// Whether two events are equal in every field that Python can read.
 bool same(const BoundEvent& a, const BoundEvent& b) {
     const Event &x = a.event, &y = b.event;
     return x.step == y.step && x.at == y.at && x.kind == y.kind && x.detail == y.detail &&
@@ -105,7 +105,7 @@ std::uint64_t hash_of_pending(const BoundPending& e) {
 
 // --- pickling ---
 
-// The fields that a pickle stores as whole numbers.
+// Returns references to the fields that a pickle stores as integers.
 auto numbers_of(Event& e) {
     return std::tie(e.step, e.at.ns, e.kind, e.detail, e.node, e.peer, e.message, e.view.role,
                     e.view.leader, e.view.epoch);
@@ -126,7 +126,8 @@ py::tuple reduce(Bound e, const Value& fields) {
                        std::string(timer_name(*e.description, e.event.timer)), to_python(fields)));
 }
 
-// The protocol may not be loaded here, so the event gets a description with just its two names.
+// Rebuilds a pickled event. Its protocol may not be loaded in this process, so the event gets a
+// minimal description that holds only its message name and timer name.
 py::object restore_event(bool is_pending, const py::list& numbers, const std::string& message,
                          const std::string& timer, const py::object& fields) {
     static std::map<std::pair<std::string, std::string>, Description> descriptions;
@@ -223,7 +224,7 @@ void bind_events(py::module_& m) {
     m.def("_restore_event", &restore_event, "Rebuilds a pickled Event or PendingEvent.");
     using Q = BoundPending;
     py::class_<Q>(m, "PendingEvent", py::custom_type_setup(made_by_the_engine_only),
-                  "Something that may happen next: a message in flight, an armed timer, a "
+                  "An event that may happen next: a message in flight, an armed timer, a "
                   "scheduled action, a node about to start, or a queued input.")
         .def_property_readonly(
             "kind", [](const Q& e) { return enum_name(e.event.kind); },
@@ -267,7 +268,7 @@ void bind_events(py::module_& m) {
                 return e.event.message < 0 ? py::object(py::none())
                                            : py::float_(e.event.sent.to_ms());
             },
-            "When the message left (or will leave), in ms; None for others.")
+            "When the message left (or will leave), in ms; None for other events.")
         .def_property_readonly(
             "fields", [](const Q& e) { return to_python(e.event.fields); },
             "The message's fields, or the scheduled action, as a dictionary.")

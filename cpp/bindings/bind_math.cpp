@@ -1,4 +1,4 @@
-// The engine's distributions, so that Python can draw and print them with the same code.
+// Python bindings for the engine's distributions, so that Python samples them with the same code.
 #include <pybind11/numpy.h>
 #include <pybind11/pybind11.h>
 

@@ -1,4 +1,4 @@
-// Scenario files, run by the same code as in the C++ tests.
+// Python bindings that run scenario files with the same code as the C++ tests.
 #include <chrono>
 
 #include <pybind11/pybind11.h>

@@ -1,4 +1,4 @@
-// The debugger's session over clusters that Python owns.
+// Python bindings for the debugger's session, which works on clusters that Python owns.
 #include <memory>
 
 #include <pybind11/pybind11.h>
@@ -15,7 +15,7 @@ namespace py = pybind11;
 namespace electionlab::bindings {
 namespace {
 
-// The pointer keeps the Python object alive.
+// Returns a pointer to the C++ cluster that keeps its Python object alive.
 std::shared_ptr<Cluster> shared_cluster(const py::object& cluster) {
     return {std::make_shared<py::object>(cluster), &cluster.cast<Cluster&>()};
 }

@@ -1,4 +1,5 @@
-// Traces: columns without copying, and each row in words.
+// Python bindings for traces. Columns are exposed without copying, and rows as dictionaries or
+// text.
 #include <pybind11/numpy.h>
 #include <pybind11/pybind11.h>
 #include <pybind11/stl.h>
@@ -42,7 +43,7 @@ TraceRow row_at(const Trace& trace, py::ssize_t i) {
 
 void bind_trace(py::module_& m) {
     py::class_<Trace>(m, "Trace", py::custom_type_setup(made_by_the_engine_only),
-                      "What happened, column by column: a row for every input, message, change of "
+                      "The record of a run, stored in columns. It has a row for every input, message, change of "
                       "view, fault and note.")
         .def("__len__", &Trace::size)
         .def(
@@ -67,7 +68,7 @@ void bind_trace(py::module_& m) {
             "The action in a row of kind 'action', as a dictionary; None if nothing was done.")
         .def(
             "text", [](const Trace& t, py::ssize_t i) { return t.text_of(row_at(t, i)); },
-            py::arg("row"), "A row's reason or violation in words; empty when it has none.")
+            py::arg("row"), "A row's reason or violation as text; empty when it has none.")
         .def(
             "line", [](const Trace& t, py::ssize_t i) { return t.line(row_at(t, i)); },
             py::arg("row"), "A row as one readable line.")

@@ -1,4 +1,5 @@
-// The engine's checks of settings and quorums, so that Python refuses a bad one where it is made.
+// Exposes the engine's validation of settings and quorums, so that Python can reject an invalid
+// value as soon as it is created.
 #include <pybind11/pybind11.h>
 #include <pybind11/stl.h>
 

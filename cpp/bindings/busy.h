@@ -1,4 +1,4 @@
-// Keeps Python from touching a cluster in the middle of an event.
+// Keeps Python code from using a cluster while the cluster is in the middle of an event.
 #pragma once
 
 #include <mutex>
@@ -11,8 +11,9 @@
 
 namespace electionlab {
 
-// While a call is in progress a cluster is in between: another thread, or a handler of its own
-// protocol, must not touch it. An observer may: it is called between two events.
+// Marks a cluster as in use for the duration of a call. Its state is inconsistent during an event,
+// so other threads and the protocol's own handlers must not access it. Observers may, because they
+// are called between two events.
 class Busy {
  public:
     explicit Busy(Cluster& cluster, Cluster::Use use = Cluster::Use::inside_event)
@@ -29,7 +30,7 @@ class Busy {
  private:
     static Cluster::Use claim(Cluster& cluster, Cluster::Use use) {
 #ifdef Py_GIL_DISABLED
-        // Two threads may have come past `load` below at the same moment.
+        // Without the GIL, two threads may both have passed the check in `load` below.
         static std::mutex claims;
         const std::scoped_lock lock(claims);
         if (use == Cluster::Use::inside_event && cluster.use == use) {
@@ -47,8 +48,8 @@ class Busy {
 
 namespace pybind11::detail {
 
-// Every call from Python to a cluster comes through here. pybind11 would make up an object for one
-// whose __init__ has not run, or failed.
+// Converts the cluster argument of every call from Python. It rejects a cluster that is in use, or
+// whose __init__ has not run or has failed, which pybind11 would accept.
 template <>
 struct type_caster<electionlab::Cluster> : type_caster_base<electionlab::Cluster> {
     bool load(handle source, bool convert) {
@@ -57,7 +58,7 @@ struct type_caster<electionlab::Cluster> : type_caster_base<electionlab::Cluster
         auto* const object = reinterpret_cast<instance*>(source.ptr());
         const bool is_cluster = source && PyObject_TypeCheck(source.ptr(), cluster_type);
         if (is_cluster && object->simple_layout && object->simple_holder_constructed) {
-            value = object->simple_value_holder[0];  // the usual one, without looking types up
+            value = object->simple_value_holder[0];  // fast path without a type lookup
         } else if (is_cluster) {
             for (const auto& part : values_and_holders(object)) {
                 if (!part.holder_constructed()) {

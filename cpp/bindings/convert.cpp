@@ -38,9 +38,10 @@ py::object to_python(const Value& value) {
 
 namespace {
 
-constexpr int max_depth = 100;  // of lists in lists; a list may even contain itself
+constexpr int max_depth = 100;  // limits nesting, because a list may contain itself
 
-// Text that UTF-8 cannot express (a lone surrogate, as in odd file names) is a caller's mistake.
+// Converts a Python string to UTF-8. Throws `InvalidArgument` if it cannot be encoded, for example
+// because a file name contains a lone surrogate.
 std::string text_of(py::handle object, const std::string& name) {
     py::ssize_t size = 0;
     const char* text = PyUnicode_AsUTF8AndSize(object.ptr(), &size);

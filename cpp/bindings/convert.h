@@ -1,4 +1,4 @@
-// Between the engine's `Value` and Python objects.
+// Conversions between the engine's `Value` and Python objects.
 #pragma once
 
 #include <memory>
@@ -12,14 +12,15 @@
 
 namespace electionlab::bindings {
 
-/// None, bool, int, float, str, list or dict.
+/// Converts a value to None, bool, int, float, str, list or dict.
 pybind11::object to_python(const Value& value);
 
-/// Also takes tuples, sets (in ascending order) and NumPy scalars. `InvalidArgument` (ValueError)
-/// for anything else, naming `name`.
+/// Converts a Python object to a `Value`. It also accepts tuples, sets (which it sorts) and NumPy
+/// values. For any other type it throws `InvalidArgument` (ValueError) that mentions `name`.
 Value from_python(pybind11::handle object, const std::string& name);
 
-/// A read-only array over memory that `owner` keeps alive; nothing is copied.
+/// Returns a read-only NumPy array that points at `data` without copying it. The array holds a
+/// reference to `owner`, which keeps the memory alive.
 template <class T>
 pybind11::array view_array(const T* data, std::size_t size, std::shared_ptr<const void> owner) {
     auto* kept = new std::shared_ptr<const void>(std::move(owner));

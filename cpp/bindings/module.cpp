@@ -2,7 +2,8 @@
 
 namespace py = pybind11;
 
-// Nothing here counts on Python's global lock: importing this does not switch it on.
+// The module does not rely on the GIL, so importing it in a free-threaded Python leaves the GIL
+// off.
 PYBIND11_MODULE(_core, m, py::mod_gil_not_used()) {
     namespace b = electionlab::bindings;
     m.doc() = "The C++ engine of electionlab; use it through the package electionlab.";

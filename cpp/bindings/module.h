@@ -1,4 +1,4 @@
-// The parts of the Python module, one source file for each.
+// The functions that define the parts of the Python module. Each has its own source file.
 #pragma once
 
 #include <pybind11/pybind11.h>
@@ -18,14 +18,14 @@ void bind_scenario(pybind11::module_& m);
 void bind_session(pybind11::module_& m);
 void bind_values(pybind11::module_& m);
 
-/// An event as Python sees it: names are looked up when they are asked for.
+/// An event as Python sees it. Message and timer names are looked up in `description` on demand.
 struct BoundEvent {
     Event event;
     const Description* description;
 };
 
-/// For `custom_type_setup` of a class without a constructor: `Class.__new__(Class)` would else give
-/// an object with nothing in it.
+/// Makes `Class.__new__(Class)` raise TypeError instead of returning an uninitialised object. Pass
+/// it to `custom_type_setup` for a class that has no constructor.
 inline void made_by_the_engine_only(PyHeapTypeObject* heap_type) {
     heap_type->ht_type.tp_new = [](PyTypeObject* type, PyObject*, PyObject*) -> PyObject* {
         PyErr_Format(PyExc_TypeError, "%s: only a cluster can create these objects", type->tp_name);

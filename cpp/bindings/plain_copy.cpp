@@ -10,15 +10,16 @@ namespace {
 
 class Copier {
  public:
-    /// `owners`: how many refer to `value` if it is in one place only.
+    /// Returns a deep copy of `value`, or null. `owners` is the reference count that `value` has if
+    /// it occurs only once in the state.
     py::object copy(PyObject* value, int depth, Py_ssize_t owners = 1) {
         if (is_atom(value)) {
             return py::reinterpret_borrow<py::object>(value);
         }
-        if (depth > max_depth) {  // it may even contain itself
+        if (depth > max_depth) {  // the value may contain itself
             return {};
         }
-        // An object in two places of a state stays one object.
+        // An object that occurs twice in a state is copied once, so that the copy shares it too.
         const bool may_come_again = depth > 0 && Py_REFCNT(value) > owners;
         if (may_come_again) {
             if (const auto known = copies_.find(value); known != copies_.end()) {
@@ -63,7 +64,7 @@ class Copier {
         return is_record(value) ? copy_record(value, depth) : py::object();
     }
     static bool is_record(PyObject* value) {
-        static auto* const known = new py::dict;  // type: whether `is_record` says so
+        static auto* const known = new py::dict;  // caches the answer for each type
         auto* const type = reinterpret_cast<PyObject*>(Py_TYPE(value));
         PyObject* const found = PyDict_GetItemWithError(known->ptr(), type);
         if (found != nullptr) {
@@ -86,7 +87,8 @@ class Copier {
             copied ? made(PyObject_GenericGetDict(copied.ptr(), nullptr)) : copied;
         return all && PyDict_Update(all.ptr(), own.ptr()) == 0 ? copied : py::object();
     }
-    // Made from a list, as deepcopy does it: the order of a set's items depends on how it was made.
+    // Builds the new set from a list, as deepcopy does, because the iteration order of a set
+    // depends on how it was built.
     py::object copy_set(PyObject* value, int depth) {
         const py::object items = made(PySequence_List(value));
         const py::object own = items ? copy_list(items.ptr(), depth, 2) : items;
@@ -95,7 +97,7 @@ class Copier {
         }
         py::object copied = made(Py_IS_TYPE(value, &PySet_Type) ? PySet_New(own.ptr())
                                                                 : PyFrozenSet_New(own.ptr()));
-        // Traces show it in ascending order, so it must have one.
+        // Traces print a set in ascending order, so its items must be sortable.
         return PyList_Sort(own.ptr()) == 0 ? copied : py::object();
     }
     py::object copy_dict(PyObject* value, int depth) {

@@ -1,9 +1,9 @@
-// A protocol written in Python: the engine sees no difference.
+// Adapts a protocol written in Python to the interface that the engine uses for every protocol.
 //
-// The Python object's method `_handle` runs one input on copies of the state and returns new state
-// and effects as plain tuples; nothing here decides anything. States and messages are shared
-// references to objects that are never changed in place, so copying a node is cheap and safe.
-// Every call needs the interpreter's lock, which a cluster of such a protocol therefore keeps.
+// The Python object's method `_handle` runs one input on a copy of the state, and returns the new
+// state and the effects as plain tuples. This adapter only converts them. States and messages are
+// shared references to objects that are never changed in place, so copying a node is cheap and
+// safe. Every call needs the GIL, so a cluster of such a protocol holds the GIL while it runs.
 #pragma once
 
 #include <cstdint>
@@ -20,7 +20,8 @@
 
 namespace electionlab::bindings {
 
-/// A Python object as a value: compared with ==, hashed and printed by its plain form.
+/// Gives a Python object value semantics. It is compared with ==, and it is converted to plain data
+/// for hashing and printing.
 class Object {
  public:
     Object() = default;
@@ -39,24 +40,25 @@ class Object {
 
 struct PythonMessage {
     std::int32_t kind = 0;
-    Object fields;  ///< a dict
+    Object fields;  ///< the message's fields as a Python dict
 
     [[nodiscard]] Value to_value() const { return fields.to_value(); }
 
     friend bool operator==(const PythonMessage&, const PythonMessage&) = default;
 };
 
-/// What a user named or wrote.
+/// The protocol that a caller selected, either by its name or as a Python object.
 struct ChosenProtocol {
-    std::shared_ptr<const AnyProtocol> in_python;  ///< one written in Python; whatever is made of
-                                                   ///< it keeps it alive
+    /// Set only for a protocol written in Python. Clusters and trials share ownership of it.
+    std::shared_ptr<const AnyProtocol> in_python;
     CatalogEntry entry;
 };
 
-/// What a protocol in Python keeps of a node, by part, as copies.
+/// Returns copies of a Python protocol's node state, under the keys "disk", "durable" and "memory".
 pybind11::dict python_state(const NodeState& state);
 
-/// By its name, or an `electionlab.UserProtocol`; `InvalidArgument` for anything else.
+/// Resolves a protocol's name or an `electionlab.UserProtocol`. Throws `InvalidArgument` for any
+/// other object.
 ChosenProtocol choose_protocol(const pybind11::object& protocol);
 
 }  // namespace electionlab::bindings

@@ -1,4 +1,5 @@
-// Long work of the engine in stretches of some 10 to 40 ms, so that Ctrl-C is heard.
+// Splits long work of the engine into batches of about 10 to 40 ms, so that Python can handle
+// Ctrl-C between them.
 #pragma once
 
 #include <algorithm>
@@ -11,13 +12,14 @@ namespace electionlab::bindings {
 
 class Stretch {
  public:
-    /// A stretch begins. Returns how many steps to make in it.
+    /// Starts a batch, and returns the number of steps to run in it.
     std::int64_t begin() {
         began_ = Clock::now();
         return steps_;
     }
 
-    /// It is over. Throws if Ctrl-C was pressed meanwhile.
+    /// Ends a batch, and adapts the size of the next one to the time it took. Throws if Ctrl-C was
+    /// pressed meanwhile.
     void end() {
         constexpr std::int64_t most = 200'000;
         const auto took = Clock::now() - began_;
@@ -33,12 +35,12 @@ class Stretch {
 
  private:
     using Clock = std::chrono::steady_clock;
-    std::int64_t steps_ = 50;  // an event of a large cluster may take a millisecond
+    std::int64_t steps_ = 50;  // starts small, because one event of a large cluster may take 1 ms
     Clock::time_point began_ = Clock::now();
 };
 
-/// Ends a stretch, lets other threads have a turn, calls `between` if it is a function, and begins
-/// the next stretch.
+/// Ends a batch, releases the GIL briefly for other threads, calls `between` unless it is None, and
+/// starts the next batch. Returns the number of steps to run in that batch.
 inline std::int64_t next_stretch(Stretch& stretch, const pybind11::object& between) {
     stretch.end();
     {

@@ -1,7 +1,9 @@
-// The engine inside a saved page: one debugger session per instance of the module.
+// The WebAssembly entry points of a saved debugger page. Each instance of the module holds one
+// session.
 //
-// web/engine.js is the other half. It builds a request on a stack of values, calls `answer`, and
-// reads the reply as JSON. "open" and "export" are handled here, all other requests by the session.
+// The caller is web/engine.js. It builds a request on a stack of values, calls `answer`, and reads
+// the reply as JSON. This file handles "open" and "export", and the session handles all other
+// requests.
 #include <cmath>
 #include <cstdio>
 #include <cstdlib>
@@ -18,16 +20,17 @@
 
 namespace electionlab {
 
-const CatalogEntry* find_loaded(std::string_view) { return nullptr; }  // a page loads no libraries
+// A saved page cannot load protocol libraries.
+const CatalogEntry* find_loaded(std::string_view) { return nullptr; }
 
 namespace {
 
 Value::List stack;
-std::string buffer;  // text that goes in or out
-Value header;        // of the trace file that was opened
+std::string buffer;  // passes text between JavaScript and C++
+Value header;        // the header of the trace file that was opened
 std::optional<debugger::Session> session;
 
-// Replays the run in the header of a trace file, and checks that it comes out the same.
+// Replays the run that a trace file's header describes, and checks that the hash is the same.
 Value open_trace(const Value& request) {
     header = request["trace"];
     Reader file(header, "trace"), protocol(header["protocol"], "protocol");
@@ -49,7 +52,7 @@ Value open_trace(const Value& request) {
     return reply;
 }
 
-// The trace file of the current branch, except for its checksum.
+// Returns the text of the current branch's trace file, without its checksum.
 Value export_trace() {
     const auto cluster = session->branch().at(session->branch().last());
     const Trace& trace = session->branch().trace();
@@ -94,7 +97,8 @@ EL_EXPORT(push_whole) void push_whole(std::int64_t value) { stack.emplace_back(v
 EL_EXPORT(push_number) void push_number(double value) { stack.emplace_back(value); }
 EL_EXPORT(stack_size) std::size_t stack_size() { return stack.size(); }
 
-// Replaces the values from position `first` on with a list, or with a dictionary of their pairs.
+// Replaces the values on the stack from position `first` on with one list. With `as_dict`, it reads
+// them as alternating keys and values and builds a dictionary.
 EL_EXPORT(collect) void collect(std::size_t first, bool as_dict) {
     Value::List list(stack.begin() + first, stack.end());
     Value::Dict dict;
@@ -118,12 +122,14 @@ EL_EXPORT(answer) const char* answer() {
 }  // namespace electionlab
 
 #ifdef EL_OLD_LIBRARY
-// Writes JavaScript's `value.toExponential()`, which has the fewest digits that identify the value.
+// Writes the result of JavaScript's `value.toExponential()` to `text`. That form has the fewest
+// digits that identify the value.
 extern "C" __attribute__((import_module("page"), import_name("exponential"))) void
 write_exponential(double value, char* text);
 
-// Trace hashes include this text, so it follows the standard exactly: the shorter of the fixed and
-// the scientific form, and the fixed one in a tie.
+// Implements `std::to_chars` for doubles, which this library lacks. Trace hashes include its
+// output, so it follows the standard exactly: it picks the shorter of the fixed and the scientific
+// form, and the fixed form in a tie.
 std::to_chars_result std::to_chars(char* first, char*, double value) {
     char text[32] = {};
     write_exponential(std::fabs(value), text);
@@ -141,7 +147,7 @@ std::to_chars_result std::to_chars(char* first, char*, double value) {
         fixed.insert(point, ".");
     } else if (point <= 15) {
         fixed.resize(point, '0');
-    } else {  // all digits of the exact value; if they are cut off, the other form is shorter
+    } else {  // print every digit; if `text` is too small, the scientific form is shorter anyway
         std::snprintf(text, sizeof text, "%.0f", std::fabs(value));
         fixed = text;
     }

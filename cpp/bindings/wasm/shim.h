@@ -1,5 +1,5 @@
-// The parts of C++20 that the engine uses and that the library of emscripten 3.1.6 lacks.
-// dev/generate/wasm.py includes this file before every source file.
+// Supplies the parts of C++20 that the engine uses but the standard library of emscripten 3.1.6
+// lacks. dev/generate/wasm.py includes this file before every source file.
 #pragma once
 
 #include <algorithm>

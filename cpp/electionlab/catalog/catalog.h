@@ -1,5 +1,4 @@
-// Every protocol by name, ready to be run. The list stands in catalog.cpp; a new protocol adds one
-// line there.
+// The catalog finds a protocol by its name. To add a protocol, add it to the list in catalog.cpp.
 #pragma once
 
 #include <memory>
@@ -16,33 +15,35 @@
 
 namespace electionlab {
 
-/// A protocol and what can be done with it. Arguments are checked; `InvalidArgument` names a bad
-/// one.
+/// One protocol of the catalog, with factories for its clusters, trials and checker rules. Each
+/// method validates its arguments, and throws `InvalidArgument` with the name of an invalid one.
 class CatalogEntry {
  public:
-    /// `any` must outlive it. `large` is the same protocol with room for more than 64 members, if
-    /// the first has none.
+    /// `any` must outlive this entry. If `any` supports only 64 members, `large` may be a variant
+    /// of the same protocol for larger clusters.
     explicit CatalogEntry(const AnyProtocol& any, const AnyProtocol* large = nullptr)
         : protocol_(&any), large_(large != nullptr ? large : &any) {}
 
-    /// What the protocol is: names, fields, options.
+    /// The protocol's name, messages, state fields and options.
     [[nodiscard]] const Description& describe() const { return protocol_->describe(); }
-    /// Checks options (a dictionary) for so many nodes and returns them whole, defaults filled in.
+    /// Validates a dictionary of options for a cluster of `nodes` members, and returns it with the
+    /// defaults filled in.
     Value check_options(const Value& options, NodeId nodes) const;
-    /// What a user should know of options that are allowed; one sentence each.
+    /// Returns one sentence of warning for each option that is allowed but risky.
     [[nodiscard]] std::vector<std::string> option_warnings(const Value& options,
                                                            NodeId nodes) const;
-    /// A cluster at time 0.
+    /// Creates a cluster at time 0.
     [[nodiscard]] std::unique_ptr<Cluster> make_cluster(const Value& options, NodeId nodes,
                                                         const Value& config, bool record) const;
-    /// Makes runners of trials, one for each thread.
+    /// Returns a factory that creates one trial runner for each thread.
     [[nodiscard]] RunnerFactory make_trials(const Value& options, NodeId nodes, const Value& config,
                                             Experiment experiment) const;
-    /// What the checker explores: the same handlers.
+    /// Creates the transition rules for the model checker, which run the same handlers as a
+    /// simulation.
     [[nodiscard]] std::unique_ptr<check::Rules> make_rules(
         const Value& options, NodeId nodes, const check::RulesRequest& request) const;
 
-    /// What the engine runs with so many members.
+    /// The variant of the protocol that the engine runs for a cluster of `nodes` members.
     [[nodiscard]] const AnyProtocol& protocol(NodeId nodes = 1) const {
         return nodes <= small ? *protocol_ : *large_;
     }
@@ -57,15 +58,15 @@ class CatalogEntry {
     const AnyProtocol* large_;
 };
 
-/// All protocols, in the order of the list.
+/// All built-in protocols, in the order of the list in catalog.cpp.
 std::span<const CatalogEntry> catalog();
 
-/// Protocols with a resource that their leaders work on (services/workload.h), each under its
-/// protocol's name and "_with_workload".
+/// The protocols whose leaders write to a shared resource (see services/workload.h). Each has the
+/// name of its base protocol followed by "_with_workload".
 std::span<const CatalogEntry> catalog_with_workload();
 
-/// The entry of that name in either list, or a loaded one (loaded.h); `InvalidArgument` lists the
-/// names of all protocols.
+/// Finds a built-in protocol, a variant with a workload, or a loaded protocol (see loaded.h) by its
+/// name. If there is none, it throws `InvalidArgument` with the names of the built-in protocols.
 const CatalogEntry& find_protocol(std::string_view name);
 
 }  // namespace electionlab

@@ -22,9 +22,9 @@ namespace {
 
 struct LoadedProtocols {
     std::mutex lock;
-    std::deque<CatalogEntry> entries;  // they never move
+    std::deque<CatalogEntry> entries;  // a deque keeps pointers to its entries valid
     std::map<std::string, const CatalogEntry*, std::less<>> by_name;
-    std::set<std::string> opened;  // the paths
+    std::set<std::string> opened;  // paths of the libraries that have been opened
 } loaded_protocols;
 
 std::string read_library(const std::string& path) {
@@ -36,8 +36,8 @@ std::string read_library(const std::string& path) {
     return content;
 }
 
-// The text is looked for in the file, because loading a library runs a part of it: nothing of one
-// that does not fit may run.
+// Searches the file's bytes for the engine version. This must happen before loading, because
+// loading a library runs its initialisers, and an incompatible library must not run at all.
 void check_library_version(const std::string& path, const std::string& content) {
     static constexpr std::string_view before = EL_LIBRARY_MARK;
     const std::size_t mark = content.find(before);
@@ -63,8 +63,8 @@ const AnyProtocol& open_library(const std::string& path) {
     return *reinterpret_cast<const AnyProtocol* (*)()>(make)();
 }
 
-// For the system, a path that it has loaded before is the same library, whatever the file holds
-// now.
+// Loads a rebuilt library through a temporary copy. For a path that it has loaded before, dlopen
+// returns the old library even if the file has changed.
 const AnyProtocol& open_copy(const std::string& path, const std::string& content) {
     std::string copy = path + ".XXXXXX";
     const int file = mkstemp(copy.data());

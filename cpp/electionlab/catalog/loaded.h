@@ -1,4 +1,4 @@
-// Protocols from outside: libraries that were made with node/export.h.
+// Loads protocol plugins, which are shared libraries built with node/export.h.
 #pragma once
 
 #include <string>
@@ -10,13 +10,13 @@ namespace electionlab {
 
 /// Loads the protocol in a library, and never unloads it.
 ///
-/// Returns the name under which `find_protocol` knows exactly this build of it from then on; under
-/// its own name (`about().name`) it knows the build that was loaded last. `InvalidArgument` if the
-/// file holds no protocol, was compiled for another engine, or has the name of one in the
-/// catalogue.
+/// Returns a unique name for this build, which `find_protocol` accepts from then on. The protocol's
+/// own name (`about().name`) refers to the build that was loaded last. Throws `InvalidArgument` if
+/// the file contains no protocol, was compiled for another version of the engine, or uses the name
+/// of a built-in protocol.
 std::string load_protocol(const std::string& path);
 
-/// A loaded protocol by either name; nullptr if there is none.
+/// Finds a loaded protocol by its own name or its build's name. Returns nullptr if there is none.
 const CatalogEntry* find_loaded(std::string_view name);
 
 }  // namespace electionlab

@@ -122,8 +122,8 @@ class ValueParser {
 
 struct Directive {
     std::string name;
-    std::vector<std::string> words;  // without "="
-    Value::Dict entries;             // key=value
+    std::vector<std::string> words;  // the positional arguments, which contain no "="
+    Value::Dict entries;             // the arguments of the form key=value
 
     const Value* find(std::string_view key) const {
         for (const auto& [name_, value] : entries) {
@@ -142,7 +142,7 @@ struct Directive {
     }
 };
 
-// Words are split at blanks, except inside brackets and quotes.
+// Splits a line into words at spaces, except inside brackets and quotes.
 std::vector<std::string> split(std::string_view line) {
     std::vector<std::string> words;
     std::string word;
@@ -231,7 +231,8 @@ class Runner {
     }
 
  private:
-    /// So many steps were made: the caller is asked again when its stretch is over.
+    /// Counts `steps` against the current batch, and asks the caller for a new batch when it is
+    /// used up.
     void made(std::int64_t steps) {
         left_ -= steps;
         if (left_ <= 0) {
@@ -309,7 +310,8 @@ class Runner {
         return "";
     }
 
-    // run for_ms=, until_ms=; leader, agreement, violation; or the entries of a condition.
+    // Runs the directive `run`. It stops at a time (for_ms=, until_ms=), at a leader, agreement or
+    // violation, or when the condition given by its other entries holds.
     std::string run_on(const Directive& d) {
         Value::Dict entries;
         for (const auto& entry : d.entries) {
@@ -362,7 +364,8 @@ class Runner {
 
     static Duration ms_of(double ms) { return duration_from_ms(Value(ms), "time"); }
 
-    // What the words after an action's name are, besides A->B: Python's arguments, in their order.
+    // Returns the names of an action's positional arguments, in the same order as in Python. A word
+    // of the form A->B does not count as one.
     static std::vector<std::string_view> places_of(std::string_view action) {
         constexpr std::pair<std::string_view, std::string_view> second[] = {
             {"fire", "timer"},  {"set_timer", "timer"},    {"command", "command"},
@@ -504,7 +507,7 @@ class Runner {
     }
 
     const NextStretch& next_stretch_;
-    std::int64_t left_ = next_stretch_();  // steps until the caller is asked again
+    std::int64_t left_ = next_stretch_();  // steps left in the current batch
     std::unique_ptr<Cluster> cluster_;
     std::size_t told_ = 0;
 };
@@ -524,7 +527,7 @@ std::string run_scenario(std::string_view text, const NextStretch& next_stretch)
         text.remove_prefix(std::min(end + 1, text.size()));
         ++number;
         if (in_output && !line.empty()) {
-            continue;  // the old output
+            continue;  // skip the old output, which is replaced
         }
         if (in_output) {
             in_output = false;

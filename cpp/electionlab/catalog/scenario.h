@@ -1,7 +1,7 @@
-// Scenarios: a run as text, with the output it must have. People read them, both test runners run
-// them, and the documentation shows them.
+// A scenario is a text file that describes a run together with its expected output. The C++ and
+// Python tests both run the scenarios, and the documentation shows them. An example:
 //
-//     # Why, and where it comes from.
+//     # What the scenario shows, and its source.
 //     cluster bully nodes=3 delay_ms=10 leader_timeout_ms=10000 initial_leader=3
 //     crash 3
 //     fire 2 leader
@@ -10,23 +10,23 @@
 //     ----
 //     (what `tell` and the others print)
 //
-// A file holds blocks: comments and directives, a line `----`, the output, a blank line. The
-// cluster lives on from block to block. Directives:
+// A file consists of blocks. Each block has comments and directives, a line `----`, the expected
+// output, and a blank line. All blocks use the same cluster. The directives are:
 //
 //     cluster PROTOCOL nodes=N [options, seed=, delay_ms=, loss=, initial_leader=, config={...}]
-//     step [COUNT]             so many events (1)
+//     step [COUNT]             runs COUNT events, by default 1
 //     run for_ms=T | until_ms=T | leader | agreement | violation   [within_ms=T, 60000]
-//     run [node=] [role=] [epoch=] [message=] [within_ms=]  until this holds, as in `when`
-//     settle                   all messages in flight arrive, and no time passes
-//     ACTION [WORDS] [entries] any action (docs/guides/stepping.md): crash 3 | cut 1->[2,3] | heal | ...
-//     deliver KIND A->B        also drop, duplicate, delay (by_ms=): the earliest such message
-//     command NODE NAME [field=...]    also send KIND A->B, set_state NODE: what is said or set
-//     tell [brief]             the rows since the last tell; brief: without sends, writes and views
-//     nodes                    role, leader and epoch of each node
-//     leaders                  who acts as leader, and whether all live nodes agree
-//     count KIND ...           messages of these kinds, sent and delivered
-//     violations               broken invariants so far
-//     measures NAME ...        some measures
+//     run [node=] [role=] [epoch=] [message=] [within_ms=]  runs until this condition holds
+//     settle                   delivers all messages in flight without letting time pass
+//     ACTION [WORDS] [entries] applies an action, such as `crash 3` (docs/guides/stepping.md)
+//     deliver KIND A->B        delivers the earliest such message; also drop, duplicate, delay
+//     command NODE NAME [field=...]   gives a command; `send` and `set_state` take fields too
+//     tell [brief]             prints the new trace rows; brief omits sends, writes and views
+//     nodes                    prints the role, leader and epoch of each node
+//     leaders                  prints the acting leaders, and whether all live nodes agree
+//     count KIND ...           prints how many such messages were sent and delivered
+//     violations               prints the invariants that have been violated so far
+//     measures NAME ...        prints the named measures
 //
 // Values are numbers, true, false, words, "text", [lists] and {"key": value}.
 #pragma once
@@ -39,12 +39,13 @@
 
 namespace electionlab {
 
-/// The scenario's text with every output replaced by what the engine prints. Equal to the input
-/// when the scenario holds. `InvalidArgument` names the line of a bad directive.
+/// Runs a scenario, and returns its text with every output replaced by what the engine prints. The
+/// result equals the input if the scenario passes. For an invalid directive it throws
+/// `InvalidArgument` with the line number.
 std::string run_scenario(
     std::string_view text, const NextStretch& next_stretch = [] { return INT64_MAX; });
 
-/// A value in the form of the directives; `InvalidArgument` when it is none.
+/// Parses a value in the syntax of the directives. Throws `InvalidArgument` if it is malformed.
 Value parse_value(std::string_view text);
 
 }  // namespace electionlab

@@ -122,7 +122,8 @@ std::vector<GivenCommand> read_commands(const Value& given, const Description& p
     return commands;
 }
 
-// Appends the nodes that a value mentions. As in `rename_nodes`, every `NodeId` counts as one.
+// Appends the nodes that a value mentions to `found`. As in `rename_nodes`, every field of type
+// `NodeId` counts as a node.
 void find_nodes(const FieldInfo& field, const Value& value, std::vector<NodeId>& found) {
     if (field.type == FieldType::record) {
         for (const FieldInfo& inner : field.fields) {
@@ -142,7 +143,8 @@ void find_nodes(const FieldInfo& field, const Value& value, std::vector<NodeId>&
     }
 }
 
-// The nodes that a request singles out, so that they are not interchangeable with the others.
+// Returns the nodes that a request singles out, such as the initial leader. Symmetry reduction must
+// not permute them.
 std::vector<NodeId> pinned_nodes(const RulesRequest& request, const Description& protocol,
                                  NodeId members) {
     std::vector<NodeId> pinned{request.initial_leader};
@@ -158,7 +160,8 @@ std::vector<NodeId> pinned_nodes(const RulesRequest& request, const Description&
     return pinned;
 }
 
-// A reduction is only sound if an additional message in flight can never prevent a step.
+// Rejects settings that cannot be combined with a reduction. A reduction is only sound if an
+// additional message in flight can never disable a step.
 void check_reduction(const Request& request) {
     const auto refuse_if = [&](bool condition, const char* why) {
         if (condition && request.search.reduction != Reduction::none) {
@@ -177,7 +180,8 @@ void check_reduction(const Request& request) {
               "flight as it can; use bounds.copies instead");
 }
 
-// How far each actor's clock goes in a tick: whole nanoseconds, at rates that the simulator has.
+// Converts the given clock rates to how far each actor's clock advances in one tick. Each step must
+// be a whole number of nanoseconds, and each rate one that the simulator supports.
 std::vector<Duration> clock_steps(const Value& given, Duration tick, NodeId actors) {
     constexpr std::int64_t billion = 1'000'000'000;
     std::vector<Duration> steps(actors, tick);
@@ -428,7 +432,8 @@ void Report::run() {
     add_bounds(result_.bounds_hit);
 }
 
-// What is not explored whatever the search.
+// Adds the limits that do not depend on the kind of search: unexplored clock values, unexplored
+// random draws, and the bound on time.
 void Report::add_bounds(std::vector<std::string>& bounds_hit) const {
     if (rules_->reads_clock()) {
         bounds_hit.emplace_back("clock");

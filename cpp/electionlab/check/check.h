@@ -1,4 +1,5 @@
-// A whole check: what is asked, of which protocol, with which faults and bounds; and what came out.
+// The entry point of the model checker. It parses a request, runs the search and reports the
+// result.
 #pragma once
 
 #include <cstdint>
@@ -15,27 +16,30 @@
 
 namespace electionlab::check {
 
-/// What can be read from a dictionary; predicates are added by the caller.
+/// The settings of a check. They are read from a dictionary, and the caller adds any predicates.
 struct Request {
     SpaceSettings space{};
     SearchSettings search{};
     RulesRequest rules{};
 
-    /// `InvalidArgument` names the bad entry. Without "invariants" all that the protocol promises
-    /// are asked, and one leader per epoch if it has epochs. Commands are a list of
+    /// Parses a request, or throws `InvalidArgument` with the name of the invalid entry. If the key
+    /// "invariants" is missing, it checks all invariants that the protocol declares, plus one
+    /// leader per epoch if the protocol has epochs. "commands" is a list of entries such as
     /// {"node": 1, "command": "Propose", "fields": {...}}.
     static Request from_value(const Value& value, const Description& protocol, NodeId members,
                               NodeId actors);
 };
 
-/// A check that ended, with all that is needed to look at the states it tells of.
+/// Runs a check and holds its result. It keeps the state space alive, so that the states in a
+/// counterexample can be inspected afterwards.
 class Report {
  public:
     Report(std::unique_ptr<Rules> rules, Request request);
 
-    /// Looks for a fair run in which `goal` never holds, instead.
+    /// Runs a liveness check, which searches for a fair run in which `goal` never holds.
     void run_eventually(const Predicate& goal);
-    /// Explores; what handlers and predicates throw is kept in the result, with what was found.
+    /// Runs a safety check. If a handler or predicate throws, the result holds the exception
+    /// together with everything found until then.
     void run();
 
     [[nodiscard]] const SearchResult& result() const { return result_; }
@@ -43,13 +47,15 @@ class Report {
     [[nodiscard]] Value liveness_value() const;
     [[nodiscard]] Space& space() const { return *space_; }
     [[nodiscard]] const Request& request() const { return request_; }
-    /// A step by field, for people and for replaying it: {"step": "deliver", "node": 2, ...}.
-    /// Depths, names of broken invariants and steps; not the states themselves.
+    /// Converts a state graph to a dictionary of depths, violated invariants and steps. The states
+    /// themselves are left out.
     [[nodiscard]] Value graph_value(const StateGraph& graph) const;
-    /// `ticks`: that have gone by since the start.
+    /// Converts a step to a dictionary for display and replay, such as {"step": "deliver", "node":
+    /// 2, ...}. `ticks` is the number of ticks before the step.
     [[nodiscard]] Value step_value(const Step& step, std::int64_t ticks) const;
     [[nodiscard]] Value path_value(const Path& path, std::int64_t ticks = 0) const;
-    /// The prefix of the lasso that was found and so many rounds of its circle.
+    /// Returns the prefix of the lasso that was found, followed by `rounds` repetitions of its
+    /// cycle.
     [[nodiscard]] Path unrolled(int rounds);
     [[nodiscard]] Value to_value() const;
 

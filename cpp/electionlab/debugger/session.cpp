@@ -13,13 +13,13 @@ namespace {
 
 using List = Value::List;
 
-constexpr std::int64_t max_events = 20'000;  // per request, so that the page stays responsive
+constexpr std::int64_t max_events = 20'000;  // limit per request, so that the page stays responsive
 constexpr std::int64_t film_events = 200;
 constexpr std::int64_t max_compared_rows = 200;
-constexpr std::int64_t key_interval = 128;  // events between the full states of a recording
+constexpr std::int64_t key_interval = 128;  // events between two full states in a recording
 constexpr std::size_t max_branches = 256, max_actions = 2500, longest_label = 200;
 constexpr Duration search_time = seconds(60);
-constexpr Duration far_away = seconds(10'000);  // FAR_MS in the page
+constexpr Duration far_away = seconds(10'000);  // must equal FAR_MS in the page's JavaScript
 constexpr const char* by_hand_note =
     "Nothing happens on its own here: choose a message or a timer.";
 
@@ -42,14 +42,15 @@ Instant next_due(const Cluster& cluster) {
     return soonest;
 }
 
-// Lets time pass up to the moment on screen, unless an event would happen first.
+// Advances the cluster's clock to `time`, unless an event is due by then.
 void wait_until(Cluster& cluster, Instant time) {
     if (cluster.now() < time && time < next_due(cluster)) {
         cluster.run(time, 1, StopWhen::never, {});
     }
 }
 
-// Returns a test that holds after an event in which a node becomes leader, or leads a new epoch.
+// Returns a predicate that is true after an event in which a node becomes leader, or stays leader
+// with a new epoch.
 std::function<bool(const Event&)> new_leader_in(const Cluster& cluster) {
     auto test = [&cluster, views = std::vector<View>(cluster.members())](const Event&) mutable {
         bool found = false;
@@ -69,7 +70,8 @@ Value rows_between(const Trace& trace, std::int64_t after, std::int64_t last) {
     return Value::Dict{{"rows", log_rows(trace, begin, cut)}, {"more", end - cut}};
 }
 
-// The states from one event to another: the first in full, the others as differences.
+// Returns the snapshots after events `first` to `last`. The first one is complete, and each later
+// one is a patch to the one before.
 List states_of(Cluster& copy, std::int64_t first, std::int64_t last) {
     List states;
     Value before;
@@ -85,7 +87,8 @@ List states_of(Cluster& copy, std::int64_t first, std::int64_t last) {
 std::string label_in(const Value& mark, std::int64_t event) {
     std::string label = Reader(mark, "").text("label", "");
     for (std::size_t i = 0, characters = 0; i < label.size(); ++i) {
-        if ((label[i] & 0xc0) != 0x80 && ++characters > longest_label) {  // UTF-8
+        // Counts UTF-8 characters by skipping continuation bytes.
+        if ((label[i] & 0xc0) != 0x80 && ++characters > longest_label) {
             label.resize(i);
         }
     }
@@ -148,7 +151,7 @@ Branch& Session::add_branch(const std::string& origin) {
     return branches_.back();
 }
 
-// Changing the past discards what followed, so that is saved as a branch first.
+// Saves the events after the current one as a new branch, because changing the past discards them.
 void Session::keep_future(bool displaced) {
     if (!branch().in_past()) {
         return;
@@ -192,7 +195,8 @@ Value Session::answer(const Value& request) {
     for (Branch& each : branches_) {
         each.refresh();
     }
-    std::string error = "do=" + show(request["do"]) + ": must be one of export";  // the host's
+    // the host handles "export"
+    std::string error = "do=" + show(request["do"]) + ": must be one of export";
     try {
         for (const auto& [name, handler] : handlers) {
             if (request["do"] == Value(name)) {
@@ -240,7 +244,8 @@ Value::Dict Session::state_with(const Value& request, const char* key, Value val
     return reply;
 }
 
-// A request with a time comes from a film, which may be ahead of the run.
+// Reads the request's event number. If the request also has `at_ms`, it comes from the page's
+// animation, which may be ahead of the recorded run.
 std::int64_t Session::shown_event(const Value& request) {
     const bool ahead = !by_hand_ && !request["at_ms"].is_null();
     return number_in(request, "event", 0, branch().last() + (ahead ? max_events : 0));
@@ -265,7 +270,7 @@ void Session::run(Instant until, std::int64_t events) {
     });
 }
 
-// Follows the recording as far as it goes, and simulates the rest.
+// Moves to `event`. It seeks within the recorded run, and simulates any events beyond its end.
 void Session::go_to(std::int64_t event) {
     cluster().seek(std::min(event, branch().last()));
     run(Instant::never(), event - cluster().steps());
@@ -285,7 +290,8 @@ Value::Dict Session::seek(const Value& request) {
     return state(request);
 }
 
-// The states and rows after an event. Past the end of the run, it looks ahead on a copy.
+// Returns the states and trace rows that follow an event, for the page's animation. Events beyond
+// the end of the run are simulated on a copy.
 Value::Dict Session::film(const Value& request) {
     const std::int64_t first = number_in(request, "event", 0, branch().last() + max_events);
     const auto copy = branch().at(branch().last());
@@ -313,7 +319,8 @@ Value::Dict Session::advance(const Value& request) {
     return state_with(request, "idle", idle);
 }
 
-// Searches on a copy, so that the run stays where it is if nothing is found.
+// Runs to the next leader change, violation or condition. The search uses a copy of the cluster, so
+// the run stays where it is if nothing is found.
 Value::Dict Session::run_to(const Value& request) {
     if (by_hand_) {
         throw InvalidArgument(by_hand_note);
@@ -350,7 +357,7 @@ Value::Dict Session::run_to(const Value& request) {
 
 // --- changing the run ----------------------------------------------------------------------------
 
-// Delivers everything that is in flight without letting time pass.
+// Delivers all messages in flight without letting time pass.
 Value::Dict Session::settle(const Value& request) {
     keep_future(false);
     for (std::int64_t events = 0; events < max_events; ++events) {
@@ -382,7 +389,7 @@ Value::Dict Session::act(const Value& request) {
     const auto event = request["event"].is_null() ? cluster().steps() : shown_event(request);
     const Instant time = time_in(request, "at_ms");
 
-    // Try them on a copy first, so that either all of them happen or none.
+    // Try the actions on a copy first, so that either all of them are applied or none.
     const auto trial = branch().at(std::min(event, branch().last()));
     trial->run(Instant::never(), event - trial->steps(), StopWhen::never, {});
     wait_until(*trial, time);
@@ -391,7 +398,8 @@ Value::Dict Session::act(const Value& request) {
     }
 
     go_to(event);
-    if (request["unseen"] != Value(true)) {  // a future that nobody saw is not worth keeping
+    // Save the later events as a branch only if the user has seen them.
+    if (request["unseen"] != Value(true)) {
         keep_future(true);
     }
     wait_until(cluster(), time);
@@ -401,7 +409,8 @@ Value::Dict Session::act(const Value& request) {
     return state(request);
 }
 
-// Takes back what was done after an event. The run continues as if it had never been done.
+// Undoes the actions that were applied after an event. The run continues as if they had never
+// happened.
 Value::Dict Session::undo(const Value& request) {
     const std::int64_t event = number_in(request, "event", 0, branch().last());
     for (std::size_t i = branches_.size(); i-- > 0;) {
@@ -438,9 +447,10 @@ Value::Dict Session::switch_to(const Value& request) {
     return state(request);
 }
 
-// --- looking -------------------------------------------------------------------------------------
+// --- inspecting the run --------------------------------------------------------------------------
 
-// Another branch at the same simulated time as the current one.
+// Returns the state of another branch, by default at the current simulated time, and the rows of
+// both branches since they diverged.
 Value::Dict Session::compare(const Value& request) {
     const std::int64_t number = named_branch(request);
     Branch& other = branches_[static_cast<std::size_t>(number)];
@@ -475,8 +485,8 @@ Value::Dict Session::bookmark(const Value& request) {
     return state(request);
 }
 
-// The current branch as JSON lines that a page can play without an engine: a header, every row,
-// and the state after every event.
+// Exports the current branch as JSON lines that a page can play without an engine: a header, every
+// trace row, and the state after every event.
 Value::Dict Session::record(const Value&) {
     const Trace& trace = branch().trace();
     const std::int64_t last = branch().last();

@@ -1,7 +1,7 @@
-// The debugger without its page: the branches of a run, and the requests that move through them.
+// The back end of the debugger. It holds the branches of a run and answers the page's requests.
 //
-// Requests and replies are JSON-like dictionaries. In a notebook the Python module carries them,
-// and in a saved page the WebAssembly module does, so both behave alike.
+// Requests and replies are JSON-like dictionaries. They pass through the Python module in a
+// notebook and through the WebAssembly module in a saved page, so both behave alike.
 #pragma once
 
 #include <cstdint>
@@ -17,7 +17,7 @@
 
 namespace electionlab::debugger {
 
-/// The names of the actions that a page may request: all that take effect immediately.
+/// The names of the actions that a page may request, which are those that take effect immediately.
 std::vector<std::string> allowed_actions();
 
 /// Hooks for a caller that wraps clusters in objects of its own, as Python does.
@@ -32,22 +32,24 @@ struct Host {
 struct Branch {
     std::string name;
     std::shared_ptr<Cluster> cluster;
-    std::int64_t parent = -1;  ///< the branch that it split from; -1 for the first
-    std::int64_t parted = 0;   ///< the last event that the two share
-    /// A fork ends where it split, although its cluster remembers more, until something happens.
+    std::int64_t parent = -1;  ///< index of the branch that it was forked from; -1 for the first
+    std::int64_t parted = 0;   ///< the last event that it shares with its parent
+    /// If set, the branch ends at this event, although its cluster has recorded later ones. A fork
+    /// or an undo sets it, and the next new event clears it.
     std::optional<std::int64_t> end{};
-    bool displaced = false;    ///< an action replaced this future, and "undo" returns to it
-    std::int64_t version = 0;  ///< changes whenever the rows do
+    /// True if an action replaced this branch's later events. "undo" returns to such a branch.
+    bool displaced = false;
+    std::int64_t version = 0;  ///< incremented whenever the trace rows change
     std::optional<Trace> cached{};
     std::tuple<std::int64_t, std::size_t, std::shared_ptr<const Action>> seen{};
 
     [[nodiscard]] std::int64_t last() const { return end.value_or(cluster->last_step()); }
     [[nodiscard]] bool in_past() const { return cluster->steps() < last(); }
-    /// A copy of the cluster right after an event.
+    /// Returns a copy of the cluster as it was right after `event`.
     [[nodiscard]] std::unique_ptr<Cluster> at(std::int64_t event) const;
-    /// The whole run, even if the cluster has gone back.
+    /// Returns the trace of the whole branch, even if the cluster is at an earlier event.
     const Trace& trace();
-    /// Marks the rows as changed.
+    /// Marks the trace rows as changed, and drops the cached trace.
     void touch();
     /// Picks up changes that were made to the cluster outside the session.
     void refresh();
@@ -55,12 +57,14 @@ struct Branch {
 
 class Session {
  public:
-    /// `cluster` must record; it becomes the first branch. `options` has `by_hand` (nothing happens
-    /// on its own after the recorded run), `bookmarks` (a list of {event, label}) and `look`
-    /// (entries that are passed on to the page in `about`).
+    /// `cluster` becomes the first branch, and must record its history. The keys of `options` are:
+    /// - `by_hand`: if true, no event happens automatically after the recorded run.
+    /// - `bookmarks`: a list of {event, label}.
+    /// - `look`: entries that are passed on to the page in `about`.
     Session(std::shared_ptr<Cluster> cluster, const Value& options, Host host = {});
 
-    /// Carries out the request named by `do`. If it is refused, the reply has an `error`.
+    /// Carries out the request that the key `do` names. If it is invalid, the reply has the key
+    /// `error`.
     Value answer(const Value& request);
 
     [[nodiscard]] std::int64_t current() const { return current_; }
@@ -75,22 +79,22 @@ class Session {
         std::string label;
     };
 
-    // One function for each request. The comment lists its arguments.
+    // The handlers of the requests. The comment after a handler lists the keys that it reads.
     Dict hello(const Value& request);
-    Dict state(const Value& request);  // version: the timeline is left out if it is current
-    Dict film(const Value& request);   // event
+    Dict state(const Value& request);  // key: version (the timeline is sent only if it differs)
+    Dict film(const Value& request);   // key: event
     Dict step(const Value& request);
-    Dict seek(const Value& request);     // event, at_ms
-    Dict advance(const Value& request);  // to_ms
-    Dict run_to(const Value& request);   // what, within_ms
+    Dict seek(const Value& request);     // keys: event, at_ms
+    Dict advance(const Value& request);  // key: to_ms
+    Dict run_to(const Value& request);   // keys: what, within_ms
     Dict settle(const Value& request);
-    Dict act(const Value& request);   // actions, event, at_ms, unseen
-    Dict undo(const Value& request);  // event
+    Dict act(const Value& request);   // keys: actions, event, at_ms, unseen
+    Dict undo(const Value& request);  // key: event
     Dict fork(const Value& request);
-    Dict switch_to(const Value& request);  // branch
-    Dict compare(const Value& request);    // branch, event
-    Dict rows(const Value& request);       // first, last
-    Dict bookmark(const Value& request);   // label or remove
+    Dict switch_to(const Value& request);  // key: branch
+    Dict compare(const Value& request);    // keys: branch, event
+    Dict rows(const Value& request);       // keys: first, last
+    Dict bookmark(const Value& request);   // key: label (to add one) or remove (an index)
     Dict record(const Value& request);
 
     Cluster& cluster() { return *branch().cluster; }

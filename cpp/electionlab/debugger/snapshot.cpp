@@ -34,7 +34,8 @@ Value exact(const Value& value) {
     return value;
 }
 
-// How many votes or promises a node holds, and for whom; null if it holds none.
+// Returns how many votes (or Paxos promises) a node has collected, and for which candidate. Returns
+// null if it has none.
 Value votes_of(const Value& memory, NodeId node) {
     for (const char* name : {"votes", "promises", "starting"}) {
         const auto* held = memory[name].get_if<List>();
@@ -80,7 +81,8 @@ Value node_of(const Cluster& cluster, NodeId node) {
     return result;
 }
 
-// The keys stay the same from one event to the next, which keeps the differences small.
+// Returns the pending events as a dictionary. An event keeps its key from one snapshot to the next,
+// so that the patches between snapshots stay small.
 Dict pending_of(const Cluster& cluster) {
     const Description& protocol = cluster.description();
     Dict pending;
@@ -156,7 +158,8 @@ Value snapshot(Cluster& cluster) {
 }
 
 Value difference(const Value& before, const Value& after) {
-    std::map<std::string_view, const Value*> old;  // thousands of messages may be in flight
+    // Index the old keys, because a dictionary may hold thousands of messages in flight.
+    std::map<std::string_view, const Value*> old;
     for (const auto& [key, value] : *before.get_if<Dict>()) {
         old.emplace(key, &value);
     }

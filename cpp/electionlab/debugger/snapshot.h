@@ -1,6 +1,7 @@
-// The data that the debugger's page draws: facts about a run, single moments, and trace rows.
+// The data that the debugger's page draws: facts about a run, snapshots of its state, and trace
+// rows.
 //
-// JavaScript cannot hold whole numbers beyond 2^53 exactly, so those are turned into text.
+// JavaScript cannot represent integers beyond 2^53 exactly, so they are sent as strings.
 #pragma once
 
 #include <cstddef>
@@ -20,18 +21,23 @@ Value::Dict about(const Cluster& cluster);
 /// The current state: nodes, pending events, cut links and the number of violations.
 Value snapshot(Cluster& cluster);
 
-/// The patch from one dictionary to another: "=" sets keys, "-" removes them, "~" patches them.
+/// Returns the patch that turns one dictionary into another. Its entry "=" sets keys, "-" removes
+/// keys, and "~" patches nested dictionaries.
 Value difference(const Value& before, const Value& after);
 
-/// The rows from `first` up to but excluding `last`, each with its line for the log.
+/// Returns the trace rows in [first, last), each with the line of text that the page's log shows.
 Value::List log_rows(const Trace& trace, std::int64_t first, std::int64_t last);
 
-/// An index of a run. `rows`: their number. `starts`: [event, ms] of the first row of each chunk.
-/// `views`: changes of view, as columns. `marks`: [event, ms, node, kind, action] of new leaders,
-/// violations and actions. `kinds`: the message kinds sent. `links`: [a, b] that carried messages.
+/// Returns a summary of a run for the page's timeline, with these keys:
+/// - `rows`: the number of trace rows.
+/// - `starts`: [event, ms] for the first row of each chunk.
+/// - `views`: the changes of the nodes' views, as columns.
+/// - `marks`: [event, ms, node, kind, action] for each new leader, violation and action.
+/// - `kinds`: the kinds of message that were sent.
+/// - `links`: the pairs of nodes [a, b] that exchanged messages.
 Value timeline(const Trace& trace);
 
-/// The number of rows up to and including an event.
+/// The number of trace rows up to and including those of `event`.
 std::int64_t rows_through(const Trace& trace, std::int64_t event);
 
 /// The last event that has happened by the given time.

@@ -53,7 +53,7 @@ Duration PeerWatch::begin(const DetectorOptions& options, Instant now) {
             return NfdS::freshness_point(next, eta, options.freshness_shift) - now;
         }
         case DetectorKind::nfd_e:
-            // The peer's clock is not known yet: any phase of its interval, and the margin.
+            // The peer's clock offset is not known yet, so allow a whole interval plus the margin.
             nfd_e.latest = INT64_MIN;
             return eta + options.freshness_margin;
         case DetectorKind::phi:

@@ -1,13 +1,14 @@
-// A failure detector as a part that a protocol takes: which one is an option, the rest is the same.
+// A failure detector that any protocol can embed. An option selects the algorithm, and the
+// interface is the same for all of them.
 //
-// All of them turn an arriving heartbeat into one moment: until then its sender is trusted. The
-// protocol keeps one `PeerWatch` for each peer and one timer about each peer:
+// Every algorithm turns an arriving heartbeat into a deadline, until which its sender is trusted.
+// The protocol keeps one `PeerWatch` and one timer for each peer:
 //
 //     on_start    effects.set_timer(Timer::suspect, peer, watch.begin(options, clock))
 //     heartbeat   if (const auto patience = watch.heard(options, number, clock)) { set_timer ... }
 //     timer       watch.suspect()
 //
-// Heartbeats carry numbers: number i leaves when the sender's clock shows i heartbeat intervals.
+// Heartbeats are numbered. Heartbeat i is sent when the sender's clock shows i heartbeat intervals.
 #pragma once
 
 #include <cstdint>
@@ -27,10 +28,10 @@
 namespace electionlab {
 
 enum class DetectorKind : std::uint8_t {
-    fixed,  ///< silence since the last arrival
-    nfd_s,  ///< freshness points on synchronised clocks
-    nfd_e,  ///< freshness points around estimated arrivals
-    phi,    ///< silence against the usual gaps
+    fixed,  ///< a fixed timeout since the last heartbeat arrived
+    nfd_s,  ///< deadlines relative to the send times; needs synchronised clocks
+    nfd_e,  ///< deadlines relative to the estimated arrival times
+    phi,    ///< compares the silence with the recent gaps between heartbeats
 };
 
 struct DetectorOptions {
@@ -40,7 +41,7 @@ struct DetectorOptions {
     Duration freshness_shift = ms(150);
     Duration freshness_margin = ms(150);
     std::uint32_t arrival_window = 32;
-    double phi_threshold = 8;  // a level, not a duration
+    double phi_threshold = 8;  // a suspicion level without a unit
     std::uint32_t phi_window = 200;
     Duration phi_min_deviation = ms(10);
     Duration phi_acceptable_pause = ms(0);
@@ -81,26 +82,28 @@ struct DetectorOptions {
     }
 };
 
-/// What a node knows of one peer: whether it suspects it, and what its detector remembers.
+/// The failure detector's state for one peer: whether the peer is suspected, and the history of its
+/// heartbeats.
 struct PeerWatch {
     bool suspected = false;
     NfdS nfd_s;
     NfdE nfd_e;
     PhiAccrual phi;
 
-    /// Begins to watch a peer, trusting it. How long, if nothing is heard: one timeout; or, with
-    /// freshness points, until the first heartbeat that it could send now is due.
+    /// Starts to monitor a peer, which is trusted at first. Returns how long it stays trusted
+    /// without a heartbeat: one timeout, or for NFD-S and NFD-E until its next heartbeat is due.
     Duration begin(const DetectorOptions& options, Instant now);
-    /// A heartbeat arrives: for how much longer the peer is trusted from now on; nothing if it came
-    /// too late to say anything.
+    /// Records the arrival of heartbeat `number`. Returns how much longer the peer is trusted, or
+    /// nullopt if the heartbeat came too late to restore trust.
     std::optional<Duration> heard(const DetectorOptions& options, std::int64_t number, Instant now);
-    /// The time that `begin` or `heard` gave is over.
+    /// Marks the peer as suspected. Call it when the time that `begin` or `heard` returned has
+    /// passed.
     void suspect() { suspected = true; }
 
     EL_FIELDS(PeerWatch, suspected, nfd_s, nfd_e, phi)
 };
 
-/// The number of the next heartbeat after `now`, above `last`, and how long to wait for it.
+/// The number of the next heartbeat to send, and the time to wait before sending it.
 struct NextBeat {
     std::int64_t number;
     Duration wait;

@@ -11,7 +11,7 @@ Instant NfdS::heard(std::int64_t number, Duration eta, Duration delta) {
 
 Instant NfdE::heard(std::int64_t number, Instant now, Duration eta, Duration alpha,
                     std::size_t window) {
-    if (number > latest) {  // an old heartbeat changes nothing
+    if (number > latest) {  // ignore duplicate and reordered heartbeats
         latest = number;
         const std::int64_t offset = (now - Instant{} - eta * number).ns;
         if (offsets.size() < window) {
@@ -25,7 +25,7 @@ Instant NfdE::heard(std::int64_t number, Instant now, Duration eta, Duration alp
 }
 
 Instant NfdE::expected_arrival(std::int64_t i, Duration eta) const {
-    // Differences to one of them are small, so that their sum is far from overflow.
+    // Sums the differences to the first offset, because they are small and cannot overflow.
     std::int64_t sum = 0;
     for (const std::int64_t offset : offsets) {
         sum += offset - offsets[0];

@@ -1,14 +1,16 @@
-// NFD-S and NFD-E: heartbeats judged by when they were due, not by when the last one came.
+// The failure detectors NFD-S and NFD-E. They set each deadline from the time at which a heartbeat
+// is due, not from the arrival of the previous one.
 //
 // Source:      W. Chen, S. Toueg, M. K. Aguilera, "On the Quality of Service of Failure Detectors",
-//              IEEE Transactions on Computers 51(5), 2002: NFD-S sections 3 and 4, NFD-E
-//              section 6.3.
-// Modelled:    heartbeat m_i leaves at i eta; from the freshness point tau_i on only m_i and later
-//              ones count. NFD-S: tau_i = i eta + delta on a clock that both ends share. NFD-E:
-//              tau_i = EA_i + alpha, EA_i the expected arrival of m_i as estimated from the last n.
-// Deviations:  the first heartbeats are waited for before a peer is suspected (see detector.h); the
-//              paper begins with a suspicion.
-// Assumptions: NFD-S: synchronised clocks. NFD-E: clocks of equal rate.
+//              IEEE Transactions on Computers 51(5), 2002. NFD-S is in sections 3 and 4, and
+//              NFD-E in section 6.3.
+// Modelled:    heartbeat m_i is sent at time i * eta. From the freshness point tau_i on, only m_i
+//              and later heartbeats count. NFD-S uses tau_i = i * eta + delta. NFD-E uses
+//              tau_i = EA_i + alpha, where EA_i is the expected arrival of m_i, estimated from the
+//              last n heartbeats.
+// Deviations:  a peer is trusted until its first heartbeat is due (see detector.h). In the paper
+//              it is suspected at the start.
+// Assumptions: NFD-S needs synchronised clocks. NFD-E needs clocks that run at the same rate.
 #pragma once
 
 #include <cstddef>
@@ -20,31 +22,34 @@
 
 namespace electionlab {
 
-/// NFD-S at one peer: the number of the latest heartbeat received from it.
+/// The state of NFD-S for one peer, which is the number of the latest heartbeat received from it.
 struct NfdS {
     std::int64_t latest = 0;
 
-    /// tau_i: from here on a heartbeat before number i says nothing.
+    /// Returns the freshness point tau_i, from which on heartbeats numbered below i no longer
+    /// count.
     static constexpr Instant freshness_point(std::int64_t i, Duration eta, Duration delta) {
         return Instant{} + eta * i + delta;
     }
-    /// Heartbeat `number` arrives: until when its sender is trusted, perhaps no longer.
+    /// Records heartbeat `number`. Returns the time until which its sender is trusted, which may
+    /// already have passed.
     Instant heard(std::int64_t number, Duration eta, Duration delta);
 
     EL_FIELDS(NfdS, latest)
 };
 
-/// NFD-E at one peer: how far each of the last n heartbeats came after its number's multiple of
-/// eta.
+/// The state of NFD-E for one peer. For each of the last n heartbeats it stores the offset between
+/// the arrival time and the nominal send time i * eta.
 struct NfdE {
     std::int64_t latest = 0;
-    std::vector<std::int64_t> offsets;  ///< A_i - i eta [ns], a ring of the last n
-    std::size_t oldest = 0;             ///< the next to be overwritten, once there are n
+    std::vector<std::int64_t> offsets;  ///< ring buffer of the last n offsets, in ns
+    std::size_t oldest = 0;             ///< index to overwrite next, once the buffer is full
 
-    /// Heartbeat `number` arrives at `now` of the receiver's clock.
+    /// Records that heartbeat `number` arrived at `now` on the receiver's clock. Returns the time
+    /// until which its sender is trusted.
     Instant heard(std::int64_t number, Instant now, Duration eta, Duration alpha,
                   std::size_t window);
-    /// EA_i: the mean offset and i eta.
+    /// Returns EA_i, the expected arrival of heartbeat i, which is i * eta plus the mean offset.
     [[nodiscard]] Instant expected_arrival(std::int64_t i, Duration eta) const;
 
     EL_FIELDS(NfdE, latest, offsets, oldest)

@@ -11,7 +11,8 @@ constexpr double ln_10 = 2.30258509299404568402;
 constexpr double ln_sqrt_2_pi = 0.91893853320467274178;
 constexpr double inverse_sqrt_2_pi = 0.39894228040143267794;
 
-// P(Z > z) / density(z) for z >= 3: the continued fraction 1/(z + 1/(z + 2/(z + 3/(z + ...)))).
+// Computes P(Z > z) / density(z) for a standard normal Z and z >= 3, with the continued fraction
+// 1/(z + 1/(z + 2/(z + 3/(z + ...)))).
 double mills_ratio(double z) {
     double tail = z;
     for (int k = 120; k >= 1; --k) {
@@ -20,7 +21,8 @@ double mills_ratio(double z) {
     return 1 / tail;
 }
 
-// P(Z > z) for |z| < 3: 1/2 - density(z) (z + z^3/3 + z^5/15 + ...), whose terms have one sign.
+// Computes P(Z > z) for |z| < 3 as 1/2 - density(z) (z + z^3/3 + z^5/15 + ...). All terms of the
+// series have the same sign, so they do not cancel.
 double central_tail(double z) {
     double term = z, sum = z;
     for (int k = 3; k <= 121; k += 2) {
@@ -30,7 +32,7 @@ double central_tail(double z) {
     return 0.5 - inverse_sqrt_2_pi * exact::exp(-z * z / 2) * sum;
 }
 
-// log(1 - p) for 0 <= p < 0.2, exact for small p as well.
+// Computes log(1 - p) for 0 <= p < 0.2, without losing precision for small p.
 double log_of_rest(double p) {
     const double t = p / (2 - p);  // log((1 - t) / (1 + t)) = -2 (t + t^3/3 + t^5/5 + ...)
     double sum = 0;
@@ -43,7 +45,7 @@ double log_of_rest(double p) {
 }  // namespace
 
 double phi_of_deviations(double z) {
-    if (z >= 3) {  // by its logarithm: the probability itself would vanish beyond z = 38
+    if (z >= 3) {  // work with logarithms, because the probability underflows beyond z = 38
         return (z * z / 2 + ln_sqrt_2_pi - exact::log(mills_ratio(z))) / ln_10;
     }
     if (z >= -1) {
@@ -53,14 +55,14 @@ double phi_of_deviations(double z) {
         return -log_of_rest(central_tail(-z)) / ln_10;
     }
     const double x = -z;
-    // Below the smallest double there is nothing left to tell.
+    // Beyond 37 deviations the result is too close to zero for a double.
     return x > 37
                ? 0
                : -log_of_rest(inverse_sqrt_2_pi * exact::exp(-x * x / 2) * mills_ratio(x)) / ln_10;
 }
 
 double deviations_of_phi(double phi) {
-    double low = -37, high = 2200;  // phi(2200) is above 1e6
+    double low = -37, high = 2200;  // bisection bounds; phi(2200) exceeds the maximum of 1e6
     for (int step = 0; step < 60; ++step) {
         const double middle = low + (high - low) / 2;
         (phi_of_deviations(middle) < phi ? low : high) = middle;

@@ -58,8 +58,9 @@ double PhiAccrual::phi(Instant now, const Options& options) const {
     return phi_of_deviations((silence - mean_ns()) / deviation_ns(options));
 }
 
-// mean + pause + z deviations, rounded up to a whole nanosecond and never beyond the longest
-// duration; a threshold so low that even a usual gap passes it still leaves one nanosecond.
+// Returns the time at which phi reaches the threshold: the last arrival plus the mean gap, the
+// acceptable pause and z deviations. The wait is rounded up to whole nanoseconds, and clamped
+// between 1 ns and `longest_duration`.
 Instant PhiAccrual::trusted_until(const Options& options) const {
     const double z = static_cast<double>(nano_deviations) * 1e-9;
     const double patience =

@@ -1,15 +1,14 @@
-// The phi accrual detector: suspicion grows with the silence, measured against the usual gaps.
+// The phi accrual failure detector. Its suspicion level grows as a peer's silence gets longer than
+// the recent gaps between its heartbeats.
 //
 // Source:      N. Hayashibara, X. Defago, R. Yared, T. Katayama, "The phi Accrual Failure
-// Detector",
-//              SRDS 2004; options as in Akka's PhiAccrualFailureDetector (threshold, sample size,
-//              minimum standard deviation, acceptable pause, a first guess of two samples).
-// Modelled:    a window of gaps between arrivals, a normal distribution with their mean and
-//              deviation, phi(t) = -log10 P(gap > t), suspicion when phi passes a threshold.
-// Deviations:  phi only grows between two arrivals, so that the moment at which it passes the
-//              threshold is worked out at each arrival, to the nanosecond; nothing is polled.
-//              As in Akka, a gap that ended a suspicion is not taken into the window (one long
-//              outage would make the detector blind), and the first two samples are a guess.
+//              Detector", SRDS 2004. The options follow Akka's PhiAccrualFailureDetector.
+// Modelled:    the detector fits a normal distribution to a window of gaps between arrivals. It
+//              suspects a peer when phi(t) = -log10 P(gap > t) exceeds a threshold.
+// Deviations:  phi is not polled. It only grows between arrivals, so each arrival computes the
+//              time at which phi will reach the threshold, to the nanosecond.
+//              As in Akka, the first two gaps are guesses, and a gap that ends a suspicion is not
+//              added to the window, because one long outage would distort the estimate.
 #pragma once
 
 #include <cstddef>
@@ -23,22 +22,24 @@ namespace electionlab {
 
 struct PhiAccrual {
     struct Options {
-        double threshold;           ///< phi at which the peer is suspected
-        std::size_t window;         ///< gaps that are kept
-        Duration min_deviation;     ///< the deviation is taken for at least this
-        Duration acceptable_pause;  ///< added to the mean: a silence that is nothing unusual
-        Duration first_estimate;    ///< guess of the gap before any was seen
+        double threshold;           ///< the value of phi at which the peer is suspected
+        std::size_t window;         ///< how many recent gaps are kept
+        Duration min_deviation;     ///< lower bound on the standard deviation of the gaps
+        Duration acceptable_pause;  ///< added to the mean gap to tolerate ordinary pauses
+        Duration first_estimate;    ///< the gap that is assumed before any has been measured
     };
 
-    Instant last;                    ///< the last arrival, or when watching began
-    std::vector<std::int64_t> gaps;  ///< [ns], a ring of the last `window`
+    Instant last;                    ///< time of the last heartbeat, or of the start of monitoring
+    std::vector<std::int64_t> gaps;  ///< ring buffer of the last `window` gaps, in ns
     std::size_t oldest = 0;
-    /// How many deviations of silence the threshold is worth, in billionths; 0 before the start.
+    /// The threshold, converted to billionths of a standard deviation. It is 0 before `start`.
     std::int64_t nano_deviations = 0;
 
-    /// Begins to watch: two gaps of estimate -+ a quarter of it, as if one had just ended.
+    /// Starts to monitor a peer as if a heartbeat had just arrived. The window starts with two
+    /// gaps, of 3/4 and 5/4 of `first_estimate`. Returns the time until which the peer is trusted.
     Instant start(Instant now, const Options& options);
-    /// A heartbeat arrives: until when its sender is trusted. `suspected`: it ends a suspicion.
+    /// Records a heartbeat, and returns the time until which its sender is trusted. If the sender
+    /// was `suspected`, the gap is not added to the window.
     Instant heard(Instant now, bool suspected, const Options& options);
 
     [[nodiscard]] double mean_ns() const;

@@ -7,7 +7,7 @@
 namespace electionlab {
 namespace {
 
-/// Follows the watcher's opinion from event to event.
+/// Runs the cluster, and tracks when and for how long the watcher suspects the watched node.
 struct Opinion {
     const DetectorWatch& experiment;
     Cluster& cluster;

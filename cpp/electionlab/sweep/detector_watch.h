@@ -1,8 +1,9 @@
-// Trials of a failure detector: how often is it wrong about a node that lives, and how fast is it
-// once that node has crashed?
+// Trials that measure a failure detector: how often it suspects a live node, and how fast it
+// detects a crash.
 //
-// It works on any protocol through its views: `watcher` trusts `watched` while it follows it as its
-// leader. So it measures what a detector does to an election, not what it says to itself.
+// The trials work with any protocol, because they only read the nodes' views. `watcher` counts as
+// trusting `watched` while it follows that node as its leader. So they measure the detector's
+// effect on the election, not its internal state.
 //
 // Source of the measures: W. Chen, S. Toueg, M. K. Aguilera, "On the Quality of Service of Failure
 // Detectors", IEEE Transactions on Computers 51(5), 2002, section 2.
@@ -19,29 +20,31 @@
 
 namespace electionlab {
 
-/// One trial: warm up, observe for so long, crash the watched node, see when the watcher gives up.
+/// The settings of a trial. It warms up, counts false suspicions for a while, crashes the watched
+/// node, and measures when the watcher suspects it.
 struct DetectorWatch {
     NodeId watched = 1;
     NodeId watcher = 2;
-    Duration warm_up = seconds(5);   ///< not counted: detectors learn
-    Duration observe = seconds(60);  ///< the watched node is up: every suspicion is a mistake
-    /// It crashes so long after that, drawn uniformly.
+    Duration warm_up = seconds(5);   ///< time for the detector to adapt; not measured
+    Duration observe = seconds(60);  ///< time in which false suspicions are counted
+    /// The time from the end of the observation to the crash is drawn uniformly from this range.
     DurationRange crash_after{Duration{0}, ms(100)};
-    Duration horizon = seconds(10);  ///< how long the watcher is looked at after the crash
+    Duration horizon = seconds(10);  ///< how long the trial continues after the crash
 };
 
-/// One array per measure, an entry per trial.
+/// The results, with one array per measure and one entry per trial.
 struct DetectorTable {
-    std::vector<std::int64_t> mistakes;  ///< changes from trust to suspicion while observed
-    std::vector<double> suspected_ms;    ///< time in suspicion while observed
-    /// Crash to the last change to suspicion; 0 when that was before; NaN: trusts at the horizon.
+    std::vector<std::int64_t> mistakes;  ///< false suspicions during the observation
+    std::vector<double> suspected_ms;    ///< total duration of those suspicions
+    /// The time from the crash to the start of the final suspicion. It is 0 if the node was already
+    /// suspected, and NaN if it is still trusted at the horizon.
     std::vector<double> detection_ms;
 };
 
-/// Makes the cluster of a trial, at time 0.
+/// Creates the cluster for a trial, at time 0.
 using ClusterMaker = std::function<std::unique_ptr<Cluster>(std::uint64_t trial)>;
 
-/// Trials first..first+count-1.
+/// Runs the `count` trials that are numbered from `first`.
 DetectorTable watch_detector(const ClusterMaker& make_cluster, const DetectorWatch& experiment,
                              std::uint64_t seed, std::int64_t first, std::int64_t count);
 

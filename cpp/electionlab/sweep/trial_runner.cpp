@@ -12,9 +12,10 @@ namespace electionlab {
 namespace {
 
 constexpr double none = std::numeric_limits<double>::quiet_NaN();
-constexpr std::int64_t slice = 4096;  // events between two looks at whether the work is cancelled
+constexpr std::int64_t slice = 4096;  // events between two checks for cancellation
 
-// No trial's first moment is later; without moments the end of a trial may come at any event.
+// Returns the latest time at which any trial applies its first action. Without actions it returns a
+// time before 0, because a trial may then end at any event.
 Instant latest_first_moment(const Experiment& experiment) {
     Instant latest = experiment.moments.empty() ? Instant{-1} : Instant::never();
     for (const Experiment::Moment& moment : experiment.moments) {
@@ -23,7 +24,7 @@ Instant latest_first_moment(const Experiment& experiment) {
     return latest;
 }
 
-// Whether a trial that lasts `until` then has come to its end.
+// Whether the condition `until` that ends a trial has been met.
 bool is_over(const Simulation& simulation, Until until) {
     switch (until) {
         case Until::agreed:
@@ -63,7 +64,8 @@ std::int64_t TrialRunner::run(std::int64_t first, std::int64_t count, TrialTable
     return done;
 }
 
-// As `Simulation::run`; returns false if the work was cancelled meanwhile.
+// Runs the simulation up to time `until`, or until `stop` holds, which sets `found`. Returns false
+// if the trials were cancelled meanwhile.
 template <class Stop>
 bool TrialRunner::run_until(Instant until, const Stop& stop, bool& found) {
     for (LivelockGuard livelock(simulation_.actors());;) {
@@ -79,7 +81,7 @@ bool TrialRunner::run_until(Instant until, const Stop& stop, bool& found) {
         if (cancelled_->load(std::memory_order_relaxed)) {
             return false;
         }
-        if (simulation_.protocol().has().side_effects) {  // a user's protocol
+        if (simulation_.protocol().has().side_effects) {  // true for protocols written in Python
             livelock.count(simulation_.now(), slice);
         }
     }
@@ -97,7 +99,7 @@ void TrialRunner::draw_moments(std::uint64_t trial) {
     }
 }
 
-// False if it was cancelled.
+// Runs one trial and writes its results to `row` of the table. Returns false if it was cancelled.
 bool TrialRunner::run_trial(std::uint64_t trial, TrialTable& table, std::size_t row) {
     const Experiment& experiment = *experiment_;
     draw_moments(trial);
@@ -151,7 +153,8 @@ EL_FLAT void TrialRunner::write_row(bool found, TrialTable& table, std::size_t r
     const Measures& before = baseline_.measures;
     const Measures& after = monitor.measures();
     const std::span<const Failover> failovers = monitor.failovers().subspan(baseline_.failovers);
-    // A successor may be lost before all name it: a later failover then has the later stages.
+    // Returns when a stage of the failover was first reached. A new leader may fail before all
+    // nodes follow it, so the later stages may belong to a later failover.
     const auto stage = [&](Instant Failover::* of, Instant first_time) {
         for (const Failover& failover : failovers) {
             if (failover.*of != Instant::never()) {

@@ -1,4 +1,4 @@
-// One trial after the other of an experiment, in one simulation.
+// Runs the trials of an experiment one after another, reusing a single simulation.
 #pragma once
 
 #include <atomic>
@@ -15,16 +15,16 @@ namespace electionlab {
 
 class TrialRunner {
  public:
-    /// `experiment` was prepared.
+    /// The caller must have called `Experiment::prepare` on `experiment`.
     TrialRunner(Simulation simulation, std::shared_ptr<const Experiment> experiment);
 
-    /// Runs trials first..first+count-1 into `table` at `offset`; stops early when `cancelled` is
-    /// set. Returns how many were finished, in order.
+    /// Runs the `count` trials numbered from `first`, and writes them to `table` from row `offset`
+    /// on. It stops early when `cancelled` is set. Returns the number of finished trials.
     std::int64_t run(std::int64_t first, std::int64_t count, TrialTable& table, std::int64_t offset,
                      const std::atomic<bool>& cancelled, std::atomic<std::int64_t>& finished);
 
  private:
-    /// What a trial is measured from.
+    /// The time and the counters at the start of the measurement. Results are relative to them.
     struct Baseline {
         Instant from;
         Measures measures;
@@ -43,8 +43,9 @@ class TrialRunner {
     std::shared_ptr<const Experiment> experiment_;
     SharedPrefix prefix_;
     std::uint64_t seed_;
-    std::vector<std::pair<Instant, std::size_t>> due_;  // when each moment comes in this trial
-    Baseline baseline_;  // of this trial; of every one that is measured from time 0
+    // time and index of each action in this trial
+    std::vector<std::pair<Instant, std::size_t>> due_;
+    Baseline baseline_;  // stays at its default if trials are measured from time 0
     const std::atomic<bool>* cancelled_ = nullptr;
 };
 

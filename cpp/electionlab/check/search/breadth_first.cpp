@@ -15,23 +15,23 @@
 namespace electionlab::check {
 namespace {
 
-// A transition that breaks something, or a state that does, or that somebody waited for.
+// A transition or state that violates an invariant or satisfies a `sometimes` predicate.
 struct Find {
-    StateId from = no_state;        // no_state: the start itself
-    std::uint64_t fingerprint = 0;  // of the state it leads to
-    std::uint64_t bits = 0;         // invariants broken
-    std::uint64_t wanted = 0;       // `sometimes` that hold
+    StateId from = no_state;        // the parent state, or `no_state` for the initial state
+    std::uint64_t fingerprint = 0;  // fingerprint of the state that was reached
+    std::uint64_t bits = 0;         // one bit for each violated invariant
+    std::uint64_t wanted = 0;       // one bit for each `sometimes` predicate that holds
 };
 
-// What a thread found in a chunk of the frontier; where there are others, also the states that may
-// be new, in order.
+// The results of expanding one chunk of the frontier. With several threads it also lists the
+// successors that may be new, in order.
 struct Findings {
     struct Candidate {
         std::uint64_t fingerprint;
         StateId parent;
-        std::uint32_t at;  // in `packed`
+        std::uint32_t at;  // offset of the encoded state in `packed`
         std::uint32_t length;
-        bool leads;  // somebody does
+        bool leads;  // the state has a leader
     };
     std::vector<Candidate> candidates[Visited::parts];
     std::vector<std::uint8_t> packed;
@@ -65,7 +65,7 @@ class BreadthFirst {
     SearchResult run() {
         try {
             explore();
-        } catch (...) {  // what was found so far is kept
+        } catch (...) {  // keep the results found so far
             result_.failure = std::current_exception();
             result_.interrupted = true;
         }
@@ -73,15 +73,15 @@ class BreadthFirst {
     }
 
  private:
-    static constexpr std::size_t batch = 64;  // chunks
-    static constexpr std::size_t group = 8;   // states
+    static constexpr std::size_t batch = 64;  // chunks per batch
+    static constexpr std::size_t group = 8;   // states per prefetch group
 
-    // A state whose steps are known: the first of them, and where its words are.
+    // An expanded state, with the index of its first transition and the position of its words.
     struct Expanded {
         StateId id;
         std::size_t first, at, length;
     };
-    // What one thread needs for itself.
+    // The worker and the scratch buffers of one thread.
     struct Looking {
         Space::Worker worker;
         std::vector<Expanded> group;
@@ -101,7 +101,7 @@ class BreadthFirst {
                 part = first = 0;
                 continue;
             }
-            // A batch: the next chunks of the frontier, in order.
+            // Collect the next chunks of the frontier into a batch, in order.
             pieces_.clear();
             while (part < Visited::parts && pieces_.size() < batch) {
                 if (first < frontier_[part].chunks()) {
@@ -138,8 +138,8 @@ class BreadthFirst {
         found_now_.clear();
         findings_.resize(std::max(findings_.size(), pieces_.size()));
         crew_.run(pieces_.size(), [this](int thread, std::size_t piece) { expand(thread, piece); });
-        // Each part of the table has one thread, which takes what was found in the order of the
-        // frontier: the outcome is the same for any number of threads.
+        // One thread inserts the candidates of each shard, in the order of the frontier, so the
+        // result is the same for any number of threads.
         if (!is_alone_) {
             crew_.run(Visited::parts,
                       [this](int, std::size_t part) { take(static_cast<std::uint32_t>(part)); });
@@ -156,8 +156,8 @@ class BreadthFirst {
         }
     }
 
-    // States are looked at in groups: all their steps are known, and on the way from memory, before
-    // the first is looked up.
+    // Expands one chunk of the frontier. It works on groups of states, and prefetches the hash
+    // slots of all their successors before the first lookup.
     void expand(int thread, std::size_t piece) {
         Findings& f = findings_[piece];
         f.clear();
@@ -210,9 +210,9 @@ class BreadthFirst {
         }
     }
 
-    // A thread that is alone need not list what it found: the table is its own. The outcome is that
-    // of several threads, so what is wrong with a state is told of each way that leads to it in a
-    // batch.
+    // Inserts a successor directly into the visited set, which is possible with a single thread. To
+    // give the same result as several threads, it reports a violating state once for each
+    // transition that reaches it in this batch.
     void take_now(StateId from, World world, const Transition& t, Looking& own, Findings& f) {
         const auto part = static_cast<std::uint32_t>(t.fingerprint % Visited::parts);
         const StateId id = visited_.next_id(part);
@@ -232,7 +232,8 @@ class BreadthFirst {
         }
     }
 
-    // The state that a step leads to; notes what is wrong with it, or wanted.
+    // Builds a successor state, and records it if it violates an invariant or satisfies a
+    // `sometimes` predicate.
     World make(StateId from, World world, const Transition& t, Looking& own, Findings& f) {
         own.built.clear();
         space_.build(world, t, own.built);
@@ -266,7 +267,8 @@ class BreadthFirst {
         }
     }
 
-    // Everything at this distance was looked at: what was found there is the shortest.
+    // Reports the findings of a finished level, which have shortest paths, and moves to the next
+    // level. Returns false if the search is over.
     bool next_level() {
         std::size_t found = 0;
         for (const Frontier& part : next_) {
@@ -312,7 +314,7 @@ class BreadthFirst {
         if (find.from == no_state) {
             wanted.pop_back();
         } else {
-            wanted.pop_back();  // the start
+            wanted.pop_back();  // the initial state needs no step
         }
         std::reverse(wanted.begin(), wanted.end());
         Path path;
@@ -354,7 +356,7 @@ class BreadthFirst {
         return static_cast<std::int64_t>(sum);
     }
 
-    // After each batch: bounds, and whether the caller wants to go on.
+    // Checks the bounds and reports progress after each batch.
     void tell() {
         std::size_t waiting = 0;
         for (const Frontier& part : next_) {
@@ -363,7 +365,7 @@ class BreadthFirst {
         result_.depth = static_cast<std::int64_t>(result_.levels.size()) - 1;
         if (!all_.goes_on(static_cast<std::int64_t>(visited_.size()),
                           static_cast<std::int64_t>(waiting), bytes())) {
-            judge_level();  // what was found so far at this distance is the shortest as well
+            judge_level();  // findings of an unfinished level also have shortest paths
         }
     }
 
@@ -386,11 +388,13 @@ class BreadthFirst {
     Visited visited_;
     Frontier frontier_[Visited::parts];
     Frontier next_[Visited::parts];
-    std::vector<std::pair<std::size_t, std::size_t>> pieces_;  // part and chunk
+    // the current batch, as pairs of shard and chunk
+    std::vector<std::pair<std::size_t, std::size_t>> pieces_;
     std::vector<Findings> findings_;
-    std::vector<Find> finds_;                            // of this level
-    const bool is_alone_;                                // one thread does all
-    std::unordered_map<std::uint64_t, Find> found_now_;  // in this batch, by fingerprint; if alone
+    std::vector<Find> finds_;  // the findings of the current level
+    const bool is_alone_;
+    // With a single thread, the findings of the current batch by fingerprint.
+    std::unordered_map<std::uint64_t, Find> found_now_;
 };
 
 }  // namespace

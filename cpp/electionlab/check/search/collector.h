@@ -1,4 +1,5 @@
-// What all ways of searching share: judging states, bounds, progress, and the result.
+// The bookkeeping that all searches share. It records violations and witnesses, enforces the
+// bounds, reports progress and builds the result.
 #pragma once
 
 #include <chrono>
@@ -16,18 +17,19 @@ class Collector {
  public:
     Collector(const Space& space, const SearchSettings& settings);
 
-    /// Whether states, and not only steps, are asked about.
+    /// Whether any invariant or `sometimes` predicate must be evaluated on states, not only on
+    /// steps.
     [[nodiscard]] bool looks_at_states() const { return looks_at_states_; }
-    /// A bit for each `sometimes` that holds here and was not found yet.
+    /// Returns one bit for each `sometimes` predicate that holds in `state` and has no witness yet.
     [[nodiscard]] std::uint64_t wanted_in(World world) const;
-    /// A run that breaks the invariants in `bits` and shows the `sometimes` in `wanted`; `path` is
-    /// called if one of them is new.
+    /// Records a run that violates the invariants in `bits` and satisfies the `sometimes`
+    /// predicates in `wanted`. It calls `path` to build the run only if one of them is new.
     void found(std::uint64_t bits, std::uint64_t wanted, const std::function<Path()>& path);
-    /// A violation was found, and the first is enough.
+    /// Whether the search should stop because it has found a violation and `stop_at_first` is set.
     [[nodiscard]] bool has_enough() const {
         return settings_.stop_at_first && !result.violations.empty();
     }
-    /// After some work: whether to go on, by the bounds and the caller.
+    /// Checks the bounds and calls the progress callback. Returns false if the search must stop.
     bool goes_on(std::int64_t states, std::int64_t frontier, std::int64_t bytes);
     void hit(const char* bound);
     void hit(const CutOff& cut_off);
@@ -39,7 +41,7 @@ class Collector {
     SearchResult result;
 
  private:
-    /// All that was wanted was found, and no invariant is left to break.
+    /// Whether every `sometimes` predicate has a witness and there are no invariants to check.
     [[nodiscard]] bool has_all() const;
 
     const Space& space_;
@@ -51,7 +53,7 @@ class Collector {
     bool stops_ = false;
 };
 
-/// Whether a node acts as leader.
+/// Whether any node acts as leader in this state.
 bool has_leader(const Space& space, World world);
 
 }  // namespace electionlab::check

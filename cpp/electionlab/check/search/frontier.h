@@ -1,4 +1,5 @@
-// Worlds that wait to be looked at: number, length and words, in as few bytes as each needs.
+// The queue of states that wait to be expanded. Each is stored as its id, its length and its words,
+// all encoded as varints to save memory.
 #pragma once
 
 #include <cstddef>
@@ -13,23 +14,23 @@ namespace electionlab::check {
 
 class Frontier {
  public:
-    static constexpr std::size_t chunk = 128;  ///< states
+    static constexpr std::size_t chunk = 128;  ///< states per chunk
 
-    /// `world` as `pack` wrote it.
+    /// Appends a state that `pack` has already encoded.
     void add(StateId id, std::span<const std::uint8_t> world) {
         std::uint8_t number[max_bytes];
         std::vector<std::uint8_t>& out = last_chunk();
         out.insert(out.end(), number, put(id, number));
         out.insert(out.end(), world.begin(), world.end());
     }
-    /// The same at once; `scratch` is the caller's to lend.
+    /// Encodes and appends a state. `scratch` is a buffer that the caller reuses.
     void add(StateId id, World world, std::vector<std::uint8_t>& scratch) {
         const auto packed = pack(world, scratch, id);
         std::vector<std::uint8_t>& out = last_chunk();
         out.insert(out.end(), packed.begin(), packed.end());
     }
-    /// Writes over `out`, which only grows; returns what was written: first the numbers given, if
-    /// any.
+    /// Encodes any `numbers` and then the state into the buffer `out`, which grows if needed.
+    /// Returns the bytes that were written.
     template <class... Numbers>
     static std::span<const std::uint8_t> pack(World world, std::vector<std::uint8_t>& out,
                                               Numbers... numbers) {
@@ -46,7 +47,8 @@ class Frontier {
     }
     [[nodiscard]] std::size_t size() const { return count_; }
     [[nodiscard]] std::size_t chunks() const { return chunks_.size(); }
-    /// visit(number, world) for each world of a chunk; `scratch` is the caller's to lend.
+    /// Calls `visit(id, state)` for each state in chunk `number`. Each state is decoded into
+    /// `scratch`.
     template <class Visit>
     void for_each_in(std::size_t number, std::vector<std::uint32_t>& scratch, Visit&& visit) const {
         const std::uint8_t* at = chunks_[number].data();
@@ -67,7 +69,7 @@ class Frontier {
         }
         return sum;
     }
-    /// Lets go of a chunk that was looked at.
+    /// Discards a chunk whose states have been expanded.
     void forget(std::size_t number) { chunks_[number] = {}; }
     void clear() {
         chunks_.clear();
@@ -75,7 +77,7 @@ class Frontier {
     }
 
  private:
-    // Where the next state goes.
+    // Returns the chunk for the next state, and starts a new chunk if the last one is full.
     std::vector<std::uint8_t>& last_chunk() {
         if (count_++ % chunk == 0) {
             const std::size_t usual = chunks_.empty() ? 0 : chunks_.back().size();
@@ -84,7 +86,8 @@ class Frontier {
         return chunks_.back();
     }
 
-    // Seven bits a byte, the low ones first; the highest bit says that more follow.
+    // Varint encoding: 7 bits per byte, lowest bits first. The top bit means that more bytes
+    // follow.
     static constexpr std::size_t max_bytes = 5;
     static std::uint8_t* put(std::uint32_t word, std::uint8_t* at) {
         for (; word >= 0x80; word >>= 7) {

@@ -1,4 +1,4 @@
-// A state graph small enough to be drawn.
+// Builds a part of the state graph that is small enough to be drawn.
 #pragma once
 
 #include <cstdint>
@@ -8,26 +8,27 @@
 
 namespace electionlab::check {
 
-/// States in the order in which a search breadth first finds them, and the steps between them.
+/// The states in breadth-first order, and the transitions between them.
 struct StateGraph {
     struct Node {
         std::vector<std::uint32_t> world;
         std::int64_t depth = 0;
-        std::uint64_t broken = 0;  ///< a bit for each invariant that does not hold here
-        bool open = false;         ///< steps lead from here to states that are not in the graph
+        std::uint64_t broken = 0;  ///< one bit for each invariant that this state violates
+        bool open = false;         ///< some of its successors are not in the graph
     };
     struct Edge {
         std::size_t from = 0;
         std::size_t to = 0;
         Step step{};
-        std::uint64_t broken = 0;  ///< a bit for each invariant that the step itself breaks
+        std::uint64_t broken = 0;  ///< one bit for each invariant that the step itself violates
     };
     std::vector<Node> nodes;
     std::vector<Edge> edges;
 };
 
-/// At most `limit` states, the nearest to the start first, and none beyond the bound on depth. With
-/// symmetry one of each orbit. Steps that a bound cuts off are not there.
+/// Returns the `limit` states nearest to the initial state, or fewer if the bound on depth is
+/// reached. With symmetry reduction, one state stands for all its permutations. Steps that a bound
+/// cuts off are left out.
 StateGraph state_graph(Space& space, std::size_t limit);
 
 }  // namespace electionlab::check

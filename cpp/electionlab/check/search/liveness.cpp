@@ -19,14 +19,14 @@ using Clock = std::chrono::steady_clock;
 using Index = std::uint32_t;
 constexpr Index nobody = ~Index{0};
 
-// Which steps must not wait forever.
+// Whether fairness applies to this kind of step, so that it cannot be postponed forever.
 bool is_fair(StepKind kind) {
     return kind == StepKind::deliver || kind == StepKind::drop_at_down || kind == StepKind::fire ||
            kind == StepKind::tick || kind == StepKind::resume || kind == StepKind::heal ||
            kind == StepKind::start;
 }
 
-// A step of a message by the message's number, not that of what is in flight.
+// Replaces the item id in a step with the message id, which does not depend on the remaining ticks.
 Step by_message(const Space& space, Step step) {
     if (step.kind == StepKind::deliver || step.kind == StepKind::drop_at_down ||
         step.kind == StepKind::lose || step.kind == StepKind::duplicate) {
@@ -76,16 +76,16 @@ class LassoSearch {
 
  private:
     struct Edge {
-        Index to;     // `nobody`: the goal, or what a bound cuts off
-        Step step;    // of a message: its number, not that of what is in flight
-        Epoch shift;  // by how much all epochs were lowered after it
+        Index to;     // `no_index` if the step reaches the goal or a bound cuts it off
+        Step step;    // refers to a message by its message id, not its item id
+        Epoch shift;  // how much all epochs were lowered after the step
     };
     struct Node {
         std::vector<std::uint32_t> world;
         std::vector<Edge> edges;
         Index parent = nobody;
-        bool cut_off = false;  // its steps are not known
-        bool lowered = false;  // its epochs are not the true ones
+        bool cut_off = false;  // a bound stopped the search before this state was expanded
+        bool lowered = false;  // its epochs were normalised, so they are not the real ones
     };
 
     [[nodiscard]] double seconds() const {
@@ -107,7 +107,7 @@ class LassoSearch {
         return number;
     }
 
-    // Lowers all epochs so that the least is 1; by how much.
+    // Lowers all epochs so that the lowest is 1, and returns by how much.
     Epoch lower(std::vector<std::uint32_t>& world) {
         const Epoch least = shifts_ ? space_.least_epoch(world) : 0;
         if (least > 1) {
@@ -130,7 +130,7 @@ class LassoSearch {
         return holds;
     }
 
-    // All states before the goal.
+    // Builds the graph of all states that are reachable without passing through the goal.
     void explore() {
         std::vector<std::uint32_t> start = space_.initial(worker_);
         first_shift_ = lower(start);
@@ -142,7 +142,8 @@ class LassoSearch {
         add(std::move(start), first, nobody, first_shift_ > 0);
         const Bounds& bounds = space_.settings().bounds;
         std::vector<Transition> transitions;
-        std::unordered_map<std::uint64_t, bool> reached;  // the goal, by key
+        // Caches whether the goal holds, by the key of the state.
+        std::unordered_map<std::uint64_t, bool> reached;
         for (Index at = 0; at < nodes_.size(); ++at) {
             if (at % 1024 == 0 && !goes_on(at)) {
                 result_.interrupted = true;
@@ -229,7 +230,7 @@ class LassoSearch {
                           static_cast<std::int64_t>(nodes_.size() - at), bytes(), seconds()});
     }
 
-    // What the states and the steps between them take, and their places in two tables.
+    // Estimates the memory of the states, their edges and their entries in the two hash tables.
     [[nodiscard]] std::int64_t bytes() const {
         constexpr std::size_t entries = 2 * 40;
         const std::size_t states = nodes_.size() * (sizeof(Node) + entries) + world_bytes_;
@@ -237,7 +238,8 @@ class LassoSearch {
                result_.transitions * static_cast<std::int64_t>(sizeof(Edge)) * 3 / 2;
     }
 
-    // A state in which nothing must happen any more: the first found is nearest to the start.
+    // Looks for a state in which no fair step is enabled, so that a fair run may end there. States
+    // are in breadth-first order, so the first match has the shortest prefix.
     void find_end() {
         for (Index at = 0; at < nodes_.size(); ++at) {
             const auto& edges = nodes_[at].edges;
@@ -250,8 +252,9 @@ class LassoSearch {
         }
     }
 
-    // Strongly connected components (Tarjan 1972, without recursion), the fair ones among them.
-    // First without steps that lower epochs; then `shifted`, those with such a step.
+    // Finds the strongly connected components with an iterative form of Tarjan's algorithm (1972),
+    // and checks each for a fair cycle. Edges that shift the epochs are used only if `shifted` is
+    // true.
     void find_circle(bool shifted) {
         std::vector<Index> order(nodes_.size(), nobody), low(nodes_.size(), 0);
         std::vector<bool> on_stack(nodes_.size(), false);
@@ -306,8 +309,8 @@ class LassoSearch {
     using Label = std::tuple<StepKind, NodeId, std::uint32_t>;
     static Label label(const Step& step) { return {step.kind, step.node, step.what}; }
 
-    // Whether the step must not wait forever. In a circle that raises epochs no message with an
-    // epoch waits forever, or it would fall behind.
+    // Whether the fairness test must consider this step. In a cycle that raises the epochs, a
+    // message with an epoch is exempt, because it could not stay in flight while the states repeat.
     [[nodiscard]] bool must_come(const Step& step, bool shifted) const {
         const bool of_message =
             step.kind == StepKind::deliver || step.kind == StepKind::drop_at_down;
@@ -315,15 +318,16 @@ class LassoSearch {
                !(shifted && of_message && space_.rules().message(step.what).least_epoch != 0);
     }
 
-    // Whether a run may stay in these states forever: each fair step that can be taken in all of
-    // them is taken between two of them. `shifted`: such a run raises epochs again and again.
+    // Reports a lasso if a fair run can stay in this component forever. That is so if each fair
+    // step that is enabled in all its states is also an edge within it. If `shifted` is true, the
+    // component must also have an edge that raises the epochs.
     void judge(std::vector<Index> component, bool shifted) {
         std::sort(component.begin(), component.end());
         const auto inside = [&](Index at) {
             return at != nobody && std::binary_search(component.begin(), component.end(), at);
         };
         bool moves = false, raises = false;
-        std::map<Label, std::size_t> can;  // in how many states
+        std::map<Label, std::size_t> can;  // the number of states that enable each step
         std::set<Label> taken;
         for (const Index at : component) {
             std::set<Label> here;
@@ -353,12 +357,12 @@ class LassoSearch {
         make_circle(component, can, shifted);
     }
 
-    // A walk through the component that starts and ends in one state, and in which each fair step
-    // is taken or cannot be taken at some moment.
+    // Builds and reports a cycle through the component in which each fair step is either taken or
+    // disabled at some point.
     void make_circle(const std::vector<Index>& component, const std::map<Label, std::size_t>& can,
                      bool shifted) {
-        const Index first = component.front();            // the nearest to the start
-        std::vector<std::pair<Index, const Edge*>> walk;  // from where, along which edge
+        const Index first = component.front();            // the state nearest to the initial state
+        std::vector<std::pair<Index, const Edge*>> walk;  // pairs of source state and edge
         Index at = first;
         const auto stays = [&](const Edge& e) {
             return e.to != nobody && (e.shift == 0 || shifted) &&
@@ -368,7 +372,8 @@ class LassoSearch {
             return std::any_of(nodes_[node].edges.begin(), nodes_[node].edges.end(),
                                [&](const Edge& e) { return label(e.step) == wanted; });
         };
-        // Goes on to the nearest edge or state that satisfies; returns at once if it stands there.
+        // Extends the walk by a shortest path to a state that satisfies `good_state`, or through an
+        // edge that satisfies `good_edge`. It adds nothing if the current state qualifies.
         const auto go = [&](const auto& good_state, const auto& good_edge) {
             std::map<Index, std::pair<Index, const Edge*>> from{{at, {nobody, nullptr}}};
             std::deque<Index> queue{at};
@@ -462,7 +467,8 @@ class LassoSearch {
         result_.counterexample = std::move(lasso);
     }
 
-    // In true epochs: those of the states found are lower by `raised_`.
+    // Appends an edge to `path` with the real epochs, which are `raised_` higher than the stored
+    // ones.
     void go_along(Path& path, const Edge& edge) {
         std::vector<Transition> transitions;
         space_.expand(path.worlds.back(), beyond_, transitions);
@@ -495,11 +501,11 @@ class LassoSearch {
     const Predicate& goal_;
     const std::function<bool(const Progress&)>& progress_;
     Clock::time_point start_;
-    std::vector<Step> cut_steps_;  // of the state that is looked at
+    std::vector<Step> cut_steps_;  // steps of the current state that a bound cut off
     bool shifts_;
     std::size_t world_bytes_ = 0;
-    Epoch first_shift_ = 0;  // of the start
-    Epoch raised_ = 0;       // by how much the run that is being told is above the states found
+    Epoch first_shift_ = 0;  // how much the epochs of the initial state were lowered
+    Epoch raised_ = 0;       // real minus stored epochs, while a counterexample is built
     Space::Worker worker_, other_, beyond_;
     std::vector<Node> nodes_;
     std::unordered_map<std::uint64_t, Index> numbers_;

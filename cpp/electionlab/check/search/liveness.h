@@ -1,9 +1,10 @@
-// That something happens in the end, in every run that is fair; or a run in which it never does.
+// The liveness check. It verifies that every fair run eventually reaches a goal, or finds a fair
+// run that never does.
 //
-// A run is fair if nothing that can happen from some moment on forever, a message that may arrive,
-// an armed timer that may fire, time that may pass, a pause or a cut that may end, waits forever
-// (weak fairness). Faults need not happen. A counterexample is a "lasso": some steps, and then a
-// circle of steps forever; or some steps, and then nothing more that must happen.
+// A run is fair if no step that stays enabled is postponed forever (weak fairness). This applies to
+// deliveries, timers, ticks, resumes and heals, but faults need not happen. A counterexample is a
+// lasso: a prefix of steps, followed by a cycle that repeats forever. The cycle is empty if the
+// prefix ends in a state in which no step has to happen.
 #pragma once
 
 #include <cstdint>
@@ -20,14 +21,14 @@ namespace electionlab::check {
 
 struct Lasso {
     Path prefix;
-    Path cycle;  ///< from the prefix's last state back to it; without steps: the run ends there
-    Epoch shift = 0;  ///< by how much the circle raises all epochs
+    Path cycle;       ///< returns to the prefix's last state; has no steps if the run ends there
+    Epoch shift = 0;  ///< how much one round of the cycle raises all epochs
 };
 
 struct LivenessResult {
-    std::int64_t states = 0;  ///< before the goal, the start included
+    std::int64_t states = 0;  ///< states explored in which the goal does not hold
     std::int64_t transitions = 0;
-    bool exhausted = false;  ///< all of them were seen
+    bool exhausted = false;  ///< all such states were explored
     bool interrupted = false;
     std::vector<std::string> bounds_hit;
     std::optional<Lasso> counterexample;
@@ -35,18 +36,18 @@ struct LivenessResult {
     std::exception_ptr failure{};
 };
 
-/// Looks for a fair run from the start in which `goal` never holds. Steps that a bound cuts off may
-/// lead anywhere: no run is reported that must take one.
+/// Searches for a fair run from the initial state in which `goal` never holds. A step that a bound
+/// cuts off might lead to the goal, so a run that fairness forces to take one is not reported.
 ///
-/// Where a protocol tells which of its fields are epochs, states that differ by one shift of all of
-/// them are one, with the least at 1; a bound on epochs is then one on how far they are apart. Then
-/// `goal` must not depend on their numbers. What a node does that it would not do in higher epochs
-/// is cut off; and each circle found is gone along three times, in true epochs, before it is
-/// reported.
+/// If the protocol declares its epoch fields, each state is normalised so that its lowest epoch is
+/// 1. The bound on epochs then limits their spread, and `goal` must not depend on their absolute
+/// values. Steps that would behave differently with higher epochs are cut off. Each cycle is
+/// replayed three times with the real epochs before it is reported.
 LivenessResult search_lasso(Space& space, const Predicate& goal,
                             const std::function<bool(const Progress&)>& progress);
 
-/// The prefix and so many rounds of the circle; `std::runtime_error` when it cannot be gone along.
+/// Returns the lasso's prefix followed by `rounds` repetitions of its cycle. Throws
+/// `std::runtime_error` if the cycle cannot be repeated.
 Path unroll(Space& space, const Lasso& lasso, int rounds);
 
 }  // namespace electionlab::check

@@ -8,8 +8,8 @@
 namespace electionlab::check {
 namespace {
 
-// Quiet steps may produce new messages forever. Stopping early is safe, because the search still
-// tries the remaining ones as ordinary steps.
+// Invisible steps may produce new messages forever, so these limits stop them. That is sound,
+// because the search still tries the remaining ones as ordinary steps.
 constexpr std::size_t longest_chain = 3;
 constexpr int max_quiet_rounds = 4;
 constexpr std::int64_t max_quiet_copies = 8;
@@ -38,7 +38,8 @@ void QuietSteps::take(std::vector<std::uint32_t>& world, std::vector<Step>* take
             break;
         }
     }
-    // A chain may have used up a copy that the bound on copies did not let it replace.
+    // Discard the result if a chain consumed a message that the bound on copies did not let it
+    // replace.
     if (space_.has_messages_of(world_, world)) {
         world.swap(world_);
         if (taken != nullptr) {
@@ -81,7 +82,8 @@ void QuietSteps::try_step(const Step& step, Input input) {
         return;
     }
     chain_.push_back({step, entry.number});
-    // The chain can send these messages again, so delivering them uses nothing up.
+    // Also try to deliver the messages that this step sends. That consumes nothing, because the
+    // chain can send them again.
     if (!keeps_ && chain_.size() < longest_chain) {
         for (const MessageId message : reaction.sends) {
             try_delivery(message);

@@ -1,7 +1,8 @@
-// The partial-order reduction: steps whose order cannot matter are taken at once, in one order.
+// Partial-order reduction. Steps whose order cannot matter are taken immediately, in one fixed
+// order.
 //
-// A step is quiet if it leaves its node unchanged and only sends messages, like a leader's
-// heartbeat. Unless it uses up a message, it cannot disable any other step or change its outcome.
+// A step is invisible if it leaves its node unchanged and only sends messages, like a leader's
+// heartbeat. Unless it consumes a message, it cannot disable any other step or change its outcome.
 // docs/guides/checker.md has the full argument.
 #pragma once
 
@@ -14,12 +15,13 @@
 
 namespace electionlab::check {
 
-/// Each thread needs its own.
+/// Takes the invisible steps of a state. It is not thread-safe, so each thread needs its own
+/// instance.
 class QuietSteps {
  public:
     QuietSteps(Space& space, Space::Worker& worker, const SearchSettings& settings);
 
-    /// Takes the quiet steps that put more messages in flight, and appends them to `taken` if
+    /// Takes the invisible steps that put more messages in flight, and appends them to `taken` if
     /// given. Every message that was in flight is still in flight afterwards.
     void take(std::vector<std::uint32_t>& world, std::vector<Step>* taken = nullptr);
 
@@ -33,14 +35,14 @@ class QuietSteps {
     Space& space_;
     Space::Worker& worker_;
     const SearchSettings& settings_;
-    const bool keeps_;               // a message stays in flight when it arrives
-    const std::int64_t copies_;      // how many copies of a message are worth having
+    const bool keeps_;               // delivered messages stay in flight
+    const std::int64_t copies_;      // it stops sending a message at this many copies
     std::vector<Transition> chain_;  // each step delivers a message that the previous one sends
     std::vector<Step> taken_;
     std::vector<std::uint32_t> world_, next_, in_flight_;
 };
 
-/// The run along `steps`, without the optional steps that no later step depends on.
+/// Returns the run along `steps`, leaving out each optional step that no later step depends on.
 Path without_needless(Space& space, std::vector<Step> steps, std::vector<bool> optional);
 
 }  // namespace electionlab::check

@@ -1,5 +1,5 @@
-// A breadth-first search that takes quiet steps at once (quiet_steps.h) and skips covered states
-// (covering.h).
+// A breadth-first search that applies partial-order reduction (partial_order.h) and skips subsumed
+// states (subsumption.h).
 #include <algorithm>
 #include <array>
 #include <deque>
@@ -32,7 +32,7 @@ class ReducedSearch {
         result_.shortest = true;
         try {
             explore();
-        } catch (...) {  // keep what was found so far
+        } catch (...) {  // keep the results found so far
             result_.failure = std::current_exception();
             result_.interrupted = true;
         }
@@ -48,11 +48,12 @@ class ReducedSearch {
     }
 
  private:
-    static constexpr std::uint32_t part_count = 16;  // a state's id is index * part_count + part
-    static constexpr std::size_t piece_size = 64;    // states
-    static constexpr std::size_t batch_size = 32;    // pieces
+    // A state's id is its index in its shard times `shard_count`, plus the shard.
+    static constexpr std::uint32_t part_count = 16;
+    static constexpr std::size_t piece_size = 64;  // states per task
+    static constexpr std::size_t batch_size = 32;  // tasks per batch
 
-    // A step from a kept state. The initial state has no parent.
+    // A step from a stored state. The initial state has no parent.
     struct Edge {
         StateId parent = no_state;
         Step step{};
@@ -63,9 +64,9 @@ class ReducedSearch {
     };
     struct Candidate {
         Edge edge;
-        std::size_t begin, length;  // of its words
+        std::size_t begin, length;  // position of the state in the task's `words`
     };
-    // The successors of a few states.
+    // The output of one task, which is the successors of a few states, grouped by shard.
     struct Piece {
         std::array<std::vector<Candidate>, part_count> candidates;
         std::vector<std::uint32_t> words;
@@ -73,7 +74,7 @@ class ReducedSearch {
     };
     struct Part {
         Covering table;
-        std::size_t level_begin = 0;  // the first state of the level that is being filled
+        std::size_t level_begin = 0;  // index of the first state of the level being filled
         std::vector<Finding> findings{};
     };
     struct Thread {
@@ -127,8 +128,8 @@ class ReducedSearch {
         return found != 0;
     }
 
-    // Each part takes its candidates in the order of the batch, so the outcome is the same for any
-    // number of threads.
+    // Expands a batch of states in parallel. Each shard then inserts its candidates in the order of
+    // the batch, so the result is the same for any number of threads.
     void expand_batch(std::span<const StateId> batch) {
         crew_.run((batch.size() + piece_size - 1) / piece_size, [&](int thread, std::size_t piece) {
             const auto rest = batch.subspan(piece * piece_size);
@@ -200,7 +201,8 @@ class ReducedSearch {
         findings.clear();
     }
 
-    // Quiet steps are not stored, so they are worked out again.
+    // Rebuilds the run that ends with `edge`. Invisible steps are not stored, so they are
+    // recomputed.
     Path path_to(Edge edge) {
         std::vector<Step> chosen;
         while (edge.parent != no_state) {
@@ -218,7 +220,8 @@ class ReducedSearch {
             world = follow(space_, {step}, world).worlds.back();
         }
         Path path = without_needless(space_, steps, is_quiet);
-        // No run can have fewer steps than the level at which the search found this one.
+        // The run is certainly a shortest one if it needs no invisible steps, because no run has
+        // fewer steps than the level at which it was found.
         result_.shortest = result_.shortest && path.steps.size() == chosen.size();
         return path;
     }
@@ -242,7 +245,7 @@ class ReducedSearch {
     [[nodiscard]] const Covering::State& state(StateId id) const {
         return parts_[id % part_count].table[id / part_count];
     }
-    // Includes the states that a later one has covered.
+    // Counts the stored states, including those that a later state has subsumed.
     [[nodiscard]] std::int64_t states() const {
         std::size_t sum = 0;
         for (const Part& part : parts_) {

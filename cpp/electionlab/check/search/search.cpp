@@ -14,15 +14,16 @@
 namespace electionlab::check {
 namespace {
 
-// Depth first, in the order of the steps or in one drawn by lot.
+// A depth-first search that tries the steps of a state in their fixed order or in random order.
 class DepthFirst {
  public:
     struct Limits {
-        std::int64_t depth = -1;   // steps; -1: none
-        std::int64_t states = -1;  // looked at; -1: none
+        std::int64_t depth = -1;   // maximum number of steps, or -1 for no limit
+        std::int64_t states = -1;  // maximum number of states, or -1 for no limit
         std::optional<RandomStream> lot{};
     };
-    /// A violation or a wanted state, and the steps to it.
+    /// A violation or a state that satisfies a `sometimes` predicate, with the steps that lead to
+    /// it.
     struct Find {
         std::uint64_t bits = 0, wanted = 0;
         std::vector<Step> steps;
@@ -31,7 +32,8 @@ class DepthFirst {
     DepthFirst(Space& space, const Collector& all, Limits limits)
         : space_(space), all_(all), limits_(limits) {}
 
-    /// found(find) for each; tell() now and then. Both answer whether to go on.
+    /// Runs the search. It calls `found` for each finding and `progress` periodically, and stops if
+    /// either returns false.
     void run(const std::function<bool(const Find&)>& found, const std::function<bool()>& tell) {
         std::vector<std::uint32_t> start = space_.initial(worker_);
         see(space_.fingerprint(start, worker_), 0);
@@ -112,8 +114,9 @@ class DepthFirst {
         std::size_t next = 0;
     };
 
-    // Whether to look at a state at this distance: it is new, or, with a bound on the depth, nearer
-    // to the start than before, so that more of what follows lies within the bound.
+    // Marks a state as visited, and returns whether to expand it. With a bound on depth, a known
+    // state is expanded again if it is reached by a shorter path, because more of its successors
+    // then lie within the bound.
     bool see(std::uint64_t fingerprint, std::size_t depth) {
         VisitedPart& part = visited_.part(fingerprint);
         const StateId known = part.find(fingerprint);
@@ -141,11 +144,11 @@ class DepthFirst {
         frame.transitions.clear();
         frame.next = 0;
         space_.expand(frame.world, worker_, frame.transitions);
-        if (is_new_) {  // else it was counted before
+        if (is_new_) {  // do not count a revisited state twice
             transitions_ += static_cast<std::int64_t>(frame.transitions.size());
             terminal_ += frame.transitions.empty();
         }
-        if (limits_.lot) {  // Fisher and Yates
+        if (limits_.lot) {  // Fisher-Yates shuffle
             for (std::size_t i = frame.transitions.size(); i > 1; --i) {
                 std::swap(frame.transitions[i - 1],
                           frame.transitions[scale_word(limits_.lot->word(draws_++), i)]);
@@ -166,8 +169,8 @@ class DepthFirst {
     Limits limits_;
     Space::Worker worker_;
     Visited visited_;
-    std::vector<std::uint32_t> depths_;  // by number of a state
-    std::vector<Frame> frames_;          // the first `size_` are in use
+    std::vector<std::uint32_t> depths_;  // the smallest depth of each state, by its id
+    std::vector<Frame> frames_;          // the stack; only the first `size_` frames are in use
     std::size_t size_ = 0;
     bool is_new_ = true;
     std::uint64_t draws_ = 0;
@@ -175,7 +178,7 @@ class DepthFirst {
     bool ended_ = false, too_deep_ = false;
 };
 
-// One run by lot, to its end or to the bound on its depth.
+// The result of one random walk. It ends at a finding, a terminal state or the bound on depth.
 struct Walk {
     std::vector<Step> steps;
     std::uint64_t bits = 0, wanted = 0;
@@ -217,7 +220,8 @@ Walk walk(Space& space, const Collector& all, RandomStream lot, std::int64_t dep
     return run;
 }
 
-// Without a bound a walk of a protocol that repeats itself has no end.
+// The default bound on the depth of a walk, which would never end in a protocol that repeats
+// itself.
 constexpr std::int64_t usual_depth = 200;
 
 }  // namespace
@@ -239,7 +243,7 @@ SearchResult search_depth_first(Space& space, const SearchSettings& settings) {
                 note();
                 return all.goes_on(search.states(), search.waiting(), search.bytes());
             });
-    } catch (...) {  // what was found so far is kept
+    } catch (...) {  // keep the results found so far
         all.result.failure = std::current_exception();
         all.result.interrupted = true;
     }
@@ -301,9 +305,10 @@ SearchResult search_walks(Space& space, const SearchSettings& settings) {
     return all.finish(states);
 }
 
-// Holzmann, Joshi and Groce, "Swarm Verification Techniques", IEEE TSE 37(6), 2011: many small
-// searches that differ look further than one of the same cost. Members differ in the order of
-// steps; each generation goes twice as deep and looks at twice as many states.
+// Swarm search, from Holzmann, Joshi and Groce, "Swarm Verification Techniques", IEEE TSE 37(6),
+// 2011. Many small, different searches reach further than one search of the same cost. Each member
+// tries the steps in its own random order, and each generation doubles the limits on depth and
+// states.
 SearchResult search_swarm(Space& space, const SearchSettings& settings) {
     Collector all(space, settings);
     ThreadPool crew(settings.threads);
@@ -358,7 +363,7 @@ SearchResult search_swarm(Space& space, const SearchSettings& settings) {
                                                        all.result.transitions, search.deepest(),
                                                        search.waiting(), search.bytes(),
                                                        all.seconds()})) {
-                            ends("caller");  // asked in its own thread
+                            ends("caller");  // only thread 0, the caller's, runs the callback
                         }
                         return ended_by == nullptr;
                     });
@@ -400,7 +405,8 @@ SearchResult search_swarm(Space& space, const SearchSettings& settings) {
     return all.finish(states);
 }
 
-// Breadth first, with the states themselves instead of fingerprints: slower, and certain.
+// A breadth-first search that stores whole states instead of fingerprints. It is slower, but a hash
+// collision cannot hide a state.
 SearchResult search_exactly(Space& space, const SearchSettings& settings) {
     Collector all(space, settings);
     SearchResult& result = all.result;
@@ -432,7 +438,8 @@ SearchResult search_exactly(Space& space, const SearchSettings& settings) {
         result.collisions += !by_fingerprint.try_emplace(fingerprint, number).second;
         states.push_back({&place->first, parent, step});
         result.with_leader += has_leader(space, world);
-        bytes += sizeof(State) + place->first.capacity() + 80;  // of the tables about
+        // 80 estimates the overhead of the two hash tables.
+        bytes += sizeof(State) + place->first.capacity() + 80;
         return true;
     };
     const auto path_to = [&](std::uint32_t number, std::optional<Step> last) {
@@ -453,7 +460,7 @@ SearchResult search_exactly(Space& space, const SearchSettings& settings) {
         all.found(space.broken(start), all.wanted_in(start), [&] { return path_to(0, {}); });
         std::vector<Transition> transitions;
         std::vector<std::uint32_t> next;
-        std::uint32_t level_end = 0;  // the last state of this distance
+        std::uint32_t level_end = 0;  // index of the last state of the current level
         result.levels.push_back(1);
         bool goes_on = !all.has_enough();
         for (std::uint32_t at = 0; goes_on && at < states.size(); ++at) {

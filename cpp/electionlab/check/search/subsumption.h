@@ -1,8 +1,8 @@
-// The states that a reduced search has kept, and whether one of them covers a new state.
+// The visited set of the reduced search, which can tell whether a stored state subsumes a new one.
 //
-// A state covers another if its nodes are the same, it has all of the other's messages in flight,
-// and it has used no more of the budget. The nodes can then do everything from the first state that
-// they can do from the second.
+// A state subsumes another if its nodes are the same, it has all of the other's messages in flight,
+// and it has used no more of the fault budget. The nodes can then do everything from the first
+// state that they can do from the second.
 #pragma once
 
 #include <algorithm>
@@ -17,26 +17,27 @@
 
 namespace electionlab::check {
 
-/// One part of the table. States with the same nodes must go to the same part, and only one thread
-/// at a time may use it.
+/// One shard of the visited set. States with the same nodes must go to the same shard, and only one
+/// thread at a time may use it.
 class Covering {
  public:
     struct State {
-        std::vector<std::uint32_t> world;  ///< emptied if a state of the same level covers it
+        std::vector<std::uint32_t> world;  ///< cleared if a state of the same depth subsumes it
         std::uint32_t parent = 0;
-        Step step{};  ///< from the parent
+        Step step{};  ///< the step from the parent to this state
     };
 
     explicit Covering(const Space& space) : space_(space) {}
 
-    /// A hash of the nodes, the past leaders and the partition. Renaming does not change it.
+    /// Returns a hash of the node states, the past leaders and the partition. It is the same for
+    /// all permutations of the node ids.
     static std::uint64_t key(const Space& space, World world, std::vector<std::uint64_t>& sums) {
         space.sum_up_nodes(world, mix64(space.used(world).partition()), sums);
         return mix64(*std::min_element(sums.begin(), sums.end()));
     }
 
-    /// Selects the states that have the same nodes as `world`, for `covers` and `add`. Returns
-    /// whether there are any.
+    /// Selects the stored states that have the same nodes as `state`, for `subsumes` and `add`.
+    /// Returns whether there are any.
     bool select(World world) {
         group_ = &groups_[key(space_, world, sums_)];
         const std::uint64_t least = *std::min_element(sums_.begin(), sums_.end());
@@ -49,7 +50,7 @@ class Covering {
         return !group_->empty();
     }
 
-    /// Whether a selected state covers `world`.
+    /// Whether one of the selected states subsumes `state`.
     bool covers(World world) {
         return std::any_of(renamings_.begin(), renamings_.end(), [&](std::uint32_t renaming) {
             const Summary own = summary(world, renaming);
@@ -59,8 +60,8 @@ class Covering {
         });
     }
 
-    /// Adds a state, which replaces the selected states that it covers. Those with an index of at
-    /// least `level_begin` need not be expanded either.
+    /// Adds a state, which replaces the selected states that it subsumes. Those with an index of at
+    /// least `level_begin` have not been expanded yet, and are cleared so that they never will be.
     void add(State state, std::size_t level_begin) {
         Summary own;
         for (const std::uint32_t renaming : renamings_) {
@@ -81,16 +82,16 @@ class Covering {
 
     [[nodiscard]] const State& operator[](std::size_t index) const { return states_[index]; }
     [[nodiscard]] std::size_t size() const { return states_.size(); }
-    /// An estimate, which allows for the overhead of the allocator and of the hash table.
+    /// Estimates the memory in use, including the overhead of the allocator and the hash table.
     [[nodiscard]] std::size_t bytes() const {
         return states_.capacity() * sizeof(State) + size() * (sizeof(Summary) + 16) +
                words_ * sizeof(std::uint32_t) + groups_.size() * 72;
     }
 
  private:
-    // Rules out most pairs of states without reading their messages.
+    // A digest of a state that rules out most subsumptions without reading the messages.
     struct Summary {
-        std::bitset<128> messages;  // each message sets one bit
+        std::bitset<128> messages;  // a Bloom filter with one bit for each message
         Used used;
         std::uint32_t renaming = 0;
         std::uint32_t index = 0;
@@ -128,9 +129,11 @@ class Covering {
     const Space& space_;
     std::vector<State> states_;
     std::size_t words_ = 0;
-    std::unordered_map<std::uint64_t, std::vector<Summary>> groups_;  // by key
-    std::vector<Summary>* group_ = nullptr;                           // the selected one
-    std::vector<std::uint32_t> renamings_;  // those that turn the selected nodes into their key
+    // the summaries of the stored states, grouped by `key`
+    std::unordered_map<std::uint64_t, std::vector<Summary>> groups_;
+    std::vector<Summary>* group_ = nullptr;  // the group that `select` chose
+    // The permutations that give the selected nodes their canonical hash.
+    std::vector<std::uint32_t> renamings_;
     std::vector<std::uint64_t> sums_, more_, fewer_;
 };
 

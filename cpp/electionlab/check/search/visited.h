@@ -1,7 +1,8 @@
-// Which states were seen, by fingerprint, and from which state each was first reached.
+// The visited set. It stores the fingerprint of each state and the id of its parent, from which
+// counterexamples are rebuilt.
 //
-// A state costs 12 bytes in a table that is filled to between 53 and 80 percent, and 4 for the
-// state before it: 19 to 27 bytes, everything included that a shortest path needs.
+// A state takes 12 bytes in a hash table that is 53 to 80 percent full, and 4 bytes for its parent.
+// That is 19 to 27 bytes in total.
 #pragma once
 
 #include <algorithm>
@@ -16,21 +17,21 @@
 
 namespace electionlab::check {
 
-/// The number of a state, in the order in which they were found.
+/// The id of a visited state.
 using StateId = std::uint32_t;
 inline constexpr StateId no_state = ~StateId{0};
 
-/// One part of the table; different threads may work on different parts.
+/// One shard of the visited set. Different threads may work on different shards.
 class VisitedPart {
  public:
     VisitedPart() { resize(64); }
 
-    /// Looks at fingerprints only: most of what is asked has been seen, and a number costs a second
-    /// trip to memory.
+    /// Whether the state was visited. It is faster than `find`, because reading the id would cost a
+    /// second cache miss.
     [[nodiscard]] bool contains(std::uint64_t fingerprint) const {
         return fingerprints_[look_for(fingerprint)] != 0;
     }
-    /// The number that a state was given; `no_state` if it was not seen.
+    /// Returns the id of the state with this fingerprint, or `no_state` if it was not visited.
     [[nodiscard]] StateId find(std::uint64_t fingerprint) const {
         const std::size_t i = look_for(fingerprint);
         return fingerprints_[i] != 0 ? id_at(i) : no_state;
@@ -38,9 +39,10 @@ class VisitedPart {
     EL_HOT void prefetch(std::uint64_t fingerprint) const {
         const std::size_t first = place(fingerprint);
         fetch(&fingerprints_[first]);
-        fetch(&fingerprints_[std::min(first + in_line, size_ - 1)]);  // its line may be full
+        // Also prefetch the next cache line, in case the first one is full.
+        fetch(&fingerprints_[std::min(first + in_line, size_ - 1)]);
     }
-    /// Adds a state; false: it was there.
+    /// Adds a state. Returns false if it was already in the set.
     bool add(std::uint64_t fingerprint, StateId id, StateId parent) {
         std::size_t place = look_for(fingerprint);
         if (fingerprints_[place] != 0) {
@@ -63,11 +65,12 @@ class VisitedPart {
         return true;
     }
     [[nodiscard]] std::size_t size() const { return count_; }
-    /// The state from which the `index`-th state of this part was first reached.
+    /// Returns the id of the state from which the `index`-th state of this shard was first reached.
     [[nodiscard]] StateId parent(std::size_t index) const {
         return parents_[index / block][index % block];
     }
-    /// The fingerprint of a state of this part; looks at all of it.
+    /// Returns the fingerprint of the state with this id. It is slow, because it scans the whole
+    /// shard.
     [[nodiscard]] std::uint64_t fingerprint_of(StateId id) const {
         for (std::size_t i = 0; i < size_; ++i) {
             if (fingerprints_[i] != 0 && id_at(i) == id) {
@@ -80,7 +83,7 @@ class VisitedPart {
 
  private:
     static constexpr std::size_t block = 4096;
-    static constexpr std::size_t in_line = 8;  // fingerprints in a line of cache
+    static constexpr std::size_t in_line = 8;  // fingerprints per cache line
 
     EL_HOT static void fetch([[maybe_unused]] const void* address) {
 #if defined(__GNUC__)
@@ -91,11 +94,12 @@ class VisitedPart {
         return place == newest_place_ ? newest_id_ : ids_[place];
     }
     [[nodiscard]] std::size_t place(std::uint64_t fingerprint) const {
-        // The high word of a product: any size will do, and the low bits choose the part.
+        // Scaling works for any table size, and uses the high bits, because the low ones select the
+        // shard.
         return static_cast<std::size_t>(scale_word(fingerprint, size_));
     }
-    // Where a fingerprint is, or would be: what is there is free then. First round the line of
-    // cache, then in the next one.
+    // Returns the slot that holds the fingerprint, or the empty slot where it would be inserted. It
+    // probes all slots of one cache line before it moves to the next line.
     EL_HOT std::size_t look_for(std::uint64_t fingerprint) const {
         std::size_t first = place(fingerprint);
         for (;;) {
@@ -106,7 +110,7 @@ class VisitedPart {
                     return at;
                 }
             }
-            first += in_line;  // the same place of the next line
+            first += in_line;  // the same offset in the next cache line
             first -= first >= size_ ? size_ : 0;
         }
     }
@@ -129,15 +133,17 @@ class VisitedPart {
 
     std::size_t size_ = 0;
     std::size_t count_ = 0;
-    LargeArray<std::uint64_t> fingerprints_;  // 0: free
+    LargeArray<std::uint64_t> fingerprints_;  // 0 marks an empty slot
     LargeArray<StateId> ids_;
-    // The next `add` writes this number into `ids_`, because by then its place is in the cache.
+    // The id of the newest state. The next `add` writes it to `ids_`, when its slot has been
+    // prefetched.
     std::size_t newest_place_ = 0;
     StateId newest_id_ = no_state;
     std::vector<std::unique_ptr<StateId[]>> parents_;
 };
 
-/// All parts. A state's part is in the low bits of its fingerprint, and in those of its number.
+/// The whole visited set. The low bits of a state's fingerprint select its shard, and are repeated
+/// in its id.
 class Visited {
  public:
     static constexpr std::uint32_t parts = 16;
@@ -155,7 +161,7 @@ class Visited {
     EL_HOT void prefetch(std::uint64_t fingerprint) const {
         parts_[fingerprint % parts].prefetch(fingerprint);
     }
-    /// The number of the next state of a part.
+    /// Returns the id that the next state added to this shard will get.
     [[nodiscard]] StateId next_id(std::uint32_t part) const {
         return static_cast<StateId>(parts_[part].size() * parts + part);
     }

@@ -1,4 +1,4 @@
-// What may go wrong while the checker explores, how often, and where it stops.
+// The settings that limit the state space: the fault budget, the network model, timing and bounds.
 #pragma once
 
 #include <cstdint>
@@ -15,61 +15,65 @@
 
 namespace electionlab::check {
 
-/// How often something may happen in a run; `unlimited` is as often as it likes, and uncounted.
+/// A budget value that allows a fault any number of times. Such faults are not counted in the
+/// state.
 inline constexpr std::uint8_t unlimited = 255;
 
-/// Faults that the checker may choose. Everything is 0 by default.
+/// How often the checker may inject each fault in one run. By default it injects none.
 struct Budget {
     std::uint8_t crashes = 0;
-    std::uint8_t restarts = unlimited;  ///< of nodes that crashed
+    std::uint8_t restarts = unlimited;  ///< restarts of crashed nodes
     std::uint8_t reboots = 0;           ///< crash and restart in one step
-    std::uint8_t lost_disks = 0;        ///< restarts that find an empty disk
-    std::uint8_t losses = 0;            ///< of messages
-    std::uint8_t duplicates = 0;        ///< a second copy of a message in flight
+    std::uint8_t lost_disks = 0;        ///< restarts with an empty disk
+    std::uint8_t losses = 0;            ///< lost messages
+    std::uint8_t duplicates = 0;        ///< duplications of a message in flight
     std::uint8_t pauses = 0;
     std::uint8_t partitions = 0;
-    /// Which partitions there may be: for each the groups; empty: every split in two.
+    /// The partitions that may occur, each as a list of groups. If it is empty, every split into
+    /// two groups may occur.
     std::vector<std::vector<std::vector<NodeId>>> partition_family{};
-    bool one_way = false;         ///< also cuts from one group to the other only
-    bool heals = true;            ///< a cut may end
-    bool cut_from_start = false;  ///< the first of the family is there from the start
+    bool one_way = false;         ///< also try cuts that block only one direction
+    bool heals = true;            ///< a partition may heal
+    bool cut_from_start = false;  ///< the run starts with the first partition of the family
 
     static Budget from_value(const Value& value, NodeId actors);
 };
 
-/// How messages in flight are kept.
+/// The network model, which decides which of the messages in flight may arrive next.
 enum class NetworkKind : std::uint8_t {
     multiset,     ///< any message may arrive next
-    fifo,         ///< of each link, the one sent first
-    duplicating,  ///< a set: a message that arrived may arrive again, forever
+    fifo,         ///< each link delivers its messages in the order of sending
+    duplicating,  ///< a delivered message stays in flight and may arrive again, forever
 };
 
-/// Time in whole ticks: a message takes so long, a timer as long as its protocol says, on a clock
-/// whose rate is within 1 +- `drift`. Where a duration is no whole number of ticks its bounds are
-/// widened, so that nothing that can happen is left out.
+/// A discrete model of time. A message takes `delay`, and a timer takes its duration on a clock
+/// whose rate is within 1 +- `drift`. Durations are rounded outwards to whole ticks, so that no
+/// possible behaviour is left out.
 struct Timing {
     Duration tick = ms(10);
     DurationRange delay{ms(10), ms(10)};
-    double drift = 0;              ///< of timers alone; clocks that are read then count as unknown
-    std::vector<Duration> step{};  ///< how far each actor's clock, and its timers, go in a tick
-    std::optional<Duration> horizon{};  ///< see `Clocks`
-    std::optional<Duration> until{};    ///< no longer than this; clocks then show the time since 0
+    double drift = 0;  ///< affects only timers; if nonzero, clock values count as unknown
+    std::vector<Duration> step{};       ///< how far each actor's clock and timers advance per tick
+    std::optional<Duration> horizon{};  ///< the oldest age of a timestamp; see `Clocks`
+    std::optional<Duration> until{};    ///< bound on time; if set, clocks show the time since 0
 
     static Timing from_value(const Value& value, NodeId actors);
 };
 
-/// Where the exploration ends. What a bound cuts off is not explored, and the result says so.
+/// Limits on the search. States beyond a bound are not explored, and the result names each bound
+/// that was hit.
 struct Bounds {
-    std::optional<Epoch> epoch{};            ///< no node goes beyond this term, ballot, ...
-    std::optional<std::int64_t> depth{};     ///< steps from the start
-    std::optional<std::int64_t> messages{};  ///< in flight at once
-    /// Equal messages in flight on a link; a further one adds nothing. Without, a leader that
-    /// repeats its heartbeats has no end of states.
+    std::optional<Epoch> epoch{};            ///< highest term or ballot that a node may reach
+    std::optional<std::int64_t> depth{};     ///< maximum number of steps in a run
+    std::optional<std::int64_t> messages{};  ///< maximum number of messages in flight
+    /// The maximum number of identical messages in flight on a link. Further copies are dropped.
+    /// Without this bound, a leader that repeats its heartbeat makes the state space infinite.
     std::optional<std::int64_t> copies{};
     std::optional<std::int64_t> states{};
     std::optional<double> seconds{};
     std::optional<std::int64_t> memory_bytes{};
-    /// How often a node may raise its epoch because of a timer, or to become a candidate.
+    /// The maximum number of elections in a run. A step counts as one if a node raises its epoch on
+    /// a timer or as a candidate.
     std::optional<std::int64_t> elections{};
 
     static Bounds from_value(const Value& value);

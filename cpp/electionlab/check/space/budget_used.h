@@ -1,5 +1,5 @@
-// What was used so far of a budget, in 64 bits of a state: how often each fault has happened, which
-// commands were given, and which links are cut now.
+// The part of the fault budget that a run has used, packed into 64 bits of the global state. It
+// counts each kind of fault, and records the commands that were given and the current partition.
 #pragma once
 
 #include <bit>
@@ -27,7 +27,7 @@ class Used {
     }
     friend bool operator==(Used, Used) = default;
 
-    /// Whether a fault may happen once more.
+    /// Whether the budget allows this fault once more.
     [[nodiscard]] bool allows(StepKind fault, const Budget& budget) const {
         const Count count = count_of(fault, budget);
         return count.most == unlimited || get(count.place) < count.most;
@@ -36,10 +36,10 @@ class Used {
         return (get(commands) >> command & 1) != 0;
     }
     [[nodiscard]] bool has_paused() const { return get(pauses) > 0; }
-    /// The number of the partition that is there now, counted from 1; 0: none.
+    /// The index of the current partition plus 1, or 0 if the network is not partitioned.
     [[nodiscard]] std::uint32_t partition() const { return static_cast<std::uint32_t>(get(cut)); }
 
-    /// After this step.
+    /// Returns the used budget after `step`.
     [[nodiscard]] Used after(const Step& step, const Budget& budget) const {
         switch (step.kind) {
             case StepKind::deliver:
@@ -61,14 +61,15 @@ class Used {
     }
     [[nodiscard]] Used with_partition(std::uint32_t number) const { return with(cut, number + 1); }
 
-    /// Elections share the bits of commands. Each one sets a bit, from the highest downwards.
+    /// Whether fewer than `most` elections have happened. Elections share a bit field with the
+    /// commands, and each one sets a bit from the highest downwards.
     [[nodiscard]] bool allows_election(std::int64_t most) const { return elections() < most; }
     [[nodiscard]] Used after_election() const {
         const std::uint64_t highest = std::uint64_t{1} << (max_commands - 1);
         return with(commands, get(commands) | highest >> elections());
     }
 
-    /// Whether every fault, command and election that `other` has left is also left here.
+    /// Whether this run has used no fault, command or election more often than `other`.
     [[nodiscard]] bool is_within(Used other) const {
         for (const Place place :
              {crashes, restarts, reboots, lost_disks, losses, duplicates, pauses, partitions}) {
@@ -113,7 +114,8 @@ class Used {
                 return {crashes, unlimited};
         }
     }
-    // May count too many once the bound is reached, because the bits of commands can follow.
+    // Counts the elections. Once their bound is reached the count may be too high, because the next
+    // bits belong to commands.
     [[nodiscard]] int elections() const {
         return std::countl_one(get(commands) << (64 - max_commands));
     }
@@ -126,7 +128,8 @@ class Used {
     [[nodiscard]] Used with(Place place, std::uint64_t value) const {
         return Used((bits_ & ~(mask(place) << place.shift)) | value << place.shift);
     }
-    // What is unlimited is not counted, so that states come to an end.
+    // Counts one more fault. Unlimited faults are not counted, so that the state space stays
+    // finite.
     [[nodiscard]] Used counted(StepKind fault, const Budget& budget) const {
         const Count count = count_of(fault, budget);
         return count.most == unlimited ? *this : with(count.place, get(count.place) + 1);

@@ -70,7 +70,7 @@ std::uint32_t Deadlines::number(bool timer, NodeId node, std::uint32_t what, std
     const std::scoped_lock lock(mutex_);
     const auto [place, is_new] = numbers_.try_emplace({timer, node, what, least, most}, 0);
     if (is_new) {
-        // By content: a message's number depends on which thread was first.
+        // Hash the message's content, because its id depends on thread timing.
         std::uint64_t hash = timer ? 0x7469'6d65'7200'0001ULL : rules_.message(what).hash;
         hash_word(hash, timer ? std::uint64_t{node} << 32 | what : 0);
         hash_word(hash, static_cast<std::uint64_t>(least));

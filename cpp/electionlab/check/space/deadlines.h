@@ -1,5 +1,6 @@
-// What takes time: messages in flight and armed timers, each with the ticks that it still takes, at
-// least and at most. A tick takes one off all, and cannot come before what is due now has happened.
+// Deadlines for messages in flight and armed timers, used when time is modelled. Each has a minimum
+// and a maximum number of ticks left. A tick decrements both, and cannot happen while a deadline is
+// due.
 #pragma once
 
 #include <cstddef>
@@ -10,34 +11,35 @@
 #include <vector>
 
 #include "electionlab/check/space/budget.h"
-#include "electionlab/check/transitions/rules.h"
 #include "electionlab/check/storage/stable_array.h"
+#include "electionlab/check/transitions/rules.h"
 
 namespace electionlab::check {
 
-/// Such things have numbers, and lie in states of the cluster by number.
+/// Interns each message or timer together with its remaining ticks. Global states hold the ids of
+/// these items.
 class Deadlines {
  public:
     struct Item {
         bool timer = false;
-        NodeId node = no_node;   ///< of a timer
-        std::uint32_t what = 0;  ///< a message, or the slot of a timer
-        std::int32_t least = 0;  ///< ticks
+        NodeId node = no_node;   ///< the timer's node; unused for a message
+        std::uint32_t what = 0;  ///< a message id or a timer slot
+        std::int32_t least = 0;  ///< ticks until it may happen; `most` is the upper bound
         std::int32_t most = 0;
         std::uint64_t hash = 0;
     };
 
-    /// The timing's `step` is for all actors.
+    /// `timing.step` must have an entry for every actor.
     Deadlines(Rules& rules, Timing timing);
 
     [[nodiscard]] const Item& operator[](std::uint32_t item) const { return items_[item]; }
-    /// A message that is sent now.
+    /// Returns the item for a message that has just been sent.
     std::uint32_t sent(MessageId message);
-    /// The same thing, with another message.
+    /// Returns an item with the same remaining ticks as `item`, but for another message.
     std::uint32_t with_message(std::uint32_t item, MessageId message);
     std::uint32_t after_tick(std::uint32_t item);
-    /// Arms and cancels the timers of a node, from `first` on in a state's words; `all`: those that
-    /// it had are gone.
+    /// Applies a node's timer changes to a global state, whose items begin at `words[first]`. If
+    /// `all` is true, it first cancels all timers of the node.
     void set_timers(const std::vector<TimerChange>& changes, NodeId node, bool all,
                     std::vector<std::uint32_t>& words, std::size_t first);
 
@@ -48,7 +50,7 @@ class Deadlines {
 
     Rules& rules_;
     Timing timing_;
-    std::int64_t delay_least_, delay_most_;  // ticks
+    std::int64_t delay_least_, delay_most_;  // bounds on a message's delay, in ticks
     std::mutex mutex_;
     StableArray<Item> items_;
     std::map<std::tuple<bool, NodeId, std::uint32_t, std::int64_t, std::int64_t>, std::uint32_t>

@@ -64,14 +64,15 @@ NodeId Expansion::first_to_start() const {
     return no_node;
 }
 
-// --- what can happen ---
+// --- listing the enabled steps ---
 
-// Most of what is ever asked: what a delivery does, where nothing else can become of a message.
+// The fast path for messages in flight, used when they can only be delivered, not lost or
+// duplicated.
 void Expansion::deliver_all() {
     for (std::size_t k = 0; k < in_flight_.size(); ++k) {
         const std::uint32_t id = in_flight_[k];
         if (k > 0 && in_flight_[k - 1] == id) {
-            continue;  // another copy
+            continue;  // a copy of the previous message gives the same step
         }
         const NodeId to = space_.rules_.message(id).to;
         const LocalInfo& receiver = *worker_.locals[to - 1];
@@ -100,11 +101,13 @@ void Expansion::look_at_in_flight() {
     }
 }
 
-// Whether it is a message that may arrive now; a timer fires.
+// Returns whether `item` is a message that may arrive now. If it is a timer that may fire now, this
+// adds that step. It also forbids a tick if the item's deadline has been reached.
 bool Expansion::is_due(std::uint32_t item) {
     const Deadlines::Item& each = (*space_.deadlines_)[item];
     const NodeId node = each.timer ? each.node : space_.rules_.message(each.what).to;
-    const bool waits = worker_.locals[node - 1]->paused;  // so it may be overdue
+    // Items for a paused node may become overdue, so they do not block a tick.
+    const bool waits = worker_.locals[node - 1]->paused;
     time_may_pass_ = time_may_pass_ && (each.most > 0 || waits);
     if (each.timer && each.least == 0 && !waits) {
         handle({StepKind::fire, node, each.what}, {InputKind::fire, each.what});
@@ -203,7 +206,8 @@ void Expansion::cut_links() {
     }
 }
 
-// Asks the predicates about steps; marks those that break one.
+// Evaluates the `between` predicates on the transitions from `first` on, and marks those that
+// violate one.
 void Expansion::judge(std::size_t first) {
     const std::vector<BetweenPredicate>& asked = space_.settings_.between;
     const std::size_t bit = space_.invariants_.size() - asked.size();
@@ -217,14 +221,14 @@ void Expansion::judge(std::size_t first) {
     }
 }
 
-// --- a step, and where it leads ---
+// --- adding a transition with its fingerprint ---
 
 void Expansion::handle(const Step& step, Input input) {
     const Reactions::Entry& entry =
         space_.reactions_.find(world_[step.node - 1], input, worker_.memo);
     if (is_direct_ && entry.plain &&
         (!space_.settings_.bounds.copies || are_new(entry.known->reaction.sends))) {
-        // Written in place: the processor stalls when it copies a struct that was just filled.
+        // Write the fields in place, because copying a struct that was just filled stalls the CPU.
         Transition& transition = out_.emplace_back();
         transition.step = {step.kind, step.node, step.what, step.draw};
         transition.reaction = entry.number;
@@ -326,7 +330,7 @@ std::uint64_t Expansion::fingerprint_after(const Transition& transition,
     return Space::from_sum(lowest);
 }
 
-// --- what does not stay in flight, or does not get there: as in successor.cpp ---
+// --- messages that leave the network or never enter it; this must match successor.cpp ---
 
 void Expansion::drop(const Step& step, const Reaction& reaction) {
     const std::vector<MessageId>& sends = reaction.sends;
@@ -358,11 +362,12 @@ void Expansion::drop(const Step& step, const Reaction& reaction) {
     }
 }
 
-// Messages to a node that is dead from now on, or that are stale from now on.
+// Drops the messages to the step's node if it has crashed permanently, or if they are stale in its
+// new state.
 void Expansion::drop_from_flight(const Step& step, LocalId after, bool is_taken) {
     for (const MessageId id : in_flight_) {
         if (is_taken && id == step.what) {
-            is_taken = false;  // this one was dropped already
+            is_taken = false;  // the caller has already dropped the delivered copy
         } else if (space_.rules_.message(id).to == step.node &&
                    (dies_for_good(step) || space_.is_stale(id, step.node, after))) {
             worker_.dropped.push_back(space_.hashes_.message(id));
@@ -370,7 +375,8 @@ void Expansion::drop_from_flight(const Step& step, LocalId after, bool is_taken)
     }
 }
 
-// Whether a message that is sent adds one to those in flight.
+// Whether the sent message with index `send` enters the network. It does not if the bound on copies
+// is reached, or if a duplicating network already holds it.
 bool Expansion::is_one_more(const Step& step, const Reaction& reaction, std::size_t send,
                             bool is_taken) {
     const auto& most = space_.settings_.bounds.copies;

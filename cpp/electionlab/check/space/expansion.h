@@ -1,5 +1,5 @@
-// Every step that can be taken in one state, in a fixed order, with the fingerprint of where it
-// leads.
+// Lists all enabled transitions of a state in a fixed order, each with the fingerprint of its
+// successor state.
 #pragma once
 
 #include <cstddef>
@@ -10,17 +10,17 @@
 
 namespace electionlab::check {
 
-/// Most fingerprints are known without making the state: the sums of the state before, and what the
-/// step adds and takes away.
+/// Expands one state. Most fingerprints are computed incrementally, without building the successor,
+/// by adding and subtracting the hashes of the parts that the step changes.
 class Expansion {
  public:
-    /// Steps are appended to `out`.
+    /// `run` appends the transitions to `out`.
     Expansion(Space& space, World world, Space::Worker& worker, std::vector<Transition>& out);
     void run();
 
  private:
     [[nodiscard]] NodeId first_to_start() const;
-    // What can happen to what is in flight, to each node, and to the cluster.
+    // These functions list the steps of messages in flight, of nodes, of time and of partitions.
     void deliver_all();
     void look_at_in_flight();
     bool is_due(std::uint32_t item);
@@ -31,25 +31,28 @@ class Expansion {
     void cut_links();
     void judge(std::size_t first);
 
-    // A step that a node handles. Most add only what the handler did; the others are looked at in
-    // each way in which the node may draw by lot.
+    // Add a step that a node handles. `handle` is the fast path for plain reactions. `handle_fully`
+    // covers all others, and adds one transition for each value of a random draw.
     EL_HOT void handle(const Step& step, Input input);
     EL_COLD void handle_fully(const Step& step, Input input, const Reactions::Entry& entry);
     void handle_once(Step step, std::uint32_t choice, const Reactions::Entry& entry);
     [[nodiscard]] bool are_new(const std::vector<MessageId>& sends) const;
-    // Any other step, with what it puts into flight and takes out.
+    // Adds a step that no node handles. `more` and `less` are the hashes of the message that it
+    // adds to or removes from the network.
     void add(const Step& step, const std::uint64_t* more = nullptr,
              const std::uint64_t* less = nullptr);
-    // The fingerprint of where it leads, if a node adds `delta`.
+    // Computes the fingerprint of the successor and appends the transition. `delta` is the change
+    // in the hash sums that the node's reaction causes.
     void finish(Transition& transition, const std::uint64_t* delta);
     [[nodiscard]] std::uint64_t fingerprint_after(const Transition& transition,
                                                   const std::uint64_t* delta) const;
 
-    // Notes what of the messages in flight and of those sent is not in flight afterwards.
+    // Record the hashes of the messages that the step removes from the network, and of sent
+    // messages that never enter it.
     void drop(const Step& step, const Reaction& reaction);
     void drop_from_flight(const Step& step, LocalId after, bool is_taken);
     bool is_one_more(const Step& step, const Reaction& reaction, std::size_t send, bool is_taken);
-    // The bounds.
+    // These functions enforce the bounds and record the steps that they cut off.
     bool is_crowded(std::size_t messages_then);
     void note_cut(const Step& step);
 
@@ -65,11 +68,11 @@ class Expansion {
     const Budget& budget_;
     const Used used_;
     const bool timed_;
-    const bool keeps_;    // messages stay in flight when they arrive
-    const bool adds_up_;  // what a step adds and takes away is known without making the state
-    bool all_go_out_;     // whatever is sent gets into flight, unless it is one copy too many
-    bool is_direct_;      // and a plain reaction adds only what the handler did
-    bool may_fall_;       // nodes that are up
+    const bool keeps_;    // delivered messages stay in flight
+    const bool adds_up_;  // fingerprints can be computed without building the successor
+    bool all_go_out_;     // every sent message enters the network, up to the bound on copies
+    bool is_direct_;      // plain reactions can take the fast path in `handle`
+    bool may_fall_;       // a running node may crash, reboot, pause or resume
     bool time_may_pass_;
 };
 

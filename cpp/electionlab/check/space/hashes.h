@@ -1,12 +1,13 @@
-// The hashes that fingerprints are sums of: with symmetry, one for each way to rename the nodes.
+// The hashes of node states and messages, which add up to a state's fingerprint. With symmetry
+// reduction, each has one hash for every permutation of the node ids.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
 #include <vector>
 
-#include "electionlab/check/transitions/rules.h"
 #include "electionlab/check/storage/stable_array.h"
+#include "electionlab/check/transitions/rules.h"
 
 namespace electionlab::check {
 
@@ -14,9 +15,9 @@ class Hashes {
  public:
     Hashes(Rules& rules, bool symmetry, const std::vector<NodeId>& pinned);
 
-    /// Of each renaming; the first changes nothing.
+    /// The permutations of the node ids. The first one is the identity.
     [[nodiscard]] const std::vector<std::vector<NodeId>>& names() const { return names_; }
-    /// How many words each hash has.
+    /// The number of permutations, and so of hashes for each node state or message.
     [[nodiscard]] std::size_t size() const { return names_.size(); }
     [[nodiscard]] const std::uint64_t* local(LocalId id) const {
         return size() == 1 ? &rules_.local(id).hash : locals_[id].data();
@@ -24,7 +25,7 @@ class Hashes {
     [[nodiscard]] const std::uint64_t* message(MessageId id) const {
         return size() == 1 ? &rules_.message(id).hash : messages_[id].data();
     }
-    /// Works out those of nodes and messages that are new; one thread at a time.
+    /// Computes the hashes of newly interned node states and messages. It is not thread-safe.
     void learn();
 
  private:

@@ -12,7 +12,7 @@ Histories::Histories(const Names& names) : names_(names) {
 }
 
 Histories::Claim Histories::claim(std::uint32_t history, Epoch epoch, NodeId node) {
-    // Most claims are known already; that takes no lock.
+    // If the epoch already has a leader, the history does not change and no lock is needed.
     for (const EpochLeaders::Entry& entry : all_[history].leaders.entries) {
         if (entry.epoch == epoch) {
             return {history, entry.leader == node};

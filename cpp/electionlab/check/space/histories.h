@@ -1,4 +1,5 @@
-// Who has led in which epoch so far, as states remember it where one leader per epoch is asked for.
+// A history records which node has led in each epoch so far. It is part of the global state if the
+// check includes one leader per epoch.
 #pragma once
 
 #include <cstdint>
@@ -13,19 +14,19 @@
 
 namespace electionlab::check {
 
-/// Histories have numbers; number 0 is that nobody has led.
+/// Interns the histories. Id 0 is the empty history, in which no node has led.
 class Histories {
  public:
     using Names = std::vector<std::vector<NodeId>>;
 
-    /// Hashes are told for each renaming of the nodes in `names`, which must outlive this.
+    /// Each history gets one hash for each permutation in `names`, which must outlive this object.
     explicit Histories(const Names& names);
 
     struct Claim {
-        std::uint32_t history = 0;  ///< after it
-        bool is_alone = true;       ///< nobody else has led in this epoch
+        std::uint32_t history = 0;  ///< id of the history after the claim
+        bool is_alone = true;       ///< no other node has led in this epoch
     };
-    /// A node begins to lead.
+    /// Records in `history` that `node` becomes leader in `epoch`.
     Claim claim(std::uint32_t history, Epoch epoch, NodeId node);
     [[nodiscard]] const std::uint64_t* hashes(std::uint32_t history) const {
         return all_[history].hashes.data();

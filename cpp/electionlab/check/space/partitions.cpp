@@ -13,7 +13,7 @@ std::vector<Partitions::Groups> splits_in_two(NodeId actors) {
     for (std::uint64_t side = 1; side < (std::uint64_t{1} << (actors - 1)); ++side) {
         Partitions::Groups groups(2);
         for (NodeId node = 1; node <= actors; ++node) {
-            // The last actor is always on the first side, so that each split comes once.
+            // The last actor is always in the first group, so that each split is listed once.
             groups[node < actors ? side >> (node - 1) & 1 : 0].push_back(node);
         }
         all.push_back(std::move(groups));

@@ -1,4 +1,4 @@
-// Which partitions there may be, by number, and what each cuts.
+// The numbered list of the partitions that may occur, with the links that each one cuts.
 #pragma once
 
 #include <cstddef>
@@ -15,7 +15,8 @@ class Partitions {
  public:
     using Groups = std::vector<std::vector<NodeId>>;
 
-    /// Those of the budget; every split in two if it names none. `InvalidArgument`: too many.
+    /// Uses the budget's partition family, or every split into two groups if that is empty. Throws
+    /// `InvalidArgument` if there are too many partitions.
     Partitions(const Budget& budget, NodeId actors);
 
     [[nodiscard]] std::uint32_t size() const { return static_cast<std::uint32_t>(all_.size()); }
@@ -25,14 +26,14 @@ class Partitions {
     [[nodiscard]] const Groups& groups(std::uint32_t number) const { return all_[number].groups; }
     /// Whether only messages from the first group to the second are cut.
     [[nodiscard]] bool is_one_way(std::uint32_t number) const { return all_[number].one_way; }
-    /// "1 2 | 3", or "1 2 -/-> 3".
+    /// Formats a partition as "1 2 | 3", or as "1 2 -/-> 3" if it is one-way.
     [[nodiscard]] std::string text(std::uint32_t number) const;
 
  private:
     struct Partition {
         Groups groups;
         bool one_way = false;
-        std::vector<std::uint64_t> cut;  // of each sender: a bit for each receiver
+        std::vector<std::uint64_t> cut;  // for each sender, one bit per unreachable receiver
     };
     void add(const Groups& groups, bool one_way);
 

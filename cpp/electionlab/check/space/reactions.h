@@ -1,5 +1,5 @@
-// What nodes do on inputs, worked out once and looked up from then on; and what that adds to the
-// sums that fingerprints are made of.
+// A cache of the nodes' reactions to inputs. It also stores how each reaction changes the hash sums
+// from which fingerprints are computed.
 #pragma once
 
 #include <cstddef>
@@ -20,37 +20,42 @@ namespace electionlab::check {
 
 class Reactions {
  public:
-    /// What the searches ask of a reaction.
+    /// Selects the invariants and bounds that are evaluated for each reaction.
     struct Asked {
-        std::vector<std::uint32_t> node_invariant_bits;  ///< invariant of each promise; `not_asked`
-        bool per_epoch = false;                          ///< who claims to lead
-        std::optional<Epoch> max_epoch{};                ///< nodes go no further
-        bool elections = false;                          ///< which reactions start one
+        /// For each transition invariant of the protocol, its bit in `Known::broken`, or
+        /// `not_asked`.
+        std::vector<std::uint32_t> node_invariant_bits;
+        bool per_epoch = false;            ///< one leader per epoch is checked
+        std::optional<Epoch> max_epoch{};  ///< the bound on epochs
+        bool elections = false;            ///< elections are counted
     };
     static constexpr std::uint32_t not_asked = ~std::uint32_t{0};
 
     struct Known {
         Reaction reaction{};
-        std::vector<std::uint64_t> delta{};  ///< of the node and what it sends, for each renaming
-        std::uint64_t broken = 0;            ///< a bit for each invariant
-        bool too_far = false;                ///< beyond the bound on epochs
-        bool is_election = false;            ///< only set if asked for
+        std::vector<std::uint64_t> delta{};  ///< change in the hash sum, for each permutation
+        std::uint64_t broken = 0;            ///< one bit for each invariant that it violates
+        bool too_far = false;                ///< it exceeds the bound on epochs
+        bool is_election = false;  ///< it starts an election; only set if elections are counted
     };
 
-    /// What is asked most of a reaction, in half a line of cache.
+    /// The most frequently used facts about a reaction, packed into half a cache line.
     struct alignas(32) Entry {
         std::uint64_t key = 0;
-        const Known* known = nullptr;  ///< a free place has none
+        const Known* known = nullptr;  ///< null if this slot of the table is empty
         std::uint64_t delta =
-            0;  ///< without renamings, the message that the node was given taken away
+            /// The change in the unpermuted hash sum, including the removal of the delivered
+            /// message.
+            0;
         std::uint32_t number = 0;
-        /// Something arrived or fired; no draw, no bound, no claim, nothing broken.
+        /// True if the fast path can handle it: a delivery or timer that draws no random number,
+        /// hits no bound, elects no leader and violates no invariant.
         bool plain = false;
     };
-    /// What one thread has looked up so far.
+    /// A per-thread hash table of the reactions that this thread has looked up. It needs no lock.
     class Memo {
         friend class Reactions;
-        /// Where a key is, or would be.
+        /// Returns the slot that holds `key`, or the empty slot where it would be inserted.
         EL_HOT std::size_t place_of(std::uint64_t key) const {
             std::size_t i = key * golden_gamma >> shift_;
             while (entries_[i].key != key && entries_[i].known != nullptr) {
@@ -61,7 +66,7 @@ class Reactions {
         const Entry& add(const Entry& entry) { return entries_[place_of(entry.key)] = entry; }
         void grow();
 
-        int shift_ = 64 - 10;  // the highest bits of a product choose the place
+        int shift_ = 64 - 10;  // Fibonacci hashing: the top bits of a product select the slot
         std::vector<Entry> entries_ = std::vector<Entry>(1024);
         std::size_t count_ = 0;
     };

@@ -12,7 +12,7 @@
 namespace electionlab::check {
 namespace {
 
-// Every actor's clock goes at the rate of time where none is said.
+// Gives every actor without a clock rate the default, which is one tick of its clock per tick.
 SpaceSettings complete(SpaceSettings settings, NodeId actors) {
     if (settings.timing) {
         settings.timing->step.resize(actors, settings.timing->tick);
@@ -44,7 +44,8 @@ Space::Space(Rules& rules, SpaceSettings settings)
     }
 }
 
-// First those of steps: promises and one leader per epoch; then those of states; then `between`.
+// Appends the names of the checked invariants to `names`, in the order of their bits: transition
+// invariants, one leader per epoch, state invariants, and last the `between` predicates.
 Reactions::Asked Space::name_invariants(const Description& protocol, const SpaceSettings& settings,
                                         std::vector<std::string>& names) {
     Reactions::Asked asked;
@@ -138,7 +139,7 @@ void Space::build(World world, const Transition& transition, std::vector<std::ui
     Successor(*this, world, transition, out).make();
 }
 
-// --- what is in flight ---
+// --- messages in flight ---
 
 bool Space::goes_out(MessageId message, NodeId node, LocalId after, World world, Used used) const {
     if (!dead_stay_dead_ && !settings_.drop_stale && used.partition() == 0) {
@@ -155,7 +156,7 @@ bool Space::is_copy_too_many(World in_flight, std::uint32_t item) const {
            std::count(in_flight.begin(), in_flight.end(), item) >= *settings_.bounds.copies;
 }
 
-// Both lists are in the same order, so one must be a subsequence of the other.
+// Both lists of messages are sorted in the same order, so a subsequence test is enough.
 bool Space::has_messages_of(World more, World fewer) const {
     std::size_t next = head_;
     for (const MessageId message : items(more)) {
@@ -181,8 +182,8 @@ bool Space::gains_nothing(World world, const Transition& transition) const {
     return r.after == r.before && std::all_of(r.sends.begin(), r.sends.end(), is_redundant);
 }
 
-// By content, as numbers depend on which thread was first; on FIFO links by link, and there in the
-// order of sending.
+// Sorts the items by the hash of their content, because ids depend on thread timing. With FIFO
+// links it sorts by link instead, and keeps the order of sending.
 void Space::sort_items(std::vector<std::uint32_t>& world, std::size_t begin) const {
     const auto first = world.begin() + static_cast<std::ptrdiff_t>(begin);
     if (settings_.network != NetworkKind::fifo) {
@@ -214,7 +215,7 @@ void Space::sum_up_nodes(World world, std::uint64_t base, std::vector<std::uint6
 
 void Space::sum_up(World world, std::vector<std::uint64_t>& sums) const {
     const std::size_t count = hashes_.size();
-    if (count == 1 && !deadlines_ && settings_.network != NetworkKind::fifo) {  // most spaces
+    if (count == 1 && !deadlines_ && settings_.network != NetworkKind::fifo) {  // fast path
         std::uint64_t sum = used(world).hash();
         for (const LocalId id : world.first(actors_)) {
             sum += rules_.local(id).hash;
@@ -233,7 +234,7 @@ void Space::sum_up(World world, std::vector<std::uint64_t>& sums) const {
         }
         return;
     }
-    std::uint64_t place = 0;  // on its link
+    std::uint64_t place = 0;  // position of the message in its link's queue
     for (std::size_t k = 0; k < in_flight.size(); ++k) {
         const MessageInfo& m = rules_.message(in_flight[k]);
         const bool same_link = k > 0 && rules_.message(in_flight[k - 1]).from == m.from &&
@@ -284,7 +285,7 @@ void Space::raise(std::vector<std::uint32_t>& world, Epoch by) {
     sort_items(world, head_);
 }
 
-// --- what must hold ---
+// --- invariants ---
 
 std::uint64_t Space::broken(World world) const {
     std::uint64_t broken = 0;
@@ -308,7 +309,8 @@ std::uint64_t Space::broken(World world) const {
     return broken;
 }
 
-// By induction over all reactions seen: a stale message does nothing now, and stays stale.
+// Checks for every reaction seen so far that a stale message has no effect before it, and is still
+// stale after it. By induction, a stale message then never has an effect.
 std::string Space::wrongly_stale() {
     for (std::uint32_t i = 0; i < reactions_.size(); ++i) {
         const LocalId before = reactions_[i].before;
@@ -334,7 +336,7 @@ std::string Space::wrongly_stale() {
     return {};
 }
 
-// --- for people ---
+// --- conversion for display ---
 
 std::string Space::partition_text(World world) const {
     const std::uint32_t number = used(world).partition();

@@ -1,14 +1,15 @@
-// The states of a cluster and the steps between them, as rows of numbers.
+// The state space: the global states of a cluster and the transitions between them.
 //
-// A state ("world") is: the number of each actor's state; who led in which epoch so far, if that is
-// asked; how much of the budget is used; and the messages in flight. Its fingerprint is a sum over
-// these parts, so that a step changes it by what it adds and takes away; with symmetry, the least
-// sum over all renamings of the nodes.
+// A global state is an array of 32-bit words. It holds the id of each actor's state, the id of the
+// history of leaders, the used fault budget, and the messages in flight. Its fingerprint comes from
+// the sum of the hashes of these parts, so a step can update it incrementally. With symmetry
+// reduction, the smallest sum over all permutations of the node ids is used.
 //
-// A protocol that draws by lot at its start begins with nodes that have not started: they do so
-// first, in the order of their numbers, each in as many ways as it may draw.
+// If a protocol makes a random draw when it starts, its nodes are not yet started in the initial
+// state. The first steps then start them in the order of their ids, and branch on each draw.
 //
-// Which steps there are is in expansion.cpp, where one leads in successor.cpp.
+// expansion.cpp lists the enabled steps of a state, and successor.cpp builds the state after a
+// step.
 #pragma once
 
 #include <algorithm>
@@ -37,13 +38,13 @@ using World = std::span<const std::uint32_t>;
 
 class Space;
 
-/// Something that is asked of a state.
+/// A named condition on a global state.
 struct Predicate {
     std::string name{};
     std::function<bool(const Space&, World)> holds{};
 };
 
-/// Something that is asked of a step: of the state before it, and the one after it.
+/// A named condition on a transition. It receives the states before and after the step.
 struct BetweenPredicate {
     std::string name{};
     std::function<bool(const Space&, World before, World after)> holds{};
@@ -53,32 +54,32 @@ struct SpaceSettings {
     NetworkKind network = NetworkKind::multiset;
     Budget budget{};
     Bounds bounds{};
-    std::optional<Timing> timing{};  ///< without, anything may happen at any moment
+    std::optional<Timing> timing{};  ///< if absent, events may happen in any order
     bool symmetry = false;
-    /// Messages that can do nothing any more are taken out of flight: fewer states, and the same
-    /// states of nodes.
+    /// Removes messages that can no longer have an effect. This gives fewer global states, but the
+    /// same reachable node states.
     bool drop_stale = false;
-    bool per_epoch = false;  ///< ask for one leader per epoch; states then tell who led
-    bool at_a_time = false;  ///< ask for one leader at a time
-    std::uint64_t node_invariants =
-        0;  ///< which of the protocol's promises and properties are asked
+    bool per_epoch = false;  ///< check one leader per epoch; states then include the history
+    bool at_a_time = false;  ///< check that there is at most one leader at a time
+    /// Bit masks that select the protocol's transition invariants and properties to check.
+    std::uint64_t node_invariants = 0;
     std::uint64_t properties = 0;
     std::vector<Predicate> always{};
     std::vector<BetweenPredicate> between{};
-    std::vector<GivenCommand> commands{};  ///< each at most once
-    std::vector<NodeId> pinned{};          ///< nodes that symmetry must not rename
+    std::vector<GivenCommand> commands{};  ///< each may be given at most once
+    std::vector<NodeId> pinned{};          ///< nodes that symmetry reduction must not permute
 };
 
-/// A step that can be taken in a state, and what it leads to.
+/// An enabled step, with the fingerprint of the state that it leads to.
 struct Transition {
     Step step{};
-    std::uint32_t reaction = 0;  ///< of the steps that a node handles
+    std::uint32_t reaction = 0;  ///< index of the reaction, if a node handles the step
     bool is_election = false;    ///< it counts towards `Bounds::elections`
     std::uint64_t fingerprint = 0;
-    std::uint64_t broken = 0;  ///< a bit for each invariant that the step itself breaks
+    std::uint64_t broken = 0;  ///< one bit for each invariant that the step itself violates
 };
 
-/// What a bound has cut off.
+/// Records which bounds have cut off part of the state space.
 struct CutOff {
     bool time = false;
     bool epoch = false;
@@ -91,16 +92,16 @@ class Space {
  public:
     Space(Rules& rules, SpaceSettings settings);
 
-    /// What one thread needs for itself.
+    /// The options, caches and scratch buffers of one search thread.
     class Worker {
      public:
         CutOff cut_off;
         bool ignores_epoch_bound = false;
-        bool needs_fingerprints = true;  ///< if false, those of transitions may be missing
-        /// Makes every state that a step leads to, and its fingerprint from that: what is known
-        /// without is tested against it.
+        bool needs_fingerprints = true;  ///< if false, transitions may lack their fingerprints
+        /// Builds every successor state and computes its fingerprint from scratch. Tests use this
+        /// to verify the incremental fingerprints.
         bool takes_no_shortcuts = false;
-        /// Where asked for: the steps that nodes or time would take but for a bound.
+        /// If set, it receives the steps of nodes and of time that a bound has cut off.
         std::vector<Step>* cut_steps = nullptr;
 
      private:
@@ -111,47 +112,49 @@ class Space {
         std::vector<std::uint64_t> sums, own;
         std::vector<const std::uint64_t*> added, dropped;
         std::vector<std::uint32_t> scratch;
-        std::vector<const LocalInfo*> locals;  // of the nodes of a world
+        std::vector<const LocalInfo*> locals;  // the nodes of the state being expanded
     };
 
-    /// All actors started, in the order of their numbers.
+    /// Returns the initial state. All actors have started in it, unless starting involves a random
+    /// draw.
     [[nodiscard]] std::vector<std::uint32_t> initial(Worker& worker);
     [[nodiscard]] std::uint64_t fingerprint(World world, Worker& worker) const;
-    /// Every step that can be taken, in a fixed order.
+    /// Appends all enabled transitions of `state` to `out`, in a fixed order.
     void expand(World world, Worker& worker, std::vector<Transition>& out);
-    /// Where a step leads; appends the world to `out`.
+    /// Appends the words of the successor state to `out`.
     void build(World world, const Transition& transition, std::vector<std::uint32_t>& out);
-    /// Whether every message of `fewer` is in flight in `more`, at least as many times. Like the
-    /// next function, it is only for unordered networks without timing.
+    /// Whether every message in flight in `fewer` is also in flight in `more`, at least as many
+    /// times. It requires an unordered network without timing.
     [[nodiscard]] bool has_messages_of(World more, World fewer) const;
-    /// True only if the step changes no node and no link, and puts nothing new in flight.
+    /// True only if the step changes no node and no link, and adds no new message to the network.
+    /// It requires an unordered network without timing.
     [[nodiscard]] bool gains_nothing(World world, const Transition& transition) const;
-    /// The least epoch of nodes and messages that is not 0; 0: there is none.
+    /// Returns the lowest nonzero epoch in any node or message, or 0 if there is none.
     [[nodiscard]] Epoch least_epoch(World world) const;
-    /// All epochs that are not 0 are greater by so much.
+    /// Adds `by` to every nonzero epoch in the state.
     void raise(std::vector<std::uint32_t>& world, Epoch by);
-    /// Whether the step would be the same in higher epochs.
+    /// Whether the step would have the same effect if all epochs were shifted up.
     [[nodiscard]] bool shifts(const Transition& t) const {
         return !is_handled(t.step) || reactions_[t.reaction].shifts;
     }
-    /// Whether the time that is explored was over somewhere.
+    /// Whether any run has reached the bound on time.
     [[nodiscard]] bool time_was_over() const { return time_was_over_.load(); }
-    /// A bit for each invariant that does not hold in this state.
+    /// Returns one bit for each invariant that this state violates.
     [[nodiscard]] std::uint64_t broken(World world) const;
-    /// The same after a step from a state that was asked: as long as no node changes, what depends
-    /// on nodes alone is not asked again, and told as if it held.
+    /// Like `broken`, for the successor of a state that was already checked. If no node has changed
+    /// and there are no user predicates, it skips the check and returns 0.
     [[nodiscard]] std::uint64_t broken_since(World before, World world) const {
         const bool same = settings_.always.empty() &&
                           std::equal(before.begin(), before.begin() + actors_, world.begin());
         return same ? 0 : broken(world);
     }
 
-    /// Names of all invariants asked, in the order of their bits.
+    /// The names of all invariants that are checked, in the order of their bits.
     [[nodiscard]] const std::vector<std::string>& invariants() const { return invariants_; }
     [[nodiscard]] const SpaceSettings& settings() const { return settings_; }
     [[nodiscard]] Rules& rules() const { return rules_; }
     [[nodiscard]] NodeId actors() const { return actors_; }
-    /// What is in flight, and with time the armed timers.
+    /// The messages in flight. If time is modelled, it also includes the armed timers.
     [[nodiscard]] std::span<const std::uint32_t> items(World world) const {
         return world.subspan(head_);
     }
@@ -164,13 +167,13 @@ class Space {
     [[nodiscard]] const LocalInfo& node(World world, NodeId node) const {
         return rules_.local(world[node - 1]);
     }
-    /// What is wrong with what the protocol says of stale messages, in the states looked at so far;
-    /// empty: nothing.
+    /// Verifies the protocol's `is_stale` on the node states seen so far. Returns a description of
+    /// the first error, or an empty string.
     [[nodiscard]] std::string wrongly_stale();
     [[nodiscard]] const Partitions& partitions() const { return partitions_; }
-    /// Which links are cut: "1 2 | 3"; empty when none is.
+    /// Formats the current partition as "1 2 | 3". It is empty if no link is cut.
     [[nodiscard]] std::string partition_text(World world) const;
-    /// By field, for people.
+    /// Converts a global state to a dictionary for display.
     [[nodiscard]] Value world_value(World world) const;
 
  private:
@@ -198,7 +201,7 @@ class Space {
                step.kind != StepKind::lose && step.kind != StepKind::duplicate;
     }
 
-    // --- what is in flight ---
+    // --- messages in flight ---
     std::uint32_t sent(MessageId message) {
         return deadlines_ ? deadlines_->sent(message) : message;
     }
@@ -212,15 +215,16 @@ class Space {
         const LocalInfo& local = rules_.local(id);
         return local.started && !local.up;
     }
-    /// Whether a message that `node`, now in state `after`, sends can get anywhere.
+    /// Whether a message enters the network when `node`, now in state `after`, sends it. It does
+    /// not if it is stale, its link is cut, or its receiver is permanently down.
     [[nodiscard]] bool goes_out(MessageId message, NodeId node, LocalId after, World world,
                                 Used used) const;
-    /// Whether something in flight is a message for this node, and stale there.
+    /// Whether `item` is a message to `node` that is stale in the node state `local`.
     [[nodiscard]] bool is_stale(std::uint32_t item, NodeId node, LocalId local) const {
         return is_message(item) && rules_.message(message_of(item)).to == node &&
                rules_.is_stale(local, message_of(item));
     }
-    /// Whether a message more would be one copy too many.
+    /// Whether another copy of `item` would exceed the bound on copies.
     [[nodiscard]] bool is_copy_too_many(World in_flight, std::uint32_t item) const;
     void sort_items(std::vector<std::uint32_t>& world, std::size_t begin) const;
 
@@ -230,7 +234,8 @@ class Space {
         return hash == 0 ? 1 : hash;
     }
     void sum_up(World world, std::vector<std::uint64_t>& sums) const;
-    /// `base` plus the hashes of the nodes and of who has led, for each renaming.
+    /// Sets `sums` to `base` plus the hashes of the node states and the history, for each
+    /// permutation.
     void sum_up_nodes(World world, std::uint64_t base, std::vector<std::uint64_t>& sums) const;
 
     Rules& rules_;
@@ -238,15 +243,15 @@ class Space {
     NodeId actors_;
     std::size_t head_;
     bool dead_stay_dead_;
-    bool starts_by_step_ = false;  // nodes draw when they start
+    bool starts_by_step_ = false;  // starting is a step, because it involves a random draw
     std::atomic<bool> time_was_over_{false};
     std::vector<std::string> invariants_;
-    std::size_t per_epoch_bit_ = 0;  // the promises come before it
+    std::size_t per_epoch_bit_ = 0;  // follows the bits of the transition invariants
     Partitions partitions_;
     Hashes hashes_;
     Histories histories_;
     Reactions reactions_;
-    std::optional<Deadlines> deadlines_;  // without, anything may happen at any moment
+    std::optional<Deadlines> deadlines_;  // absent if time is not modelled
 };
 
 }  // namespace electionlab::check

@@ -11,7 +11,7 @@ namespace electionlab::check {
 
 enum class StepKind : std::uint8_t {
     deliver,
-    drop_at_down,  ///< a message arrives at a node that is down, or across a cut: it is lost
+    drop_at_down,  ///< a message is lost because its receiver is down or its link is cut
     lose,
     duplicate,
     fire,
@@ -24,8 +24,8 @@ enum class StepKind : std::uint8_t {
     partition,
     heal,
     command,
-    tick,   ///< time passes, by one tick
-    start,  ///< of nodes that draw by lot then
+    tick,   ///< time advances by one tick
+    start,  ///< a node starts; only a step if starting involves a random draw
 };
 
 using electionlab::enum_name;
@@ -39,9 +39,9 @@ constexpr std::string_view enum_name(StepKind kind) {
 
 struct Step {
     StepKind kind = StepKind::deliver;
-    NodeId node = no_node;   ///< whom it happens to
-    std::uint32_t what = 0;  ///< something in flight, a slot of a timer, a partition, a command
-    std::uint32_t draw = 0;  ///< the draw of a node that draws by lot, counted from 1
+    NodeId node = no_node;   ///< the node that the step affects
+    std::uint32_t what = 0;  ///< id of the message, timer slot, partition or command
+    std::uint32_t draw = 0;  ///< the value of its random draw plus 1, or 0 if there is none
 
     friend bool operator==(const Step&, const Step&) = default;
 };

@@ -68,7 +68,8 @@ void Successor::react(const Reaction& reaction) {
         out_[begin_ + space_.actors_] =
             space_.histories_.claim(before_[space_.actors_], epoch, node).history;
     }
-    if (step_.kind == StepKind::crash && space_.dead_stay_dead_) {  // nobody will hear these
+    // The node will never restart, so drop the messages to it.
+    if (step_.kind == StepKind::crash && space_.dead_stay_dead_) {
         forget([&](std::uint32_t item) {
             return space_.is_message(item) &&
                    space_.rules_.message(space_.message_of(item)).to == node;

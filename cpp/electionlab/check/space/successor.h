@@ -1,4 +1,4 @@
-// The state that a step leads to.
+// Builds the global state that a transition leads to.
 #pragma once
 
 #include <cstddef>
@@ -11,7 +11,7 @@ namespace electionlab::check {
 
 class Successor {
  public:
-    /// The state is appended to `out`.
+    /// `make` appends the words of the new state to `out`.
     Successor(Space& space, World before, const Transition& transition,
               std::vector<std::uint32_t>& out);
     void make();
@@ -21,7 +21,8 @@ class Successor {
 
     void react(const Reaction& reaction);
     void tick();
-    // What is in flight, and with time the armed timers.
+    // The position of the new state's first item. Items are messages in flight and, with timing,
+    // armed timers.
     [[nodiscard]] Iterator first_item() {
         return out_.begin() + static_cast<std::ptrdiff_t>(begin_ + space_.head_);
     }
@@ -38,7 +39,7 @@ class Successor {
     const Step& step_;
     std::vector<std::uint32_t>& out_;
     const std::size_t begin_;
-    bool keeps_order_;  // items are put where they belong, and need not be sorted
+    bool keeps_order_;  // items are inserted in order, so no final sort is needed
 };
 
 }  // namespace electionlab::check

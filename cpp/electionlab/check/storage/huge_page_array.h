@@ -1,5 +1,5 @@
-// Arrays that are looked up at random: large ones lie in large pages where the system has them, so
-// that a look costs one trip to memory, and not several more to find out where the page is.
+// Arrays for random access. Large ones are allocated in huge pages where the system offers them,
+// which avoids most TLB misses.
 #pragma once
 
 #include <cstddef>
@@ -16,11 +16,11 @@ struct LargeArrayDelete {
     std::align_val_t alignment{};
     void operator()(void* array) const noexcept { ::operator delete(array, alignment); }
 };
-/// Of numbers; an array begins at a line of cache.
+/// An array of numbers that is aligned to a cache line.
 template <class T>
 using LargeArray = std::unique_ptr<T[], LargeArrayDelete>;
 
-/// So many entries, of which nobody knows what they are.
+/// Allocates an array of `size` uninitialised entries.
 template <class T>
 LargeArray<T> make_large(std::size_t size) {
     constexpr std::size_t page = std::size_t{2} << 20, line = 64;
@@ -28,7 +28,7 @@ LargeArray<T> make_large(std::size_t size) {
     const auto alignment = std::align_val_t{bytes < page ? line : page};
     void* const array = ::operator new(bytes, alignment);
 #if defined(__linux__)
-    if (bytes >= page) {  // whole pages only: what is left over would cost memory that nobody uses
+    if (bytes >= page) {  // only whole pages, because a partly used huge page wastes memory
         madvise(array, bytes / page * page, MADV_HUGEPAGE);
     }
 #endif

@@ -1,4 +1,4 @@
-// Things that are kept once and have numbers: an equal one that comes later gets the same number.
+// An interning table, which stores each distinct value once and identifies it by a number.
 #pragma once
 
 #include <cstddef>
@@ -10,11 +10,13 @@
 
 namespace electionlab::check {
 
-/// One thread at a time may look for things and add some; any may read those whose numbers it has.
+/// Only one thread at a time may call `find` or `add`. Any thread may read a value whose number it
+/// knows.
 template <class T>
 class Collection {
  public:
-    /// The number of an equal thing; `hash` must be equal for equal things.
+    /// Returns the number of the stored value that equals `value`, if any. Equal values must have
+    /// equal hashes.
     [[nodiscard]] std::optional<std::uint32_t> find(std::uint64_t hash, const T& thing) const {
         for (std::size_t i = hash & mask(); table_[i].number != free; i = (i + 1) & mask()) {
             if (table_[i].hash == hash && things_[table_[i].number] == thing) {
@@ -23,7 +25,7 @@ class Collection {
         }
         return std::nullopt;
     }
-    /// The number of a thing that is not there yet.
+    /// Stores a value that is not in the table yet, and returns its number.
     std::uint32_t add(std::uint64_t hash, const T& thing) {
         const std::uint32_t number = things_.add(thing);
         if (std::size_t{number} * 2 >= table_.size()) {

@@ -1,4 +1,4 @@
-// An array that grows at its end while others read it: an entry never moves.
+// An append-only array whose entries never move, so that other threads can read it while it grows.
 #pragma once
 
 #include <array>
@@ -14,7 +14,8 @@
 
 namespace electionlab::check {
 
-/// One thread at a time may add; any may read entries whose numbers it was given since.
+/// Only one thread at a time may call `add`. Any thread may read an entry whose index `add` has
+/// returned.
 template <class T>
 class StableArray {
  public:
@@ -27,7 +28,7 @@ class StableArray {
         }
     }
 
-    /// The number of the new entry.
+    /// Appends an entry and returns its index.
     std::uint32_t add(T value) {
         const std::uint32_t id = size_.load(std::memory_order_relaxed);
         EL_ASSERT(id < 0xffff'ffffU - first);
@@ -55,11 +56,13 @@ class StableArray {
         std::uint32_t block;
         std::uint32_t offset;
     };
-    static constexpr std::uint32_t first = 256;  // entries of block 0; each block doubles
+    // size of block 0; each later block is twice as large
+    static constexpr std::uint32_t first = 256;
 
     EL_HOT static Place place_of(std::uint32_t id) {
         const std::uint32_t n = id + first;
-        const auto top = static_cast<std::uint32_t>(std::bit_width(n | first)) - 1;  // n is not 0
+        // The `| first` tells the compiler that the argument is not 0.
+        const auto top = static_cast<std::uint32_t>(std::bit_width(n | first)) - 1;
         return {top - 8, n - (1U << top)};
     }
 

@@ -1,4 +1,4 @@
-// Threads that share a search's work.
+// The thread pool that the parallel searches use.
 #pragma once
 
 #include <atomic>
@@ -13,7 +13,7 @@
 
 namespace electionlab::check {
 
-/// A few threads that do numbered pieces of work; the caller is one of them.
+/// Distributes numbered tasks over a fixed set of threads. The calling thread works as thread 0.
 class ThreadPool {
  public:
     explicit ThreadPool(int threads) {
@@ -34,7 +34,8 @@ class ThreadPool {
         }
     }
 
-    /// work(thread, piece) for each piece; the first exception comes through when all have stopped.
+    /// Calls `work(thread, task)` for each task, and waits for all of them. If a task throws, the
+    /// first exception is rethrown after all threads have stopped.
     void run(std::size_t pieces, const std::function<void(int, std::size_t)>& work) {
         if (threads_.empty() || pieces <= 1) {
             for (std::size_t piece = 0; piece < pieces; ++piece) {

@@ -15,7 +15,7 @@ Moments::Moments(const Subject& subject, Handlers& handlers)
     }
 }
 
-// --- time goes on ---
+// --- ageing timestamps ---
 
 void Moments::age(KeptNode& node) const {
     if (counts_) {
@@ -52,17 +52,17 @@ bool Moments::settle(const Instants& instants, std::vector<NodeId>& owners, Node
         t.ns = std::max<std::int64_t>(0, t.ns);
         const bool ages = t.ns > 0 && !is_never(t);
         if (!ages && i < owners.size()) {
-            owners[i] = otherwise;  // it is of nobody's clock any more
+            owners[i] = otherwise;  // a timestamp that no longer ages needs no owner
         }
         any_ages = any_ages || ages;
     }
     return any_ages;
 }
 
-// --- what a handler asks of its clock ---
+// --- detecting handlers that depend on the clock's value ---
 
 void Moments::look_at(const Situation& situation, Outcome& first) {
-    // Nobody may ask what a clock shows of which nobody knows how fast it goes.
+    // If clocks are not modelled or their rates are unknown, a handler must not read them at all.
     const bool known = subject_.clocks && (subject_.clocks->exact || subject_.clocks->since_start);
     if (situation.is_handled() && !reads_clock_ && !known) {
         handlers_.run(situation, again_, seconds(1'000'000));
@@ -73,10 +73,10 @@ void Moments::look_at(const Situation& situation, Outcome& first) {
     }
 }
 
-// Runs the handler again with all clocks and moments moved on, and with the oldest moments moved
-// back; sets whose clock each moment is of.
+// Reruns the handler with all clocks and timestamps shifted forward, and then with the clamped
+// timestamps moved further back. It also records which node's clock each timestamp belongs to.
 void Moments::look_at_moments(const Situation& situation, Outcome& first) {
-    if (many_rates_) {  // in case they cannot be told
+    if (many_rates_) {  // default owners, in case the reruns cannot identify them
         first.after.owners.assign(subject_.instants(first.after).size(), situation.node.node);
         for (KeptMessage& m : first.sends) {
             m.owners.assign(subject_.instants(m).size(), m.from);
@@ -95,9 +95,9 @@ void Moments::look_at_moments(const Situation& situation, Outcome& first) {
     }
 }
 
-// By how much the clock of a node is moved to see what depends on it.
+// Returns how far a node's clock is shifted for a rerun.
 std::int64_t Moments::moved(NodeId node, std::int64_t by) const {
-    // One clock's move is never the difference of two others.
+    // The shifts are chosen so that none equals the difference of two others.
     return many_rates_ ? by + by / 10'000 * node * node : by;
 }
 
@@ -117,7 +117,8 @@ Outcome Moments::run_moved(Situation situation, std::int64_t by) {
     return handlers_.run(situation, Duration{moved(node.node, by)});
 }
 
-// Each moment has moved with one clock, or has always been long ago; all else is as it was.
+// Whether the rerun equals the first run, except that each timestamp has shifted together with some
+// node's clock. Timestamps that are clamped or "never" need not shift.
 bool Moments::same_moved(Outcome& first, Outcome& again, std::int64_t by) const {
     bool same = first.sends.size() == again.sends.size() &&
                 have_moved(subject_.instants(first.after), subject_.instants(again.after),
@@ -131,7 +132,8 @@ bool Moments::same_moved(Outcome& first, Outcome& again, std::int64_t by) const 
     return same && handlers_.same(first, again);
 }
 
-// Says whose clock they have moved with, and moves them back.
+// Whether each timestamp has shifted by the offset of some node's clock. It records that node in
+// `owners`, and undoes the shift in `again`.
 bool Moments::have_moved(const Instants& first, const Instants& again, std::vector<NodeId>& owners,
                          std::int64_t by) const {
     bool same = first.size() == again.size();
@@ -149,7 +151,8 @@ bool Moments::have_moved(const Instants& first, const Instants& again, std::vect
     return same;
 }
 
-// Moments that have fallen behind by the horizon, each moved further back by another span.
+// Reruns the handler with each clamped timestamp moved further back by a different amount. `way`
+// selects one of three patterns.
 Outcome Moments::run_older(Situation situation, int way, std::int64_t oldest) {
     std::int64_t i = 0;
     const auto back = [&](const Instants& instants) {
@@ -166,7 +169,7 @@ Outcome Moments::run_older(Situation situation, int way, std::int64_t oldest) {
     const KeptNode& node = situation.node;
     Instants found;
     for (void* disk : {subject_.stable(node), subject_.published(node), subject_.disk(node)}) {
-        i = 0;  // the three copies of the disk alike
+        i = 0;  // restart the count, so that all three copies of the disk change alike
         found.clear();
         subject_.protocol.find_instants(Part::disk, disk, found);
         back(found);

@@ -1,5 +1,5 @@
-// What clocks do: moments that nodes and messages keep fall behind them (see `Clocks`), and a
-// handler that asks more of its clock than how far back a moment is, is found out.
+// Models the nodes' clocks for the checker. It ages the timestamps in node states and messages (see
+// `Clocks`), and detects handlers that depend on more than the age of a timestamp.
 #pragma once
 
 #include <cstddef>
@@ -15,26 +15,29 @@ class Moments {
  public:
     Moments(const Subject& subject, Handlers& handlers);
 
-    /// Never, as an instant in a state may say.
+    /// Whether a timestamp stands for "never". It allows for offsets that were added to
+    /// `Instant::never()`.
     static bool is_never(Instant t) { return t.ns >= Instant::never().ns / 2; }
 
-    /// Makes it what it is after a tick.
+    /// Applies one tick to a node's state, which makes each of its timestamps one clock step older.
     void age(KeptNode& node) const;
     void age(KeptMessage& message) const {
         age(subject_.instants(message), message.owners, message.from);
     }
-    /// Makes it what is kept: nothing is longer ago than the horizon. Returns whether time changes
-    /// it.
+    /// Clamps timestamps that are older than the horizon to 0, so that equivalent states compare
+    /// equal. Returns whether a tick would still change the state.
     bool settle(KeptNode& node) const;
     bool settle(KeptMessage& message) const;
 
-    /// Runs the handler again at other times, to see whether it does the same; where clocks go at
-    /// different rates, finds out whose clock each moment of `first` is of.
+    /// Reruns the handler at other clock values, and sets `reads_clock` if it behaves differently.
+    /// If clock rates differ, it also records which node's clock each timestamp in `first` belongs
+    /// to.
     void look_at(const Situation& situation, Outcome& first);
-    /// Whether a handler did something else at another time.
+    /// Whether any handler has behaved differently at another clock value.
     [[nodiscard]] bool reads_clock() const { return reads_clock_; }
 
-    /// Whose clock the i-th moment is of.
+    /// Returns the node whose clock the i-th timestamp belongs to, or `otherwise` if none is
+    /// recorded.
     static NodeId owner(const std::vector<NodeId>& owners, std::size_t i, NodeId otherwise) {
         return i < owners.size() ? owners[i] : otherwise;
     }
@@ -56,8 +59,8 @@ class Moments {
 
     const Subject& subject_;
     Handlers& handlers_;
-    Outcome again_;        // of a second run; kept for its memory
-    bool counts_ = false;  // clocks go on, and show one time whenever something happens
+    Outcome again_;        // result of a rerun; a member so that its buffers are reused
+    bool counts_ = false;  // ticks age the timestamps instead of advancing the clocks
     bool many_rates_ = false;
     bool reads_clock_ = false;
 };

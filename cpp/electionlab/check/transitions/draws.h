@@ -1,4 +1,5 @@
-// Draws by lot as choices: a random stream whose next word is the one that is wanted.
+// Turns a protocol's random draws into choices that the checker can enumerate, by constructing a
+// random stream that yields a chosen value.
 #pragma once
 
 #include <cstdint>
@@ -10,7 +11,7 @@
 
 namespace electionlab::check {
 
-/// The word that `mix64` makes this one of.
+/// The inverse of `mix64`.
 constexpr std::uint64_t unmix64(std::uint64_t z) {
     z ^= z >> 31 ^ z >> 62;
     z *= 0x319642b2d24d8ec3ULL;
@@ -20,23 +21,26 @@ constexpr std::uint64_t unmix64(std::uint64_t z) {
 }
 static_assert(unmix64(mix64(0x0123'4567'89ab'cdefULL)) == 0x0123'4567'89ab'cdefULL);
 
-/// A stream whose word `index` falls into part `choice` of `choices` equal parts of all words.
+/// Divides the range of random words into `choices` equal parts, and returns a stream whose word
+/// number `index` falls into part `choice`.
 constexpr RandomStream stream_with(std::uint64_t index, std::uint32_t choice,
                                    std::uint32_t choices) {
     const std::uint64_t part = ~std::uint64_t{0} / choices;
     return {unmix64(part * choice + part / 2) - (index + 1) * golden_gamma};
 }
 
-/// A draw of a run: word `index` in this life of a node fell into part `choice` of `choices`.
+/// One random draw in a run. The node's word number `index` fell into part `choice` of `choices`
+/// equal parts of the range.
 struct Draw {
     NodeId node = no_node;
-    std::uint32_t life = 0;  ///< crashes before
+    std::uint32_t life = 0;  ///< how often the node had crashed before the draw
     std::uint64_t index = 0;
     std::uint32_t choice = 0;
     std::uint32_t choices = 1;
 };
 
-/// The first seed, below `most`, with which a simulated cluster draws so; nothing: there is none.
+/// Returns the first seed below `most` for which a simulated cluster makes these draws, or nullopt
+/// if there is none.
 std::optional<std::uint64_t> seed_that_draws(std::span<const Draw> draws, std::uint64_t most);
 
 }  // namespace electionlab::check

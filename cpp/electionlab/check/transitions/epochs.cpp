@@ -40,7 +40,8 @@ bool Epochs::shifts_by(Epoch by, Situation situation, Outcome expected) {
     return handlers_.same(expected, again);
 }
 
-// Whether some are 0: what counts on from there is another matter.
+// Whether any epoch in the input is 0. A zero is not shifted, so a handler that increments it may
+// legitimately give a different result.
 bool Epochs::has_none(const Situation& situation) const {
     const auto any_is_0 = [](const std::vector<Epoch>& epochs) {
         return std::any_of(epochs.begin(), epochs.end(), [](Epoch epoch) { return epoch == 0; });

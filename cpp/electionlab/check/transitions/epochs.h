@@ -1,5 +1,6 @@
-// Epochs that only grow: a protocol that compares them, and never asks how large one is, does the
-// same when all of them are greater. So runs that never end can be found among states that do.
+// Shifts the epochs in node states and messages. A protocol that only compares epochs behaves the
+// same when all of them are increased by the same amount. The liveness check uses this to find runs
+// with ever-growing epochs in a finite state space.
 #pragma once
 
 #include "electionlab/check/transitions/handlers.h"
@@ -11,7 +12,7 @@ class Epochs {
  public:
     Epochs(const Subject& subject, Handlers& handlers) : subject_(subject), handlers_(handlers) {}
 
-    /// The least that is not 0, of a node or a message; 0: there is none.
+    /// Returns the lowest nonzero epoch in a node state or message, or 0 if there is none.
     template <class Thing>
     [[nodiscard]] Epoch least(const Thing& thing) const {
         Epoch least = 0;
@@ -20,13 +21,13 @@ class Epochs {
         }
         return least;
     }
-    /// Makes all that are not 0 greater.
+    /// Adds `by` to every nonzero epoch in a node state or message.
     template <class Thing>
     void raise(Thing& thing, Epoch by) const {
         subject_.raise_epochs(thing, by);
     }
-    /// Whether the node would do the same if all epochs were greater, found out by running the
-    /// handler again. Throws if that is not so though none is 0: then they are no epochs.
+    /// Reruns the handler with higher epochs, and returns whether it behaves the same. Throws if it
+    /// does not although no epoch is 0, because the declared fields then are not really epochs.
     [[nodiscard]] bool shifts(const Situation& situation, const Outcome& first);
 
  private:

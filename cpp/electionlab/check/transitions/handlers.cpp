@@ -82,7 +82,7 @@ void Handlers::call(const Situation& situation, KeptNode& node, const ContextBas
         case InputKind::crash:
         case InputKind::pause:
         case InputKind::resume:
-            break;  // the protocol has no say
+            break;  // these inputs run no handler
     }
 }
 
@@ -98,7 +98,8 @@ void Handlers::crash(KeptNode& node) const {
     node.up = node.paused = false;
 }
 
-// As Simulation::finish: a node's promises, then its disk, its timers and its messages.
+// Applies a handler's effects in the same order as the simulator: it checks the transition
+// invariants, then persists the disk, sets the timers and collects the messages.
 void Handlers::finish(const View& before, Outcome& outcome) {
     KeptNode& node = outcome.after;
     const ValueType& disks = protocol_.disk_type();
@@ -165,7 +166,7 @@ bool Handlers::same(const Outcome& a, const Outcome& b) const {
                       same_timer);
 }
 
-// --- draws by lot: the context has a stream of words, of which each is a choice ---
+// --- random draws: the stream in the handler's context yields the value that the checker chose ---
 
 RandomStream Handlers::stream(const KeptNode& node, std::uint32_t choice) const {
     return choices_ > 0 ? stream_with(draws_made(node), choice, choices_)
@@ -183,7 +184,7 @@ bool Handlers::draws_unseen(Situation situation, const Outcome& first) {
     if (choices_ > 0) {
         return first.draws > 1;
     }
-    situation.input.choice = ~situation.input.choice;  // another stream
+    situation.input.choice = ~situation.input.choice;  // rerun with a different random stream
     return first.draws > 1 || !same(first, run(situation));
 }
 

@@ -1,4 +1,5 @@
-// What a node does on an input: runs the protocol's handler on copies, as often as somebody asks.
+// Runs a protocol's handlers for the checker. They work on a copy of the node's state, so the same
+// call can be repeated.
 #pragma once
 
 #include <cstdint>
@@ -12,47 +13,47 @@
 
 namespace electionlab::check {
 
-/// A node, and what it is given.
+/// The arguments of one handler call: a node's state and the input that it receives.
 struct Situation {
     KeptNode node{};
-    std::optional<KeptMessage> message{};  ///< that is delivered
+    std::optional<KeptMessage> message{};  ///< set if the input is a delivery
     Input input{};
 
-    /// Whether the protocol has a say in it.
+    /// Whether the input runs a handler of the protocol. Crashes, pauses and resumes do not.
     [[nodiscard]] bool is_handled() const {
         return input.kind != InputKind::crash && input.kind != InputKind::pause &&
                input.kind != InputKind::resume;
     }
 };
 
-/// What the node did.
+/// The result of one handler call: the node's new state, its messages and its timer changes.
 struct Outcome {
     KeptNode after{};
     std::vector<KeptMessage> sends{};
     std::vector<TimerChange> timers{};
-    std::uint64_t broken = 0;  ///< a bit for each promise
-    std::uint64_t draws = 0;   ///< that it used
+    std::uint64_t broken = 0;  ///< one bit for each transition invariant that was violated
+    std::uint64_t draws = 0;   ///< number of random draws that the handler made
 };
 
 class Handlers {
  public:
     Handlers(const Subject& subject, std::vector<GivenCommand> commands);
 
-    /// `on`: how much more than usual the node's clock shows. An outcome that is used again keeps
-    /// its memory.
+    /// Runs the handler with the node's clock advanced by `clock_offset`. Passing the same
+    /// `outcome` again reuses its buffers.
     void run(const Situation& situation, Outcome& outcome, Duration on = {});
     [[nodiscard]] Outcome run(const Situation& situation, Duration on = {}) {
         Outcome outcome;
         run(situation, outcome, on);
         return outcome;
     }
-    /// Whether nodes and messages are equal, and the timers set: their spans too where clocks
-    /// count.
+    /// Whether two outcomes have equal node states, messages and timer changes. The timers'
+    /// durations are compared only if time is modelled.
     [[nodiscard]] bool same(const Outcome& a, const Outcome& b) const;
 
-    /// Into how many equal parts each draw by lot is divided; 0: draws are not explored.
+    /// The number of values that are explored for each random draw, or 0 if draws are not explored.
     [[nodiscard]] std::uint32_t draw_choices() const { return choices_; }
-    /// Whether the node drew in a way that is not explored.
+    /// Whether the handler used randomness that the checker does not explore.
     [[nodiscard]] bool draws_unseen(Situation situation, const Outcome& first);
 
  private:

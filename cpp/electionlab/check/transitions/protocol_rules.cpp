@@ -1,5 +1,5 @@
-// Puts together what the files beside this one know of a protocol, and keeps its nodes and messages
-// by number.
+// Implements `Rules` with the classes for handlers, clocks, epochs and symmetry in this folder, and
+// interns the node states and messages that they produce.
 #include "electionlab/check/transitions/protocol_rules.h"
 
 #include <array>
@@ -36,7 +36,7 @@ class ProtocolRules final : public Rules {
     NodeId members() const override { return subject_.members; }
     NodeId actors() const override { return subject_.actors; }
 
-    // --- what nodes do ---
+    // --- reactions and properties ---
 
     LocalId initial(NodeId node) override {
         const std::scoped_lock lock(mutex_);
@@ -109,7 +109,7 @@ class ProtocolRules final : public Rules {
         return locals.size() <= 8 ? broken_with_room<8>(locals) : broken_with_room<64>(locals);
     }
 
-    // --- the same at another time, in other epochs, by other names ---
+    // --- ageing, shifting epochs and permuting node ids ---
 
     LocalId aged(LocalId id) override {
         const std::scoped_lock lock(mutex_);
@@ -150,7 +150,7 @@ class ProtocolRules final : public Rules {
                            : messages_[id].hash;
     }
 
-    // --- for people ---
+    // --- conversion for display ---
 
     Value local_value(LocalId id) const override {
         KeptNode node = nodes_[id];
@@ -212,7 +212,8 @@ class ProtocolRules final : public Rules {
     }
 
  private:
-    // Views are small and copied; states are not.
+    // Evaluates the properties with arrays on the stack that hold up to `most` nodes. It copies the
+    // views, which are small, and only points to the states.
     template <std::size_t most>
     std::uint64_t broken_with_room(std::span<const LocalId> locals) const {
         std::array<const void*, most> states;
@@ -226,7 +227,7 @@ class ProtocolRules final : public Rules {
                                                    {views.data(), locals.size()}, members());
     }
 
-    // Two executions of one handler, on equal inputs.
+    // If requested, runs the handler a second time, and records an error if the result differs.
     void look_for_chance() {
         if (twice_ && nondeterminism_.empty() &&
             !handlers_.same(outcome_, handlers_.run(situation_))) {
@@ -255,7 +256,8 @@ class ProtocolRules final : public Rules {
         return in_flight_.add(hash, message);
     }
 
-    // The number of a thing after a change, which is made once.
+    // Applies `change` to a copy of an interned node state or message, and returns the id of the
+    // result. The answer is cached in `known`.
     template <class Thing, class Change>
     std::uint32_t changed(const Collection<Thing>& things,
                           std::unordered_map<std::uint32_t, std::uint32_t>& known, std::uint32_t id,
@@ -290,7 +292,7 @@ class ProtocolRules final : public Rules {
     bool draws_unseen_ = false;
     std::string nondeterminism_;
 
-    std::mutex mutex_;  // of all that follows, and of who runs handlers
+    std::mutex mutex_;  // guards the members below, and serialises the handler calls
     Situation situation_;
     Outcome outcome_;
     Collection<KeptNode> nodes_;

@@ -1,4 +1,4 @@
-// The rules of any protocol, read off its handlers.
+// Derives the checker's transition rules for any protocol by running its handlers.
 #pragma once
 
 #include <memory>
@@ -8,7 +8,7 @@
 
 namespace electionlab::check {
 
-/// `options` must be validated, and the commands checked.
+/// The caller must have validated `options` and the commands in `request`.
 std::unique_ptr<Rules> make_protocol_rules(const AnyProtocol& protocol,
                                            std::shared_ptr<const void> options, NodeId members,
                                            RulesRequest request);

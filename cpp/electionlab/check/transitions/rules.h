@@ -1,10 +1,10 @@
-// What the checker needs to know of a protocol: its nodes and messages as numbers, and what a node
-// does on an input, worked out once and looked up from then on.
+// The checker's interface to a protocol. It identifies node states and messages by ids, and tells
+// how a node reacts to an input.
 //
-// A cluster of a few nodes has few states of one node and few different messages; what is many is
-// their combinations. So every state of a node and every message is kept once and has a number,
-// a state of the cluster is a row of numbers, and a handler runs once for each (state of a node,
-// input). The searches therefore never see a protocol, and are compiled once.
+// A small cluster has few distinct node states and messages, but very many combinations of them. So
+// each node state and each message is interned, a global state is an array of ids, and a handler
+// runs only once for each pair of node state and input. The searches see only ids, so they are
+// compiled once for all protocols.
 #pragma once
 
 #include <cstdint>
@@ -23,43 +23,44 @@
 
 namespace electionlab::check {
 
-/// The number of a node's state, or of a message with its sender and receiver.
+/// The ids of an interned node state, and of an interned message with its sender and receiver.
 using LocalId = std::uint32_t;
 using MessageId = std::uint32_t;
 
-/// What one node is given.
+/// The kinds of input that a node can receive.
 enum class InputKind : std::uint8_t {
     start,
     deliver,
     fire,
     crash,
     restart,
-    restart_empty,  ///< with its disk lost
+    restart_empty,  ///< restart after the node's disk was lost
     reboot,         ///< crash and restart in one step
     pause,
     resume,
     command,
 };
 
-/// An input of a node; `what` is a message, a slot of a timer, or the number of a command.
+/// An input to a node. Depending on `kind`, `what` is a message id, a timer slot or a command
+/// index.
 struct Input {
     InputKind kind = InputKind::start;
     std::uint32_t what = 0;
-    std::uint32_t choice = 0;  ///< of a node that draws by lot: which draw, see `Reaction::choices`
+    std::uint32_t choice = 0;  ///< selects the random draw; see `Reaction::choices`
 };
 
-/// A state of a node, as the searches see it: a line of cache.
+/// The facts about a node state that the searches need, packed into one cache line.
 struct alignas(64) LocalInfo {
     NodeId node = no_node;
-    View view;  ///< as everybody outside sees it: down, paused, ...
+    View view;  ///< role, leader and epoch; the role may be down or paused
     bool up = false;
     bool paused = false;
-    bool started = false;     ///< at some time
-    bool ages = false;        ///< it looks at moments of a clock, so that time changes it
-    std::uint32_t ticks = 0;  ///< since the start, where clocks show it
-    Epoch least_epoch = 0;    ///< of those declared that are not 0; 0: none is
-    std::uint64_t armed = 0;  ///< a bit for each slot of a timer
-    std::uint64_t hash = 0;   ///< of everything, the node's number included
+    bool started = false;     ///< it has started at least once
+    bool ages = false;        ///< a tick changes this state
+    std::uint32_t ticks = 0;  ///< ticks so far; only used with `Clocks::since_start`
+    Epoch least_epoch = 0;    ///< the lowest nonzero epoch in the state, or 0
+    std::uint64_t armed = 0;  ///< one bit for each timer slot that is armed
+    std::uint64_t hash = 0;   ///< hash of the whole state, including the node's id
 };
 
 struct MessageInfo {
@@ -68,41 +69,44 @@ struct MessageInfo {
     std::uint32_t kind = 0;
     bool ages = false;
     Epoch least_epoch = 0;
-    std::uint64_t hash = 0;  ///< of everything, sender and receiver included
+    std::uint64_t hash = 0;  ///< hash of the content, the sender and the receiver
 };
 
-/// A command that a client may give once, at any moment.
+/// A command that a client may give once, at any point in the run.
 struct GivenCommand {
     NodeId node = no_node;  ///< `no_node` stands for any node that acts as leader
     std::string name{};
     Value fields{};
 };
 
-/// How the clocks of the nodes go on.
+/// How the checker models the nodes' clocks.
 ///
-/// A clock shows the same time whenever its node does something, the horizon; what goes on with
-/// each tick are the moments that nodes and messages keep: they fall behind. One that has fallen
-/// behind by the horizon stays there, at 0, so that states come to an end. That changes nothing as
-/// long as handlers only ask how far apart a moment and their clock are, and no further back than
-/// the horizon. Each handler is run again with all moments and clocks moved on, and with those at 0
-/// moved back; where it then does something else, `reads_clock` tells so.
+/// To keep the state space finite, a clock always shows the same value, called the horizon. Instead
+/// of advancing the clocks, a tick moves all timestamps in node states and messages back. A
+/// timestamp that reaches 0 stays there.
+///
+/// This is sound if handlers use only the difference between a timestamp and their clock, and only
+/// up to the horizon. To verify that, the checker reruns each handler with all clocks and
+/// timestamps shifted forward, and again with the timestamps at 0 moved further back. If the result
+/// differs, `Rules::reads_clock` becomes true.
 struct Clocks {
-    std::vector<Duration> step{};       ///< of each actor's clock, in a tick
-    Duration longest_delay{};           ///< of a message, on the fastest clock
-    std::optional<Duration> horizon{};  ///< without: from the protocol's options
-    bool since_start = false;           ///< instead: clocks show the time since the start
-    bool exact = true;                  ///< false: their rates are not known; none should be read
+    std::vector<Duration> step{};       ///< how far each actor's clock advances per tick
+    Duration longest_delay{};           ///< longest message delay, measured on the fastest clock
+    std::optional<Duration> horizon{};  ///< by default derived from the protocol's options
+    bool since_start = false;  ///< clocks show the real time since the start, not the horizon
+    bool exact = true;         ///< false if clock rates are unknown, so handlers must not read them
 };
 
-/// What the rules of a protocol depend on, besides its options and size.
+/// The settings that the transition rules depend on, besides the protocol's options and the
+/// cluster's size.
 struct RulesRequest {
     NodeId initial_leader = no_node;
     std::vector<GivenCommand> commands{};
     bool twice =
-        false;  ///< each handler runs twice on equal inputs, to see whether it is deterministic
-    bool shifts = false;  ///< tell of each reaction whether it is the same in higher epochs
-    std::optional<Clocks> clocks{};  ///< without, they stand at 0
-    Value options{};                 ///< of single nodes: see `ClusterOptions::read`
+        false;  ///< Run each handler twice on the same input, to check that it is deterministic.
+    bool shifts = false;             ///< compute `Reaction::shifts` for each reaction
+    std::optional<Clocks> clocks{};  ///< if absent, all clocks stay at 0
+    Value options{};                 ///< options for individual nodes; see `ClusterOptions::read`
 };
 
 /// A timer that a handler set (`armed`) or cancelled.
@@ -112,19 +116,20 @@ struct TimerChange {
     TimerSpec spec{};
 };
 
-/// What a node did on an input.
+/// How a node reacts to an input: its next state, the messages that it sends and its timer changes.
 struct Reaction {
     LocalId before = 0;
     LocalId after = 0;
     std::vector<MessageId> sends{};
     std::vector<TimerChange> timers{};
-    std::uint64_t broken = 0;   ///< a bit for each promise that it broke
-    bool claims = false;        ///< it begins to lead, or to lead in another epoch
-    bool shifts = false;        ///< it would do the same if all epochs were greater by one number
-    std::uint32_t choices = 1;  ///< by how many draws, all alike, the input might have gone
+    std::uint64_t broken = 0;   ///< one bit for each transition invariant that it violates
+    bool claims = false;        ///< the node becomes leader, or stays leader with a new epoch
+    bool shifts = false;        ///< the reaction is the same if all epochs are shifted up equally
+    std::uint32_t choices = 1;  ///< number of equally likely outcomes of its random draw
 };
 
-/// A protocol of some options and size. All of it may be called by several threads at once.
+/// The transition rules of one protocol with fixed options and cluster size. All methods are
+/// thread-safe.
 class Rules {
  public:
     Rules() = default;
@@ -135,48 +140,51 @@ class Rules {
     [[nodiscard]] virtual const Description& description() const = 0;
     [[nodiscard]] virtual NodeId members() const = 0;
     [[nodiscard]] virtual NodeId actors() const = 0;
-    /// A node before its start.
+    /// Returns the state of a node before it starts.
     virtual LocalId initial(NodeId node) = 0;
-    /// What a node in this state does on an input.
+    /// Runs the handler for `input` on the node state `local`.
     virtual Reaction react(LocalId local, Input input) = 0;
-    /// The same after a tick of time.
+    /// Return the id of a node state or message after one tick has aged its timestamps.
     virtual LocalId aged(LocalId local) = 0;
     virtual MessageId aged_message(MessageId message) = 0;
-    /// The same with all epochs that are not 0 greater by `by`.
+    /// Return the id of a node state or message with `by` added to all its nonzero epochs.
     virtual LocalId raised(LocalId local, Epoch by) = 0;
     virtual MessageId raised_message(MessageId message, Epoch by) = 0;
-    /// Whether the protocol tells which fields are epochs.
+    /// Whether the protocol declares which of its fields are epochs.
     [[nodiscard]] virtual bool has_epochs() const = 0;
-    /// A bit for each property of all nodes that does not hold; `locals` are those of all actors.
+    /// Returns one bit for each of the protocol's cluster-wide properties that is violated.
+    /// `locals` holds the states of all actors.
     virtual std::uint64_t broken_properties(std::span<const LocalId> locals) = 0;
-    /// Whether a message to this node can no longer change it nor make it send, whatever comes; of
-    /// protocols that know. It may then be taken out of flight (see `SpaceSettings::drop_stale`).
+    /// Whether the protocol declares the message stale, which means that it can never again change
+    /// its receiver or make it send. The search may then drop it (see `SpaceSettings::drop_stale`).
     [[nodiscard]] virtual bool is_stale(LocalId receiver, MessageId message) const = 0;
     [[nodiscard]] virtual bool knows_stale() const = 0;
-    /// Whether nodes differ by their names only, so that states may be renamed. The initial leader
-    /// and the nodes that commands mention must keep their names (`SpaceSettings::pinned`).
+    /// Whether the nodes differ only in their ids, which allows symmetry reduction. The initial
+    /// leader and the nodes that commands mention are never permuted (`SpaceSettings::pinned`).
     [[nodiscard]] virtual bool symmetric() const = 0;
-    /// The hash that a state or a message would have if node i were called names[i - 1].
+    /// Return the hash that a node state or message would have if each node i had the id names[i -
+    /// 1].
     virtual std::uint64_t renamed_local(LocalId local, std::span<const NodeId> names) = 0;
     virtual std::uint64_t renamed_message(MessageId message, std::span<const NodeId> names) = 0;
-    /// By field, for people. Moments are told from now on their clocks; those of messages as clocks
-    /// showed them where these show the time since the start.
+    /// Convert a node state or message to a dictionary for display. Timestamps are relative to the
+    /// current time. With `Clocks::since_start`, those in messages stay absolute.
     [[nodiscard]] virtual Value local_value(LocalId local) const = 0;
     [[nodiscard]] virtual Value message_value(MessageId message) const = 0;
-    /// With moments as a simulated cluster knows them after so many ticks, if its clocks showed
-    /// `clocks_show` at the start; "long_ago": some may have been earlier.
+    /// Converts a message to a dictionary with the timestamps that it has in a simulated cluster
+    /// after `ticks` ticks, if the clocks start at `clocks_show()`. The key "long_ago" is set if a
+    /// timestamp was clamped, so that its true value may be earlier.
     [[nodiscard]] virtual Value message_value_at(MessageId message, std::int64_t ticks) const = 0;
     [[nodiscard]] virtual Duration clocks_show() const = 0;
     [[nodiscard]] virtual std::string timer_name(std::uint32_t slot) const = 0;
     [[nodiscard]] virtual NodeId timer_about(std::uint32_t slot) const = 0;
-    /// Whether two executions of a handler on the same input differed.
+    /// Describes a handler that gave two different results for the same input. Empty if none did.
     [[nodiscard]] virtual std::string nondeterminism() const = 0;
-    /// Whether a handler has done something else because its clock showed another time: see
-    /// `Clocks`; without them the clocks stand at 0.
+    /// Whether a handler has behaved differently when it was rerun at another clock value. The
+    /// result of the search may then be incomplete (see `Clocks`).
     [[nodiscard]] virtual bool reads_clock() const = 0;
-    /// Whether a handler drew by lot in a way that is not explored.
+    /// Whether a handler has used randomness that the checker does not explore.
     [[nodiscard]] virtual bool draws_unseen() const = 0;
-    /// Into how many equal parts each draw is divided; 0: draws are not explored.
+    /// The number of values that are explored for each random draw, or 0 if draws are not explored.
     [[nodiscard]] virtual std::uint32_t draw_choices() const = 0;
 
     [[nodiscard]] const LocalInfo& local(LocalId id) const { return locals_[id]; }

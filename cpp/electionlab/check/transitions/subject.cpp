@@ -21,7 +21,8 @@ NodeId count_actors(const AnyProtocol& protocol, const void* options, NodeId mem
     return actors;
 }
 
-// The longest span that an option names says how far back a handler may look.
+// Returns the horizon, which is the constant value of the clocks. By default it is derived from the
+// longest duration in the options, because that limits how old a timestamp can be and still matter.
 Duration time_shown(const AnyProtocol& protocol, const void* options, const OptionsByNode& own,
                     const std::optional<Clocks>& clocks) {
     if (!clocks || clocks->since_start) {

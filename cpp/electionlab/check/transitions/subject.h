@@ -1,4 +1,4 @@
-// The protocol that is explored, with its options and size; and what is kept of its nodes and
+// The protocol instance that the checker explores, and the forms in which it stores node states and
 // messages.
 #pragma once
 
@@ -16,16 +16,17 @@
 
 namespace electionlab::check {
 
-/// A node between two inputs.
+/// The complete state of one node between two inputs.
 struct KeptNode {
     NodeId node = no_node;
-    Box cell{};               ///< see `NodeType`; what was told is of protocols with promises
-    std::uint64_t armed = 0;  ///< a bit for each slot of a timer
+    Box cell{};               ///< the protocol's state, in the layout of `NodeType`
+    std::uint64_t armed = 0;  ///< one bit for each timer slot that is armed
     bool up = false;
     bool paused = false;
     bool started = false;
-    std::uint32_t ticks = 0;       ///< since the start, where clocks show it
-    std::vector<NodeId> owners{};  ///< where clocks differ: whose clock each moment is of
+    std::uint32_t ticks = 0;  ///< ticks so far; only used with `Clocks::since_start`
+    /// If clock rates differ, the node whose clock each timestamp belongs to.
+    std::vector<NodeId> owners{};
 
     friend bool operator==(const KeptNode&, const KeptNode&) = default;
 };
@@ -43,10 +44,12 @@ struct KeptMessage {
     }
 };
 
-/// What all who answer questions about a protocol look up.
+/// A protocol together with its options, cluster size and clocks. The classes that compute
+/// transitions share one instance.
 class Subject {
  public:
-    /// `options` must be validated; `InvalidArgument` if a node has more than 64 timers.
+    /// The caller must have validated `options`. Throws `InvalidArgument` if a node has more than
+    /// 64 timers.
     Subject(const AnyProtocol& protocol, std::shared_ptr<const void> options, NodeId members,
             NodeId initial_leader, std::optional<Clocks> clocks, const Value& by_node);
 
@@ -58,7 +61,8 @@ class Subject {
     const NodeId initial_leader;
     const std::optional<Clocks> clocks;
     const Duration
-        clocks_show;  ///< whenever something happens, unless they show the time since the start
+        /// The constant value of every clock. It is unused with `Clocks::since_start`.
+        clocks_show;
     const TimerLayout timers;
 
     [[nodiscard]] const Description& description() const { return protocol.describe(); }
@@ -67,25 +71,25 @@ class Subject {
         return own == own_options.end() ? options.get() : own->second.all.get();
     }
 
-    // --- the parts of a node: whoever changes them has a copy of it ---
+    // Pointers to the parts of a node's state. Write through them only on a copy of the state.
     [[nodiscard]] void* disk(const KeptNode& n) const { return type().disk(cell(n)); }
     [[nodiscard]] void* memory(const KeptNode& n) const { return type().memory(cell(n)); }
     [[nodiscard]] void* published(const KeptNode& n) const { return type().published(cell(n)); }
     [[nodiscard]] void* stable(const KeptNode& n) const { return type().stable(cell(n)); }
-    /// All moments in it, in the order of its parts (disk, memory, stable, told) and their fields.
+    /// Return pointers to all timestamps in a node state or message, always in the same order.
     [[nodiscard]] std::vector<Instant*> instants(const KeptNode& node) const;
     [[nodiscard]] std::vector<Instant*> instants(const KeptMessage& message) const;
-    /// The same for what the protocol says are epochs.
+    /// Return the values of all fields that the protocol declares as epochs.
     [[nodiscard]] std::vector<Epoch> epochs(const KeptNode& node) const;
     [[nodiscard]] std::vector<Epoch> epochs(const KeptMessage& message) const;
     void raise_epochs(KeptNode& node, Epoch by) const;
     void raise_epochs(KeptMessage& message, Epoch by) const;
 
-    /// Of everything that is compared.
+    /// Return a hash of all fields that `operator==` compares.
     [[nodiscard]] std::uint64_t hash(const KeptNode& node) const;
     [[nodiscard]] std::uint64_t hash(const KeptMessage& message) const;
 
-    /// A context of the protocol's own type, for a handler of this node.
+    /// Holds the context that is passed to a node's handlers, in the protocol's own context type.
     class Context {
      public:
         Context(const Subject& subject, const KeptNode& node);
@@ -95,12 +99,12 @@ class Subject {
      private:
         alignas(ValueType::alignment) std::byte at_[AnyProtocol::context_size];
     };
-    /// What the node's clock shows.
+    /// The value of the node's clock.
     [[nodiscard]] Instant clock(const KeptNode& node) const {
         return clocks && clocks->since_start ? Instant{} + clocks->step[node.node - 1] * node.ticks
                                              : Instant{} + clocks_show;
     }
-    /// As everybody outside sees it: down, paused, ...
+    /// Returns the node's role, leader and epoch. The role also shows if it is down or paused.
     [[nodiscard]] View view(const KeptNode& node) const;
 
  private:

@@ -24,7 +24,8 @@ KeptNode renamed(const Subject& subject, KeptNode node, std::span<const NodeId> 
     }
     subject.protocol.rename(Part::memory, subject.memory(node), names);
     rename(node.owners, names);
-    // The armed timers are no field: those about peers are renamed by their place.
+    // The armed timers are not a field of the protocol, so the slots of per-peer timers are
+    // permuted here.
     std::uint64_t armed = 0;
     for (std::size_t slot = 0; slot < subject.timers.per_node(); ++slot) {
         if ((node.armed >> slot & 1) != 0) {

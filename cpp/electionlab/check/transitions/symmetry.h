@@ -1,4 +1,4 @@
-// Nodes called by other names, of protocols that treat them all alike: node i becomes names[i - 1].
+// Permutes the node ids in a state or message, for symmetry reduction. Node i becomes names[i - 1].
 #pragma once
 
 #include <span>
