@@ -13,8 +13,8 @@
 
 #include <sys/resource.h>
 
-#include "electionlab/check/transitions/protocol_rules.h"
 #include "electionlab/check/search/search.h"
+#include "electionlab/check/transitions/protocol_rules.h"
 
 #include "check/reference_model.h"
 

@@ -31,24 +31,24 @@ using Named = std::pair<std::string, py::function>;
 
 // Converts global states to the tuples that Python predicates receive. Each distinct node state and
 // message is converted once and then cached.
-class Worlds {
+class StateConverter {
  public:
-    py::object object(const check::Space& space, check::World world) {
+    py::object object(const check::Space& space, check::GlobalState state) {
         py::tuple nodes(space.actors());
         for (NodeId node = 1; node <= space.actors(); ++node) {
-            nodes[node - 1] = known(nodes_, world[node - 1], [&](std::uint32_t id) {
+            nodes[node - 1] = known(nodes_, state[node - 1], [&](std::uint32_t id) {
                 return space.rules().local_value(id);
             });
         }
         py::list messages;
-        for (const std::uint32_t item : space.items(world)) {
+        for (const std::uint32_t item : space.items(state)) {
             if (space.is_message(item)) {
                 messages.append(known(messages_, space.message_of(item), [&](std::uint32_t id) {
                     return space.rules().message_value(id);
                 }));
             }
         }
-        return py::make_tuple(nodes, py::tuple(messages), space.partition_text(world));
+        return py::make_tuple(nodes, py::tuple(messages), space.partition_text(state));
     }
 
  private:
@@ -159,8 +159,8 @@ class BoundReport {
                                   : of == "cycle"  ? lasso.value().cycle
                                                    : found.violations.at(number).path;
         py::list list;
-        for (const auto& world : path.worlds) {
-            list.append(worlds_->object(report_->space(), world));
+        for (const auto& state : path.states) {
+            list.append(converter_->object(report_->space(), state));
         }
         return list;
     }
@@ -175,7 +175,7 @@ class BoundReport {
         auto all = to_python(report_->graph_value(found)).cast<py::dict>();
         py::list list;
         for (const auto& node : found.nodes) {
-            list.append(worlds_->object(report_->space(), node.world));
+            list.append(converter_->object(report_->space(), node.state));
         }
         all["states"] = list;
         return all;
@@ -185,8 +185,8 @@ class BoundReport {
     [[nodiscard]] py::tuple unrolled(int rounds) {
         const check::Path path = report_->unrolled(rounds);
         py::list list;
-        for (const auto& world : path.worlds) {
-            list.append(worlds_->object(report_->space(), world));
+        for (const auto& state : path.states) {
+            list.append(converter_->object(report_->space(), state));
         }
         return py::make_tuple(to_python(report_->path_value(path)), list);
     }
@@ -200,24 +200,25 @@ class BoundReport {
                     delete f;
                 }};
     }
-    std::function<bool(const check::Space&, check::World, check::World)> step_predicate(
+    std::function<bool(const check::Space&, check::GlobalState, check::GlobalState)> step_predicate(
         const py::function& function) {
-        return [held = hold(function), worlds = worlds_](const check::Space& space,
-                                                         check::World before, check::World after) {
+        return [held = hold(function), converter = converter_](
+                   const check::Space& space, check::GlobalState before, check::GlobalState after) {
             const py::gil_scoped_acquire acquire;
-            return py::cast<bool>(
-                py::bool_((*held)(worlds->object(space, before), worlds->object(space, after))));
+            return py::cast<bool>(py::bool_(
+                (*held)(converter->object(space, before), converter->object(space, after))));
         };
     }
-    std::function<bool(const check::Space&, check::World)> predicate(const py::function& function) {
-        return [held = hold(function), worlds = worlds_](const check::Space& space,
-                                                         check::World world) {
+    std::function<bool(const check::Space&, check::GlobalState)> predicate(
+        const py::function& function) {
+        return [held = hold(function), converter = converter_](const check::Space& space,
+                                                               check::GlobalState state) {
             const py::gil_scoped_acquire acquire;
-            return py::cast<bool>(py::bool_((*held)(worlds->object(space, world))));
+            return py::cast<bool>(py::bool_((*held)(converter->object(space, state))));
         };
     }
 
-    std::shared_ptr<Worlds> worlds_ = std::make_shared<Worlds>();
+    std::shared_ptr<StateConverter> converter_ = std::make_shared<StateConverter>();
     std::unique_ptr<check::Report> report_;
     bool in_python_ = false;
     bool by_signal_ = false;
@@ -227,7 +228,8 @@ class BoundReport {
 }  // namespace
 
 void bind_check(py::module_& m) {
-    py::class_<BoundReport>(m, "CheckReport", "The result of a finished check; see electionlab.check.")
+    py::class_<BoundReport>(m, "CheckReport",
+                            "The result of a finished check; see electionlab.check.")
         .def(py::init<const py::object&, std::int64_t, const py::dict&, const py::dict&,
                       const std::vector<Named>&, const std::vector<Named>&,
                       const std::optional<py::function>&, const std::optional<Named>&,

@@ -14,11 +14,11 @@
 #include "electionlab/core/errors.h"
 #include "electionlab/sim/livelock_guard.h"
 
-#include "busy.h"
+#include "batch_sizer.h"
+#include "cluster_guard.h"
 #include "convert.h"
 #include "module.h"
 #include "python_protocol.h"
-#include "stretch.h"
 
 namespace py = pybind11;
 
@@ -98,7 +98,7 @@ bool run(Cluster& cluster, std::optional<double> until_ms, std::int64_t max_step
     std::function<bool(const Event&)> watcher;
     if (watch) {
         watcher = [&](const Event& event) {
-            const Busy between(cluster, Cluster::Use::between_events);
+            const ClusterGuard between(cluster, Cluster::Use::between_events);
             return py::cast<bool>(py::bool_((*watch)(event_object(event, cluster.description()))));
         };
     }
@@ -108,18 +108,18 @@ bool run(Cluster& cluster, std::optional<double> until_ms, std::int64_t max_step
         if (cluster.holds(wanted)) {
             return true;
         }
-        watcher = [&, told = std::move(watcher)](const Event& event) {
-            return (told && told(event)) || cluster.holds(wanted);
+        watcher = [&, inner = std::move(watcher)](const Event& event) {
+            return (inner && inner(event)) || cluster.holds(wanted);
         };
     }
-    Stretch stretch;
+    BatchSizer batches;
     LivelockGuard livelock(cluster.actors());
     while (max_steps > 0) {
         const std::int64_t before = cluster.steps();
-        const std::int64_t steps = std::min(stretch.begin(), max_steps);
+        const std::int64_t steps = std::min(batches.begin(), max_steps);
         bool stopped = false;
         {
-            const Busy busy(cluster);
+            const ClusterGuard guard(cluster);
             if (watch || in_python) {
                 stopped = cluster.run(until, steps, when, watcher);
             } else {
@@ -127,7 +127,7 @@ bool run(Cluster& cluster, std::optional<double> until_ms, std::int64_t max_step
                 stopped = cluster.run(until, steps, when, watcher);
             }
         }
-        stretch.end();
+        batches.end();
         const std::int64_t made = cluster.steps() - before;
         if (stopped || made < steps) {
             return stopped;
@@ -159,9 +159,9 @@ py::object forked(const py::object& cluster) {
 }
 
 Trace trace_copy(const Cluster& cluster) {
-    Stretch stretch;
-    while (!cluster.write_trace(stretch.begin())) {
-        next_stretch(stretch, py::none());
+    BatchSizer batches;
+    while (!cluster.write_trace(batches.begin())) {
+        next_batch(batches, py::none());
         if (cluster.use == Cluster::Use::inside_event) {
             invalid("cluster", "a running cluster", "another thread has started running it");
         }
@@ -176,11 +176,11 @@ py::list journal_list(const Cluster& cluster) {
 void replay(Cluster& cluster, const py::list& journal, std::int64_t last, std::int64_t end_ns,
             const py::object& between) {
     const auto entries = journal_from_value(from_python(journal, "journal"), cluster.scope());
-    const Busy busy(cluster);
-    Stretch stretch;
+    const ClusterGuard guard(cluster);
+    BatchSizer batches;
     cluster.replay(entries, last, Instant{end_ns}, [&] {
-        const Busy looking(cluster, Cluster::Use::between_events);
-        return next_stretch(stretch, between);
+        const ClusterGuard between_events(cluster, Cluster::Use::between_events);
+        return next_batch(batches, between);
     });
 }
 
@@ -191,7 +191,8 @@ namespace {
 // Adds a last overload that catches calls with wrong arguments and raises a readable error. Without
 // it, pybind11 would print its C++ signatures.
 template <class... Extra>
-void refuse_others(py::class_<Cluster, Extra...>& cluster, const char* method, const char* takes) {
+void add_fallback_overload(py::class_<Cluster, Extra...>& cluster, const char* method,
+                           const char* takes) {
     cluster.def(method, [=](const Cluster&, const py::args& args, const py::kwargs& named) {
         const std::string others = py::len(named) > 0 ? std::string(py::repr(named)) : "";
         invalid("arguments", std::string(py::repr(args)) + others,
@@ -219,15 +220,17 @@ void bind_cluster(py::module_& m) {
         .def(
             "start_trial",
             [](Cluster& c, std::uint64_t trial) {
-                const Busy busy(c);
+                const ClusterGuard guard(c);
                 c.start_trial(trial);
             },
-            py::arg("trial"), "Resets the cluster to run another trial of the same seed. Requires record=False.")
-        .def("forked", &forked, "An independent copy of the same class. Python attributes are not copied.")
+            py::arg("trial"),
+            "Resets the cluster to run another trial of the same seed. Requires record=False.")
+        .def("forked", &forked,
+             "An independent copy of the same class. Python attributes are not copied.")
         .def(
             "step",
             [](Cluster& c) -> py::typing::Optional<BoundEvent> {
-                const Busy busy(c);
+                const ClusterGuard guard(c);
                 const Event& event = c.step();
                 return event ? event_object(event, c.description()) : py::none();
             },
@@ -239,7 +242,7 @@ void bind_cluster(py::module_& m) {
         .def(
             "settle_step",
             [](Cluster& c) -> py::typing::Optional<BoundEvent> {
-                const Busy busy(c);
+                const ClusterGuard guard(c);
                 const Event* event = c.settle_step();
                 return event != nullptr ? event_object(*event, c.description()) : py::none();
             },
@@ -248,7 +251,7 @@ void bind_cluster(py::module_& m) {
             "act",
             [](Cluster& c, const py::dict& action) {
                 const Action read = read_action(c, action);
-                const Busy busy(c);
+                const ClusterGuard guard(c);
                 return BoundEvent{c.apply(read), &c.description()};
             },
             py::arg("action"),
@@ -276,7 +279,7 @@ void bind_cluster(py::module_& m) {
                     invalid("event", std::to_string(event),
                             "cannot go back while a run is in progress; end the run first");
                 }
-                const Busy busy(c);
+                const ClusterGuard guard(c);
                 c.seek(event);
             },
             py::arg("event"),
@@ -325,7 +328,8 @@ void bind_cluster(py::module_& m) {
         .def_property_readonly(
             "last_event", &Cluster::last_step,
             "The last event of the recorded run. It is greater than `events` after going back.")
-        .def_property_readonly("members", &Cluster::members, "The number of members, not counting services.")
+        .def_property_readonly("members", &Cluster::members,
+                               "The number of members, not counting services.")
         .def_property_readonly("actors", &Cluster::actors,
                                "The number of members plus the number of services.")
         .def(
@@ -387,10 +391,10 @@ void bind_cluster(py::module_& m) {
              py::arg("between") = py::none(),
              "Replays a journal on a fresh cluster. Periodically calls `between`, which may "
              "inspect the cluster or raise an exception to stop the replay.");
-    refuse_others(cluster, "step", "none");
-    refuse_others(cluster, "view", "a node");
-    refuse_others(cluster, "actor_kind", "a node");
-    refuse_others(cluster, "is_cut", "a sender and a receiver");
+    add_fallback_overload(cluster, "step", "none");
+    add_fallback_overload(cluster, "view", "a node");
+    add_fallback_overload(cluster, "actor_kind", "a node");
+    add_fallback_overload(cluster, "is_cut", "a sender and a receiver");
 }
 
 }  // namespace electionlab::bindings

@@ -160,7 +160,7 @@ py::object pending_list(const std::vector<PendingEvent>& events, const Descripti
 
 static void bind_past_event(py::module_& m) {
     using B = BoundEvent;
-    py::class_<B>(m, "Event", py::custom_type_setup(made_by_the_engine_only),
+    py::class_<B>(m, "Event", py::custom_type_setup(forbid_construction),
                   "One step of a cluster: what happened, where, and the node's view after it.")
         .def_property_readonly(
             "step", [](const B& e) { return e.event.step; }, "The event's number, counted from 1.")
@@ -223,7 +223,7 @@ void bind_events(py::module_& m) {
     bind_past_event(m);
     m.def("_restore_event", &restore_event, "Rebuilds a pickled Event or PendingEvent.");
     using Q = BoundPending;
-    py::class_<Q>(m, "PendingEvent", py::custom_type_setup(made_by_the_engine_only),
+    py::class_<Q>(m, "PendingEvent", py::custom_type_setup(forbid_construction),
                   "An event that may happen next: a message in flight, an armed timer, a "
                   "scheduled action, a node about to start, or a queued input.")
         .def_property_readonly(

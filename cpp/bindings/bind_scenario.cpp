@@ -6,8 +6,8 @@
 #include "electionlab/catalog/scenario.h"
 #include "electionlab/sim/watchdog.h"
 
+#include "batch_sizer.h"
 #include "module.h"
-#include "stretch.h"
 
 namespace py = pybind11;
 
@@ -31,8 +31,8 @@ void bind_scenario(py::module_& m) {
     m.def(
         "run_scenario",
         [](const std::string& text, const py::object& between) {
-            Stretch stretch;
-            return run_scenario(text, [&] { return next_stretch(stretch, between); });
+            BatchSizer batches;
+            return run_scenario(text, [&] { return next_batch(batches, between); });
         },
         py::arg("text"), py::arg("between") = py::none(),
         "Runs a scenario and returns its text with every output replaced by what the engine "

@@ -6,7 +6,7 @@
 
 #include "electionlab/debugger/session.h"
 
-#include "busy.h"
+#include "cluster_guard.h"
 #include "convert.h"
 #include "module.h"
 
@@ -27,11 +27,11 @@ py::object object_of(Cluster& cluster) {
 auto make_session(const py::object& first, const py::dict& options) {
     debugger::Host host;
     host.fork = [](Cluster& cluster) {
-        const Busy between(cluster, Cluster::Use::between_events);
+        const ClusterGuard between(cluster, Cluster::Use::between_events);
         return shared_cluster(object_of(cluster).attr("fork")());
     };
     host.observe = [](Cluster& cluster, const Event& event) {
-        const Busy between(cluster, Cluster::Use::between_events);
+        const ClusterGuard between(cluster, Cluster::Use::between_events);
         object_of(cluster).attr("_notify")(BoundEvent{event, &cluster.description()});
     };
     return std::make_unique<debugger::Session>(shared_cluster(first),
@@ -45,7 +45,7 @@ py::object answer_request(debugger::Session& session, const py::dict& request) {
             invalid("cluster", "a running cluster", "must finish its run first");
         }
     }
-    const Busy busy(*session.branch().cluster);
+    const ClusterGuard guard(*session.branch().cluster);
     return to_python(session.answer(given));
 }
 
@@ -53,7 +53,7 @@ py::object answer_request(debugger::Session& session, const py::dict& request) {
 
 void bind_session(py::module_& m) {
     using debugger::Session;
-    py::class_<Session>(m, "Session", py::custom_type_setup(made_by_the_engine_only),
+    py::class_<Session>(m, "Session", py::custom_type_setup(forbid_construction),
                         "The debugger's session. Use electionlab.debugger.Session instead.")
         .def("answer", &answer_request, py::arg("request"), "Carries out a request of the page.")
         .def_property_readonly("current", &Session::current, "The index of the current branch.")

@@ -42,9 +42,10 @@ TraceRow row_at(const Trace& trace, py::ssize_t i) {
 }  // namespace
 
 void bind_trace(py::module_& m) {
-    py::class_<Trace>(m, "Trace", py::custom_type_setup(made_by_the_engine_only),
-                      "The record of a run, stored in columns. It has a row for every input, message, change of "
-                      "view, fault and note.")
+    py::class_<Trace>(
+        m, "Trace", py::custom_type_setup(forbid_construction),
+        "The record of a run, stored in columns. It has a row for every input, message, change of "
+        "view, fault and note.")
         .def("__len__", &Trace::size)
         .def(
             "columns",

@@ -20,14 +20,14 @@ class Copier {
             return {};
         }
         // An object that occurs twice in a state is copied once, so that the copy shares it too.
-        const bool may_come_again = depth > 0 && Py_REFCNT(value) > owners;
-        if (may_come_again) {
+        const bool may_be_shared = depth > 0 && Py_REFCNT(value) > owners;
+        if (may_be_shared) {
             if (const auto known = copies_.find(value); known != copies_.end()) {
                 return py::reinterpret_borrow<py::object>(known->second);
             }
         }
         py::object copied = copy_container(value, depth + 1);
-        if (may_come_again && copied) {
+        if (may_be_shared && copied) {
             copies_.emplace(value, copied.ptr());
         }
         return copied;
@@ -76,32 +76,32 @@ class Copier {
         return answer.ptr() == Py_True;
     }
     py::object copy_record(PyObject* value, int depth) {
-        const py::object fields = made(PyObject_GenericGetDict(value, nullptr));
+        const py::object fields = steal(PyObject_GenericGetDict(value, nullptr));
         const py::object own = fields ? copy_dict(fields.ptr(), depth) : fields;
         if (!own) {
             return {};
         }
         py::object copied =
-            made(PyBaseObject_Type.tp_new(Py_TYPE(value), py::tuple().ptr(), nullptr));
+            steal(PyBaseObject_Type.tp_new(Py_TYPE(value), py::tuple().ptr(), nullptr));
         const py::object all =
-            copied ? made(PyObject_GenericGetDict(copied.ptr(), nullptr)) : copied;
+            copied ? steal(PyObject_GenericGetDict(copied.ptr(), nullptr)) : copied;
         return all && PyDict_Update(all.ptr(), own.ptr()) == 0 ? copied : py::object();
     }
     // Builds the new set from a list, as deepcopy does, because the iteration order of a set
     // depends on how it was built.
     py::object copy_set(PyObject* value, int depth) {
-        const py::object items = made(PySequence_List(value));
+        const py::object items = steal(PySequence_List(value));
         const py::object own = items ? copy_list(items.ptr(), depth, 2) : items;
         if (!own) {
             return {};
         }
-        py::object copied = made(Py_IS_TYPE(value, &PySet_Type) ? PySet_New(own.ptr())
-                                                                : PyFrozenSet_New(own.ptr()));
+        py::object copied = steal(Py_IS_TYPE(value, &PySet_Type) ? PySet_New(own.ptr())
+                                                                 : PyFrozenSet_New(own.ptr()));
         // Traces print a set in ascending order, so its items must be sortable.
         return PyList_Sort(own.ptr()) == 0 ? copied : py::object();
     }
     py::object copy_dict(PyObject* value, int depth) {
-        py::object copied = made(PyDict_Copy(value));
+        py::object copied = steal(PyDict_Copy(value));
         PyObject* key = nullptr;
         PyObject* item = nullptr;
         for (Py_ssize_t at = 0; copied && PyDict_Next(value, &at, &key, &item) != 0;) {
@@ -120,7 +120,7 @@ class Copier {
     }
     py::object copy_list(PyObject* value, int depth, Py_ssize_t owners = 1) {
         const Py_ssize_t size = PyList_GET_SIZE(value);
-        py::object copied = made(PyList_New(size));
+        py::object copied = steal(PyList_New(size));
         for (Py_ssize_t i = 0; copied && i < size; ++i) {
             py::object own = copy(PyList_GET_ITEM(value, i), depth, owners);
             if (!own) {
@@ -132,7 +132,7 @@ class Copier {
     }
     py::object copy_tuple(PyObject* value, int depth) {
         const Py_ssize_t size = PyTuple_GET_SIZE(value);
-        py::object copied = made(PyTuple_New(size));
+        py::object copied = steal(PyTuple_New(size));
         bool is_same = static_cast<bool>(copied);
         for (Py_ssize_t i = 0; copied && i < size; ++i) {
             py::object own = copy(PyTuple_GET_ITEM(value, i), depth);
@@ -144,7 +144,7 @@ class Copier {
         }
         return is_same ? py::reinterpret_borrow<py::object>(value) : copied;
     }
-    static py::object made(PyObject* object) { return py::reinterpret_steal<py::object>(object); }
+    static py::object steal(PyObject* object) { return py::reinterpret_steal<py::object>(object); }
 
     std::unordered_map<PyObject*, PyObject*> copies_;
 };

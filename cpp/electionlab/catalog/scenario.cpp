@@ -184,12 +184,12 @@ Directive read_directive(std::string_view line) {
 
 class Runner {
  public:
-    explicit Runner(const NextStretch& next_stretch) : next_stretch_(next_stretch) {}
+    explicit Runner(const NextStretch& next_batch) : next_batch_(next_batch) {}
 
     [[nodiscard]] bool has_begun() const { return cluster_ != nullptr; }
 
     std::string run(std::string_view line) {
-        made(1);
+        count_steps(1);
         const Directive d = read_directive(line);
         if (d.name == "cluster") {
             make(d);
@@ -233,10 +233,10 @@ class Runner {
  private:
     /// Counts `steps` against the current batch, and asks the caller for a new batch when it is
     /// used up.
-    void made(std::int64_t steps) {
+    void count_steps(std::int64_t steps) {
         left_ -= steps;
         if (left_ <= 0) {
-            left_ = next_stretch_();
+            left_ = next_batch_();
         }
     }
 
@@ -281,7 +281,7 @@ class Runner {
         }
         check_nodes(nodes != 0, "nothing");
         cluster_ = entry.make_cluster(options, nodes, config, true);
-        told_ = 0;
+        rows_printed_ = 0;
     }
 
     std::string step(const Directive& d) {
@@ -292,7 +292,7 @@ class Runner {
         }
         for (std::int64_t i = 0; i < *n; ++i) {
             cluster_->step();
-            made(1);
+            count_steps(1);
         }
         return "";
     }
@@ -301,7 +301,7 @@ class Runner {
 
     std::string settle() {
         for (std::int64_t left = max_steps; cluster_->settle_step() != nullptr; --left) {
-            made(1);
+            count_steps(1);
             if (left == 0) {
                 invalid("settle", std::to_string(max_steps) + " events",
                         "the nodes never stop answering each other's messages");
@@ -353,7 +353,7 @@ class Runner {
                 return true;
             }
             const std::int64_t happened = cluster_->steps() - before;
-            made(happened);
+            count_steps(happened);
             if (happened < steps) {
                 break;
             }
@@ -366,30 +366,30 @@ class Runner {
 
     // Returns the names of an action's positional arguments, in the same order as in Python. A word
     // of the form A->B does not count as one.
-    static std::vector<std::string_view> places_of(std::string_view action) {
+    static std::vector<std::string_view> positional_names(std::string_view action) {
         constexpr std::pair<std::string_view, std::string_view> second[] = {
             {"fire", "timer"},  {"set_timer", "timer"},    {"command", "command"},
             {"tick", "for_ms"}, {"slow", "processing_ms"}, {"set_disk", "write_delay_ms"},
             {"delay", "by_ms"}};
-        std::vector<std::string_view> places{"node"};
+        std::vector<std::string_view> positions{"node"};
         for (const std::string_view of_message :
              {"deliver", "drop", "duplicate", "delay", "send"}) {
-            places[0] = action == of_message ? "message" : places[0];
+            positions[0] = action == of_message ? "message" : positions[0];
         }
         for (const auto& [name, word] : second) {
             if (action == name) {
-                places.push_back(word);
+                positions.push_back(word);
             }
         }
         if (action == "set_timer") {
-            places.emplace_back("after_ms");
+            positions.emplace_back("after_ms");
         }
-        return places;
+        return positions;
     }
 
     void act(const Directive& d) {
         Value::Dict action{{"action", d.name}};
-        const std::vector<std::string_view> places = places_of(d.name);
+        const std::vector<std::string_view> positions = positional_names(d.name);
         Value::List groups;
         for (std::size_t next = 0; const std::string& word : d.words) {
             if (const std::size_t arrow = word.find("->"); arrow != std::string::npos) {
@@ -397,8 +397,8 @@ class Runner {
                 action.emplace_back("receiver", parse_value(word.substr(arrow + 2)));
             } else if (d.name == "partition") {
                 groups.push_back(parse_value(word));
-            } else if (next < places.size()) {
-                action.emplace_back(std::string(places[next++]), parse_value(word));
+            } else if (next < positions.size()) {
+                action.emplace_back(std::string(positions[next++]), parse_value(word));
             } else {
                 invalid(d.name, "'" + word + "'", "is an unexpected extra word");
             }
@@ -407,15 +407,15 @@ class Runner {
             action.emplace_back("groups", std::move(groups));
         }
         const char* const rest = d.name == "set_options" ? "options" : "fields";
-        const bool speaks = (d.name == "command" || d.name == "send" || d.name == "set_state" ||
-                             d.name == "set_options") &&
-                            d.find(rest) == nullptr;
+        const bool takes_fields = (d.name == "command" || d.name == "send" ||
+                                   d.name == "set_state" || d.name == "set_options") &&
+                                  d.find(rest) == nullptr;
         Value::Dict fields;
         for (const auto& entry : d.entries) {
             const bool is_end = entry.first == "sender" || entry.first == "receiver";
-            (speaks && !is_end ? fields : action).push_back(entry);
+            (takes_fields && !is_end ? fields : action).push_back(entry);
         }
-        if (speaks) {
+        if (takes_fields) {
             action.emplace_back(rest, std::move(fields));
         }
         cluster_->apply(action_from_value(action, cluster_->scope()));
@@ -423,13 +423,13 @@ class Runner {
 
     std::string tell(bool brief) {
         while (!cluster_->write_trace(left_)) {
-            made(left_);
+            count_steps(left_);
         }
         const Trace& trace = cluster_->trace();
         std::string out;
-        for (; told_ < trace.size(); ++told_) {
-            made(1);
-            const TraceRow row = trace.row(told_);
+        for (; rows_printed_ < trace.size(); ++rows_printed_) {
+            count_steps(1);
+            const TraceRow row = trace.row(rows_printed_);
             const bool detail = row.kind == RowKind::send || row.kind == RowKind::write ||
                                 row.kind == RowKind::view;
             if (!(brief && detail)) {
@@ -506,18 +506,18 @@ class Runner {
         return out;
     }
 
-    const NextStretch& next_stretch_;
-    std::int64_t left_ = next_stretch_();  // steps left in the current batch
+    const NextStretch& next_batch_;
+    std::int64_t left_ = next_batch_();  // steps left in the current batch
     std::unique_ptr<Cluster> cluster_;
-    std::size_t told_ = 0;
+    std::size_t rows_printed_ = 0;
 };
 
 }  // namespace
 
 Value parse_value(std::string_view text) { return ValueParser(text).whole(); }
 
-std::string run_scenario(std::string_view text, const NextStretch& next_stretch) {
-    Runner runner(next_stretch);
+std::string run_scenario(std::string_view text, const NextStretch& next_batch) {
+    Runner runner(next_batch);
     std::string out, output;
     bool in_output = false;
     int number = 0;

@@ -225,8 +225,8 @@ std::vector<Duration> clock_steps(const Value& given, Duration tick, NodeId acto
 
 }  // namespace
 
-Budget Budget::from_value(const Value& value, NodeId actors) {
-    Budget budget;
+FaultBudget FaultBudget::from_value(const Value& value, NodeId actors) {
+    FaultBudget budget;
     if (value.is_null()) {
         return budget;
     }
@@ -312,7 +312,7 @@ Request Request::from_value(const Value& value, const Description& protocol, Nod
     Request request;
     Reader in(value, "");
     request.space.network = one_of(in, "network", NetworkKind::multiset);
-    request.space.budget = Budget::from_value(in.take("faults"), actors);
+    request.space.budget = FaultBudget::from_value(in.take("faults"), actors);
     request.space.bounds = Bounds::from_value(in.take("bounds"));
     if (const Value& timing = in.take("timing"); !timing.is_null()) {
         const Timing read = Timing::from_value(timing, actors);
@@ -438,10 +438,10 @@ void Report::add_bounds(std::vector<std::string>& bounds_hit) const {
     if (rules_->reads_clock()) {
         bounds_hit.emplace_back("clock");
     }
-    if (rules_->draws_unseen()) {
+    if (rules_->has_unexplored_draws()) {
         bounds_hit.emplace_back("draws");
     }
-    if (space_->time_was_over()) {
+    if (space_->hit_time_bound()) {
         bounds_hit.emplace_back("time");
     }
 }
@@ -473,7 +473,7 @@ Value Report::liveness_value() const {
         {"prefix", lasso ? path_value(lasso->prefix) : Value()},
         {"cycle", lasso ? path_value(lasso->cycle, count_ticks(lasso->prefix)) : Value()},
         {"shift", lasso ? lasso->shift : 0},
-        {"clocks_show_ms", rules_->clocks_show().to_ms()},
+        {"clocks_show_ms", rules_->clock_value().to_ms()},
         {"seconds", liveness_.seconds}};
 }
 
@@ -572,7 +572,7 @@ Value Report::to_value() const {
         violations.push_back(
             Value::Dict{{"invariant", violation.invariant},
                         {"steps", path_value(violation.path)},
-                        {"state", space_->world_value(violation.path.worlds.back())}});
+                        {"state", space_->state_value(violation.path.states.back())}});
     }
     for (const Witness& witness : result_.witnesses) {
         witnesses.push_back(Value::Dict{
@@ -601,7 +601,7 @@ Value Report::to_value() const {
                        {"omission_probability", result_.omission_probability},
                        {"collisions", result_.collisions},
                        {"shortest", result_.shortest},
-                       {"clocks_show_ms", rules_->clocks_show().to_ms()},
+                       {"clocks_show_ms", rules_->clock_value().to_ms()},
                        {"nondeterminism", rules_->nondeterminism()}};
 }
 

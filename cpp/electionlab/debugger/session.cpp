@@ -14,12 +14,12 @@ namespace {
 using List = Value::List;
 
 constexpr std::int64_t max_events = 20'000;  // limit per request, so that the page stays responsive
-constexpr std::int64_t film_events = 200;
+constexpr std::int64_t animation_events = 200;
 constexpr std::int64_t max_compared_rows = 200;
 constexpr std::int64_t key_interval = 128;  // events between two full states in a recording
 constexpr std::size_t max_branches = 256, max_actions = 2500, longest_label = 200;
 constexpr Duration search_time = seconds(60);
-constexpr Duration far_away = seconds(10'000);  // must equal FAR_MS in the page's JavaScript
+constexpr Duration far_future = seconds(10'000);  // must equal FAR_MS in the page's JavaScript
 constexpr const char* by_hand_note =
     "Nothing happens on its own here: choose a message or a timer.";
 
@@ -152,7 +152,7 @@ Branch& Session::add_branch(const std::string& origin) {
 }
 
 // Saves the events after the current one as a new branch, because changing the past discards them.
-void Session::keep_future(bool displaced) {
+void Session::save_later_events(bool displaced) {
     if (!branch().in_past()) {
         return;
     }
@@ -186,7 +186,7 @@ Session::Session(std::shared_ptr<Cluster> first, const Value& options, Host host
 Value Session::answer(const Value& request) {
     using S = Session;
     static constexpr std::pair<const char*, Dict (S::*)(const Value&)> handlers[] = {
-        {"hello", &S::hello},     {"state", &S::state},   {"film", &S::film},
+        {"hello", &S::hello},     {"state", &S::state},   {"film", &S::animation},
         {"step", &S::step},       {"seek", &S::seek},     {"advance", &S::advance},
         {"run_to", &S::run_to},   {"settle", &S::settle}, {"act", &S::act},
         {"undo", &S::undo},       {"fork", &S::fork},     {"switch", &S::switch_to},
@@ -257,7 +257,7 @@ std::int64_t Session::named_branch(const Value& request) const {
 
 // --- moving in time ------------------------------------------------------------------------------
 
-void Session::happened(const Event& event) {
+void Session::on_event(const Event& event) {
     branch().end.reset();
     branch().touch();
     host_.observe(cluster(), event);
@@ -265,7 +265,7 @@ void Session::happened(const Event& event) {
 
 void Session::run(Instant until, std::int64_t events) {
     cluster().run(until, events, StopWhen::never, [this](const Event& event) {
-        happened(event);
+        on_event(event);
         return false;
     });
 }
@@ -292,13 +292,13 @@ Value::Dict Session::seek(const Value& request) {
 
 // Returns the states and trace rows that follow an event, for the page's animation. Events beyond
 // the end of the run are simulated on a copy.
-Value::Dict Session::film(const Value& request) {
+Value::Dict Session::animation(const Value& request) {
     const std::int64_t first = number_in(request, "event", 0, branch().last() + max_events);
     const auto copy = branch().at(branch().last());
-    const auto is_over = [&] { return by_hand_ || next_due(*copy) - copy->now() > far_away; };
-    while (copy->steps() < first + film_events && !is_over() && copy->step()) {
+    const auto is_over = [&] { return by_hand_ || next_due(*copy) - copy->now() > far_future; };
+    while (copy->steps() < first + animation_events && !is_over() && copy->step()) {
     }
-    const std::int64_t last = std::min(first + film_events, copy->steps());
+    const std::int64_t last = std::min(first + animation_events, copy->steps());
     const bool complete = last == copy->steps() && is_over();
     const Trace& trace = last <= branch().last() ? branch().trace() : copy->trace();
     List log = log_rows(trace, rows_through(trace, first), rows_through(trace, last));
@@ -359,13 +359,13 @@ Value::Dict Session::run_to(const Value& request) {
 
 // Delivers all messages in flight without letting time pass.
 Value::Dict Session::settle(const Value& request) {
-    keep_future(false);
+    save_later_events(false);
     for (std::int64_t events = 0; events < max_events; ++events) {
         const Event* event = cluster().settle_step();
         if (event == nullptr) {
             return state(request);
         }
-        happened(*event);
+        on_event(*event);
     }
     throw InvalidArgument("Messages are still in flight after " + std::to_string(max_events) +
                           " events.");
@@ -400,11 +400,11 @@ Value::Dict Session::act(const Value& request) {
     go_to(event);
     // Save the later events as a branch only if the user has seen them.
     if (request["unseen"] != Value(true)) {
-        keep_future(true);
+        save_later_events(true);
     }
     wait_until(cluster(), time);
     for (const Action& action : actions) {
-        happened(cluster().apply(action));
+        on_event(cluster().apply(action));
     }
     return state(request);
 }
@@ -429,7 +429,7 @@ Value::Dict Session::undo(const Value& request) {
         }
     }
     cluster().seek(event);
-    keep_future(false);
+    save_later_events(false);
     branch().end = event;
     branch().touch();
     return state(request);

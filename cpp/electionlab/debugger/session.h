@@ -81,8 +81,8 @@ class Session {
 
     // The handlers of the requests. The comment after a handler lists the keys that it reads.
     Dict hello(const Value& request);
-    Dict state(const Value& request);  // key: version (the timeline is sent only if it differs)
-    Dict film(const Value& request);   // key: event
+    Dict state(const Value& request);      // key: version (the timeline is sent only if it differs)
+    Dict animation(const Value& request);  // key: event
     Dict step(const Value& request);
     Dict seek(const Value& request);     // keys: event, at_ms
     Dict advance(const Value& request);  // key: to_ms
@@ -101,11 +101,11 @@ class Session {
     Dict state_with(const Value& request, const char* key, Value value);
     std::int64_t shown_event(const Value& request);
     std::int64_t named_branch(const Value& request) const;
-    void happened(const Event& event);
+    void on_event(const Event& event);
     void run(Instant until, std::int64_t events);
     void go_to(std::int64_t event);
     Branch& add_branch(const std::string& origin);
-    void keep_future(bool displaced);
+    void save_later_events(bool displaced);
 
     Host host_;
     bool by_hand_;

@@ -8,7 +8,7 @@ namespace electionlab {
 namespace {
 
 /// Runs the cluster, and tracks when and for how long the watcher suspects the watched node.
-struct Opinion {
+struct SuspicionTracker {
     const DetectorWatch& experiment;
     Cluster& cluster;
     bool suspects;
@@ -16,15 +16,15 @@ struct Opinion {
     std::int64_t mistakes = 0;
     Duration suspected{};
 
-    Opinion(const DetectorWatch& what, Cluster& where)
-        : experiment(what), cluster(where), suspects(judge()), since(where.now()) {}
-    [[nodiscard]] bool judge() const {
+    SuspicionTracker(const DetectorWatch& what, Cluster& where)
+        : experiment(what), cluster(where), suspects(suspects_now()), since(where.now()) {}
+    [[nodiscard]] bool suspects_now() const {
         return cluster.view(experiment.watcher).leader != experiment.watched;
     }
     void run(Instant until) {
         cluster.run(until, std::numeric_limits<std::int64_t>::max(), StopWhen::never,
                     [this](const Event&) {
-                        if (judge() != suspects) {
+                        if (suspects_now() != suspects) {
                             change();
                         }
                         return false;
@@ -54,9 +54,9 @@ DetectorTable watch_detector(const ClusterMaker& make_cluster, const DetectorWat
         const std::unique_ptr<Cluster> cluster = make_cluster(trial);
         const Instant begin = Instant{} + experiment.warm_up;
         const Instant end = begin + experiment.observe;
-        Opinion(experiment, *cluster).run(begin);
+        SuspicionTracker(experiment, *cluster).run(begin);
 
-        Opinion alive(experiment, *cluster);
+        SuspicionTracker alive(experiment, *cluster);
         alive.run(end);
         table.mistakes.push_back(alive.mistakes);
         table.suspected_ms.push_back(
@@ -66,8 +66,8 @@ DetectorTable watch_detector(const ClusterMaker& make_cluster, const DetectorWat
         const Instant at =
             end + Duration{uniform_integer(stream.word(0), experiment.crash_after.min.ns,
                                            experiment.crash_after.max.ns)};
-        Opinion(experiment, *cluster).run(at);
-        Opinion dead(experiment, *cluster);
+        SuspicionTracker(experiment, *cluster).run(at);
+        SuspicionTracker dead(experiment, *cluster);
         cluster->apply(crash);
         dead.run(at + experiment.horizon);
         table.detection_ms.push_back(dead.suspects ? (dead.since - at).to_ms()

@@ -70,12 +70,12 @@ TEST_CASE("space: each step leads to the same fingerprint with and without short
                                      request.space.budget.partitions == 0 && dice.one_in(2);
             Space space(*rules, request.space);
             Space::Worker worker, slow;
-            slow.takes_no_shortcuts = true;
-            std::vector<std::uint32_t> world = space.initial(worker), next;
+            slow.disables_fast_paths = true;
+            std::vector<std::uint32_t> state = space.initial(worker), next;
             for (int depth = 0; depth < 40; ++depth) {
                 std::vector<Transition> steps, expected;
-                space.expand(world, worker, steps);
-                space.expand(world, slow, expected);
+                space.expand(state, worker, steps);
+                space.expand(state, slow, expected);
                 REQUIRE(steps.size() == expected.size());
                 for (std::size_t i = 0; i < steps.size(); ++i) {
                     CAPTURE(depth, i, enum_name(steps[i].step.kind));
@@ -87,8 +87,8 @@ TEST_CASE("space: each step leads to the same fingerprint with and without short
                 }
                 next.clear();
                 const auto chosen = dice.up_to(static_cast<std::int64_t>(steps.size()) - 1);
-                space.build(world, steps[static_cast<std::size_t>(chosen)], next);
-                world.swap(next);
+                space.build(state, steps[static_cast<std::size_t>(chosen)], next);
+                state.swap(next);
             }
             CHECK(worker.cut_off.copies == slow.cut_off.copies);
             CHECK(worker.cut_off.messages == slow.cut_off.messages);

@@ -70,8 +70,9 @@ struct Token {
     }
 };
 
-const Predicate ended{
-    "ended", [](const Space& space, World world) { return space.node(world, 1).view.leads(); }};
+const Predicate ended{"ended", [](const Space& space, GlobalState state) {
+                          return space.node(state, 1).view.leads();
+                      }};
 
 LivenessResult ask(bool ends, SpaceSettings settings = {}) {
     TokenOptions options;
@@ -93,7 +94,7 @@ TEST_CASE("liveness: a circle that may go on for ever is found, and can be walke
     CHECK(result.counterexample->prefix.steps.empty());
     const Path& cycle = result.counterexample->cycle;
     CHECK(cycle.steps.size() == 3);
-    CHECK(cycle.worlds.front() == cycle.worlds.back());
+    CHECK(cycle.states.front() == cycle.states.back());
 }
 
 TEST_CASE("liveness: no circle is fair in which a timer that can always fire never does",
@@ -136,9 +137,9 @@ TEST_CASE("liveness: where a bound cuts steps off no run is reported",
     SpaceSettings settings;
     settings.bounds.epoch = 1;
     Space space(*rules, settings);
-    const Predicate leads{"a leader", [](const Space& s, World world) {
-                              return s.node(world, 1).view.leads() ||
-                                     s.node(world, 2).view.leads() || s.node(world, 3).view.leads();
+    const Predicate leads{"a leader", [](const Space& s, GlobalState state) {
+                              return s.node(state, 1).view.leads() ||
+                                     s.node(state, 2).view.leads() || s.node(state, 3).view.leads();
                           }};
     const LivenessResult result = search_lasso(space, leads, {});
     CHECK(result.exhausted);
@@ -148,10 +149,10 @@ TEST_CASE("liveness: where a bound cuts steps off no run is reported",
 
 namespace {
 
-const Predicate somebody_leads{"a leader", [](const Space& space, World world) {
+const Predicate somebody_leads{"a leader", [](const Space& space, GlobalState state) {
                                    bool leads = false;
                                    for (NodeId node = 1; node <= space.actors(); ++node) {
-                                       leads = leads || space.node(world, node).view.leads();
+                                       leads = leads || space.node(state, node).view.leads();
                                    }
                                    return leads;
                                }};
@@ -263,20 +264,20 @@ TEST_CASE("liveness: a circle may lead to the same state in higher epochs",
     REQUIRE(result.counterexample);
     const Lasso& lasso = *result.counterexample;
     REQUIRE(lasso.shift > 0);
-    std::vector<std::uint32_t> raised = lasso.cycle.worlds.front();
+    std::vector<std::uint32_t> raised = lasso.cycle.states.front();
     space->raise(raised, lasso.shift);
-    CHECK(lasso.cycle.worlds.back() == raised);
+    CHECK(lasso.cycle.states.back() == raised);
     // Six rounds on, all epochs have risen six times, and nobody has led.
     const Path far = unroll(*space, lasso, 6);
     CHECK(far.steps.size() == lasso.prefix.steps.size() + 6 * lasso.cycle.steps.size());
-    raised = lasso.cycle.worlds.front();
+    raised = lasso.cycle.states.front();
     space->raise(raised, 6 * lasso.shift);
-    CHECK(far.worlds.back() == raised);
-    for (const auto& world : far.worlds) {
-        CHECK_FALSE(somebody_leads.holds(*space, world));
+    CHECK(far.states.back() == raised);
+    for (const auto& state : far.states) {
+        CHECK_FALSE(somebody_leads.holds(*space, state));
     }
     for (NodeId node = 1; node <= nodes; ++node) {
-        const Epoch before = space->node(lasso.cycle.worlds.front(), node).view.epoch;
+        const Epoch before = space->node(lasso.cycle.states.front(), node).view.epoch;
         CHECK(space->node(raised, node).view.epoch == before + 6 * lasso.shift);
     }
 }

@@ -160,7 +160,7 @@ std::uint64_t hash_without_names(Rules& rules, const std::vector<LocalId>& local
     do {
         std::uint64_t sum = 0;
         for (const LocalId local : locals) {
-            sum += rules.renamed_local(local, names);
+            sum += rules.permuted_local_hash(local, names);
         }
         least = std::min(least, sum);
     } while (std::next_permutation(names.begin(), names.end()));
@@ -177,9 +177,9 @@ Explored explore_model(std::int64_t seed, SearchSettings settings, bool symmetry
         protocol, std::make_shared<const RandomOptions>(RandomOptions{seed}), n, request.rules);
     std::mutex mutex;
     std::set<std::vector<LocalId>> reached;
-    request.space.always.push_back({"records", [&](const Space&, World world) {
+    request.space.always.push_back({"records", [&](const Space&, GlobalState state) {
                                         const std::scoped_lock lock(mutex);
-                                        reached.emplace(world.data(), world.data() + n);
+                                        reached.emplace(state.data(), state.data() + n);
                                         return true;
                                     }});
     Space space(*rules, request.space);
@@ -240,7 +240,7 @@ TEST_CASE("reduction: random protocols reach the same node states and get the sa
 // not independent, because it changes what its node does next.
 TEST_CASE("reduction: the comparison catches an unsound independence", "[check][reduction]") {
     SearchSettings unsound{.reduction = Reduction::full};
-    unsound.is_quiet = [](const Rules& rules, const Reaction& reaction) {
+    unsound.is_invisible = [](const Rules& rules, const Reaction& reaction) {
         return rules.local(reaction.before).view == rules.local(reaction.after).view;
     };
     bool misses_a_violation = false;

@@ -45,8 +45,8 @@ Checked explore(Epoch terms, SpaceSettings settings = {}, SearchSettings search_
 // The states along the counterexample; the numbers of messages depend on which thread was first.
 std::string in_words(const Checked& checked) {
     std::string text;
-    for (const auto& world : checked.result.violations.at(0).path.worlds) {
-        text += checked.space->world_value(world).to_json() + "\n";
+    for (const auto& state : checked.result.violations.at(0).path.states) {
+        text += checked.space->state_value(state).to_json() + "\n";
     }
     return text;
 }
@@ -65,7 +65,8 @@ SpaceSettings variant(const std::string& name) {
 
 }  // namespace
 
-// The numbers are those of a second search, in Python: tests/python/checker/test_reference_model.py.
+// The numbers are those of a second search, in Python:
+// tests/python/checker/test_reference_model.py.
 TEST_CASE("reference model: states, transitions, ends and levels of five small variants",
           "[check][reference]") {
     struct Expected {
@@ -123,12 +124,12 @@ TEST_CASE("reference model: the shortest way to two leaders of one term has seve
         const Path& path = result.violations[0].path;
         CHECK(result.violations[0].invariant == "one_leader_per_term");
         CHECK(path.steps.size() == 7);
-        REQUIRE(path.worlds.size() == 8);
+        REQUIRE(path.states.size() == 8);
         // The steps can be taken one after the other, and only the last state is broken.
         const Path again = follow(*space, path.steps);
-        CHECK(again.worlds == path.worlds);
-        for (std::size_t i = 0; i < path.worlds.size(); ++i) {
-            CHECK((space->broken(path.worlds[i]) != 0) == (i == 7));
+        CHECK(again.states == path.states);
+        for (std::size_t i = 0; i < path.states.size(); ++i) {
+            CHECK((space->broken(path.states[i]) != 0) == (i == 7));
         }
     }
 }
@@ -213,27 +214,27 @@ TEST_CASE("searches: a fingerprint from differences is that of the whole world",
         settings.bounds.depth = 2;  // of the search; the walk below goes on
         const auto [result, rules, space] = explore(1, settings, {}, false);
         Space::Worker worker, other;
-        std::vector<std::uint32_t> world = space->initial(worker);
+        std::vector<std::uint32_t> state = space->initial(worker);
         std::vector<Transition> transitions;
         std::size_t compared = 0;
         for (std::int64_t step = 0; step < story::seeds(1000); ++step) {
             transitions.clear();
-            space->expand(world, worker, transitions);
+            space->expand(state, worker, transitions);
             if (transitions.empty()) {
-                world = space->initial(worker);
+                state = space->initial(worker);
                 continue;
             }
             for (const Transition& t : transitions) {
                 std::vector<std::uint32_t> next;
-                space->build(world, t, next);
+                space->build(state, t, next);
                 REQUIRE(space->fingerprint(next, other) == t.fingerprint);
                 ++compared;
             }
             std::vector<std::uint32_t> next;
-            space->build(world,
+            space->build(state,
                          transitions[mix64(static_cast<std::uint64_t>(step)) % transitions.size()],
                          next);
-            world = next;
+            state = next;
         }
         CHECK(compared > 3 * static_cast<std::size_t>(story::seeds(1000)));
     }
@@ -248,10 +249,10 @@ TEST_CASE("searches: without stale messages the nodes reach the same states", "[
             SpaceSettings settings = variant(name);
             settings.drop_stale = drop;
             settings.always.push_back(
-                {"seen", [&](const Space& space, World world) {
+                {"seen", [&](const Space& space, GlobalState state) {
                      std::string text;
                      for (NodeId node = 1; node <= space.actors(); ++node) {
-                         text += space.rules().local_value(world[node - 1]).to_json() + "\n";
+                         text += space.rules().local_value(state[node - 1]).to_json() + "\n";
                      }
                      ++reached[drop][text];
                      return true;
@@ -318,9 +319,9 @@ TEST_CASE("bounds: of equal messages so many are kept, and a further one adds no
     settings.budget.duplicates = 3;
     settings.bounds.copies = 2;
     settings.bounds.depth = 6;
-    settings.always.push_back({"at most two of a kind", [](const Space& space, World world) {
+    settings.always.push_back({"at most two of a kind", [](const Space& space, GlobalState state) {
                                    std::map<std::uint32_t, int> count;
-                                   for (const std::uint32_t item : space.items(world)) {
+                                   for (const std::uint32_t item : space.items(state)) {
                                        if (++count[space.message_of(item)] > 2) {
                                            return false;
                                        }
@@ -338,10 +339,10 @@ TEST_CASE("time: equal time-outs split the votes for ever; clocks that differ do
           "[check][time]") {
     // The model's time-out is 1 ms, of ten ticks; a message takes two or three.
     SearchSettings search_settings;
-    search_settings.sometimes = {{"a leader", [](const Space& space, World world) {
-                                      return space.node(world, 1).view.leads() ||
-                                             space.node(world, 2).view.leads() ||
-                                             space.node(world, 3).view.leads();
+    search_settings.sometimes = {{"a leader", [](const Space& space, GlobalState state) {
+                                      return space.node(state, 1).view.leads() ||
+                                             space.node(state, 2).view.leads() ||
+                                             space.node(state, 3).view.leads();
                                   }}};
     SpaceSettings settings;
     settings.timing = Timing{us(100), {us(200), us(300)}, 0};
@@ -379,8 +380,8 @@ TEST_CASE("searches: the caller may end one, and has what was found", "[check]")
 TEST_CASE("searches: what a predicate throws ends one, and is kept with what was found",
           "[check]") {
     SpaceSettings settings;
-    settings.always.push_back({"throws", [](const Space& space, World world) {
-                                   if (space.items(world).size() > 3) {
+    settings.always.push_back({"throws", [](const Space& space, GlobalState state) {
+                                   if (space.items(state).size() > 3) {
                                        throw std::runtime_error("too many messages for me");
                                    }
                                    return true;
@@ -395,10 +396,10 @@ TEST_CASE("searches: what a predicate throws ends one, and is kept with what was
 TEST_CASE("sometimes: the shortest run to a leader, and nothing where there is none", "[check]") {
     SearchSettings settings;
     const auto leads = [](std::size_t count) {
-        return [count](const Space& space, World world) {
+        return [count](const Space& space, GlobalState state) {
             std::size_t leaders = 0;
             for (NodeId node = 1; node <= space.actors(); ++node) {
-                leaders += space.node(world, node).view.leads();
+                leaders += space.node(state, node).view.leads();
             }
             return leaders == count;
         };
@@ -483,7 +484,7 @@ TEST_CASE("searches: walks and swarms find what there is, the same for any numbe
             const Checked checked = explore(1, variant("amnesia"), how, true);
             REQUIRE(checked.result.violations.size() == 1);
             const Path& path = checked.result.violations[0].path;
-            CHECK(checked.space->broken(path.worlds.back()) != 0);
+            CHECK(checked.space->broken(path.states.back()) != 0);
             CHECK_FALSE(checked.result.exhausted);
             const std::string words = in_words(checked) + std::to_string(checked.result.states);
             first = first.empty() ? words : first;

@@ -6,9 +6,9 @@
 
 namespace electionlab::check {
 
-bool has_leader(const Space& space, World world) {
+bool has_leader(const Space& space, GlobalState state) {
     for (NodeId node = 1; node <= space.actors(); ++node) {
-        if (space.node(world, node).view.leads()) {
+        if (space.node(state, node).view.leads()) {
             return true;
         }
     }
@@ -18,14 +18,14 @@ bool has_leader(const Space& space, World world) {
 Collector::Collector(const Space& space, const SearchSettings& settings)
     : space_(space),
       settings_(settings),
-      looks_at_states_(space.settings().properties != 0 || space.settings().at_a_time ||
-                       !space.settings().always.empty() || !settings.sometimes.empty()),
+      checks_states_(space.settings().properties != 0 || space.settings().at_a_time ||
+                     !space.settings().always.empty() || !settings.sometimes.empty()),
       witnesses_(settings.sometimes.size()) {}
 
-std::uint64_t Collector::wanted_in(World world) const {
+std::uint64_t Collector::witnessed_by(GlobalState state) const {
     std::uint64_t wanted = 0;
     for (std::size_t i = 0; i < settings_.sometimes.size(); ++i) {
-        if ((seen_ >> i & 1) == 0 && settings_.sometimes[i].holds(space_, world)) {
+        if ((seen_ >> i & 1) == 0 && settings_.sometimes[i].holds(space_, state)) {
             wanted |= std::uint64_t{1} << i;
         }
     }
@@ -33,12 +33,12 @@ std::uint64_t Collector::wanted_in(World world) const {
 }
 
 void Collector::found(std::uint64_t bits, std::uint64_t wanted, const std::function<Path()>& path) {
-    std::optional<Path> way;
+    std::optional<Path> run;
     for (bits &= ~broken_; bits != 0; bits &= bits - 1) {
         const auto bit = static_cast<std::size_t>(std::countr_zero(bits));
-        way = way ? way : path();
+        run = run ? run : path();
         broken_ |= std::uint64_t{1} << bit;
-        result.violations.push_back({space_.invariants()[bit], *way});
+        result.violations.push_back({space_.invariants()[bit], *run});
         if (settings_.stop_at_first) {
             stops_ = true;
             break;
@@ -46,19 +46,19 @@ void Collector::found(std::uint64_t bits, std::uint64_t wanted, const std::funct
     }
     for (wanted &= ~seen_; wanted != 0; wanted &= wanted - 1) {
         const auto bit = static_cast<std::size_t>(std::countr_zero(wanted));
-        way = way ? way : path();
+        run = run ? run : path();
         seen_ |= std::uint64_t{1} << bit;
-        witnesses_[bit] = *way;
+        witnesses_[bit] = *run;
     }
 }
 
-bool Collector::has_all() const {
+bool Collector::has_all_witnesses() const {
     return !settings_.sometimes.empty() && space_.invariants().empty() &&
            std::all_of(witnesses_.begin(), witnesses_.end(),
                        [](const auto& witness) { return witness.has_value(); });
 }
 
-bool Collector::goes_on(std::int64_t states, std::int64_t frontier, std::int64_t bytes) {
+bool Collector::should_continue(std::int64_t states, std::int64_t frontier, std::int64_t bytes) {
     const Bounds& bounds = space_.settings().bounds;
     result.peak_bytes = std::max(result.peak_bytes, bytes);
     if (bounds.states && states >= *bounds.states) {
@@ -73,7 +73,7 @@ bool Collector::goes_on(std::int64_t states, std::int64_t frontier, std::int64_t
         hit("seconds");
         stops_ = true;
     }
-    if (has_all()) {
+    if (has_all_witnesses()) {
         stops_ = true;
     }
     if (settings_.progress && !settings_.progress({states, result.transitions, result.depth,

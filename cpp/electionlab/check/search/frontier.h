@@ -17,30 +17,30 @@ class Frontier {
     static constexpr std::size_t chunk = 128;  ///< states per chunk
 
     /// Appends a state that `pack` has already encoded.
-    void add(StateId id, std::span<const std::uint8_t> world) {
+    void add(StateId id, std::span<const std::uint8_t> state) {
         std::uint8_t number[max_bytes];
         std::vector<std::uint8_t>& out = last_chunk();
         out.insert(out.end(), number, put(id, number));
-        out.insert(out.end(), world.begin(), world.end());
+        out.insert(out.end(), state.begin(), state.end());
     }
     /// Encodes and appends a state. `scratch` is a buffer that the caller reuses.
-    void add(StateId id, World world, std::vector<std::uint8_t>& scratch) {
-        const auto packed = pack(world, scratch, id);
+    void add(StateId id, GlobalState state, std::vector<std::uint8_t>& scratch) {
+        const auto packed = pack(state, scratch, id);
         std::vector<std::uint8_t>& out = last_chunk();
         out.insert(out.end(), packed.begin(), packed.end());
     }
     /// Encodes any `numbers` and then the state into the buffer `out`, which grows if needed.
     /// Returns the bytes that were written.
     template <class... Numbers>
-    static std::span<const std::uint8_t> pack(World world, std::vector<std::uint8_t>& out,
+    static std::span<const std::uint8_t> pack(GlobalState state, std::vector<std::uint8_t>& out,
                                               Numbers... numbers) {
-        if (const std::size_t most = (world.size() + 2) * max_bytes; out.size() < most) {
-            out.resize(most);
+        if (const std::size_t max_size = (state.size() + 2) * max_bytes; out.size() < max_size) {
+            out.resize(max_size);
         }
         std::uint8_t* end = out.data();
         ((end = put(numbers, end)), ...);
-        end = put(static_cast<std::uint32_t>(world.size()), end);
-        for (const std::uint32_t word : world) {
+        end = put(static_cast<std::uint32_t>(state.size()), end);
+        for (const std::uint32_t word : state) {
             end = put(word, end);
         }
         return {out.data(), end};
@@ -59,7 +59,7 @@ class Frontier {
             for (std::uint32_t& word : scratch) {
                 word = get(at);
             }
-            visit(id, World(scratch));
+            visit(id, GlobalState(scratch));
         }
     }
     [[nodiscard]] std::size_t bytes() const {
@@ -70,7 +70,7 @@ class Frontier {
         return sum;
     }
     /// Discards a chunk whose states have been expanded.
-    void forget(std::size_t number) { chunks_[number] = {}; }
+    void discard(std::size_t number) { chunks_[number] = {}; }
     void clear() {
         chunks_.clear();
         count_ = 0;
@@ -80,8 +80,8 @@ class Frontier {
     // Returns the chunk for the next state, and starts a new chunk if the last one is full.
     std::vector<std::uint8_t>& last_chunk() {
         if (count_++ % chunk == 0) {
-            const std::size_t usual = chunks_.empty() ? 0 : chunks_.back().size();
-            chunks_.emplace_back().reserve(usual + usual / 8);
+            const std::size_t previous_size = chunks_.empty() ? 0 : chunks_.back().size();
+            chunks_.emplace_back().reserve(previous_size + previous_size / 8);
         }
         return chunks_.back();
     }

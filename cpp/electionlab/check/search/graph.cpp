@@ -8,11 +8,11 @@ StateGraph state_graph(Space& space, std::size_t limit) {
     StateGraph graph;
     Space::Worker worker;
     std::unordered_map<std::uint64_t, std::size_t> places;  // node index by fingerprint
-    const auto add = [&](std::uint64_t fingerprint, std::vector<std::uint32_t> world,
+    const auto add = [&](std::uint64_t fingerprint, std::vector<std::uint32_t> state,
                          std::int64_t depth) {
         places.emplace(fingerprint, graph.nodes.size());
-        const std::uint64_t broken = space.broken(world);
-        graph.nodes.push_back({std::move(world), depth, broken, false});
+        const std::uint64_t broken = space.broken(state);
+        graph.nodes.push_back({std::move(state), depth, broken, false});
     };
     std::vector<std::uint32_t> start = space.initial(worker);
     const std::uint64_t first = space.fingerprint(start, worker);
@@ -21,10 +21,10 @@ StateGraph state_graph(Space& space, std::size_t limit) {
     const auto& deepest = space.settings().bounds.depth;
     std::vector<Transition> transitions;
     for (std::size_t at = 0; at < graph.nodes.size(); ++at) {
-        const std::vector<std::uint32_t> world = graph.nodes[at].world;
+        const std::vector<std::uint32_t> state = graph.nodes[at].state;
         const std::int64_t depth = graph.nodes[at].depth;
         transitions.clear();
-        space.expand(world, worker, transitions);
+        space.expand(state, worker, transitions);
         for (const Transition& t : transitions) {
             auto place = places.find(t.fingerprint);
             if (place == places.end()) {
@@ -33,7 +33,7 @@ StateGraph state_graph(Space& space, std::size_t limit) {
                     continue;
                 }
                 std::vector<std::uint32_t> next;
-                space.build(world, t, next);
+                space.build(state, t, next);
                 add(t.fingerprint, std::move(next), depth + 1);
                 place = places.find(t.fingerprint);
             }

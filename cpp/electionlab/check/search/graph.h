@@ -11,7 +11,7 @@ namespace electionlab::check {
 /// The states in breadth-first order, and the transitions between them.
 struct StateGraph {
     struct Node {
-        std::vector<std::uint32_t> world;
+        std::vector<std::uint32_t> state;
         std::int64_t depth = 0;
         std::uint64_t broken = 0;  ///< one bit for each invariant that this state violates
         bool open = false;         ///< some of its successors are not in the graph

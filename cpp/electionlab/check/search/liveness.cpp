@@ -17,7 +17,7 @@ namespace {
 
 using Clock = std::chrono::steady_clock;
 using Index = std::uint32_t;
-constexpr Index nobody = ~Index{0};
+constexpr Index no_index = ~Index{0};
 
 // Whether fairness applies to this kind of step, so that it cannot be postponed forever.
 bool is_fair(StepKind kind) {
@@ -35,7 +35,7 @@ Step by_message(const Space& space, Step step) {
     return step;
 }
 
-[[noreturn]] void no_epochs(const Space& space) {
+[[noreturn]] void throw_not_epochs(const Space& space) {
     throw std::runtime_error(std::string(space.rules().description().about.name) +
                              ": the fields declared by is_epoch do not behave like epochs: a run "
                              "that was found cannot be replayed with the actual epochs");
@@ -51,17 +51,17 @@ class LassoSearch {
           start_(Clock::now()),
           shifts_(space.rules().has_epochs()) {
         worker_.cut_steps = &cut_steps_;
-        beyond_.ignores_epoch_bound = true;
+        unbounded_worker_.ignores_epoch_bound = true;
     }
 
     LivenessResult run() {
         try {
             explore();
             if (!result_.interrupted) {
-                find_end();
+                find_terminal_state();
                 for (const bool shifted : {false, true}) {
                     if (!result_.counterexample && (shifts_ || !shifted)) {
-                        find_circle(shifted);
+                        find_cycle(shifted);
                     }
                 }
             }
@@ -81,9 +81,9 @@ class LassoSearch {
         Epoch shift;  // how much all epochs were lowered after the step
     };
     struct Node {
-        std::vector<std::uint32_t> world;
+        std::vector<std::uint32_t> state;
         std::vector<Edge> edges;
-        Index parent = nobody;
+        Index parent = no_index;
         bool cut_off = false;  // a bound stopped the search before this state was expanded
         bool lowered = false;  // its epochs were normalised, so they are not the real ones
     };
@@ -99,27 +99,27 @@ class LassoSearch {
         }
     }
 
-    Index add(std::vector<std::uint32_t> world, std::uint64_t key, Index parent, bool lowered) {
+    Index add(std::vector<std::uint32_t> state, std::uint64_t key, Index parent, bool lowered) {
         const auto number = static_cast<Index>(nodes_.size());
         numbers_.emplace(key, number);
-        world_bytes_ += world.size() * sizeof(std::uint32_t);
-        nodes_.push_back({std::move(world), {}, parent, false, lowered});
+        state_bytes_ += state.size() * sizeof(std::uint32_t);
+        nodes_.push_back({std::move(state), {}, parent, false, lowered});
         return number;
     }
 
     // Lowers all epochs so that the lowest is 1, and returns by how much.
-    Epoch lower(std::vector<std::uint32_t>& world) {
-        const Epoch least = shifts_ ? space_.least_epoch(world) : 0;
+    Epoch lower(std::vector<std::uint32_t>& state) {
+        const Epoch least = shifts_ ? space_.least_epoch(state) : 0;
         if (least > 1) {
-            space_.raise(world, 1 - least);
+            space_.raise(state, 1 - least);
         }
         return least > 1 ? least - 1 : 0;
     }
 
-    [[nodiscard]] bool is_goal(const std::vector<std::uint32_t>& world, bool lowered) {
-        const bool holds = goal_.holds(space_, world);
+    [[nodiscard]] bool is_goal(const std::vector<std::uint32_t>& state, bool lowered) {
+        const bool holds = goal_.holds(space_, state);
         if (lowered) {
-            std::vector<std::uint32_t> higher = world;
+            std::vector<std::uint32_t> higher = state;
             space_.raise(higher, 1);
             if (goal_.holds(space_, higher) != holds) {
                 throw std::runtime_error(
@@ -139,13 +139,13 @@ class LassoSearch {
             return;
         }
         const std::uint64_t first = space_.fingerprint(start, worker_);
-        add(std::move(start), first, nobody, first_shift_ > 0);
+        add(std::move(start), first, no_index, first_shift_ > 0);
         const Bounds& bounds = space_.settings().bounds;
         std::vector<Transition> transitions;
         // Caches whether the goal holds, by the key of the state.
         std::unordered_map<std::uint64_t, bool> reached;
         for (Index at = 0; at < nodes_.size(); ++at) {
-            if (at % 1024 == 0 && !goes_on(at)) {
+            if (at % 1024 == 0 && !should_continue(at)) {
                 result_.interrupted = true;
                 return;
             }
@@ -165,8 +165,8 @@ class LassoSearch {
             transitions.clear();
             cut_steps_.clear();
             worker_.cut_off = {};
-            const std::vector<std::uint32_t> world = nodes_[at].world;
-            space_.expand(world, worker_, transitions);
+            const std::vector<std::uint32_t> state = nodes_[at].state;
+            space_.expand(state, worker_, transitions);
             if (nodes_[at].lowered) {
                 std::erase_if(transitions, [&](const Transition& t) {
                     if (!space_.shifts(t)) {
@@ -177,7 +177,7 @@ class LassoSearch {
                 });
             }
             for (const Step& step : cut_steps_) {
-                nodes_[at].edges.push_back({nobody, by_message(space_, step), 0});
+                nodes_[at].edges.push_back({no_index, by_message(space_, step), 0});
             }
             for (const auto& [was_hit, name] : {std::pair{worker_.cut_off.epoch, "epoch"},
                                                 {worker_.cut_off.messages, "messages"},
@@ -189,21 +189,21 @@ class LassoSearch {
             }
             result_.transitions += static_cast<std::int64_t>(transitions.size());
             for (const Transition& t : transitions) {
-                look(at, world, t, reached);
+                add_edge(at, state, t, reached);
             }
         }
         result_.exhausted = true;
     }
 
-    void look(Index at, const std::vector<std::uint32_t>& world, const Transition& t,
-              std::unordered_map<std::uint64_t, bool>& reached) {
+    void add_edge(Index at, const std::vector<std::uint32_t>& state, const Transition& t,
+                  std::unordered_map<std::uint64_t, bool>& reached) {
         const Step step = by_message(space_, t.step);
         std::uint64_t key = t.fingerprint;
         std::vector<std::uint32_t> next;
         Epoch shift = 0;
         bool lowered = nodes_[at].lowered;
         if (shifts_) {
-            space_.build(world, t, next);
+            space_.build(state, t, next);
             shift = lower(next);
             lowered = lowered || shift > 0;
             key = space_.fingerprint(next, worker_);
@@ -214,17 +214,17 @@ class LassoSearch {
             return;
         }
         if (!shifts_) {
-            space_.build(world, t, next);
+            space_.build(state, t, next);
         }
         const auto [place, is_new] = reached.try_emplace(key, false);
         if (is_new) {
             place->second = is_goal(next, lowered);
         }
-        const Index to = place->second ? nobody : add(std::move(next), key, at, lowered);
+        const Index to = place->second ? no_index : add(std::move(next), key, at, lowered);
         nodes_[at].edges.push_back({to, step, shift});
     }
 
-    bool goes_on(Index at) {
+    bool should_continue(Index at) {
         return !progress_ ||
                progress_({static_cast<std::int64_t>(nodes_.size()), result_.transitions, 0,
                           static_cast<std::int64_t>(nodes_.size() - at), bytes(), seconds()});
@@ -233,14 +233,14 @@ class LassoSearch {
     // Estimates the memory of the states, their edges and their entries in the two hash tables.
     [[nodiscard]] std::int64_t bytes() const {
         constexpr std::size_t entries = 2 * 40;
-        const std::size_t states = nodes_.size() * (sizeof(Node) + entries) + world_bytes_;
+        const std::size_t states = nodes_.size() * (sizeof(Node) + entries) + state_bytes_;
         return static_cast<std::int64_t>(states) +
                result_.transitions * static_cast<std::int64_t>(sizeof(Edge)) * 3 / 2;
     }
 
     // Looks for a state in which no fair step is enabled, so that a fair run may end there. States
     // are in breadth-first order, so the first match has the shortest prefix.
-    void find_end() {
+    void find_terminal_state() {
         for (Index at = 0; at < nodes_.size(); ++at) {
             const auto& edges = nodes_[at].edges;
             if (!nodes_[at].cut_off && std::none_of(edges.begin(), edges.end(), [](const Edge& e) {
@@ -255,14 +255,14 @@ class LassoSearch {
     // Finds the strongly connected components with an iterative form of Tarjan's algorithm (1972),
     // and checks each for a fair cycle. Edges that shift the epochs are used only if `shifted` is
     // true.
-    void find_circle(bool shifted) {
-        std::vector<Index> order(nodes_.size(), nobody), low(nodes_.size(), 0);
+    void find_cycle(bool shifted) {
+        std::vector<Index> order(nodes_.size(), no_index), low(nodes_.size(), 0);
         std::vector<bool> on_stack(nodes_.size(), false);
         std::vector<Index> stack;
         std::vector<std::pair<Index, std::size_t>> path;
         Index count = 0;
         for (Index root = 0; root < nodes_.size() && !result_.counterexample; ++root) {
-            if (order[root] != nobody || nodes_[root].cut_off) {
+            if (order[root] != no_index || nodes_[root].cut_off) {
                 continue;
             }
             const auto enter = [&](Index at) {
@@ -277,10 +277,10 @@ class LassoSearch {
                 if (path.back().second < nodes_[at].edges.size()) {
                     const Edge& edge = nodes_[at].edges[path.back().second++];
                     const Index to = edge.to;
-                    if (to == nobody || nodes_[to].cut_off || (edge.shift > 0 && !shifted)) {
+                    if (to == no_index || nodes_[to].cut_off || (edge.shift > 0 && !shifted)) {
                         continue;
                     }
-                    if (order[to] == nobody) {
+                    if (order[to] == no_index) {
                         enter(to);
                     } else if (on_stack[to]) {
                         low[at] = std::min(low[at], order[to]);
@@ -299,7 +299,7 @@ class LassoSearch {
                         stack.pop_back();
                     } while (component.back() != at);
                     if (!result_.counterexample) {
-                        judge(component, shifted);
+                        check_component(component, shifted);
                     }
                 }
             }
@@ -311,7 +311,7 @@ class LassoSearch {
 
     // Whether the fairness test must consider this step. In a cycle that raises the epochs, a
     // message with an epoch is exempt, because it could not stay in flight while the states repeat.
-    [[nodiscard]] bool must_come(const Step& step, bool shifted) const {
+    [[nodiscard]] bool needs_fairness(const Step& step, bool shifted) const {
         const bool of_message =
             step.kind == StepKind::deliver || step.kind == StepKind::drop_at_down;
         return is_fair(step.kind) &&
@@ -321,13 +321,13 @@ class LassoSearch {
     // Reports a lasso if a fair run can stay in this component forever. That is so if each fair
     // step that is enabled in all its states is also an edge within it. If `shifted` is true, the
     // component must also have an edge that raises the epochs.
-    void judge(std::vector<Index> component, bool shifted) {
+    void check_component(std::vector<Index> component, bool shifted) {
         std::sort(component.begin(), component.end());
         const auto inside = [&](Index at) {
-            return at != nobody && std::binary_search(component.begin(), component.end(), at);
+            return at != no_index && std::binary_search(component.begin(), component.end(), at);
         };
         bool moves = false, raises = false;
-        std::map<Label, std::size_t> can;  // the number of states that enable each step
+        std::map<Label, std::size_t> enabled_in;  // the number of states that enable each step
         std::set<Label> taken;
         for (const Index at : component) {
             std::set<Label> here;
@@ -335,7 +335,7 @@ class LassoSearch {
                 const bool stays = inside(e.to) && (e.shift == 0 || shifted);
                 moves = moves || stays;
                 raises = raises || (stays && e.shift > 0);
-                if (must_come(e.step, shifted)) {
+                if (needs_fairness(e.step, shifted)) {
                     here.insert(label(e.step));
                     if (stays) {
                         taken.insert(label(e.step));
@@ -343,39 +343,39 @@ class LassoSearch {
                 }
             }
             for (const Label& each : here) {
-                ++can[each];
+                ++enabled_in[each];
             }
         }
         if (!moves || (shifted && !raises)) {
             return;
         }
-        for (const auto& [each, states] : can) {
+        for (const auto& [each, states] : enabled_in) {
             if (states == component.size() && !taken.contains(each)) {
                 return;
             }
         }
-        make_circle(component, can, shifted);
+        make_cycle(component, enabled_in, shifted);
     }
 
     // Builds and reports a cycle through the component in which each fair step is either taken or
     // disabled at some point.
-    void make_circle(const std::vector<Index>& component, const std::map<Label, std::size_t>& can,
-                     bool shifted) {
+    void make_cycle(const std::vector<Index>& component,
+                    const std::map<Label, std::size_t>& enabled_in, bool shifted) {
         const Index first = component.front();            // the state nearest to the initial state
         std::vector<std::pair<Index, const Edge*>> walk;  // pairs of source state and edge
         Index at = first;
         const auto stays = [&](const Edge& e) {
-            return e.to != nobody && (e.shift == 0 || shifted) &&
+            return e.to != no_index && (e.shift == 0 || shifted) &&
                    std::binary_search(component.begin(), component.end(), e.to);
         };
-        const auto offers = [&](Index node, const Label& wanted) {
+        const auto enables = [&](Index node, const Label& wanted) {
             return std::any_of(nodes_[node].edges.begin(), nodes_[node].edges.end(),
                                [&](const Edge& e) { return label(e.step) == wanted; });
         };
         // Extends the walk by a shortest path to a state that satisfies `good_state`, or through an
         // edge that satisfies `good_edge`. It adds nothing if the current state qualifies.
-        const auto go = [&](const auto& good_state, const auto& good_edge) {
-            std::map<Index, std::pair<Index, const Edge*>> from{{at, {nobody, nullptr}}};
+        const auto extend_walk = [&](const auto& good_state, const auto& good_edge) {
+            std::map<Index, std::pair<Index, const Edge*>> from{{at, {no_index, nullptr}}};
             std::deque<Index> queue{at};
             while (!queue.empty()) {
                 const Index here = queue.front();
@@ -413,22 +413,22 @@ class LassoSearch {
         const auto no_edge = [](const Edge&) { return false; };
         const auto no_state = [](Index) { return false; };
         if (shifted) {
-            go(no_state, [](const Edge& e) { return e.shift > 0; });
+            extend_walk(no_state, [](const Edge& e) { return e.shift > 0; });
         }
-        for (const auto& entry : can) {
+        for (const auto& entry : enabled_in) {
             const Label wanted = entry.first;
             const bool done = std::any_of(walk.begin(), walk.end(), [&](const auto& step) {
-                return label(step.second->step) == wanted || !offers(step.first, wanted);
+                return label(step.second->step) == wanted || !enables(step.first, wanted);
             });
             if (!done) {
-                go([&](Index node) { return !offers(node, wanted); },
-                   [&](const Edge& e) { return label(e.step) == wanted; });
+                extend_walk([&](Index node) { return !enables(node, wanted); },
+                            [&](const Edge& e) { return label(e.step) == wanted; });
             }
         }
         if (walk.empty()) {
-            go(no_state, [](const Edge&) { return true; });
+            extend_walk(no_state, [](const Edge&) { return true; });
         }
-        go([&](Index node) { return node == first; }, no_edge);
+        extend_walk([&](Index node) { return node == first; }, no_edge);
         std::vector<const Edge*> edges;
         for (const auto& step : walk) {
             edges.push_back(step.second);
@@ -436,31 +436,32 @@ class LassoSearch {
         report(first, edges);
     }
 
-    void report(Index at, const std::vector<const Edge*>& circle) {
-        std::vector<Index> way;
-        for (Index back = at; back != nobody; back = nodes_[back].parent) {
-            way.push_back(back);
+    void report(Index at, const std::vector<const Edge*>& cycle) {
+        std::vector<Index> ancestors;
+        for (Index back = at; back != no_index; back = nodes_[back].parent) {
+            ancestors.push_back(back);
         }
-        std::reverse(way.begin(), way.end());
+        std::reverse(ancestors.begin(), ancestors.end());
         Lasso lasso;
         raised_ = first_shift_;
-        lasso.prefix.worlds.push_back(nodes_[way.front()].world);
-        space_.raise(lasso.prefix.worlds.back(), raised_);
-        for (std::size_t i = 1; i < way.size(); ++i) {
-            const auto& edges = nodes_[way[i - 1]].edges;
-            go_along(lasso.prefix, *std::find_if(edges.begin(), edges.end(),
-                                                 [&](const Edge& e) { return e.to == way[i]; }));
+        lasso.prefix.states.push_back(nodes_[ancestors.front()].state);
+        space_.raise(lasso.prefix.states.back(), raised_);
+        for (std::size_t i = 1; i < ancestors.size(); ++i) {
+            const auto& edges = nodes_[ancestors[i - 1]].edges;
+            append_edge(lasso.prefix, *std::find_if(edges.begin(), edges.end(), [&](const Edge& e) {
+                            return e.to == ancestors[i];
+                        }));
         }
-        lasso.cycle.worlds.push_back(lasso.prefix.worlds.back());
+        lasso.cycle.states.push_back(lasso.prefix.states.back());
         const Epoch before = raised_;
-        for (const Edge* edge : circle) {
-            go_along(lasso.cycle, *edge);
+        for (const Edge* edge : cycle) {
+            append_edge(lasso.cycle, *edge);
         }
         lasso.shift = raised_ - before;
         if (shifts_) {
-            for (const auto& world : unroll(space_, lasso, 3).worlds) {
-                if (goal_.holds(space_, world)) {
-                    no_epochs(space_);
+            for (const auto& state : unroll(space_, lasso, 3).states) {
+                if (goal_.holds(space_, state)) {
+                    throw_not_epochs(space_);
                 }
             }
         }
@@ -469,27 +470,27 @@ class LassoSearch {
 
     // Appends an edge to `path` with the real epochs, which are `raised_` higher than the stored
     // ones.
-    void go_along(Path& path, const Edge& edge) {
+    void append_edge(Path& path, const Edge& edge) {
         std::vector<Transition> transitions;
-        space_.expand(path.worlds.back(), beyond_, transitions);
+        space_.expand(path.states.back(), unbounded_worker_, transitions);
         Step step = edge.step;
         if (raised_ > 0 && step.node != no_node && is_of_message(step)) {
             step.what = space_.rules().raised_message(step.what, raised_);
         }
-        std::vector<std::uint32_t> wanted = nodes_[edge.to].world;
+        std::vector<std::uint32_t> wanted = nodes_[edge.to].state;
         if (raised_ + edge.shift > 0) {
             space_.raise(wanted, raised_ + edge.shift);
         }
-        const std::uint64_t print = space_.fingerprint(wanted, other_);
+        const std::uint64_t fingerprint = space_.fingerprint(wanted, hash_worker_);
         const auto t =
             std::find_if(transitions.begin(), transitions.end(), [&](const Transition& each) {
-                return each.fingerprint == print && by_message(space_, each.step) == step;
+                return each.fingerprint == fingerprint && by_message(space_, each.step) == step;
             });
         if (t == transitions.end()) {
-            no_epochs(space_);
+            throw_not_epochs(space_);
         }
         path.steps.push_back(t->step);
-        path.worlds.push_back(std::move(wanted));
+        path.states.push_back(std::move(wanted));
         raised_ += edge.shift;
     }
     static bool is_of_message(const Step& step) {
@@ -503,10 +504,10 @@ class LassoSearch {
     Clock::time_point start_;
     std::vector<Step> cut_steps_;  // steps of the current state that a bound cut off
     bool shifts_;
-    std::size_t world_bytes_ = 0;
+    std::size_t state_bytes_ = 0;
     Epoch first_shift_ = 0;  // how much the epochs of the initial state were lowered
     Epoch raised_ = 0;       // real minus stored epochs, while a counterexample is built
-    Space::Worker worker_, other_, beyond_;
+    Space::Worker worker_, hash_worker_, unbounded_worker_;
     std::vector<Node> nodes_;
     std::unordered_map<std::uint64_t, Index> numbers_;
     LivenessResult result_;
@@ -528,24 +529,24 @@ Path unroll(Space& space, const Lasso& lasso, int rounds) {
         const Epoch raised = lasso.shift * round;
         for (std::size_t i = 0; i < lasso.cycle.steps.size(); ++i) {
             transitions.clear();
-            const std::vector<std::uint32_t> world = path.worlds.back();
-            space.expand(world, worker, transitions);
-            std::vector<std::uint32_t> wanted = lasso.cycle.worlds[i + 1];
+            const std::vector<std::uint32_t> state = path.states.back();
+            space.expand(state, worker, transitions);
+            std::vector<std::uint32_t> wanted = lasso.cycle.states[i + 1];
             if (raised > 0) {
                 space.raise(wanted, raised);
             }
-            const std::uint64_t print = space.fingerprint(wanted, other);
+            const std::uint64_t fingerprint = space.fingerprint(wanted, other);
             const auto t =
                 std::find_if(transitions.begin(), transitions.end(), [&](const Transition& each) {
-                    return each.fingerprint == print &&
+                    return each.fingerprint == fingerprint &&
                            each.step.kind == lasso.cycle.steps[i].kind &&
                            each.step.node == lasso.cycle.steps[i].node;
                 });
             if (t == transitions.end()) {
-                no_epochs(space);
+                throw_not_epochs(space);
             }
             path.steps.push_back(t->step);
-            path.worlds.push_back(std::move(wanted));
+            path.states.push_back(std::move(wanted));
         }
     }
     return path;

@@ -10,28 +10,30 @@ namespace {
 
 // Invisible steps may produce new messages forever, so these limits stop them. That is sound,
 // because the search still tries the remaining ones as ordinary steps.
-constexpr std::size_t longest_chain = 3;
-constexpr int max_quiet_rounds = 4;
-constexpr std::int64_t max_quiet_copies = 8;
+constexpr std::size_t max_chain_length = 3;
+constexpr int max_invisible_rounds = 4;
+constexpr std::int64_t max_invisible_copies = 8;
 
 }  // namespace
 
-QuietSteps::QuietSteps(Space& space, Space::Worker& worker, const SearchSettings& settings)
+PartialOrderReduction::PartialOrderReduction(Space& space, Space::Worker& worker,
+                                             const SearchSettings& settings)
     : space_(space),
       worker_(worker),
       settings_(settings),
-      keeps_(space.settings().network == NetworkKind::duplicating),
-      copies_(keeps_ ? 1 : std::min(space.settings().bounds.copies.value_or(1), max_quiet_copies)) {
-}
+      keeps_delivered_(space.settings().network == NetworkKind::duplicating),
+      copies_(keeps_delivered_
+                  ? 1
+                  : std::min(space.settings().bounds.copies.value_or(1), max_invisible_copies)) {}
 
-void QuietSteps::take(std::vector<std::uint32_t>& world, std::vector<Step>* taken) {
+void PartialOrderReduction::take(std::vector<std::uint32_t>& state, std::vector<Step>* taken) {
     // Nodes start in order, and nothing else can happen until the last one has started.
-    if (settings_.reduction != Reduction::full || !space_.node(world, space_.actors()).started) {
+    if (settings_.reduction != Reduction::full || !space_.node(state, space_.actors()).started) {
         return;
     }
-    world_ = world;
+    state_ = state;
     taken_.clear();
-    for (int round = 0; round < (keeps_ ? max_quiet_rounds : 1); ++round) {
+    for (int round = 0; round < (keeps_delivered_ ? max_invisible_rounds : 1); ++round) {
         const std::size_t before = taken_.size();
         take_one_round();
         if (taken_.size() == before) {
@@ -40,23 +42,23 @@ void QuietSteps::take(std::vector<std::uint32_t>& world, std::vector<Step>* take
     }
     // Discard the result if a chain consumed a message that the bound on copies did not let it
     // replace.
-    if (space_.has_messages_of(world_, world)) {
-        world.swap(world_);
+    if (space_.has_messages_of(state_, state)) {
+        state.swap(state_);
         if (taken != nullptr) {
             taken->insert(taken->end(), taken_.begin(), taken_.end());
         }
     }
 }
 
-void QuietSteps::take_one_round() {
+void PartialOrderReduction::take_one_round() {
     for (NodeId node = 1; node <= space_.actors(); ++node) {
-        for (auto armed = space_.node(world_, node).armed; armed != 0; armed &= armed - 1) {
+        for (auto armed = space_.node(state_, node).armed; armed != 0; armed &= armed - 1) {
             const auto slot = static_cast<std::uint32_t>(std::countr_zero(armed));
             try_step({StepKind::fire, node, slot}, {InputKind::fire, slot});
         }
     }
-    if (keeps_) {
-        const World items = space_.items(world_);
+    if (keeps_delivered_) {
+        const GlobalState items = space_.items(state_);
         in_flight_.assign(items.begin(), items.end());
         for (const MessageId message : in_flight_) {
             try_delivery(message);
@@ -64,27 +66,27 @@ void QuietSteps::take_one_round() {
     }
 }
 
-void QuietSteps::try_delivery(MessageId message) {
+void PartialOrderReduction::try_delivery(MessageId message) {
     const MessageInfo& m = space_.rules().message(message);
-    if (space_.goes_out(message, m.from, world_[m.from - 1], world_, space_.used(world_))) {
+    if (space_.enters_network(message, m.from, state_[m.from - 1], state_, space_.used(state_))) {
         try_step({StepKind::deliver, m.to, message}, {InputKind::deliver, message});
     }
 }
 
-void QuietSteps::try_step(const Step& step, Input input) {
-    const LocalInfo& local = space_.node(world_, step.node);
+void PartialOrderReduction::try_step(const Step& step, Input input) {
+    const LocalInfo& local = space_.node(state_, step.node);
     if (!local.up || local.paused) {
         return;
     }
-    const auto entry = space_.reactions_.find(world_[step.node - 1], input, worker_.memo);
+    const auto entry = space_.reactions_.find(state_[step.node - 1], input, worker_.memo);
     const Reaction& reaction = entry.known->reaction;
-    if (!entry.plain || !settings_.is_quiet(space_.rules(), reaction)) {
+    if (!entry.plain || !settings_.is_invisible(space_.rules(), reaction)) {
         return;
     }
     chain_.push_back({step, entry.number});
     // Also try to deliver the messages that this step sends. That consumes nothing, because the
     // chain can send them again.
-    if (!keeps_ && chain_.size() < longest_chain) {
+    if (!keeps_delivered_ && chain_.size() < max_chain_length) {
         for (const MessageId message : reaction.sends) {
             try_delivery(message);
         }
@@ -95,24 +97,24 @@ void QuietSteps::try_step(const Step& step, Input input) {
     chain_.pop_back();
 }
 
-bool QuietSteps::adds_message(const Reaction& reaction, NodeId sender) const {
-    const World items = space_.items(world_);
+bool PartialOrderReduction::adds_message(const Reaction& reaction, NodeId sender) const {
+    const GlobalState items = space_.items(state_);
     return std::any_of(reaction.sends.begin(), reaction.sends.end(), [&](MessageId message) {
         return std::count(items.begin(), items.end(), message) < copies_ &&
-               space_.goes_out(message, sender, reaction.after, world_, space_.used(world_));
+               space_.enters_network(message, sender, reaction.after, state_, space_.used(state_));
     });
 }
 
-void QuietSteps::take_chain() {
+void PartialOrderReduction::take_chain() {
     for (const Transition& transition : chain_) {
         next_.clear();
-        space_.build(world_, transition, next_);
-        world_.swap(next_);
+        space_.build(state_, transition, next_);
+        state_.swap(next_);
         taken_.push_back(transition.step);
     }
 }
 
-Path without_needless(Space& space, std::vector<Step> steps, std::vector<bool> optional) {
+Path without_unneeded_steps(Space& space, std::vector<Step> steps, std::vector<bool> optional) {
     for (;;) {
         Path path = follow(space, steps);
         EL_ASSERT(path.steps.size() == steps.size());
@@ -121,7 +123,7 @@ Path without_needless(Space& space, std::vector<Step> steps, std::vector<bool> o
                 continue;
             }
             const std::vector<Step> rest(steps.begin() + i + 1, steps.end());
-            if (follow(space, rest, path.worlds[i]).steps.size() == rest.size()) {
+            if (follow(space, rest, path.states[i]).steps.size() == rest.size()) {
                 steps.erase(steps.begin() + i);
                 optional.erase(optional.begin() + i);
             }

@@ -17,13 +17,13 @@ namespace electionlab::check {
 
 /// Takes the invisible steps of a state. It is not thread-safe, so each thread needs its own
 /// instance.
-class QuietSteps {
+class PartialOrderReduction {
  public:
-    QuietSteps(Space& space, Space::Worker& worker, const SearchSettings& settings);
+    PartialOrderReduction(Space& space, Space::Worker& worker, const SearchSettings& settings);
 
     /// Takes the invisible steps that put more messages in flight, and appends them to `taken` if
     /// given. Every message that was in flight is still in flight afterwards.
-    void take(std::vector<std::uint32_t>& world, std::vector<Step>* taken = nullptr);
+    void take(std::vector<std::uint32_t>& state, std::vector<Step>* taken = nullptr);
 
  private:
     void take_one_round();
@@ -35,14 +35,14 @@ class QuietSteps {
     Space& space_;
     Space::Worker& worker_;
     const SearchSettings& settings_;
-    const bool keeps_;               // delivered messages stay in flight
+    const bool keeps_delivered_;     // delivered messages stay in flight
     const std::int64_t copies_;      // it stops sending a message at this many copies
     std::vector<Transition> chain_;  // each step delivers a message that the previous one sends
     std::vector<Step> taken_;
-    std::vector<std::uint32_t> world_, next_, in_flight_;
+    std::vector<std::uint32_t> state_, next_, in_flight_;
 };
 
 /// Returns the run along `steps`, leaving out each optional step that no later step depends on.
-Path without_needless(Space& space, std::vector<Step> steps, std::vector<bool> optional);
+Path without_unneeded_steps(Space& space, std::vector<Step> steps, std::vector<bool> optional);
 
 }  // namespace electionlab::check

@@ -20,25 +20,26 @@ class DepthFirst {
     struct Limits {
         std::int64_t depth = -1;   // maximum number of steps, or -1 for no limit
         std::int64_t states = -1;  // maximum number of states, or -1 for no limit
-        std::optional<RandomStream> lot{};
+        std::optional<RandomStream> random{};
     };
     /// A violation or a state that satisfies a `sometimes` predicate, with the steps that lead to
     /// it.
-    struct Find {
+    struct Finding {
         std::uint64_t bits = 0, wanted = 0;
         std::vector<Step> steps;
     };
 
-    DepthFirst(Space& space, const Collector& all, Limits limits)
-        : space_(space), all_(all), limits_(limits) {}
+    DepthFirst(Space& space, const Collector& collector, Limits limits)
+        : space_(space), collector_(collector), limits_(limits) {}
 
     /// Runs the search. It calls `found` for each finding and `progress` periodically, and stops if
     /// either returns false.
-    void run(const std::function<bool(const Find&)>& found, const std::function<bool()>& tell) {
+    void run(const std::function<bool(const Finding&)>& found,
+             const std::function<bool()>& progress) {
         std::vector<std::uint32_t> start = space_.initial(worker_);
-        see(space_.fingerprint(start, worker_), 0);
+        visit(space_.fingerprint(start, worker_), 0);
         with_leader_ += has_leader(space_, start);
-        Find find{space_.broken(start), all_.wanted_in(start), {}};
+        Finding find{space_.broken(start), collector_.witnessed_by(start), {}};
         if ((find.bits != 0 || find.wanted != 0) && !found(find)) {
             return;
         }
@@ -56,15 +57,15 @@ class DepthFirst {
                     return;
                 }
             }
-            if (!see(t.fingerprint, size_)) {
+            if (!visit(t.fingerprint, size_)) {
                 continue;
             }
             std::vector<std::uint32_t> next;
-            space_.build(frame.world, t, next);
+            space_.build(frame.state, t, next);
             if (is_new_) {
                 with_leader_ += has_leader(space_, next);
-                if (all_.looks_at_states()) {
-                    find = {space_.broken(next), all_.wanted_in(next), {}};
+                if (collector_.checks_states()) {
+                    find = {space_.broken(next), collector_.witnessed_by(next), {}};
                     if (find.bits != 0 || find.wanted != 0) {
                         find.steps = steps();
                         if (!found(find)) {
@@ -82,7 +83,7 @@ class DepthFirst {
                 return;
             }
             push(std::move(next));
-            if (++looks_ % 1024 == 0 && !tell()) {
+            if (++expansions_ % 1024 == 0 && !progress()) {
                 return;
             }
         }
@@ -101,7 +102,7 @@ class DepthFirst {
     [[nodiscard]] std::int64_t bytes() const {
         std::size_t sum = visited_.bytes() + depths_.capacity() * sizeof(std::uint32_t);
         for (const Frame& frame : frames_) {
-            sum += frame.world.capacity() * sizeof(std::uint32_t) +
+            sum += frame.state.capacity() * sizeof(std::uint32_t) +
                    frame.transitions.capacity() * sizeof(Transition);
         }
         return static_cast<std::int64_t>(sum);
@@ -109,7 +110,7 @@ class DepthFirst {
 
  private:
     struct Frame {
-        std::vector<std::uint32_t> world;
+        std::vector<std::uint32_t> state;
         std::vector<Transition> transitions;
         std::size_t next = 0;
     };
@@ -117,12 +118,12 @@ class DepthFirst {
     // Marks a state as visited, and returns whether to expand it. With a bound on depth, a known
     // state is expanded again if it is reached by a shorter path, because more of its successors
     // then lie within the bound.
-    bool see(std::uint64_t fingerprint, std::size_t depth) {
-        VisitedPart& part = visited_.part(fingerprint);
-        const StateId known = part.find(fingerprint);
+    bool visit(std::uint64_t fingerprint, std::size_t depth) {
+        VisitedShard& shard = visited_.shard(fingerprint);
+        const StateId known = shard.find(fingerprint);
         is_new_ = known == no_state;
         if (is_new_) {
-            part.add(fingerprint, static_cast<StateId>(states()), no_state);
+            shard.add(fingerprint, static_cast<StateId>(states()), no_state);
             if (limits_.depth >= 0) {
                 depths_.push_back(static_cast<std::uint32_t>(depth));
             }
@@ -135,23 +136,23 @@ class DepthFirst {
         return true;
     }
 
-    void push(std::vector<std::uint32_t> world) {
+    void push(std::vector<std::uint32_t> state) {
         if (size_ == frames_.size()) {
             frames_.emplace_back();
         }
         Frame& frame = frames_[size_++];
-        frame.world = std::move(world);
+        frame.state = std::move(state);
         frame.transitions.clear();
         frame.next = 0;
-        space_.expand(frame.world, worker_, frame.transitions);
+        space_.expand(frame.state, worker_, frame.transitions);
         if (is_new_) {  // do not count a revisited state twice
             transitions_ += static_cast<std::int64_t>(frame.transitions.size());
             terminal_ += frame.transitions.empty();
         }
-        if (limits_.lot) {  // Fisher-Yates shuffle
+        if (limits_.random) {  // Fisher-Yates shuffle
             for (std::size_t i = frame.transitions.size(); i > 1; --i) {
                 std::swap(frame.transitions[i - 1],
-                          frame.transitions[scale_word(limits_.lot->word(draws_++), i)]);
+                          frame.transitions[scale_word(limits_.random->word(draws_++), i)]);
             }
         }
     }
@@ -165,7 +166,7 @@ class DepthFirst {
     }
 
     Space& space_;
-    const Collector& all_;
+    const Collector& collector_;
     Limits limits_;
     Space::Worker worker_;
     Visited visited_;
@@ -174,7 +175,7 @@ class DepthFirst {
     std::size_t size_ = 0;
     bool is_new_ = true;
     std::uint64_t draws_ = 0;
-    std::int64_t looks_ = 0, transitions_ = 0, terminal_ = 0, with_leader_ = 0, deepest_ = 0;
+    std::int64_t expansions_ = 0, transitions_ = 0, terminal_ = 0, with_leader_ = 0, deepest_ = 0;
     bool ended_ = false, too_deep_ = false;
 };
 
@@ -186,12 +187,12 @@ struct Walk {
     std::int64_t transitions = 0;
 };
 
-Walk walk(Space& space, const Collector& all, RandomStream lot, std::int64_t depth,
+Walk walk(Space& space, const Collector& collector, RandomStream random, std::int64_t depth,
           Space::Worker& worker) {
     Walk run;
-    std::vector<std::uint32_t> world = space.initial(worker), next;
-    run.bits = space.broken(world);
-    run.wanted = all.wanted_in(world);
+    std::vector<std::uint32_t> state = space.initial(worker), next;
+    run.bits = space.broken(state);
+    run.wanted = collector.witnessed_by(state);
     std::vector<Transition> transitions;
     while (run.bits == 0 && run.wanted == 0) {
         if (static_cast<std::int64_t>(run.steps.size()) == depth) {
@@ -199,22 +200,22 @@ Walk walk(Space& space, const Collector& all, RandomStream lot, std::int64_t dep
             break;
         }
         transitions.clear();
-        space.expand(world, worker, transitions);
+        space.expand(state, worker, transitions);
         run.transitions += static_cast<std::int64_t>(transitions.size());
         if (transitions.empty()) {
             run.ended = true;
             break;
         }
         const Transition& t =
-            transitions[scale_word(lot.word(run.steps.size()), transitions.size())];
+            transitions[scale_word(random.word(run.steps.size()), transitions.size())];
         run.steps.push_back(t.step);
         next.clear();
-        space.build(world, t, next);
-        world.swap(next);
+        space.build(state, t, next);
+        state.swap(next);
         run.bits = t.broken;
-        if (all.looks_at_states()) {
-            run.bits |= space.broken(world);
-            run.wanted = all.wanted_in(world);
+        if (collector.checks_states()) {
+            run.bits |= space.broken(state);
+            run.wanted = collector.witnessed_by(state);
         }
     }
     return run;
@@ -222,87 +223,87 @@ Walk walk(Space& space, const Collector& all, RandomStream lot, std::int64_t dep
 
 // The default bound on the depth of a walk, which would never end in a protocol that repeats
 // itself.
-constexpr std::int64_t usual_depth = 200;
+constexpr std::int64_t default_depth = 200;
 
 }  // namespace
 
 SearchResult search_depth_first(Space& space, const SearchSettings& settings) {
-    Collector all(space, settings);
-    DepthFirst search(space, all, {space.settings().bounds.depth.value_or(-1), -1, {}});
+    Collector collector(space, settings);
+    DepthFirst search(space, collector, {space.settings().bounds.depth.value_or(-1), -1, {}});
     const auto note = [&] {
-        all.result.transitions = search.transitions();
-        all.result.depth = search.deepest();
+        collector.result.transitions = search.transitions();
+        collector.result.depth = search.deepest();
     };
     try {
         search.run(
-            [&](const DepthFirst::Find& find) {
-                all.found(find.bits, find.wanted, [&] { return follow(space, find.steps); });
-                return !all.has_enough();
+            [&](const DepthFirst::Finding& find) {
+                collector.found(find.bits, find.wanted, [&] { return follow(space, find.steps); });
+                return !collector.stops_at_violation();
             },
             [&] {
                 note();
-                return all.goes_on(search.states(), search.waiting(), search.bytes());
+                return collector.should_continue(search.states(), search.waiting(), search.bytes());
             });
     } catch (...) {  // keep the results found so far
-        all.result.failure = std::current_exception();
-        all.result.interrupted = true;
+        collector.result.failure = std::current_exception();
+        collector.result.interrupted = true;
     }
     note();
-    all.result.terminal = search.terminal();
-    all.result.with_leader = search.with_leader();
-    all.result.exhausted = search.ended();
-    all.hit(search.cut_off());
+    collector.result.terminal = search.terminal();
+    collector.result.with_leader = search.with_leader();
+    collector.result.exhausted = search.ended();
+    collector.hit(search.cut_off());
     if (search.too_deep()) {
-        all.hit("depth");
-        all.result.exhausted = false;
+        collector.hit("depth");
+        collector.result.exhausted = false;
     }
     const auto n = static_cast<double>(search.states());
-    all.result.omission_probability = n * n / 0x1p65;
-    all.result.peak_bytes = std::max(all.result.peak_bytes, search.bytes());
-    return all.finish(search.states());
+    collector.result.omission_probability = n * n / 0x1p65;
+    collector.result.peak_bytes = std::max(collector.result.peak_bytes, search.bytes());
+    return collector.finish(search.states());
 }
 
 SearchResult search_walks(Space& space, const SearchSettings& settings) {
-    Collector all(space, settings);
-    ThreadPool crew(settings.threads);
+    Collector collector(space, settings);
+    ThreadPool thread_pool(settings.threads);
     std::vector<Space::Worker> workers(static_cast<std::size_t>(settings.threads));
     constexpr std::int64_t batch = 64;
     std::vector<Walk> walks(static_cast<std::size_t>(batch));
-    const std::int64_t depth = space.settings().bounds.depth.value_or(usual_depth);
+    const std::int64_t depth = space.settings().bounds.depth.value_or(default_depth);
     std::int64_t states = 0;
     try {
-        for (std::int64_t first = 0; first < settings.runs && !all.stops(); first += batch) {
+        for (std::int64_t first = 0; first < settings.runs && !collector.stops(); first += batch) {
             const std::int64_t count = std::min(batch, settings.runs - first);
-            crew.run(static_cast<std::size_t>(count), [&](int thread, std::size_t piece) {
-                const auto number = static_cast<std::uint64_t>(first) + piece;
-                walks[piece] = walk(space, all, {trial_key(settings.seed, number)}, depth,
-                                    workers[static_cast<std::size_t>(thread)]);
+            thread_pool.run(static_cast<std::size_t>(count), [&](int thread, std::size_t task) {
+                const auto number = static_cast<std::uint64_t>(first) + task;
+                walks[task] = walk(space, collector, {trial_key(settings.seed, number)}, depth,
+                                   workers[static_cast<std::size_t>(thread)]);
             });
             for (std::size_t i = 0; i < static_cast<std::size_t>(count); ++i) {
                 const Walk& run = walks[i];
                 states += static_cast<std::int64_t>(run.steps.size()) + 1;
-                all.result.transitions += run.transitions;
-                all.result.terminal += run.ended;
-                all.result.depth =
-                    std::max(all.result.depth, static_cast<std::int64_t>(run.steps.size()));
+                collector.result.transitions += run.transitions;
+                collector.result.terminal += run.ended;
+                collector.result.depth =
+                    std::max(collector.result.depth, static_cast<std::int64_t>(run.steps.size()));
                 if (run.too_deep) {
-                    all.hit("depth");
+                    collector.hit("depth");
                 }
-                if (!all.has_enough()) {
-                    all.found(run.bits, run.wanted, [&] { return follow(space, run.steps); });
+                if (!collector.stops_at_violation()) {
+                    collector.found(run.bits, run.wanted, [&] { return follow(space, run.steps); });
                 }
             }
-            all.goes_on(states, 0, 0);
+            collector.should_continue(states, 0, 0);
         }
     } catch (...) {
-        all.result.failure = std::current_exception();
-        all.result.interrupted = true;
+        collector.result.failure = std::current_exception();
+        collector.result.interrupted = true;
     }
     for (const Space::Worker& worker : workers) {
-        all.hit(worker.cut_off);
+        collector.hit(worker.cut_off);
     }
-    all.hit("runs");
-    return all.finish(states);
+    collector.hit("runs");
+    return collector.finish(states);
 }
 
 // Swarm search, from Holzmann, Joshi and Groce, "Swarm Verification Techniques", IEEE TSE 37(6),
@@ -310,21 +311,22 @@ SearchResult search_walks(Space& space, const SearchSettings& settings) {
 // tries the steps in its own random order, and each generation doubles the limits on depth and
 // states.
 SearchResult search_swarm(Space& space, const SearchSettings& settings) {
-    Collector all(space, settings);
-    ThreadPool crew(settings.threads);
+    Collector collector(space, settings);
+    ThreadPool thread_pool(settings.threads);
     constexpr std::int64_t generation = 16;
     constexpr std::int64_t first_depth = 16, first_states = 1000;
     struct Member {
         std::int64_t states = 0, transitions = 0, deepest = 0, bytes = 0;
         bool saw_all = false;
         CutOff cut_off;
-        std::optional<DepthFirst::Find> find;
+        std::optional<DepthFirst::Finding> find;
     };
     std::vector<Member> members(static_cast<std::size_t>(generation));
     std::atomic<const char*> ended_by{nullptr};
     std::int64_t states = 0;
     try {
-        for (std::int64_t first = 0; first < settings.runs && !all.stops(); first += generation) {
+        for (std::int64_t first = 0; first < settings.runs && !collector.stops();
+             first += generation) {
             const auto doublings = std::min<std::int64_t>(first / generation, 20);
             DepthFirst::Limits limits;
             limits.depth = first_depth << doublings;
@@ -333,17 +335,17 @@ SearchResult search_swarm(Space& space, const SearchSettings& settings) {
             }
             limits.states = first_states << doublings;
             const std::int64_t count = std::min(generation, settings.runs - first);
-            crew.run(static_cast<std::size_t>(count), [&](int thread, std::size_t piece) {
-                members[piece] = {};
+            thread_pool.run(static_cast<std::size_t>(count), [&](int thread, std::size_t task) {
+                members[task] = {};
                 if (ended_by != nullptr) {
                     return;
                 }
                 DepthFirst::Limits own = limits;
-                own.lot = {trial_key(settings.seed, static_cast<std::uint64_t>(first) + piece)};
-                DepthFirst search(space, all, own);
-                Member& member = members[piece];
+                own.random = {trial_key(settings.seed, static_cast<std::uint64_t>(first) + task)};
+                DepthFirst search(space, collector, own);
+                Member& member = members[task];
                 search.run(
-                    [&](const DepthFirst::Find& find) {
+                    [&](const DepthFirst::Finding& find) {
                         member.find = find;
                         return false;
                     },
@@ -353,16 +355,16 @@ SearchResult search_swarm(Space& space, const SearchSettings& settings) {
                             const char* none = nullptr;
                             ended_by.compare_exchange_strong(none, why);
                         };
-                        if (bounds.seconds && all.seconds() >= *bounds.seconds) {
+                        if (bounds.seconds && collector.seconds() >= *bounds.seconds) {
                             ends("seconds");
                         } else if (bounds.memory_bytes &&
                                    search.bytes() * settings.threads >= *bounds.memory_bytes) {
                             ends("memory");
                         } else if (thread == 0 && ended_by == nullptr && settings.progress &&
                                    !settings.progress({states + search.states(),
-                                                       all.result.transitions, search.deepest(),
-                                                       search.waiting(), search.bytes(),
-                                                       all.seconds()})) {
+                                                       collector.result.transitions,
+                                                       search.deepest(), search.waiting(),
+                                                       search.bytes(), collector.seconds()})) {
                             ends("caller");  // only thread 0, the caller's, runs the callback
                         }
                         return ended_by == nullptr;
@@ -379,37 +381,37 @@ SearchResult search_swarm(Space& space, const SearchSettings& settings) {
                 const Member& member = members[i];
                 states += member.states;
                 bytes += member.bytes;
-                all.result.transitions += member.transitions;
-                all.result.depth = std::max(all.result.depth, member.deepest);
-                all.hit(member.cut_off);
-                if (member.find && !all.has_enough()) {
-                    all.found(member.find->bits, member.find->wanted,
-                              [&] { return follow(space, member.find->steps); });
+                collector.result.transitions += member.transitions;
+                collector.result.depth = std::max(collector.result.depth, member.deepest);
+                collector.hit(member.cut_off);
+                if (member.find && !collector.stops_at_violation()) {
+                    collector.found(member.find->bits, member.find->wanted,
+                                    [&] { return follow(space, member.find->steps); });
                 }
             }
-            all.result.exhausted = !all.has_enough() && members[0].saw_all;
-            if (all.result.exhausted || ended_by != nullptr) {
+            collector.result.exhausted = !collector.stops_at_violation() && members[0].saw_all;
+            if (collector.result.exhausted || ended_by != nullptr) {
                 break;
             }
-            all.goes_on(states, 0, bytes);
+            collector.should_continue(states, 0, bytes);
         }
     } catch (...) {
-        all.result.failure = std::current_exception();
-        all.result.interrupted = true;
+        collector.result.failure = std::current_exception();
+        collector.result.interrupted = true;
     }
     if (ended_by != nullptr && std::string(ended_by) == "caller") {
-        all.result.interrupted = true;
-    } else if (!all.result.exhausted) {
-        all.hit(ended_by == nullptr ? "runs" : ended_by.load());
+        collector.result.interrupted = true;
+    } else if (!collector.result.exhausted) {
+        collector.hit(ended_by == nullptr ? "runs" : ended_by.load());
     }
-    return all.finish(states);
+    return collector.finish(states);
 }
 
 // A breadth-first search that stores whole states instead of fingerprints. It is slower, but a hash
 // collision cannot hide a state.
 SearchResult search_exactly(Space& space, const SearchSettings& settings) {
-    Collector all(space, settings);
-    SearchResult& result = all.result;
+    Collector collector(space, settings);
+    SearchResult& result = collector.result;
     Space::Worker worker;
     struct State {
         const std::string* key;
@@ -420,24 +422,25 @@ SearchResult search_exactly(Space& space, const SearchSettings& settings) {
     std::unordered_map<std::uint64_t, std::uint32_t> by_fingerprint;
     std::vector<State> states;
     std::size_t bytes = 0;
-    const auto key_of = [](World world) {
-        return std::string(reinterpret_cast<const char*>(world.data()), world.size_bytes());
+    const auto key_of = [](GlobalState state) {
+        return std::string(reinterpret_cast<const char*>(state.data()), state.size_bytes());
     };
-    const auto world_of = [&](std::uint32_t number) {
+    const auto state_of = [&](std::uint32_t number) {
         const std::string& key = *states[number].key;
-        std::vector<std::uint32_t> world(key.size() / sizeof(std::uint32_t));
-        std::copy(key.begin(), key.end(), reinterpret_cast<char*>(world.data()));
-        return world;
+        std::vector<std::uint32_t> state(key.size() / sizeof(std::uint32_t));
+        std::copy(key.begin(), key.end(), reinterpret_cast<char*>(state.data()));
+        return state;
     };
-    const auto add = [&](World world, std::uint64_t fingerprint, std::uint32_t parent, Step step) {
+    const auto add = [&](GlobalState state, std::uint64_t fingerprint, std::uint32_t parent,
+                         Step step) {
         const auto number = static_cast<std::uint32_t>(states.size());
-        const auto [place, is_new] = numbers.try_emplace(key_of(world), number);
+        const auto [place, is_new] = numbers.try_emplace(key_of(state), number);
         if (!is_new) {
             return false;
         }
         result.collisions += !by_fingerprint.try_emplace(fingerprint, number).second;
         states.push_back({&place->first, parent, step});
-        result.with_leader += has_leader(space, world);
+        result.with_leader += has_leader(space, state);
         // 80 estimates the overhead of the two hash tables.
         bytes += sizeof(State) + place->first.capacity() + 80;
         return true;
@@ -457,58 +460,60 @@ SearchResult search_exactly(Space& space, const SearchSettings& settings) {
     try {
         const std::vector<std::uint32_t> start = space.initial(worker);
         add(start, space.fingerprint(start, worker), 0, {});
-        all.found(space.broken(start), all.wanted_in(start), [&] { return path_to(0, {}); });
+        collector.found(space.broken(start), collector.witnessed_by(start),
+                        [&] { return path_to(0, {}); });
         std::vector<Transition> transitions;
         std::vector<std::uint32_t> next;
         std::uint32_t level_end = 0;  // index of the last state of the current level
         result.levels.push_back(1);
-        bool goes_on = !all.has_enough();
-        for (std::uint32_t at = 0; goes_on && at < states.size(); ++at) {
-            const std::vector<std::uint32_t> world = world_of(at);
+        bool should_continue = !collector.stops_at_violation();
+        for (std::uint32_t at = 0; should_continue && at < states.size(); ++at) {
+            const std::vector<std::uint32_t> state = state_of(at);
             transitions.clear();
-            space.expand(world, worker, transitions);
+            space.expand(state, worker, transitions);
             result.transitions += static_cast<std::int64_t>(transitions.size());
             result.terminal += transitions.empty();
             for (const Transition& t : transitions) {
                 if (t.broken != 0) {
-                    all.found(t.broken, 0, [&] { return path_to(at, t.step); });
+                    collector.found(t.broken, 0, [&] { return path_to(at, t.step); });
                 }
                 next.clear();
-                space.build(world, t, next);
-                if (add(next, t.fingerprint, at, t.step) && all.looks_at_states()) {
+                space.build(state, t, next);
+                if (add(next, t.fingerprint, at, t.step) && collector.checks_states()) {
                     const auto number = static_cast<std::uint32_t>(states.size() - 1);
-                    all.found(space.broken(next), all.wanted_in(next),
-                              [&] { return path_to(number, {}); });
+                    collector.found(space.broken(next), collector.witnessed_by(next),
+                                    [&] { return path_to(number, {}); });
                 }
-                if (all.has_enough()) {
+                if (collector.stops_at_violation()) {
                     break;
                 }
             }
-            goes_on = !all.has_enough();
+            should_continue = !collector.stops_at_violation();
             if (at % 1024 == 0) {
-                goes_on =
-                    goes_on && all.goes_on(size(), size() - at, static_cast<std::int64_t>(bytes));
+                should_continue =
+                    should_continue && collector.should_continue(size(), size() - at,
+                                                                 static_cast<std::int64_t>(bytes));
             }
-            if (goes_on && at == level_end && size() > at + 1) {
+            if (should_continue && at == level_end && size() > at + 1) {
                 result.levels.push_back(size() - 1 - at);
                 result.depth = static_cast<std::int64_t>(result.levels.size()) - 1;
                 level_end = static_cast<std::uint32_t>(size() - 1);
                 if (space.settings().bounds.depth &&
                     result.depth >= *space.settings().bounds.depth) {
-                    all.hit("depth");
-                    goes_on = false;
+                    collector.hit("depth");
+                    should_continue = false;
                 }
             }
         }
-        result.exhausted = goes_on;
+        result.exhausted = should_continue;
     } catch (...) {
         result.failure = std::current_exception();
         result.interrupted = true;
     }
-    all.hit(worker.cut_off);
+    collector.hit(worker.cut_off);
     result.peak_bytes = std::max(result.peak_bytes, static_cast<std::int64_t>(bytes));
     result.shortest = true;
-    return all.finish(size());
+    return collector.finish(size());
 }
 
 SearchResult search(Space& space, const SearchSettings& settings) {
@@ -528,24 +533,24 @@ SearchResult search(Space& space, const SearchSettings& settings) {
     return settings.exact ? search_exactly(space, settings) : search_breadth_first(space, settings);
 }
 
-Path follow(Space& space, const std::vector<Step>& steps, World from) {
+Path follow(Space& space, const std::vector<Step>& steps, GlobalState from) {
     Space::Worker worker;
     Path path;
-    path.worlds.push_back(from.empty() ? space.initial(worker)
+    path.states.push_back(from.empty() ? space.initial(worker)
                                        : std::vector(from.begin(), from.end()));
     std::vector<Transition> transitions;
     for (const Step& step : steps) {
         transitions.clear();
-        const std::vector<std::uint32_t> world = path.worlds.back();
-        space.expand(world, worker, transitions);
+        const std::vector<std::uint32_t> state = path.states.back();
+        space.expand(state, worker, transitions);
         const auto t = std::find_if(transitions.begin(), transitions.end(),
                                     [&](const Transition& each) { return each.step == step; });
         if (t == transitions.end()) {
             break;
         }
         path.steps.push_back(step);
-        path.worlds.emplace_back();
-        space.build(world, *t, path.worlds.back());
+        path.states.emplace_back();
+        space.build(state, *t, path.states.back());
     }
     return path;
 }

@@ -54,16 +54,15 @@ struct SearchSettings {
     Reduction reduction = Reduction::none;
     /// Decides which reactions the partial-order reduction treats as independent of all other
     /// steps. Tests replace it with an unsound rule.
-    bool (*is_quiet)(const Rules&, const Reaction&) = [](const Rules&, const Reaction& reaction) {
-        return reaction.after == reaction.before;
-    };
+    bool (*is_invisible)(const Rules&, const Reaction&) =
+        [](const Rules&, const Reaction& reaction) { return reaction.after == reaction.before; };
 };
 
 /// A run, as its steps and the states along them.
 struct Path {
     std::vector<Step> steps;
     std::vector<std::vector<std::uint32_t>>
-        worlds;  ///< The state before the first step, followed by the state after each step.
+        states;  ///< The state before the first step, followed by the state after each step.
 };
 
 struct Violation {
@@ -115,6 +114,6 @@ SearchResult search_swarm(Space& space, const SearchSettings& settings);
 
 /// Replays `steps` from the initial state, or from `from` if given. It stops at the first step that
 /// is not enabled.
-Path follow(Space& space, const std::vector<Step>& steps, World from = {});
+Path follow(Space& space, const std::vector<Step>& steps, GlobalState from = {});
 
 }  // namespace electionlab::check

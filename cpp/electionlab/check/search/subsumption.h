@@ -19,72 +19,75 @@ namespace electionlab::check {
 
 /// One shard of the visited set. States with the same nodes must go to the same shard, and only one
 /// thread at a time may use it.
-class Covering {
+class SubsumptionTable {
  public:
-    struct State {
-        std::vector<std::uint32_t> world;  ///< cleared if a state of the same depth subsumes it
+    struct Entry {
+        std::vector<std::uint32_t> state;  ///< cleared if a state of the same depth subsumes it
         std::uint32_t parent = 0;
         Step step{};  ///< the step from the parent to this state
     };
 
-    explicit Covering(const Space& space) : space_(space) {}
+    explicit SubsumptionTable(const Space& space) : space_(space) {}
 
     /// Returns a hash of the node states, the past leaders and the partition. It is the same for
     /// all permutations of the node ids.
-    static std::uint64_t key(const Space& space, World world, std::vector<std::uint64_t>& sums) {
-        space.sum_up_nodes(world, mix64(space.used(world).partition()), sums);
+    static std::uint64_t key(const Space& space, GlobalState state,
+                             std::vector<std::uint64_t>& sums) {
+        space.sum_up_nodes(state, mix64(space.used(state).partition()), sums);
         return mix64(*std::min_element(sums.begin(), sums.end()));
     }
 
     /// Selects the stored states that have the same nodes as `state`, for `subsumes` and `add`.
     /// Returns whether there are any.
-    bool select(World world) {
-        group_ = &groups_[key(space_, world, sums_)];
+    bool select(GlobalState state) {
+        group_ = &groups_[key(space_, state, sums_)];
         const std::uint64_t least = *std::min_element(sums_.begin(), sums_.end());
-        renamings_.clear();
+        permutations_.clear();
         for (std::uint32_t i = 0; i < sums_.size(); ++i) {
             if (sums_[i] == least) {
-                renamings_.push_back(i);
+                permutations_.push_back(i);
             }
         }
         return !group_->empty();
     }
 
     /// Whether one of the selected states subsumes `state`.
-    bool covers(World world) {
-        return std::any_of(renamings_.begin(), renamings_.end(), [&](std::uint32_t renaming) {
-            const Summary own = summary(world, renaming);
-            return std::any_of(group_->rbegin(), group_->rend(), [&](const Summary& kept) {
-                return kept.may_cover(own) && includes(states_[kept.index].world, kept, world, own);
+    bool subsumes(GlobalState state) {
+        return std::any_of(
+            permutations_.begin(), permutations_.end(), [&](std::uint32_t permutation) {
+                const Summary own = summary(state, permutation);
+                return std::any_of(group_->rbegin(), group_->rend(), [&](const Summary& kept) {
+                    return kept.may_subsume(own) &&
+                           includes(entries_[kept.index].state, kept, state, own);
+                });
             });
-        });
     }
 
     /// Adds a state, which replaces the selected states that it subsumes. Those with an index of at
     /// least `level_begin` have not been expanded yet, and are cleared so that they never will be.
-    void add(State state, std::size_t level_begin) {
+    void add(Entry entry, std::size_t level_begin) {
         Summary own;
-        for (const std::uint32_t renaming : renamings_) {
-            own = summary(state.world, renaming);
+        for (const std::uint32_t permutation : permutations_) {
+            own = summary(entry.state, permutation);
             std::erase_if(*group_, [&](const Summary& kept) {
-                const bool covered = own.may_cover(kept) &&
-                                     includes(state.world, own, states_[kept.index].world, kept);
-                if (covered && kept.index >= level_begin) {
-                    words_ -= std::exchange(states_[kept.index].world, {}).size();
+                const bool subsumed = own.may_subsume(kept) &&
+                                      includes(entry.state, own, entries_[kept.index].state, kept);
+                if (subsumed && kept.index >= level_begin) {
+                    words_ -= std::exchange(entries_[kept.index].state, {}).size();
                 }
-                return covered;
+                return subsumed;
             });
         }
         group_->push_back(own);
-        words_ += state.world.size();
-        states_.push_back(std::move(state));
+        words_ += entry.state.size();
+        entries_.push_back(std::move(entry));
     }
 
-    [[nodiscard]] const State& operator[](std::size_t index) const { return states_[index]; }
-    [[nodiscard]] std::size_t size() const { return states_.size(); }
+    [[nodiscard]] const Entry& operator[](std::size_t index) const { return entries_[index]; }
+    [[nodiscard]] std::size_t size() const { return entries_.size(); }
     /// Estimates the memory in use, including the overhead of the allocator and the hash table.
     [[nodiscard]] std::size_t bytes() const {
-        return states_.capacity() * sizeof(State) + size() * (sizeof(Summary) + 16) +
+        return entries_.capacity() * sizeof(Entry) + size() * (sizeof(Summary) + 16) +
                words_ * sizeof(std::uint32_t) + groups_.size() * 72;
     }
 
@@ -92,48 +95,50 @@ class Covering {
     // A digest of a state that rules out most subsumptions without reading the messages.
     struct Summary {
         std::bitset<128> messages;  // a Bloom filter with one bit for each message
-        Used used;
-        std::uint32_t renaming = 0;
+        BudgetUsed used;
+        std::uint32_t permutation = 0;
         std::uint32_t index = 0;
 
-        [[nodiscard]] bool may_cover(const Summary& other) const {
+        [[nodiscard]] bool may_subsume(const Summary& other) const {
             return (other.messages & ~messages).none() && used.is_within(other.used);
         }
     };
 
-    [[nodiscard]] Summary summary(World world, std::uint32_t renaming) const {
-        Summary made{{}, space_.used(world), renaming, static_cast<std::uint32_t>(size())};
-        for (const MessageId message : space_.items(world)) {
-            made.messages[space_.hashes_.message(message)[renaming] >> 57] = true;
+    [[nodiscard]] Summary summary(GlobalState state, std::uint32_t permutation) const {
+        Summary made{{}, space_.used(state), permutation, static_cast<std::uint32_t>(size())};
+        for (const MessageId message : space_.items(state)) {
+            made.messages[space_.hashes_.message(message)[permutation] >> 57] = true;
         }
         return made;
     }
 
-    bool includes(World more, const Summary& of_more, World fewer, const Summary& of_fewer) {
-        if (of_more.renaming == of_fewer.renaming) {
+    bool includes(GlobalState more, const Summary& of_more, GlobalState fewer,
+                  const Summary& of_fewer) {
+        if (of_more.permutation == of_fewer.permutation) {
             return space_.has_messages_of(more, fewer);
         }
-        rename_messages(more, of_more.renaming, more_);
-        rename_messages(fewer, of_fewer.renaming, fewer_);
+        permute_messages(more, of_more.permutation, more_);
+        permute_messages(fewer, of_fewer.permutation, fewer_);
         return std::includes(more_.begin(), more_.end(), fewer_.begin(), fewer_.end());
     }
 
-    void rename_messages(World world, std::uint32_t renaming, std::vector<std::uint64_t>& out) {
+    void permute_messages(GlobalState state, std::uint32_t permutation,
+                          std::vector<std::uint64_t>& out) {
         out.clear();
-        for (const MessageId message : space_.items(world)) {
-            out.push_back(space_.hashes_.message(message)[renaming]);
+        for (const MessageId message : space_.items(state)) {
+            out.push_back(space_.hashes_.message(message)[permutation]);
         }
         std::sort(out.begin(), out.end());
     }
 
     const Space& space_;
-    std::vector<State> states_;
+    std::vector<Entry> entries_;
     std::size_t words_ = 0;
     // the summaries of the stored states, grouped by `key`
     std::unordered_map<std::uint64_t, std::vector<Summary>> groups_;
     std::vector<Summary>* group_ = nullptr;  // the group that `select` chose
     // The permutations that give the selected nodes their canonical hash.
-    std::vector<std::uint32_t> renamings_;
+    std::vector<std::uint32_t> permutations_;
     std::vector<std::uint64_t> sums_, more_, fewer_;
 };
 

@@ -22,40 +22,40 @@ using StateId = std::uint32_t;
 inline constexpr StateId no_state = ~StateId{0};
 
 /// One shard of the visited set. Different threads may work on different shards.
-class VisitedPart {
+class VisitedShard {
  public:
-    VisitedPart() { resize(64); }
+    VisitedShard() { resize(64); }
 
     /// Whether the state was visited. It is faster than `find`, because reading the id would cost a
     /// second cache miss.
     [[nodiscard]] bool contains(std::uint64_t fingerprint) const {
-        return fingerprints_[look_for(fingerprint)] != 0;
+        return fingerprints_[probe(fingerprint)] != 0;
     }
     /// Returns the id of the state with this fingerprint, or `no_state` if it was not visited.
     [[nodiscard]] StateId find(std::uint64_t fingerprint) const {
-        const std::size_t i = look_for(fingerprint);
+        const std::size_t i = probe(fingerprint);
         return fingerprints_[i] != 0 ? id_at(i) : no_state;
     }
     EL_HOT void prefetch(std::uint64_t fingerprint) const {
-        const std::size_t first = place(fingerprint);
+        const std::size_t first = slot(fingerprint);
         fetch(&fingerprints_[first]);
         // Also prefetch the next cache line, in case the first one is full.
-        fetch(&fingerprints_[std::min(first + in_line, size_ - 1)]);
+        fetch(&fingerprints_[std::min(first + slots_per_line, size_ - 1)]);
     }
     /// Adds a state. Returns false if it was already in the set.
     bool add(std::uint64_t fingerprint, StateId id, StateId parent) {
-        std::size_t place = look_for(fingerprint);
-        if (fingerprints_[place] != 0) {
+        std::size_t slot = probe(fingerprint);
+        if (fingerprints_[slot] != 0) {
             return false;
         }
-        ids_[newest_place_] = newest_id_;
+        ids_[newest_slot_] = newest_id_;
         if ((count_ + 1) * 5 > size_ * 4) {
-            resize((size_ + size_ / 2) / in_line * in_line);
-            place = look_for(fingerprint);
+            resize((size_ + size_ / 2) / slots_per_line * slots_per_line);
+            slot = probe(fingerprint);
         }
-        fingerprints_[place] = fingerprint;
-        fetch(&ids_[place]);
-        newest_place_ = place;
+        fingerprints_[slot] = fingerprint;
+        fetch(&ids_[slot]);
+        newest_slot_ = slot;
         newest_id_ = id;
         if (count_ % block == 0) {
             parents_.push_back(std::make_unique_for_overwrite<StateId[]>(block));
@@ -83,34 +83,34 @@ class VisitedPart {
 
  private:
     static constexpr std::size_t block = 4096;
-    static constexpr std::size_t in_line = 8;  // fingerprints per cache line
+    static constexpr std::size_t slots_per_line = 8;  // fingerprints per cache line
 
     EL_HOT static void fetch([[maybe_unused]] const void* address) {
 #if defined(__GNUC__)
         __builtin_prefetch(address);
 #endif
     }
-    [[nodiscard]] StateId id_at(std::size_t place) const {
-        return place == newest_place_ ? newest_id_ : ids_[place];
+    [[nodiscard]] StateId id_at(std::size_t slot) const {
+        return slot == newest_slot_ ? newest_id_ : ids_[slot];
     }
-    [[nodiscard]] std::size_t place(std::uint64_t fingerprint) const {
+    [[nodiscard]] std::size_t slot(std::uint64_t fingerprint) const {
         // Scaling works for any table size, and uses the high bits, because the low ones select the
         // shard.
         return static_cast<std::size_t>(scale_word(fingerprint, size_));
     }
     // Returns the slot that holds the fingerprint, or the empty slot where it would be inserted. It
     // probes all slots of one cache line before it moves to the next line.
-    EL_HOT std::size_t look_for(std::uint64_t fingerprint) const {
-        std::size_t first = place(fingerprint);
+    EL_HOT std::size_t probe(std::uint64_t fingerprint) const {
+        std::size_t first = slot(fingerprint);
         for (;;) {
-            const std::size_t line = first & ~(in_line - 1);
-            for (std::size_t i = first; i != first + in_line; ++i) {
-                const std::size_t at = line | (i & (in_line - 1));
+            const std::size_t line = first & ~(slots_per_line - 1);
+            for (std::size_t i = first; i != first + slots_per_line; ++i) {
+                const std::size_t at = line | (i & (slots_per_line - 1));
                 if (fingerprints_[at] == fingerprint || fingerprints_[at] == 0) {
                     return at;
                 }
             }
-            first += in_line;  // the same offset in the next cache line
+            first += slots_per_line;  // the same offset in the next cache line
             first -= first >= size_ ? size_ : 0;
         }
     }
@@ -119,25 +119,25 @@ class VisitedPart {
         const auto old_ids = std::move(ids_);
         const std::size_t old_size = size_;
         size_ = size;
-        fingerprints_ = make_large<std::uint64_t>(size);
+        fingerprints_ = make_huge_page_array<std::uint64_t>(size);
         std::fill_n(fingerprints_.get(), size, 0);
-        ids_ = make_large<StateId>(size);
+        ids_ = make_huge_page_array<StateId>(size);
         for (std::size_t i = 0; i < old_size; ++i) {
             if (old[i] != 0) {
-                const std::size_t place = look_for(old[i]);
-                fingerprints_[place] = old[i];
-                ids_[place] = old_ids[i];
+                const std::size_t slot = probe(old[i]);
+                fingerprints_[slot] = old[i];
+                ids_[slot] = old_ids[i];
             }
         }
     }
 
     std::size_t size_ = 0;
     std::size_t count_ = 0;
-    LargeArray<std::uint64_t> fingerprints_;  // 0 marks an empty slot
-    LargeArray<StateId> ids_;
+    HugePageArray<std::uint64_t> fingerprints_;  // 0 marks an empty slot
+    HugePageArray<StateId> ids_;
     // The id of the newest state. The next `add` writes it to `ids_`, when its slot has been
     // prefetched.
-    std::size_t newest_place_ = 0;
+    std::size_t newest_slot_ = 0;
     StateId newest_id_ = no_state;
     std::vector<std::unique_ptr<StateId[]>> parents_;
 };
@@ -146,46 +146,48 @@ class VisitedPart {
 /// in its id.
 class Visited {
  public:
-    static constexpr std::uint32_t parts = 16;
+    static constexpr std::uint32_t shards = 16;
 
-    [[nodiscard]] VisitedPart& part(std::uint64_t fingerprint) {
-        return parts_[fingerprint % parts];
+    [[nodiscard]] VisitedShard& shard(std::uint64_t fingerprint) {
+        return shards_[fingerprint % shards];
     }
-    [[nodiscard]] VisitedPart& at(std::uint32_t part) { return parts_[part]; }
+    [[nodiscard]] VisitedShard& at(std::uint32_t shard) { return shards_[shard]; }
     [[nodiscard]] StateId find(std::uint64_t fingerprint) const {
-        return parts_[fingerprint % parts].find(fingerprint);
+        return shards_[fingerprint % shards].find(fingerprint);
     }
     [[nodiscard]] bool contains(std::uint64_t fingerprint) const {
-        return parts_[fingerprint % parts].contains(fingerprint);
+        return shards_[fingerprint % shards].contains(fingerprint);
     }
     EL_HOT void prefetch(std::uint64_t fingerprint) const {
-        parts_[fingerprint % parts].prefetch(fingerprint);
+        shards_[fingerprint % shards].prefetch(fingerprint);
     }
     /// Returns the id that the next state added to this shard will get.
-    [[nodiscard]] StateId next_id(std::uint32_t part) const {
-        return static_cast<StateId>(parts_[part].size() * parts + part);
+    [[nodiscard]] StateId next_id(std::uint32_t shard) const {
+        return static_cast<StateId>(shards_[shard].size() * shards + shard);
     }
-    [[nodiscard]] StateId parent(StateId id) const { return parts_[id % parts].parent(id / parts); }
+    [[nodiscard]] StateId parent(StateId id) const {
+        return shards_[id % shards].parent(id / shards);
+    }
     [[nodiscard]] std::uint64_t fingerprint_of(StateId id) const {
-        return parts_[id % parts].fingerprint_of(id);
+        return shards_[id % shards].fingerprint_of(id);
     }
     [[nodiscard]] std::size_t size() const {
         std::size_t sum = 0;
-        for (const VisitedPart& part : parts_) {
-            sum += part.size();
+        for (const VisitedShard& shard : shards_) {
+            sum += shard.size();
         }
         return sum;
     }
     [[nodiscard]] std::size_t bytes() const {
         std::size_t sum = 0;
-        for (const VisitedPart& part : parts_) {
-            sum += part.bytes();
+        for (const VisitedShard& shard : shards_) {
+            sum += shard.bytes();
         }
         return sum;
     }
 
  private:
-    VisitedPart parts_[parts];
+    VisitedShard shards_[shards];
 };
 
 }  // namespace electionlab::check

@@ -20,7 +20,7 @@ namespace electionlab::check {
 inline constexpr std::uint8_t unlimited = 255;
 
 /// How often the checker may inject each fault in one run. By default it injects none.
-struct Budget {
+struct FaultBudget {
     std::uint8_t crashes = 0;
     std::uint8_t restarts = unlimited;  ///< restarts of crashed nodes
     std::uint8_t reboots = 0;           ///< crash and restart in one step
@@ -36,7 +36,7 @@ struct Budget {
     bool heals = true;            ///< a partition may heal
     bool cut_from_start = false;  ///< the run starts with the first partition of the family
 
-    static Budget from_value(const Value& value, NodeId actors);
+    static FaultBudget from_value(const Value& value, NodeId actors);
 };
 
 /// The network model, which decides which of the messages in flight may arrive next.

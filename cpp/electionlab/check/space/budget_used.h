@@ -13,10 +13,10 @@
 
 namespace electionlab::check {
 
-class Used {
+class BudgetUsed {
  public:
-    Used() = default;
-    explicit constexpr Used(std::uint64_t bits) : bits_(bits) {}
+    BudgetUsed() = default;
+    explicit constexpr BudgetUsed(std::uint64_t bits) : bits_(bits) {}
 
     static constexpr std::size_t max_commands = 12;
     static constexpr std::size_t max_partitions = (1U << 10) - 1;
@@ -25,12 +25,12 @@ class Used {
     [[nodiscard]] std::uint64_t hash() const {
         return bits_ == 0 ? 0 : mix64(bits_ ^ 0x5bd1e995bd1e9955ULL);
     }
-    friend bool operator==(Used, Used) = default;
+    friend bool operator==(BudgetUsed, BudgetUsed) = default;
 
     /// Whether the budget allows this fault once more.
-    [[nodiscard]] bool allows(StepKind fault, const Budget& budget) const {
+    [[nodiscard]] bool allows(StepKind fault, const FaultBudget& budget) const {
         const Count count = count_of(fault, budget);
-        return count.most == unlimited || get(count.place) < count.most;
+        return count.limit == unlimited || get(count.field) < count.limit;
     }
     [[nodiscard]] bool has_given(std::uint32_t command) const {
         return (get(commands) >> command & 1) != 0;
@@ -40,7 +40,7 @@ class Used {
     [[nodiscard]] std::uint32_t partition() const { return static_cast<std::uint32_t>(get(cut)); }
 
     /// Returns the used budget after `step`.
-    [[nodiscard]] Used after(const Step& step, const Budget& budget) const {
+    [[nodiscard]] BudgetUsed after(const Step& step, const FaultBudget& budget) const {
         switch (step.kind) {
             case StepKind::deliver:
             case StepKind::drop_at_down:
@@ -59,21 +59,23 @@ class Used {
                 return counted(step.kind, budget);
         }
     }
-    [[nodiscard]] Used with_partition(std::uint32_t number) const { return with(cut, number + 1); }
+    [[nodiscard]] BudgetUsed with_partition(std::uint32_t number) const {
+        return with(cut, number + 1);
+    }
 
-    /// Whether fewer than `most` elections have happened. Elections share a bit field with the
+    /// Whether fewer than `limit` elections have happened. Elections share a bit field with the
     /// commands, and each one sets a bit from the highest downwards.
-    [[nodiscard]] bool allows_election(std::int64_t most) const { return elections() < most; }
-    [[nodiscard]] Used after_election() const {
+    [[nodiscard]] bool allows_election(std::int64_t limit) const { return elections() < limit; }
+    [[nodiscard]] BudgetUsed after_election() const {
         const std::uint64_t highest = std::uint64_t{1} << (max_commands - 1);
         return with(commands, get(commands) | highest >> elections());
     }
 
     /// Whether this run has used no fault, command or election more often than `other`.
-    [[nodiscard]] bool is_within(Used other) const {
-        for (const Place place :
+    [[nodiscard]] bool is_within(BudgetUsed other) const {
+        for (const BitField field :
              {crashes, restarts, reboots, lost_disks, losses, duplicates, pauses, partitions}) {
-            if (get(place) > other.get(place)) {
+            if (get(field) > other.get(field)) {
                 return false;
             }
         }
@@ -81,18 +83,18 @@ class Used {
     }
 
  private:
-    struct Place {
+    struct BitField {
         std::uint8_t shift, bits;
     };
     struct Count {
-        Place place;
-        std::uint8_t most;
+        BitField field;
+        std::uint8_t limit;
     };
-    static constexpr Place crashes{0, 5}, restarts{5, 5}, reboots{10, 5}, lost_disks{15, 5},
+    static constexpr BitField crashes{0, 5}, restarts{5, 5}, reboots{10, 5}, lost_disks{15, 5},
         losses{20, 6}, duplicates{26, 6}, pauses{32, 5}, partitions{37, 5},
         commands{42, max_commands}, cut{54, 10};
 
-    static Count count_of(StepKind fault, const Budget& budget) {
+    static Count count_of(StepKind fault, const FaultBudget& budget) {
         switch (fault) {
             case StepKind::crash:
                 return {crashes, budget.crashes};
@@ -119,20 +121,20 @@ class Used {
     [[nodiscard]] int elections() const {
         return std::countl_one(get(commands) << (64 - max_commands));
     }
-    static constexpr std::uint64_t mask(Place place) {
-        return (std::uint64_t{1} << place.bits) - 1;
+    static constexpr std::uint64_t mask(BitField field) {
+        return (std::uint64_t{1} << field.bits) - 1;
     }
-    [[nodiscard]] std::uint64_t get(Place place) const {
-        return bits_ >> place.shift & mask(place);
+    [[nodiscard]] std::uint64_t get(BitField field) const {
+        return bits_ >> field.shift & mask(field);
     }
-    [[nodiscard]] Used with(Place place, std::uint64_t value) const {
-        return Used((bits_ & ~(mask(place) << place.shift)) | value << place.shift);
+    [[nodiscard]] BudgetUsed with(BitField field, std::uint64_t value) const {
+        return BudgetUsed((bits_ & ~(mask(field) << field.shift)) | value << field.shift);
     }
     // Counts one more fault. Unlimited faults are not counted, so that the state space stays
     // finite.
-    [[nodiscard]] Used counted(StepKind fault, const Budget& budget) const {
+    [[nodiscard]] BudgetUsed counted(StepKind fault, const FaultBudget& budget) const {
         const Count count = count_of(fault, budget);
-        return count.most == unlimited ? *this : with(count.place, get(count.place) + 1);
+        return count.limit == unlimited ? *this : with(count.field, get(count.field) + 1);
     }
 
     std::uint64_t bits_ = 0;

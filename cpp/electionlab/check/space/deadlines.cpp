@@ -11,22 +11,22 @@ namespace electionlab::check {
 Deadlines::Deadlines(Rules& rules, Timing timing)
     : rules_(rules),
       timing_(std::move(timing)),
-      delay_least_(timing_.delay.min.ns / timing_.tick.ns),
-      delay_most_((timing_.delay.max.ns + timing_.tick.ns - 1) / timing_.tick.ns) {}
+      min_delay_(timing_.delay.min.ns / timing_.tick.ns),
+      max_delay_((timing_.delay.max.ns + timing_.tick.ns - 1) / timing_.tick.ns) {}
 
 std::uint32_t Deadlines::sent(MessageId message) {
-    return number(false, no_node, message, delay_least_, delay_most_);
+    return number(false, no_node, message, min_delay_, max_delay_);
 }
 
 std::uint32_t Deadlines::with_message(std::uint32_t item, MessageId message) {
-    return number(false, no_node, message, items_[item].least, items_[item].most);
+    return number(false, no_node, message, items_[item].min_ticks, items_[item].max_ticks);
 }
 
 std::uint32_t Deadlines::after_tick(std::uint32_t item) {
     const Item& each = items_[item];
     const bool ages = !each.timer && rules_.message(each.what).ages;
     return number(each.timer, each.node, ages ? rules_.aged_message(each.what) : each.what,
-                  std::max(each.least - 1, 0), std::max(each.most - 1, 0));
+                  std::max(each.min_ticks - 1, 0), std::max(each.max_ticks - 1, 0));
 }
 
 void Deadlines::set_timers(const std::vector<TimerChange>& changes, NodeId node, bool all,
@@ -59,24 +59,24 @@ std::uint32_t Deadlines::armed(NodeId node, const TimerChange& change) {
                       (spec.max.ns + step.ns - 1) / step.ns);
     }
     const auto ticks = static_cast<double>(step.ns);
-    const double least = static_cast<double>(spec.min.ns) / (1 + timing_.drift) / ticks;
-    const double most = static_cast<double>(spec.max.ns) / (1 - timing_.drift) / ticks;
-    return number(true, node, change.slot, static_cast<std::int64_t>(std::floor(least)),
-                  static_cast<std::int64_t>(std::ceil(most)));
+    const double min_ticks = static_cast<double>(spec.min.ns) / (1 + timing_.drift) / ticks;
+    const double max_ticks = static_cast<double>(spec.max.ns) / (1 - timing_.drift) / ticks;
+    return number(true, node, change.slot, static_cast<std::int64_t>(std::floor(min_ticks)),
+                  static_cast<std::int64_t>(std::ceil(max_ticks)));
 }
 
-std::uint32_t Deadlines::number(bool timer, NodeId node, std::uint32_t what, std::int64_t least,
-                                std::int64_t most) {
+std::uint32_t Deadlines::number(bool timer, NodeId node, std::uint32_t what, std::int64_t min_ticks,
+                                std::int64_t max_ticks) {
     const std::scoped_lock lock(mutex_);
-    const auto [place, is_new] = numbers_.try_emplace({timer, node, what, least, most}, 0);
+    const auto [place, is_new] = numbers_.try_emplace({timer, node, what, min_ticks, max_ticks}, 0);
     if (is_new) {
         // Hash the message's content, because its id depends on thread timing.
         std::uint64_t hash = timer ? 0x7469'6d65'7200'0001ULL : rules_.message(what).hash;
         hash_word(hash, timer ? std::uint64_t{node} << 32 | what : 0);
-        hash_word(hash, static_cast<std::uint64_t>(least));
-        hash_word(hash, static_cast<std::uint64_t>(most));
-        place->second = items_.add({timer, node, what, static_cast<std::int32_t>(least),
-                                    static_cast<std::int32_t>(most), hash});
+        hash_word(hash, static_cast<std::uint64_t>(min_ticks));
+        hash_word(hash, static_cast<std::uint64_t>(max_ticks));
+        place->second = items_.add({timer, node, what, static_cast<std::int32_t>(min_ticks),
+                                    static_cast<std::int32_t>(max_ticks), hash});
     }
     return place->second;
 }

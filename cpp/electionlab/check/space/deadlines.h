@@ -22,10 +22,10 @@ class Deadlines {
  public:
     struct Item {
         bool timer = false;
-        NodeId node = no_node;   ///< the timer's node; unused for a message
-        std::uint32_t what = 0;  ///< a message id or a timer slot
-        std::int32_t least = 0;  ///< ticks until it may happen; `most` is the upper bound
-        std::int32_t most = 0;
+        NodeId node = no_node;       ///< the timer's node; unused for a message
+        std::uint32_t what = 0;      ///< a message id or a timer slot
+        std::int32_t min_ticks = 0;  ///< ticks until it may happen; `max_ticks` is the upper bound
+        std::int32_t max_ticks = 0;
         std::uint64_t hash = 0;
     };
 
@@ -44,13 +44,13 @@ class Deadlines {
                     std::vector<std::uint32_t>& words, std::size_t first);
 
  private:
-    std::uint32_t number(bool timer, NodeId node, std::uint32_t what, std::int64_t least,
-                         std::int64_t most);
+    std::uint32_t number(bool timer, NodeId node, std::uint32_t what, std::int64_t min_ticks,
+                         std::int64_t max_ticks);
     std::uint32_t armed(NodeId node, const TimerChange& change);
 
     Rules& rules_;
     Timing timing_;
-    std::int64_t delay_least_, delay_most_;  // bounds on a message's delay, in ticks
+    std::int64_t min_delay_, max_delay_;  // bounds on a message's delay, in ticks
     std::mutex mutex_;
     StableArray<Item> items_;
     std::map<std::tuple<bool, NodeId, std::uint32_t, std::int64_t, std::int64_t>, std::uint32_t>

@@ -5,31 +5,33 @@
 
 namespace electionlab::check {
 
-Expansion::Expansion(Space& space, World world, Space::Worker& worker, std::vector<Transition>& out)
+Expansion::Expansion(Space& space, GlobalState state, Space::Worker& worker,
+                     std::vector<Transition>& out)
     : space_(space),
       worker_(worker),
       out_(out),
-      world_(world),
-      in_flight_(space.items(world)),
+      state_(state),
+      in_flight_(space.items(state)),
       budget_(space.settings_.budget),
-      used_(space.used(world)),
+      used_(space.used(state)),
       timed_(space.deadlines_.has_value()),
-      keeps_(space.settings_.network == NetworkKind::duplicating),
-      adds_up_(space.settings_.network != NetworkKind::fifo && !timed_),
+      keeps_delivered_(space.settings_.network == NetworkKind::duplicating),
+      is_incremental_(space.settings_.network != NetworkKind::fifo && !timed_),
       time_may_pass_(timed_ && !in_flight_.empty()) {
     const SpaceSettings& settings = space.settings_;
-    all_go_out_ = !keeps_ && !settings.drop_stale && used_.partition() == 0;
+    all_sends_enter_ = !keeps_delivered_ && !settings.drop_stale && used_.partition() == 0;
     worker.locals.resize(space.actors_);
     for (NodeId node = 1; node <= space.actors_; ++node) {
-        const LocalInfo& local = space.node(world, node);
+        const LocalInfo& local = space.node(state, node);
         worker.locals[node - 1] = &local;
-        all_go_out_ = all_go_out_ && !(space.dead_stay_dead_ && local.started && !local.up);
+        all_sends_enter_ =
+            all_sends_enter_ && !(space.crashes_are_permanent_ && local.started && !local.up);
     }
-    is_direct_ = adds_up_ && all_go_out_ && space.hashes_.size() == 1 &&
-                 !settings.bounds.messages && !worker.takes_no_shortcuts;
-    may_fall_ = used_.allows(StepKind::crash, budget_) || used_.allows(StepKind::reboot, budget_) ||
+    has_fast_path_ = is_incremental_ && all_sends_enter_ && space.hashes_.size() == 1 &&
+                     !settings.bounds.messages && !worker.disables_fast_paths;
+    may_fail_ = used_.allows(StepKind::crash, budget_) || used_.allows(StepKind::reboot, budget_) ||
                 used_.allows(StepKind::pause, budget_) || used_.has_paused();
-    space.sum_up(world, worker.sums);
+    space.sum_up(state, worker.sums);
 }
 
 void Expansion::run() {
@@ -40,18 +42,18 @@ void Expansion::run() {
     }
     const bool only_arrive =
         !used_.allows(StepKind::lose, budget_) && !used_.allows(StepKind::duplicate, budget_);
-    if (is_direct_ && only_arrive) {
-        deliver_all();
+    if (has_fast_path_ && only_arrive) {
+        add_deliveries();
     } else {
-        look_at_in_flight();
+        add_in_flight_steps();
     }
     for (NodeId node = 1; node <= space_.actors_; ++node) {
-        look_at_node(node);
+        add_node_steps(node);
     }
-    let_time_pass();
-    cut_links();
+    add_tick();
+    add_partition_steps();
     if (!space_.settings_.between.empty()) {
-        judge(first);
+        check_step_predicates(first);
     }
 }
 
@@ -68,7 +70,7 @@ NodeId Expansion::first_to_start() const {
 
 // The fast path for messages in flight, used when they can only be delivered, not lost or
 // duplicated.
-void Expansion::deliver_all() {
+void Expansion::add_deliveries() {
     for (std::size_t k = 0; k < in_flight_.size(); ++k) {
         const std::uint32_t id = in_flight_[k];
         if (k > 0 && in_flight_[k - 1] == id) {
@@ -84,7 +86,7 @@ void Expansion::deliver_all() {
     }
 }
 
-void Expansion::look_at_in_flight() {
+void Expansion::add_in_flight_steps() {
     const auto same_link = [&](std::uint32_t a, std::uint32_t b) {
         const MessageInfo& x = space_.rules_.message(a);
         const MessageInfo& y = space_.rules_.message(b);
@@ -96,7 +98,7 @@ void Expansion::look_at_in_flight() {
         const bool waits_for_another =
             k > 0 && (in_order ? same_link(in_flight_[k - 1], item) : in_flight_[k - 1] == item);
         if (!waits_for_another && (!timed_ || is_due(item))) {
-            look_at_message(item);
+            add_message_steps(item);
         }
     }
 }
@@ -108,29 +110,29 @@ bool Expansion::is_due(std::uint32_t item) {
     const NodeId node = each.timer ? each.node : space_.rules_.message(each.what).to;
     // Items for a paused node may become overdue, so they do not block a tick.
     const bool waits = worker_.locals[node - 1]->paused;
-    time_may_pass_ = time_may_pass_ && (each.most > 0 || waits);
-    if (each.timer && each.least == 0 && !waits) {
+    time_may_pass_ = time_may_pass_ && (each.max_ticks > 0 || waits);
+    if (each.timer && each.min_ticks == 0 && !waits) {
         handle({StepKind::fire, node, each.what}, {InputKind::fire, each.what});
     }
-    return !each.timer && each.least == 0;
+    return !each.timer && each.min_ticks == 0;
 }
 
-void Expansion::look_at_message(std::uint32_t item) {
+void Expansion::add_message_steps(std::uint32_t item) {
     const MessageId message = space_.message_of(item);
     const MessageInfo& m = space_.rules_.message(message);
     const LocalInfo& receiver = *worker_.locals[m.to - 1];
-    const bool in_vain = !receiver.up || space_.is_cut(used_, m);
-    if (!in_vain && !receiver.paused) {
+    const bool is_undeliverable = !receiver.up || space_.is_cut(used_, m);
+    if (!is_undeliverable && !receiver.paused) {
         handle({StepKind::deliver, m.to, item}, {InputKind::deliver, message});
     }
-    if (in_vain && !keeps_) {
+    if (is_undeliverable && !keeps_delivered_) {
         add({StepKind::drop_at_down, m.to, item}, nullptr, space_.item_hashes(item));
     } else if (used_.allows(StepKind::lose, budget_)) {
         add({StepKind::lose, m.to, item}, nullptr, space_.item_hashes(item));
     }
-    if (!keeps_ && used_.allows(StepKind::duplicate, budget_) &&
-        !is_crowded(in_flight_.size() + 1)) {
-        if (space_.is_copy_too_many(in_flight_, item)) {
+    if (!keeps_delivered_ && used_.allows(StepKind::duplicate, budget_) &&
+        !exceeds_message_bound(in_flight_.size() + 1)) {
+        if (space_.exceeds_copy_bound(in_flight_, item)) {
             worker_.cut_off.copies = true;
         } else {
             add({StepKind::duplicate, m.to, item}, space_.item_hashes(item));
@@ -138,7 +140,7 @@ void Expansion::look_at_message(std::uint32_t item) {
     }
 }
 
-void Expansion::look_at_node(NodeId node) {
+void Expansion::add_node_steps(NodeId node) {
     const LocalInfo& local = *worker_.locals[node - 1];
     if (local.up && !local.paused) {
         for (std::uint64_t armed = timed_ ? 0 : local.armed; armed != 0; armed &= armed - 1) {
@@ -153,12 +155,12 @@ void Expansion::look_at_node(NodeId node) {
             }
         }
     }
-    if ((may_fall_ || !local.up) && node <= space_.rules_.members()) {
-        let_fail(node);
+    if ((may_fail_ || !local.up) && node <= space_.rules_.members()) {
+        add_fault_steps(node);
     }
 }
 
-void Expansion::let_fail(NodeId node) {
+void Expansion::add_fault_steps(NodeId node) {
     const LocalInfo& local = *worker_.locals[node - 1];
     const auto may = [&](StepKind step, InputKind input) {
         if (used_.allows(step, budget_)) {
@@ -179,7 +181,7 @@ void Expansion::let_fail(NodeId node) {
     }
 }
 
-void Expansion::let_time_pass() {
+void Expansion::add_tick() {
     if (!time_may_pass_) {
         return;
     }
@@ -187,14 +189,14 @@ void Expansion::let_time_pass() {
     const Timing& timing = *space_.settings_.timing;
     if (timing.until && timing.tick * (worker_.locals[0]->ticks + 1) > *timing.until) {
         worker_.cut_off.time = true;
-        note_cut(tick);
-        space_.time_was_over_ = true;
+        record_cut_off(tick);
+        space_.hit_time_bound_ = true;
     } else {
         add(tick);
     }
 }
 
-void Expansion::cut_links() {
+void Expansion::add_partition_steps() {
     if (used_.partition() != 0) {
         if (budget_.heals) {
             add({StepKind::heal});
@@ -208,15 +210,15 @@ void Expansion::cut_links() {
 
 // Evaluates the `between` predicates on the transitions from `first` on, and marks those that
 // violate one.
-void Expansion::judge(std::size_t first) {
+void Expansion::check_step_predicates(std::size_t first) {
     const std::vector<BetweenPredicate>& asked = space_.settings_.between;
     const std::size_t bit = space_.invariants_.size() - asked.size();
     std::vector<std::uint32_t> after;
     for (std::size_t i = first; i < out_.size(); ++i) {
         after.clear();
-        space_.build(world_, out_[i], after);
+        space_.build(state_, out_[i], after);
         for (std::size_t k = 0; k < asked.size(); ++k) {
-            out_[i].broken |= std::uint64_t{!asked[k].holds(space_, world_, after)} << (bit + k);
+            out_[i].broken |= std::uint64_t{!asked[k].holds(space_, state_, after)} << (bit + k);
         }
     }
 }
@@ -225,8 +227,8 @@ void Expansion::judge(std::size_t first) {
 
 void Expansion::handle(const Step& step, Input input) {
     const Reactions::Entry& entry =
-        space_.reactions_.find(world_[step.node - 1], input, worker_.memo);
-    if (is_direct_ && entry.plain &&
+        space_.reactions_.find(state_[step.node - 1], input, worker_.memo);
+    if (has_fast_path_ && entry.plain &&
         (!space_.settings_.bounds.copies || are_new(entry.known->reaction.sends))) {
         // Write the fields in place, because copying a struct that was just filled stalls the CPU.
         Transition& transition = out_.emplace_back();
@@ -254,7 +256,7 @@ void Expansion::handle_fully(const Step& step, Input input, const Reactions::Ent
     handle_once(step, 0, entry);
     for (input.choice = 1; input.choice < choices; ++input.choice) {
         handle_once(step, input.choice,
-                    space_.reactions_.find(world_[step.node - 1], input, worker_.memo));
+                    space_.reactions_.find(state_[step.node - 1], input, worker_.memo));
     }
 }
 
@@ -262,27 +264,29 @@ void Expansion::handle_once(Step step, std::uint32_t choice, const Reactions::En
     const Reactions::Known& known = *entry.known;
     const Reaction& reaction = known.reaction;
     step.draw = reaction.choices > 1 ? choice + 1 : 0;
-    if (known.too_far && !worker_.ignores_epoch_bound) {
+    if (known.exceeds_epoch_bound && !worker_.ignores_epoch_bound) {
         worker_.cut_off.epoch = true;
-        note_cut(step);
+        record_cut_off(step);
         return;
     }
     if (known.is_election && !used_.allows_election(*space_.settings_.bounds.elections)) {
         worker_.cut_off.elections = true;
-        note_cut(step);
+        record_cut_off(step);
         return;
     }
     worker_.added.clear();
     worker_.dropped.clear();
     drop(step, reaction);
-    const std::size_t gone = adds_up_ ? worker_.dropped.size() : step.kind == StepKind::deliver;
-    if (!reaction.sends.empty() && is_crowded(in_flight_.size() + reaction.sends.size() - gone)) {
-        note_cut(step);
+    const std::size_t gone =
+        is_incremental_ ? worker_.dropped.size() : step.kind == StepKind::deliver;
+    if (!reaction.sends.empty() &&
+        exceeds_message_bound(in_flight_.size() + reaction.sends.size() - gone)) {
+        record_cut_off(step);
         return;
     }
     Transition transition{step, entry.number, known.is_election, 0, known.broken};
     if (space_.settings_.per_epoch && reaction.claims) {
-        const std::uint32_t before = world_[space_.actors_];
+        const std::uint32_t before = state_[space_.actors_];
         const auto claim = space_.histories_.claim(
             before, space_.rules_.local(reaction.after).view.epoch, step.node);
         transition.broken |= std::uint64_t{!claim.is_alone} << space_.per_epoch_bit_;
@@ -302,11 +306,11 @@ void Expansion::add(const Step& step, const std::uint64_t* more, const std::uint
 void Expansion::finish(Transition& transition, const std::uint64_t* delta) {
     if (!worker_.needs_fingerprints) {
         transition.fingerprint = 0;
-    } else if (adds_up_ && !worker_.takes_no_shortcuts) {
+    } else if (is_incremental_ && !worker_.disables_fast_paths) {
         transition.fingerprint = fingerprint_after(transition, delta);
     } else {
         worker_.scratch.clear();
-        space_.build(world_, transition, worker_.scratch);
+        space_.build(state_, transition, worker_.scratch);
         transition.fingerprint = space_.fingerprint(worker_.scratch, worker_);
     }
     out_.push_back(transition);
@@ -314,7 +318,7 @@ void Expansion::finish(Transition& transition, const std::uint64_t* delta) {
 
 std::uint64_t Expansion::fingerprint_after(const Transition& transition,
                                            const std::uint64_t* delta) const {
-    const Used then = space_.used_after(used_, transition);
+    const BudgetUsed then = space_.used_after(used_, transition);
     const std::uint64_t also = then == used_ ? 0 : then.hash() - used_.hash();
     std::uint64_t lowest = ~std::uint64_t{0};
     for (std::size_t i = 0; i < worker_.sums.size(); ++i) {
@@ -334,29 +338,29 @@ std::uint64_t Expansion::fingerprint_after(const Transition& transition,
 
 void Expansion::drop(const Step& step, const Reaction& reaction) {
     const std::vector<MessageId>& sends = reaction.sends;
-    if (!adds_up_) {
+    if (!is_incremental_) {
         const auto is_too_many = [&](MessageId m) {
-            return space_.is_copy_too_many(in_flight_, space_.sent(m));
+            return space_.exceeds_copy_bound(in_flight_, space_.sent(m));
         };
         worker_.cut_off.copies =
             worker_.cut_off.copies || (space_.settings_.bounds.copies &&
                                        std::any_of(sends.begin(), sends.end(), is_too_many));
         return;
     }
-    const bool is_taken = step.kind == StepKind::deliver && !keeps_;
+    const bool is_taken = step.kind == StepKind::deliver && !keeps_delivered_;
     if (is_taken) {
         worker_.dropped.push_back(space_.hashes_.message(step.what));
     }
-    if (all_go_out_ && !space_.settings_.bounds.copies && step.kind != StepKind::crash) {
+    if (all_sends_enter_ && !space_.settings_.bounds.copies && step.kind != StepKind::crash) {
         return;
     }
-    if (dies_for_good(step) ||
-        (space_.settings_.drop_stale && reaction.after != world_[step.node - 1])) {
+    if (crashes_permanently(step) ||
+        (space_.settings_.drop_stale && reaction.after != state_[step.node - 1])) {
         drop_from_flight(step, reaction.after, is_taken);
     }
     for (std::size_t i = 0; i < sends.size(); ++i) {
-        if (!space_.goes_out(sends[i], step.node, reaction.after, world_, used_) ||
-            !is_one_more(step, reaction, i, is_taken)) {
+        if (!space_.enters_network(sends[i], step.node, reaction.after, state_, used_) ||
+            !adds_copy(step, reaction, i, is_taken)) {
             worker_.dropped.push_back(space_.hashes_.message(sends[i]));
         }
     }
@@ -369,7 +373,7 @@ void Expansion::drop_from_flight(const Step& step, LocalId after, bool is_taken)
         if (is_taken && id == step.what) {
             is_taken = false;  // the caller has already dropped the delivered copy
         } else if (space_.rules_.message(id).to == step.node &&
-                   (dies_for_good(step) || space_.is_stale(id, step.node, after))) {
+                   (crashes_permanently(step) || space_.is_stale(id, step.node, after))) {
             worker_.dropped.push_back(space_.hashes_.message(id));
         }
     }
@@ -377,10 +381,10 @@ void Expansion::drop_from_flight(const Step& step, LocalId after, bool is_taken)
 
 // Whether the sent message with index `send` enters the network. It does not if the bound on copies
 // is reached, or if a duplicating network already holds it.
-bool Expansion::is_one_more(const Step& step, const Reaction& reaction, std::size_t send,
-                            bool is_taken) {
-    const auto& most = space_.settings_.bounds.copies;
-    if (!keeps_ && !most) {
+bool Expansion::adds_copy(const Step& step, const Reaction& reaction, std::size_t send,
+                          bool is_taken) {
+    const auto& limit = space_.settings_.bounds.copies;
+    if (!keeps_delivered_ && !limit) {
         return true;
     }
     const MessageId m = reaction.sends[send];
@@ -388,23 +392,23 @@ bool Expansion::is_one_more(const Step& step, const Reaction& reaction, std::siz
     const std::ptrdiff_t copies = std::count(in_flight_.begin(), in_flight_.end(), m) -
                                   (is_taken && step.what == m) +
                                   std::count(reaction.sends.begin(), earlier, m);
-    if (most && copies >= *most) {
+    if (limit && copies >= *limit) {
         worker_.cut_off.copies = true;
         return false;
     }
-    return !(keeps_ && copies > 0);
+    return !(keeps_delivered_ && copies > 0);
 }
 
 // --- bounds ---
 
-bool Expansion::is_crowded(std::size_t messages_then) {
-    const auto& most = space_.settings_.bounds.messages;
-    const bool crowded = most && messages_then > static_cast<std::size_t>(*most);
-    worker_.cut_off.messages = worker_.cut_off.messages || crowded;
-    return crowded;
+bool Expansion::exceeds_message_bound(std::size_t messages_then) {
+    const auto& limit = space_.settings_.bounds.messages;
+    const bool exceeded = limit && messages_then > static_cast<std::size_t>(*limit);
+    worker_.cut_off.messages = worker_.cut_off.messages || exceeded;
+    return exceeded;
 }
 
-void Expansion::note_cut(const Step& step) {
+void Expansion::record_cut_off(const Step& step) {
     if (worker_.cut_steps != nullptr) {
         worker_.cut_steps->push_back(step);
     }

@@ -15,21 +15,21 @@ namespace electionlab::check {
 class Expansion {
  public:
     /// `run` appends the transitions to `out`.
-    Expansion(Space& space, World world, Space::Worker& worker, std::vector<Transition>& out);
+    Expansion(Space& space, GlobalState state, Space::Worker& worker, std::vector<Transition>& out);
     void run();
 
  private:
     [[nodiscard]] NodeId first_to_start() const;
     // These functions list the steps of messages in flight, of nodes, of time and of partitions.
-    void deliver_all();
-    void look_at_in_flight();
+    void add_deliveries();
+    void add_in_flight_steps();
     bool is_due(std::uint32_t item);
-    void look_at_message(std::uint32_t item);
-    void look_at_node(NodeId node);
-    void let_fail(NodeId node);
-    void let_time_pass();
-    void cut_links();
-    void judge(std::size_t first);
+    void add_message_steps(std::uint32_t item);
+    void add_node_steps(NodeId node);
+    void add_fault_steps(NodeId node);
+    void add_tick();
+    void add_partition_steps();
+    void check_step_predicates(std::size_t first);
 
     // Add a step that a node handles. `handle` is the fast path for plain reactions. `handle_fully`
     // covers all others, and adds one transition for each value of a random draw.
@@ -51,28 +51,28 @@ class Expansion {
     // messages that never enter it.
     void drop(const Step& step, const Reaction& reaction);
     void drop_from_flight(const Step& step, LocalId after, bool is_taken);
-    bool is_one_more(const Step& step, const Reaction& reaction, std::size_t send, bool is_taken);
+    bool adds_copy(const Step& step, const Reaction& reaction, std::size_t send, bool is_taken);
     // These functions enforce the bounds and record the steps that they cut off.
-    bool is_crowded(std::size_t messages_then);
-    void note_cut(const Step& step);
+    bool exceeds_message_bound(std::size_t messages_then);
+    void record_cut_off(const Step& step);
 
-    [[nodiscard]] bool dies_for_good(const Step& step) const {
-        return step.kind == StepKind::crash && space_.dead_stay_dead_;
+    [[nodiscard]] bool crashes_permanently(const Step& step) const {
+        return step.kind == StepKind::crash && space_.crashes_are_permanent_;
     }
 
     Space& space_;
     Space::Worker& worker_;
     std::vector<Transition>& out_;
-    const World world_;
-    const World in_flight_;
-    const Budget& budget_;
-    const Used used_;
+    const GlobalState state_;
+    const GlobalState in_flight_;
+    const FaultBudget& budget_;
+    const BudgetUsed used_;
     const bool timed_;
-    const bool keeps_;    // delivered messages stay in flight
-    const bool adds_up_;  // fingerprints can be computed without building the successor
-    bool all_go_out_;     // every sent message enters the network, up to the bound on copies
-    bool is_direct_;      // plain reactions can take the fast path in `handle`
-    bool may_fall_;       // a running node may crash, reboot, pause or resume
+    const bool keeps_delivered_;  // delivered messages stay in flight
+    const bool is_incremental_;   // fingerprints can be computed without building the successor
+    bool all_sends_enter_;  // every sent message enters the network, up to the bound on copies
+    bool has_fast_path_;    // plain reactions can take the fast path in `handle`
+    bool may_fail_;         // a running node may crash, reboot, pause or resume
     bool time_may_pass_;
 };
 

@@ -16,7 +16,7 @@ Hashes::Hashes(Rules& rules, bool symmetry, const std::vector<NodeId>& pinned) :
     } while (symmetry && std::next_permutation(names.begin(), names.begin() + rules.members()));
 }
 
-void Hashes::learn() {
+void Hashes::update() {
     if (size() == 1) {
         return;
     }
@@ -29,11 +29,11 @@ void Hashes::learn() {
     };
     for (LocalId id = locals_.size(); id < rules_.local_count(); ++id) {
         locals_.add(
-            of_all_names([&](const auto& names) { return rules_.renamed_local(id, names); }));
+            of_all_names([&](const auto& names) { return rules_.permuted_local_hash(id, names); }));
     }
     for (MessageId id = messages_.size(); id < rules_.message_count(); ++id) {
-        messages_.add(
-            of_all_names([&](const auto& names) { return rules_.renamed_message(id, names); }));
+        messages_.add(of_all_names(
+            [&](const auto& names) { return rules_.permuted_message_hash(id, names); }));
     }
 }
 

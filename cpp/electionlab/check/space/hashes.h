@@ -26,7 +26,7 @@ class Hashes {
         return size() == 1 ? &rules_.message(id).hash : messages_[id].data();
     }
     /// Computes the hashes of newly interned node states and messages. It is not thread-safe.
-    void learn();
+    void update();
 
  private:
     Rules& rules_;

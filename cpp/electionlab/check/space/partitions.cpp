@@ -23,7 +23,7 @@ std::vector<Partitions::Groups> splits_in_two(NodeId actors) {
 
 }  // namespace
 
-Partitions::Partitions(const Budget& budget, NodeId actors) : actors_(actors) {
+Partitions::Partitions(const FaultBudget& budget, NodeId actors) : actors_(actors) {
     if (budget.partitions == 0 && !budget.cut_from_start) {
         return;
     }
@@ -35,9 +35,9 @@ Partitions::Partitions(const Budget& budget, NodeId actors) : actors_(actors) {
             add({groups[1], groups[0]}, true);
         }
     }
-    if (all_.size() > Used::max_partitions) {
+    if (all_.size() > BudgetUsed::max_partitions) {
         invalid("partitions", std::to_string(all_.size()) + " of them",
-                "must be at most " + std::to_string(Used::max_partitions) + "; give fewer");
+                "must be at most " + std::to_string(BudgetUsed::max_partitions) + "; give fewer");
     }
 }
 

@@ -17,7 +17,7 @@ class Partitions {
 
     /// Uses the budget's partition family, or every split into two groups if that is empty. Throws
     /// `InvalidArgument` if there are too many partitions.
-    Partitions(const Budget& budget, NodeId actors);
+    Partitions(const FaultBudget& budget, NodeId actors);
 
     [[nodiscard]] std::uint32_t size() const { return static_cast<std::uint32_t>(all_.size()); }
     [[nodiscard]] bool cuts(std::uint32_t number, NodeId from, NodeId to) const {

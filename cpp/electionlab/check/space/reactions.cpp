@@ -4,13 +4,13 @@
 
 namespace electionlab::check {
 
-const Reactions::Entry& Reactions::learn(LocalId local, Input input, Memo& memo) {
+const Reactions::Entry& Reactions::find_slow_path(LocalId local, Input input, Memo& memo) {
     EL_ASSERT(input.what < (1U << 24) && input.choice < 16);
-    const std::uint32_t number = work_out(local, input);
+    const std::uint32_t number = compute(local, input);
     const Known& known = all_[number];
     const bool arrives = input.kind == InputKind::deliver;
     const bool plain = (arrives || input.kind == InputKind::fire) && known.reaction.choices == 1 &&
-                       !known.too_far && !known.is_election && known.broken == 0 &&
+                       !known.exceeds_epoch_bound && !known.is_election && known.broken == 0 &&
                        !(asked_.per_epoch && known.reaction.claims);
     const std::uint64_t given = arrives ? rules_.message(input.what).hash : 0;
     if (++memo.count_ * 2 > memo.entries_.size()) {
@@ -29,7 +29,7 @@ void Reactions::Memo::grow() {
     }
 }
 
-std::uint32_t Reactions::work_out(LocalId local, Input input) {
+std::uint32_t Reactions::compute(LocalId local, Input input) {
     const std::scoped_lock lock(mutex_);
     const std::uint64_t key = key_of(local, input);
     if (const auto place = numbers_.find(key); place != numbers_.end()) {
@@ -38,7 +38,7 @@ std::uint32_t Reactions::work_out(LocalId local, Input input) {
     Known k;
     k.reaction = rules_.react(local, input);
     const Reaction& r = k.reaction;
-    hashes_.learn();
+    hashes_.update();
     for (std::size_t i = 0; i < hashes_.size(); ++i) {
         std::uint64_t delta = hashes_.local(r.after)[i] - hashes_.local(local)[i];
         for (const MessageId m : r.sends) {
@@ -51,7 +51,8 @@ std::uint32_t Reactions::work_out(LocalId local, Input input) {
             k.broken |= std::uint64_t{1} << asked_.node_invariant_bits[i];
         }
     }
-    k.too_far = asked_.max_epoch && rules_.local(r.after).view.epoch > *asked_.max_epoch;
+    k.exceeds_epoch_bound =
+        asked_.max_epoch && rules_.local(r.after).view.epoch > *asked_.max_epoch;
     const LocalInfo& before = rules_.local(local);
     const View& after = rules_.local(r.after).view;
     k.is_election = asked_.elections && before.up && after.epoch > before.view.epoch &&

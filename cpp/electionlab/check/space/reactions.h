@@ -22,7 +22,7 @@ class Reactions {
  public:
     /// Selects the invariants and bounds that are evaluated for each reaction.
     struct Asked {
-        /// For each transition invariant of the protocol, its bit in `Known::broken`, or
+        /// For each node invariant of the protocol, its bit in `Known::broken`, or
         /// `not_asked`.
         std::vector<std::uint32_t> node_invariant_bits;
         bool per_epoch = false;            ///< one leader per epoch is checked
@@ -35,7 +35,7 @@ class Reactions {
         Reaction reaction{};
         std::vector<std::uint64_t> delta{};  ///< change in the hash sum, for each permutation
         std::uint64_t broken = 0;            ///< one bit for each invariant that it violates
-        bool too_far = false;                ///< it exceeds the bound on epochs
+        bool exceeds_epoch_bound = false;    ///< it exceeds the bound on epochs
         bool is_election = false;  ///< it starts an election; only set if elections are counted
     };
 
@@ -56,14 +56,14 @@ class Reactions {
     class Memo {
         friend class Reactions;
         /// Returns the slot that holds `key`, or the empty slot where it would be inserted.
-        EL_HOT std::size_t place_of(std::uint64_t key) const {
+        EL_HOT std::size_t slot_of(std::uint64_t key) const {
             std::size_t i = key * golden_gamma >> shift_;
             while (entries_[i].key != key && entries_[i].known != nullptr) {
                 i = (i + 1) & (entries_.size() - 1);
             }
             return i;
         }
-        const Entry& add(const Entry& entry) { return entries_[place_of(entry.key)] = entry; }
+        const Entry& add(const Entry& entry) { return entries_[slot_of(entry.key)] = entry; }
         void grow();
 
         int shift_ = 64 - 10;  // Fibonacci hashing: the top bits of a product select the slot
@@ -75,8 +75,8 @@ class Reactions {
         : rules_(rules), hashes_(hashes), asked_(std::move(asked)) {}
 
     EL_HOT const Entry& find(LocalId local, Input input, Memo& memo) {
-        const Entry& entry = memo.entries_[memo.place_of(key_of(local, input))];
-        return entry.known != nullptr ? entry : learn(local, input, memo);
+        const Entry& entry = memo.entries_[memo.slot_of(key_of(local, input))];
+        return entry.known != nullptr ? entry : find_slow_path(local, input, memo);
     }
     [[nodiscard]] const Reaction& operator[](std::uint32_t number) const {
         return all_[number].reaction;
@@ -88,8 +88,8 @@ class Reactions {
         return std::uint64_t{local} << 32 | static_cast<std::uint32_t>(input.kind) << 28 |
                input.choice << 24 | input.what;
     }
-    EL_COLD const Entry& learn(LocalId local, Input input, Memo& memo);
-    std::uint32_t work_out(LocalId local, Input input);
+    EL_COLD const Entry& find_slow_path(LocalId local, Input input, Memo& memo);
+    std::uint32_t compute(LocalId local, Input input);
 
     Rules& rules_;
     Hashes& hashes_;

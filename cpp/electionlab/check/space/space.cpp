@@ -33,7 +33,7 @@ Space::Space(Rules& rules, SpaceSettings settings)
       settings_(complete(std::move(settings), rules.actors())),
       actors_(rules.actors()),
       head_(rules.actors() + 3),
-      dead_stay_dead_(settings_.budget.restarts == 0 && settings_.budget.lost_disks == 0),
+      crashes_are_permanent_(settings_.budget.restarts == 0 && settings_.budget.lost_disks == 0),
       partitions_(settings_.budget, actors_),
       hashes_(rules, settings_.symmetry, settings_.pinned),
       histories_(hashes_.names()),
@@ -80,84 +80,87 @@ Reactions::Asked Space::name_invariants(const Description& protocol, const Space
     if (names.size() > 64) {
         invalid("invariants", std::to_string(names.size()), "must be at most 64");
     }
-    if (settings.commands.size() > Used::max_commands) {
+    if (settings.commands.size() > BudgetUsed::max_commands) {
         invalid("commands", std::to_string(settings.commands.size()),
-                "must be at most " + std::to_string(Used::max_commands));
+                "must be at most " + std::to_string(BudgetUsed::max_commands));
     }
-    const auto left = static_cast<std::int64_t>(Used::max_commands - settings.commands.size());
+    const auto left =
+        static_cast<std::int64_t>(BudgetUsed::max_commands - settings.commands.size());
     if (settings.bounds.elections > left) {
-        invalid(
-            "bounds.elections", std::to_string(*settings.bounds.elections),
-            "plus the number of commands must be at most " + std::to_string(Used::max_commands));
+        invalid("bounds.elections", std::to_string(*settings.bounds.elections),
+                "plus the number of commands must be at most " +
+                    std::to_string(BudgetUsed::max_commands));
     }
     return asked;
 }
 
 std::vector<std::uint32_t> Space::initial(Worker& worker) {
-    std::vector<std::uint32_t> world(head_, 0);
+    std::vector<std::uint32_t> state(head_, 0);
     if (settings_.budget.cut_from_start) {
-        set_used(world.data(), Used().with_partition(0));
+        set_used(state.data(), BudgetUsed().with_partition(0));
     }
     for (NodeId node = 1; node <= actors_; ++node) {
-        world[node - 1] = rules_.initial(node);
+        state[node - 1] = rules_.initial(node);
         const Reaction& r =
-            reactions_.find(world[node - 1], {InputKind::start}, worker.memo).known->reaction;
+            reactions_.find(state[node - 1], {InputKind::start}, worker.memo).known->reaction;
         starts_by_step_ = starts_by_step_ || r.choices > 1;
     }
     if (starts_by_step_) {
-        return world;
+        return state;
     }
     for (NodeId node = 1; node <= actors_; ++node) {
         const Reaction& r =
-            reactions_.find(world[node - 1], {InputKind::start}, worker.memo).known->reaction;
-        world[node - 1] = r.after;
+            reactions_.find(state[node - 1], {InputKind::start}, worker.memo).known->reaction;
+        state[node - 1] = r.after;
         for (const MessageId m : r.sends) {
             const std::uint32_t item = sent(m);
-            const auto in_flight = items(world);
+            const auto in_flight = items(state);
             if (settings_.network != NetworkKind::duplicating ||
                 std::find(in_flight.begin(), in_flight.end(), item) == in_flight.end()) {
-                world.push_back(item);
+                state.push_back(item);
             }
         }
         if (deadlines_) {
-            deadlines_->set_timers(r.timers, node, false, world, head_);
+            deadlines_->set_timers(r.timers, node, false, state, head_);
         }
         if (settings_.per_epoch && r.claims) {
-            world[actors_] =
-                histories_.claim(world[actors_], rules_.local(r.after).view.epoch, node).history;
+            state[actors_] =
+                histories_.claim(state[actors_], rules_.local(r.after).view.epoch, node).history;
         }
     }
-    sort_items(world, head_);
-    return world;
+    sort_items(state, head_);
+    return state;
 }
 
-void Space::expand(World world, Worker& worker, std::vector<Transition>& out) {
-    Expansion(*this, world, worker, out).run();
+void Space::expand(GlobalState state, Worker& worker, std::vector<Transition>& out) {
+    Expansion(*this, state, worker, out).run();
 }
 
-void Space::build(World world, const Transition& transition, std::vector<std::uint32_t>& out) {
-    Successor(*this, world, transition, out).make();
+void Space::build(GlobalState state, const Transition& transition,
+                  std::vector<std::uint32_t>& out) {
+    Successor(*this, state, transition, out).make();
 }
 
 // --- messages in flight ---
 
-bool Space::goes_out(MessageId message, NodeId node, LocalId after, World world, Used used) const {
-    if (!dead_stay_dead_ && !settings_.drop_stale && used.partition() == 0) {
+bool Space::enters_network(MessageId message, NodeId node, LocalId after, GlobalState state,
+                           BudgetUsed used) const {
+    if (!crashes_are_permanent_ && !settings_.drop_stale && used.partition() == 0) {
         return true;
     }
     const MessageInfo& m = rules_.message(message);
-    const LocalId receiver = m.to == node ? after : world[m.to - 1];
-    return !(dead_stay_dead_ && is_dead(receiver)) && !is_cut(used, m) &&
+    const LocalId receiver = m.to == node ? after : state[m.to - 1];
+    return !(crashes_are_permanent_ && is_dead(receiver)) && !is_cut(used, m) &&
            !(settings_.drop_stale && rules_.is_stale(receiver, message));
 }
 
-bool Space::is_copy_too_many(World in_flight, std::uint32_t item) const {
+bool Space::exceeds_copy_bound(GlobalState in_flight, std::uint32_t item) const {
     return settings_.bounds.copies &&
            std::count(in_flight.begin(), in_flight.end(), item) >= *settings_.bounds.copies;
 }
 
 // Both lists of messages are sorted in the same order, so a subsequence test is enough.
-bool Space::has_messages_of(World more, World fewer) const {
+bool Space::has_messages_of(GlobalState more, GlobalState fewer) const {
     std::size_t next = head_;
     for (const MessageId message : items(more)) {
         next += next < fewer.size() && fewer[next] == message;
@@ -165,36 +168,36 @@ bool Space::has_messages_of(World more, World fewer) const {
     return next == fewer.size();
 }
 
-bool Space::gains_nothing(World world, const Transition& transition) const {
+bool Space::gains_nothing(GlobalState state, const Transition& transition) const {
     const Step& step = transition.step;
     if (!is_handled(step)) {
         return step.kind == StepKind::lose || step.kind == StepKind::drop_at_down;
     }
     const Reaction& r = reactions_[transition.reaction];
-    const World in_flight = items(world);
+    const GlobalState in_flight = items(state);
     const auto is_redundant = [&](MessageId m) {
         const bool is_full =
             settings_.network == NetworkKind::duplicating
                 ? std::find(in_flight.begin(), in_flight.end(), m) != in_flight.end()
-                : is_copy_too_many(in_flight, m);
-        return is_full || !goes_out(m, step.node, r.after, world, used(world));
+                : exceeds_copy_bound(in_flight, m);
+        return is_full || !enters_network(m, step.node, r.after, state, used(state));
     };
     return r.after == r.before && std::all_of(r.sends.begin(), r.sends.end(), is_redundant);
 }
 
 // Sorts the items by the hash of their content, because ids depend on thread timing. With FIFO
 // links it sorts by link instead, and keeps the order of sending.
-void Space::sort_items(std::vector<std::uint32_t>& world, std::size_t begin) const {
-    const auto first = world.begin() + static_cast<std::ptrdiff_t>(begin);
+void Space::sort_items(std::vector<std::uint32_t>& state, std::size_t begin) const {
+    const auto first = state.begin() + static_cast<std::ptrdiff_t>(begin);
     if (settings_.network != NetworkKind::fifo) {
-        std::sort(first, world.end(), [&](std::uint32_t a, std::uint32_t b) {
+        std::sort(first, state.end(), [&](std::uint32_t a, std::uint32_t b) {
             const std::uint64_t x = deadlines_ ? (*deadlines_)[a].hash : rules_.message(a).hash;
             const std::uint64_t y = deadlines_ ? (*deadlines_)[b].hash : rules_.message(b).hash;
             return std::pair(x, a) < std::pair(y, b);
         });
         return;
     }
-    std::stable_sort(first, world.end(), [&](MessageId a, MessageId b) {
+    std::stable_sort(first, state.end(), [&](MessageId a, MessageId b) {
         const MessageInfo& x = rules_.message(a);
         const MessageInfo& y = rules_.message(b);
         return std::pair(x.from, x.to) < std::pair(y.from, y.to);
@@ -203,31 +206,32 @@ void Space::sort_items(std::vector<std::uint32_t>& world, std::size_t begin) con
 
 // --- fingerprints ---
 
-void Space::sum_up_nodes(World world, std::uint64_t base, std::vector<std::uint64_t>& sums) const {
+void Space::sum_up_nodes(GlobalState state, std::uint64_t base,
+                         std::vector<std::uint64_t>& sums) const {
     sums.assign(hashes_.size(), base);
-    for (const LocalId id : world.first(actors_)) {
+    for (const LocalId id : state.first(actors_)) {
         add_hashes(sums, hashes_.local(id));
     }
-    if (world[actors_] != 0) {
-        add_hashes(sums, histories_.hashes(world[actors_]));
+    if (state[actors_] != 0) {
+        add_hashes(sums, histories_.hashes(state[actors_]));
     }
 }
 
-void Space::sum_up(World world, std::vector<std::uint64_t>& sums) const {
+void Space::sum_up(GlobalState state, std::vector<std::uint64_t>& sums) const {
     const std::size_t count = hashes_.size();
     if (count == 1 && !deadlines_ && settings_.network != NetworkKind::fifo) {  // fast path
-        std::uint64_t sum = used(world).hash();
-        for (const LocalId id : world.first(actors_)) {
+        std::uint64_t sum = used(state).hash();
+        for (const LocalId id : state.first(actors_)) {
             sum += rules_.local(id).hash;
         }
-        for (const MessageId id : items(world)) {
+        for (const MessageId id : items(state)) {
             sum += rules_.message(id).hash;
         }
-        sums.assign(1, sum + (world[actors_] != 0 ? *histories_.hashes(world[actors_]) : 0));
+        sums.assign(1, sum + (state[actors_] != 0 ? *histories_.hashes(state[actors_]) : 0));
         return;
     }
-    sum_up_nodes(world, used(world).hash(), sums);
-    const auto in_flight = items(world);
+    sum_up_nodes(state, used(state).hash(), sums);
+    const auto in_flight = items(state);
     if (settings_.network != NetworkKind::fifo) {
         for (const std::uint32_t item : in_flight) {
             add_hashes(sums, item_hashes(item));
@@ -247,22 +251,22 @@ void Space::sum_up(World world, std::vector<std::uint64_t>& sums) const {
     }
 }
 
-std::uint64_t Space::fingerprint(World world, Worker& worker) const {
-    sum_up(world, worker.own);
+std::uint64_t Space::fingerprint(GlobalState state, Worker& worker) const {
+    sum_up(state, worker.own);
     return from_sum(*std::min_element(worker.own.begin(), worker.own.end()));
 }
 
 // --- epochs ---
 
-Epoch Space::least_epoch(World world) const {
+Epoch Space::least_epoch(GlobalState state) const {
     Epoch least = 0;
     const auto note = [&](Epoch epoch) {
         least = epoch != 0 && (least == 0 || epoch < least) ? epoch : least;
     };
     for (NodeId node = 1; node <= actors_; ++node) {
-        note(rules_.local(world[node - 1]).least_epoch);
+        note(rules_.local(state[node - 1]).least_epoch);
     }
-    for (const std::uint32_t item : items(world)) {
+    for (const std::uint32_t item : items(state)) {
         if (is_message(item)) {
             note(rules_.message(message_of(item)).least_epoch);
         }
@@ -270,28 +274,28 @@ Epoch Space::least_epoch(World world) const {
     return least;
 }
 
-void Space::raise(std::vector<std::uint32_t>& world, Epoch by) {
+void Space::raise(std::vector<std::uint32_t>& state, Epoch by) {
     for (std::size_t i = 0; i < actors_; ++i) {
-        if (rules_.local(world[i]).least_epoch != 0) {
-            world[i] = rules_.raised(world[i], by);
+        if (rules_.local(state[i]).least_epoch != 0) {
+            state[i] = rules_.raised(state[i], by);
         }
     }
-    for (std::size_t i = head_; i < world.size(); ++i) {
-        if (is_message(world[i]) && rules_.message(message_of(world[i])).least_epoch != 0) {
-            const MessageId raised = rules_.raised_message(message_of(world[i]), by);
-            world[i] = deadlines_ ? deadlines_->with_message(world[i], raised) : raised;
+    for (std::size_t i = head_; i < state.size(); ++i) {
+        if (is_message(state[i]) && rules_.message(message_of(state[i])).least_epoch != 0) {
+            const MessageId raised = rules_.raised_message(message_of(state[i]), by);
+            state[i] = deadlines_ ? deadlines_->with_message(state[i], raised) : raised;
         }
     }
-    sort_items(world, head_);
+    sort_items(state, head_);
 }
 
 // --- invariants ---
 
-std::uint64_t Space::broken(World world) const {
+std::uint64_t Space::broken(GlobalState state) const {
     std::uint64_t broken = 0;
     std::size_t bit = per_epoch_bit_ + (settings_.per_epoch ? 1 : 0);
     if (settings_.properties != 0) {
-        const std::uint64_t failed = rules_.broken_properties(world.first(actors_));
+        const std::uint64_t failed = rules_.broken_properties(state.first(actors_));
         for (std::uint64_t asked = settings_.properties; asked != 0; asked &= asked - 1) {
             broken |= (failed >> std::countr_zero(asked) & 1) << bit++;
         }
@@ -299,12 +303,12 @@ std::uint64_t Space::broken(World world) const {
     if (settings_.at_a_time) {
         std::size_t leaders = 0;
         for (NodeId node = 1; node <= actors_; ++node) {
-            leaders += rules_.local(world[node - 1]).view.leads();
+            leaders += rules_.local(state[node - 1]).view.leads();
         }
         broken |= std::uint64_t{leaders > 1} << bit++;
     }
     for (const Predicate& predicate : settings_.always) {
-        broken |= std::uint64_t{!predicate.holds(*this, world)} << bit++;
+        broken |= std::uint64_t{!predicate.holds(*this, state)} << bit++;
     }
     return broken;
 }
@@ -338,25 +342,25 @@ std::string Space::wrongly_stale() {
 
 // --- conversion for display ---
 
-std::string Space::partition_text(World world) const {
-    const std::uint32_t number = used(world).partition();
+std::string Space::partition_text(GlobalState state) const {
+    const std::uint32_t number = used(state).partition();
     return number == 0 ? "" : partitions_.text(number - 1);
 }
 
-Value Space::world_value(World world) const {
+Value Space::state_value(GlobalState state) const {
     Value::List nodes;
     for (NodeId node = 1; node <= actors_; ++node) {
-        nodes.push_back(rules_.local_value(world[node - 1]));
+        nodes.push_back(rules_.local_value(state[node - 1]));
     }
     Value::List in_flight;
-    for (const std::uint32_t item : items(world)) {
+    for (const std::uint32_t item : items(state)) {
         if (is_message(item)) {
             in_flight.push_back(rules_.message_value(message_of(item)));
         }
     }
     return Value::Dict{{"nodes", std::move(nodes)},
                        {"messages", std::move(in_flight)},
-                       {"partition", partition_text(world)}};
+                       {"partition", partition_text(state)}};
 }
 
 }  // namespace electionlab::check

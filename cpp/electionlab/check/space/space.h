@@ -34,25 +34,25 @@
 
 namespace electionlab::check {
 
-using World = std::span<const std::uint32_t>;
+using GlobalState = std::span<const std::uint32_t>;
 
 class Space;
 
 /// A named condition on a global state.
 struct Predicate {
     std::string name{};
-    std::function<bool(const Space&, World)> holds{};
+    std::function<bool(const Space&, GlobalState)> holds{};
 };
 
 /// A named condition on a transition. It receives the states before and after the step.
 struct BetweenPredicate {
     std::string name{};
-    std::function<bool(const Space&, World before, World after)> holds{};
+    std::function<bool(const Space&, GlobalState before, GlobalState after)> holds{};
 };
 
 struct SpaceSettings {
     NetworkKind network = NetworkKind::multiset;
-    Budget budget{};
+    FaultBudget budget{};
     Bounds bounds{};
     std::optional<Timing> timing{};  ///< if absent, events may happen in any order
     bool symmetry = false;
@@ -61,7 +61,7 @@ struct SpaceSettings {
     bool drop_stale = false;
     bool per_epoch = false;  ///< check one leader per epoch; states then include the history
     bool at_a_time = false;  ///< check that there is at most one leader at a time
-    /// Bit masks that select the protocol's transition invariants and properties to check.
+    /// Bit masks that select the protocol's node invariants and properties to check.
     std::uint64_t node_invariants = 0;
     std::uint64_t properties = 0;
     std::vector<Predicate> always{};
@@ -100,14 +100,14 @@ class Space {
         bool needs_fingerprints = true;  ///< if false, transitions may lack their fingerprints
         /// Builds every successor state and computes its fingerprint from scratch. Tests use this
         /// to verify the incremental fingerprints.
-        bool takes_no_shortcuts = false;
+        bool disables_fast_paths = false;
         /// If set, it receives the steps of nodes and of time that a bound has cut off.
         std::vector<Step>* cut_steps = nullptr;
 
      private:
         friend class Space;
         friend class Expansion;
-        friend class QuietSteps;
+        friend class PartialOrderReduction;
         Reactions::Memo memo;
         std::vector<std::uint64_t> sums, own;
         std::vector<const std::uint64_t*> added, dropped;
@@ -118,35 +118,35 @@ class Space {
     /// Returns the initial state. All actors have started in it, unless starting involves a random
     /// draw.
     [[nodiscard]] std::vector<std::uint32_t> initial(Worker& worker);
-    [[nodiscard]] std::uint64_t fingerprint(World world, Worker& worker) const;
+    [[nodiscard]] std::uint64_t fingerprint(GlobalState state, Worker& worker) const;
     /// Appends all enabled transitions of `state` to `out`, in a fixed order.
-    void expand(World world, Worker& worker, std::vector<Transition>& out);
+    void expand(GlobalState state, Worker& worker, std::vector<Transition>& out);
     /// Appends the words of the successor state to `out`.
-    void build(World world, const Transition& transition, std::vector<std::uint32_t>& out);
+    void build(GlobalState state, const Transition& transition, std::vector<std::uint32_t>& out);
     /// Whether every message in flight in `fewer` is also in flight in `more`, at least as many
     /// times. It requires an unordered network without timing.
-    [[nodiscard]] bool has_messages_of(World more, World fewer) const;
+    [[nodiscard]] bool has_messages_of(GlobalState more, GlobalState fewer) const;
     /// True only if the step changes no node and no link, and adds no new message to the network.
     /// It requires an unordered network without timing.
-    [[nodiscard]] bool gains_nothing(World world, const Transition& transition) const;
+    [[nodiscard]] bool gains_nothing(GlobalState state, const Transition& transition) const;
     /// Returns the lowest nonzero epoch in any node or message, or 0 if there is none.
-    [[nodiscard]] Epoch least_epoch(World world) const;
+    [[nodiscard]] Epoch least_epoch(GlobalState state) const;
     /// Adds `by` to every nonzero epoch in the state.
-    void raise(std::vector<std::uint32_t>& world, Epoch by);
+    void raise(std::vector<std::uint32_t>& state, Epoch by);
     /// Whether the step would have the same effect if all epochs were shifted up.
     [[nodiscard]] bool shifts(const Transition& t) const {
         return !is_handled(t.step) || reactions_[t.reaction].shifts;
     }
     /// Whether any run has reached the bound on time.
-    [[nodiscard]] bool time_was_over() const { return time_was_over_.load(); }
+    [[nodiscard]] bool hit_time_bound() const { return hit_time_bound_.load(); }
     /// Returns one bit for each invariant that this state violates.
-    [[nodiscard]] std::uint64_t broken(World world) const;
+    [[nodiscard]] std::uint64_t broken(GlobalState state) const;
     /// Like `broken`, for the successor of a state that was already checked. If no node has changed
     /// and there are no user predicates, it skips the check and returns 0.
-    [[nodiscard]] std::uint64_t broken_since(World before, World world) const {
+    [[nodiscard]] std::uint64_t broken_since(GlobalState before, GlobalState state) const {
         const bool same = settings_.always.empty() &&
-                          std::equal(before.begin(), before.begin() + actors_, world.begin());
-        return same ? 0 : broken(world);
+                          std::equal(before.begin(), before.begin() + actors_, state.begin());
+        return same ? 0 : broken(state);
     }
 
     /// The names of all invariants that are checked, in the order of their bits.
@@ -155,8 +155,8 @@ class Space {
     [[nodiscard]] Rules& rules() const { return rules_; }
     [[nodiscard]] NodeId actors() const { return actors_; }
     /// The messages in flight. If time is modelled, it also includes the armed timers.
-    [[nodiscard]] std::span<const std::uint32_t> items(World world) const {
-        return world.subspan(head_);
+    [[nodiscard]] std::span<const std::uint32_t> items(GlobalState state) const {
+        return state.subspan(head_);
     }
     [[nodiscard]] bool is_message(std::uint32_t item) const {
         return !deadlines_ || !(*deadlines_)[item].timer;
@@ -164,37 +164,37 @@ class Space {
     [[nodiscard]] MessageId message_of(std::uint32_t item) const {
         return deadlines_ ? (*deadlines_)[item].what : item;
     }
-    [[nodiscard]] const LocalInfo& node(World world, NodeId node) const {
-        return rules_.local(world[node - 1]);
+    [[nodiscard]] const LocalInfo& node(GlobalState state, NodeId node) const {
+        return rules_.local(state[node - 1]);
     }
     /// Verifies the protocol's `is_stale` on the node states seen so far. Returns a description of
     /// the first error, or an empty string.
     [[nodiscard]] std::string wrongly_stale();
     [[nodiscard]] const Partitions& partitions() const { return partitions_; }
     /// Formats the current partition as "1 2 | 3". It is empty if no link is cut.
-    [[nodiscard]] std::string partition_text(World world) const;
+    [[nodiscard]] std::string partition_text(GlobalState state) const;
     /// Converts a global state to a dictionary for display.
-    [[nodiscard]] Value world_value(World world) const;
+    [[nodiscard]] Value state_value(GlobalState state) const;
 
  private:
     friend class Expansion;
     friend class Successor;
-    friend class QuietSteps;
-    friend class Covering;
+    friend class PartialOrderReduction;
+    friend class SubsumptionTable;
 
     static Reactions::Asked name_invariants(const Description& protocol,
                                             const SpaceSettings& settings,
                                             std::vector<std::string>& names);
-    [[nodiscard]] Used used(World world) const {
-        return Used(world[actors_ + 1] | std::uint64_t{world[actors_ + 2]} << 32);
+    [[nodiscard]] BudgetUsed used(GlobalState state) const {
+        return BudgetUsed(state[actors_ + 1] | std::uint64_t{state[actors_ + 2]} << 32);
     }
-    [[nodiscard]] Used used_after(Used before, const Transition& t) const {
-        const Used then = before.after(t.step, settings_.budget);
+    [[nodiscard]] BudgetUsed used_after(BudgetUsed before, const Transition& t) const {
+        const BudgetUsed then = before.after(t.step, settings_.budget);
         return t.is_election ? then.after_election() : then;
     }
-    void set_used(std::uint32_t* world, Used used) const {
-        world[actors_ + 1] = static_cast<std::uint32_t>(used.bits());
-        world[actors_ + 2] = static_cast<std::uint32_t>(used.bits() >> 32);
+    void set_used(std::uint32_t* state, BudgetUsed used) const {
+        state[actors_ + 1] = static_cast<std::uint32_t>(used.bits());
+        state[actors_ + 2] = static_cast<std::uint32_t>(used.bits() >> 32);
     }
     static bool is_handled(const Step& step) {
         return step.node != no_node && step.kind != StepKind::drop_at_down &&
@@ -208,7 +208,7 @@ class Space {
     [[nodiscard]] const std::uint64_t* item_hashes(std::uint32_t item) const {
         return deadlines_ ? &(*deadlines_)[item].hash : hashes_.message(item);
     }
-    [[nodiscard]] bool is_cut(Used used, const MessageInfo& m) const {
+    [[nodiscard]] bool is_cut(BudgetUsed used, const MessageInfo& m) const {
         return used.partition() != 0 && partitions_.cuts(used.partition() - 1, m.from, m.to);
     }
     [[nodiscard]] bool is_dead(LocalId id) const {
@@ -217,36 +217,37 @@ class Space {
     }
     /// Whether a message enters the network when `node`, now in state `after`, sends it. It does
     /// not if it is stale, its link is cut, or its receiver is permanently down.
-    [[nodiscard]] bool goes_out(MessageId message, NodeId node, LocalId after, World world,
-                                Used used) const;
+    [[nodiscard]] bool enters_network(MessageId message, NodeId node, LocalId after,
+                                      GlobalState state, BudgetUsed used) const;
     /// Whether `item` is a message to `node` that is stale in the node state `local`.
     [[nodiscard]] bool is_stale(std::uint32_t item, NodeId node, LocalId local) const {
         return is_message(item) && rules_.message(message_of(item)).to == node &&
                rules_.is_stale(local, message_of(item));
     }
     /// Whether another copy of `item` would exceed the bound on copies.
-    [[nodiscard]] bool is_copy_too_many(World in_flight, std::uint32_t item) const;
-    void sort_items(std::vector<std::uint32_t>& world, std::size_t begin) const;
+    [[nodiscard]] bool exceeds_copy_bound(GlobalState in_flight, std::uint32_t item) const;
+    void sort_items(std::vector<std::uint32_t>& state, std::size_t begin) const;
 
     // --- fingerprints ---
     static std::uint64_t from_sum(std::uint64_t sum) {
         const std::uint64_t hash = mix64(sum + golden_gamma);
         return hash == 0 ? 1 : hash;
     }
-    void sum_up(World world, std::vector<std::uint64_t>& sums) const;
+    void sum_up(GlobalState state, std::vector<std::uint64_t>& sums) const;
     /// Sets `sums` to `base` plus the hashes of the node states and the history, for each
     /// permutation.
-    void sum_up_nodes(World world, std::uint64_t base, std::vector<std::uint64_t>& sums) const;
+    void sum_up_nodes(GlobalState state, std::uint64_t base,
+                      std::vector<std::uint64_t>& sums) const;
 
     Rules& rules_;
     SpaceSettings settings_;
     NodeId actors_;
     std::size_t head_;
-    bool dead_stay_dead_;
+    bool crashes_are_permanent_;
     bool starts_by_step_ = false;  // starting is a step, because it involves a random draw
-    std::atomic<bool> time_was_over_{false};
+    std::atomic<bool> hit_time_bound_{false};
     std::vector<std::string> invariants_;
-    std::size_t per_epoch_bit_ = 0;  // follows the bits of the transition invariants
+    std::size_t per_epoch_bit_ = 0;  // follows the bits of the node invariants
     Partitions partitions_;
     Hashes hashes_;
     Histories histories_;

@@ -7,7 +7,7 @@
 
 namespace electionlab::check {
 
-Successor::Successor(Space& space, World before, const Transition& transition,
+Successor::Successor(Space& space, GlobalState before, const Transition& transition,
                      std::vector<std::uint32_t>& out)
     : space_(space),
       before_(before),
@@ -43,10 +43,11 @@ void Successor::react(const Reaction& reaction) {
     const NodeId node = step_.node;
     out_[begin_ + node - 1] = reaction.after;
     if (space_.settings_.drop_stale && reaction.after != before_[node - 1]) {
-        forget([&](std::uint32_t item) { return space_.is_stale(item, node, reaction.after); });
+        remove_items(
+            [&](std::uint32_t item) { return space_.is_stale(item, node, reaction.after); });
     }
     for (const MessageId m : reaction.sends) {
-        if (space_.goes_out(m, node, reaction.after, before_, space_.used(before_))) {
+        if (space_.enters_network(m, node, reaction.after, before_, space_.used(before_))) {
             put(space_.sent(m));
         }
     }
@@ -69,8 +70,8 @@ void Successor::react(const Reaction& reaction) {
             space_.histories_.claim(before_[space_.actors_], epoch, node).history;
     }
     // The node will never restart, so drop the messages to it.
-    if (step_.kind == StepKind::crash && space_.dead_stay_dead_) {
-        forget([&](std::uint32_t item) {
+    if (step_.kind == StepKind::crash && space_.crashes_are_permanent_) {
+        remove_items([&](std::uint32_t item) {
             return space_.is_message(item) &&
                    space_.rules_.message(space_.message_of(item)).to == node;
         });
@@ -101,7 +102,7 @@ void Successor::put(std::uint32_t item) {
         std::find(first_item(), out_.end(), item) != out_.end()) {
         return;
     }
-    if (space_.is_copy_too_many(World(out_).subspan(begin_ + space_.head_), item)) {
+    if (space_.exceeds_copy_bound(GlobalState(out_).subspan(begin_ + space_.head_), item)) {
         return;
     }
     out_.push_back(item);

@@ -12,7 +12,7 @@ namespace electionlab::check {
 class Successor {
  public:
     /// `make` appends the words of the new state to `out`.
-    Successor(Space& space, World before, const Transition& transition,
+    Successor(Space& space, GlobalState before, const Transition& transition,
               std::vector<std::uint32_t>& out);
     void make();
 
@@ -29,12 +29,12 @@ class Successor {
     void copy_without(std::uint32_t item);
     void put(std::uint32_t item);
     template <class Gone>
-    void forget(const Gone& gone) {
+    void remove_items(const Gone& gone) {
         out_.erase(std::remove_if(first_item(), out_.end(), gone), out_.end());
     }
 
     Space& space_;
-    const World before_;
+    const GlobalState before_;
     const Transition& transition_;
     const Step& step_;
     std::vector<std::uint32_t>& out_;

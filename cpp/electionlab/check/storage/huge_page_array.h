@@ -12,17 +12,17 @@
 
 namespace electionlab::check {
 
-struct LargeArrayDelete {
+struct HugePageArrayDelete {
     std::align_val_t alignment{};
     void operator()(void* array) const noexcept { ::operator delete(array, alignment); }
 };
 /// An array of numbers that is aligned to a cache line.
 template <class T>
-using LargeArray = std::unique_ptr<T[], LargeArrayDelete>;
+using HugePageArray = std::unique_ptr<T[], HugePageArrayDelete>;
 
 /// Allocates an array of `size` uninitialised entries.
 template <class T>
-LargeArray<T> make_large(std::size_t size) {
+HugePageArray<T> make_huge_page_array(std::size_t size) {
     constexpr std::size_t page = std::size_t{2} << 20, line = 64;
     const std::size_t bytes = size * sizeof(T);
     const auto alignment = std::align_val_t{bytes < page ? line : page};
@@ -32,7 +32,7 @@ LargeArray<T> make_large(std::size_t size) {
         madvise(array, bytes / page * page, MADV_HUGEPAGE);
     }
 #endif
-    return LargeArray<T>(static_cast<T*>(array), LargeArrayDelete{alignment});
+    return HugePageArray<T>(static_cast<T*>(array), HugePageArrayDelete{alignment});
 }
 
 }  // namespace electionlab::check

@@ -13,21 +13,21 @@ namespace electionlab::check {
 /// Only one thread at a time may call `find` or `add`. Any thread may read a value whose number it
 /// knows.
 template <class T>
-class Collection {
+class Interner {
  public:
     /// Returns the number of the stored value that equals `value`, if any. Equal values must have
     /// equal hashes.
-    [[nodiscard]] std::optional<std::uint32_t> find(std::uint64_t hash, const T& thing) const {
+    [[nodiscard]] std::optional<std::uint32_t> find(std::uint64_t hash, const T& value) const {
         for (std::size_t i = hash & mask(); table_[i].number != free; i = (i + 1) & mask()) {
-            if (table_[i].hash == hash && things_[table_[i].number] == thing) {
+            if (table_[i].hash == hash && values_[table_[i].number] == value) {
                 return table_[i].number;
             }
         }
         return std::nullopt;
     }
     /// Stores a value that is not in the table yet, and returns its number.
-    std::uint32_t add(std::uint64_t hash, const T& thing) {
-        const std::uint32_t number = things_.add(thing);
+    std::uint32_t add(std::uint64_t hash, const T& value) {
+        const std::uint32_t number = values_.add(value);
         if (std::size_t{number} * 2 >= table_.size()) {
             const std::vector<Entry> old = std::move(table_);
             table_.assign(old.size() * 2, {});
@@ -40,7 +40,7 @@ class Collection {
         insert({hash, number});
         return number;
     }
-    [[nodiscard]] const T& operator[](std::uint32_t number) const { return things_[number]; }
+    [[nodiscard]] const T& operator[](std::uint32_t number) const { return values_[number]; }
 
  private:
     static constexpr std::uint32_t free = ~std::uint32_t{0};
@@ -58,7 +58,7 @@ class Collection {
         table_[i] = entry;
     }
 
-    StableArray<T> things_;
+    StableArray<T> values_;
     std::vector<Entry> table_ = std::vector<Entry>(256);
 };
 

@@ -18,7 +18,7 @@ class ThreadPool {
  public:
     explicit ThreadPool(int threads) {
         for (int i = 1; i < threads; ++i) {
-            threads_.emplace_back([this, i] { live(i); });
+            threads_.emplace_back([this, i] { worker_loop(i); });
         }
     }
     ThreadPool(const ThreadPool&) = delete;
@@ -26,7 +26,7 @@ class ThreadPool {
     ~ThreadPool() {
         {
             const std::scoped_lock lock(mutex_);
-            ends_ = true;
+            stopping_ = true;
         }
         wake_.notify_all();
         for (std::thread& thread : threads_) {
@@ -36,24 +36,24 @@ class ThreadPool {
 
     /// Calls `work(thread, task)` for each task, and waits for all of them. If a task throws, the
     /// first exception is rethrown after all threads have stopped.
-    void run(std::size_t pieces, const std::function<void(int, std::size_t)>& work) {
-        if (threads_.empty() || pieces <= 1) {
-            for (std::size_t piece = 0; piece < pieces; ++piece) {
-                work(0, piece);
+    void run(std::size_t tasks, const std::function<void(int, std::size_t)>& work) {
+        if (threads_.empty() || tasks <= 1) {
+            for (std::size_t task = 0; task < tasks; ++task) {
+                work(0, task);
             }
             return;
         }
         {
             const std::scoped_lock lock(mutex_);
             work_ = &work;
-            pieces_ = pieces;
+            tasks_ = tasks;
             next_ = 0;
             failure_ = nullptr;
             busy_ = static_cast<int>(threads_.size());
             ++round_;
         }
         wake_.notify_all();
-        share(0);
+        run_tasks(0);
         std::unique_lock lock(mutex_);
         done_.wait(lock, [this] { return busy_ == 0; });
         if (failure_) {
@@ -62,35 +62,35 @@ class ThreadPool {
     }
 
  private:
-    void share(int thread) {
+    void run_tasks(int thread) {
         for (;;) {
-            const std::size_t piece = next_.fetch_add(1);
-            if (piece >= pieces_) {
+            const std::size_t task = next_.fetch_add(1);
+            if (task >= tasks_) {
                 return;
             }
             try {
-                (*work_)(thread, piece);
+                (*work_)(thread, task);
             } catch (...) {
                 const std::scoped_lock lock(mutex_);
                 if (!failure_) {
                     failure_ = std::current_exception();
                 }
-                next_ = pieces_;
+                next_ = tasks_;
             }
         }
     }
-    void live(int thread) {
+    void worker_loop(int thread) {
         std::uint64_t seen = 0;
         for (;;) {
             {
                 std::unique_lock lock(mutex_);
-                wake_.wait(lock, [&] { return ends_ || round_ != seen; });
-                if (ends_) {
+                wake_.wait(lock, [&] { return stopping_ || round_ != seen; });
+                if (stopping_) {
                     return;
                 }
                 seen = round_;
             }
-            share(thread);
+            run_tasks(thread);
             const std::scoped_lock lock(mutex_);
             if (--busy_ == 0) {
                 done_.notify_one();
@@ -102,12 +102,12 @@ class ThreadPool {
     std::mutex mutex_;
     std::condition_variable wake_, done_;
     const std::function<void(int, std::size_t)>* work_ = nullptr;
-    std::size_t pieces_ = 0;
+    std::size_t tasks_ = 0;
     std::atomic<std::size_t> next_{0};
     std::exception_ptr failure_;
     std::uint64_t round_ = 0;
     int busy_ = 0;
-    bool ends_ = false;
+    bool stopping_ = false;
 };
 
 }  // namespace electionlab::check

@@ -7,27 +7,27 @@
 
 namespace electionlab::check {
 
-bool Epochs::shifts(const Situation& situation, const Outcome& first) {
-    if (!subject_.protocol.has().epochs) {
+bool Epochs::shifts(const Invocation& invocation, const Outcome& first) {
+    if (!instance_.protocol.has().epochs) {
         return false;
     }
-    const bool same = shifts_by(1, situation, first) && shifts_by(1000, situation, first);
-    if (!same && !has_none(situation)) {
+    const bool same = shifts_by(1, invocation, first) && shifts_by(1000, invocation, first);
+    if (!same && !has_zero_epoch(invocation)) {
         throw std::runtime_error(
-            std::string(subject_.description().about.name) +
+            std::string(instance_.description().about.name) +
             ": the fields declared by is_epoch do not behave like epochs: node " +
-            std::to_string(situation.node.node) +
+            std::to_string(invocation.node.node) +
             " acts differently when all of them are increased");
     }
     return same;
 }
 
-bool Epochs::shifts_by(Epoch by, Situation situation, Outcome expected) {
-    raise(situation.node, by);
-    if (situation.message) {
-        raise(*situation.message, by);
+bool Epochs::shifts_by(Epoch by, Invocation invocation, Outcome expected) {
+    raise(invocation.node, by);
+    if (invocation.message) {
+        raise(*invocation.message, by);
     }
-    Outcome again = handlers_.run(situation);
+    Outcome again = handlers_.run(invocation);
     raise(expected.after, by);
     again.after.owners = expected.after.owners;
     if (expected.sends.size() != again.sends.size() || expected.broken != again.broken) {
@@ -42,12 +42,12 @@ bool Epochs::shifts_by(Epoch by, Situation situation, Outcome expected) {
 
 // Whether any epoch in the input is 0. A zero is not shifted, so a handler that increments it may
 // legitimately give a different result.
-bool Epochs::has_none(const Situation& situation) const {
+bool Epochs::has_zero_epoch(const Invocation& invocation) const {
     const auto any_is_0 = [](const std::vector<Epoch>& epochs) {
         return std::any_of(epochs.begin(), epochs.end(), [](Epoch epoch) { return epoch == 0; });
     };
-    return any_is_0(subject_.epochs(situation.node)) ||
-           (situation.message && any_is_0(subject_.epochs(*situation.message)));
+    return any_is_0(instance_.epochs(invocation.node)) ||
+           (invocation.message && any_is_0(instance_.epochs(*invocation.message)));
 }
 
 }  // namespace electionlab::check

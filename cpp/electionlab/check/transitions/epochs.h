@@ -4,19 +4,20 @@
 #pragma once
 
 #include "electionlab/check/transitions/handlers.h"
-#include "electionlab/check/transitions/subject.h"
+#include "electionlab/check/transitions/protocol_instance.h"
 
 namespace electionlab::check {
 
 class Epochs {
  public:
-    Epochs(const Subject& subject, Handlers& handlers) : subject_(subject), handlers_(handlers) {}
+    Epochs(const ProtocolInstance& instance, Handlers& handlers)
+        : instance_(instance), handlers_(handlers) {}
 
     /// Returns the lowest nonzero epoch in a node state or message, or 0 if there is none.
     template <class Thing>
     [[nodiscard]] Epoch least(const Thing& thing) const {
         Epoch least = 0;
-        for (const Epoch epoch : subject_.epochs(thing)) {
+        for (const Epoch epoch : instance_.epochs(thing)) {
             least = epoch != 0 && (least == 0 || epoch < least) ? epoch : least;
         }
         return least;
@@ -24,17 +25,17 @@ class Epochs {
     /// Adds `by` to every nonzero epoch in a node state or message.
     template <class Thing>
     void raise(Thing& thing, Epoch by) const {
-        subject_.raise_epochs(thing, by);
+        instance_.raise_epochs(thing, by);
     }
     /// Reruns the handler with higher epochs, and returns whether it behaves the same. Throws if it
     /// does not although no epoch is 0, because the declared fields then are not really epochs.
-    [[nodiscard]] bool shifts(const Situation& situation, const Outcome& first);
+    [[nodiscard]] bool shifts(const Invocation& invocation, const Outcome& first);
 
  private:
-    [[nodiscard]] bool shifts_by(Epoch by, Situation situation, Outcome expected);
-    [[nodiscard]] bool has_none(const Situation& situation) const;
+    [[nodiscard]] bool shifts_by(Epoch by, Invocation invocation, Outcome expected);
+    [[nodiscard]] bool has_zero_epoch(const Invocation& invocation) const;
 
-    const Subject& subject_;
+    const ProtocolInstance& instance_;
     Handlers& handlers_;
 };
 

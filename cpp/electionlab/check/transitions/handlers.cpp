@@ -8,51 +8,51 @@
 
 namespace electionlab::check {
 
-Handlers::Handlers(const Subject& subject, std::vector<GivenCommand> commands)
-    : subject_(subject),
-      protocol_(subject.protocol),
+Handlers::Handlers(const ProtocolInstance& instance, std::vector<GivenCommand> commands)
+    : instance_(instance),
+      protocol_(instance.protocol),
       commands_(std::move(commands)),
       effects_(protocol_.make_effects()) {
     constexpr std::int64_t max_choices = 16;
     if (protocol_.has().counted_draws) {
-        const std::int64_t range = protocol_.draw_range(subject.options.get(), subject.members);
+        const std::int64_t range = protocol_.draw_range(instance.options.get(), instance.members);
         choices_ = range >= 1 && range <= max_choices ? static_cast<std::uint32_t>(range) : 0;
     }
 }
 
-void Handlers::run(const Situation& situation, Outcome& outcome, Duration on) {
-    KeptNode& node = outcome.after;
-    node = situation.node;
+void Handlers::run(const Invocation& invocation, Outcome& outcome, Duration clock_offset) {
+    LocalState& node = outcome.after;
+    node = invocation.node;
     outcome.timers.clear();
     outcome.broken = outcome.draws = 0;
-    const InputKind kind = situation.input.kind;
-    const View before = protocol_.has().invariants ? subject_.view(node) : View{};
+    const InputKind kind = invocation.input.kind;
+    const View before = protocol_.has().invariants ? instance_.view(node) : View{};
     if (kind == InputKind::restart_empty) {
-        protocol_.empty_disk(subject_.stable(node), subject_.options_of(node.node), node.node);
+        protocol_.empty_disk(instance_.stable(node), instance_.options_of(node.node), node.node);
     }
     if (kind == InputKind::restart_empty || kind == InputKind::reboot || kind == InputKind::crash) {
         crash(node);
     }
-    if (!situation.is_handled()) {
+    if (!invocation.is_handled()) {
         node.paused = kind == InputKind::pause;
         outcome.sends.clear();
         return;
     }
-    Subject::Context context(subject_, node);
-    (*context).clock = (*context).clock + on;
+    ProtocolInstance::Context context(instance_, node);
+    (*context).clock = (*context).clock + clock_offset;
     if (protocol_.has().randomness) {
-        (*context).random = stream(node, situation.input.choice);
+        (*context).random = stream(node, invocation.input.choice);
     }
     const std::uint64_t drawn = draws_made(node);
     effects_->clear();
-    effects_->set_published(subject_.published(node));
-    call(situation, node, *context);
+    effects_->set_published(instance_.published(node));
+    call(invocation, node, *context);
     outcome.draws = draws_made(node) - drawn;
     finish(before, outcome);
 }
 
-void Handlers::call(const Situation& situation, KeptNode& node, const ContextBase& context) {
-    const Input input = situation.input;
+void Handlers::call(const Invocation& invocation, LocalState& node, const ContextBase& context) {
+    const Input input = invocation.input;
     void* const state = node.cell.get();
     switch (input.kind) {
         case InputKind::start:
@@ -60,12 +60,12 @@ void Handlers::call(const Situation& situation, KeptNode& node, const ContextBas
             protocol_.on_start(state, context, *effects_);
             break;
         case InputKind::deliver:
-            protocol_.on_message(state, context, situation.message->from,
-                                 situation.message->message.get(), *effects_);
+            protocol_.on_message(state, context, invocation.message->from,
+                                 invocation.message->message.get(), *effects_);
             break;
         case InputKind::fire: {
             node.armed &= ~(std::uint64_t{1} << input.what);
-            const auto place = subject_.timers.place(input.what);
+            const auto place = instance_.timers.place(input.what);
             protocol_.on_timer(state, context, place.timer, place.about, *effects_);
             break;
         }
@@ -86,13 +86,13 @@ void Handlers::call(const Situation& situation, KeptNode& node, const ContextBas
     }
 }
 
-void Handlers::crash(KeptNode& node) const {
-    protocol_.disk_type().assign(subject_.disk(node), subject_.stable(node));
+void Handlers::crash(LocalState& node) const {
+    protocol_.disk_type().assign(instance_.disk(node), instance_.stable(node));
     if (protocol_.has().log) {
         protocol_.forget(node.cell.get(), false);
     } else {
-        protocol_.memory_type().destroy(subject_.memory(node));
-        protocol_.memory_type().create(subject_.memory(node));
+        protocol_.memory_type().destroy(instance_.memory(node));
+        protocol_.memory_type().create(instance_.memory(node));
     }
     node.armed = 0;
     node.up = node.paused = false;
@@ -101,26 +101,26 @@ void Handlers::crash(KeptNode& node) const {
 // Applies a handler's effects in the same order as the simulator: it checks the transition
 // invariants, then persists the disk, sets the timers and collects the messages.
 void Handlers::finish(const View& before, Outcome& outcome) {
-    KeptNode& node = outcome.after;
+    LocalState& node = outcome.after;
     const ValueType& disks = protocol_.disk_type();
     if (protocol_.has().invariants) {
         const bool publishes_disk = effects_->publishes_disk();
-        const View after = subject_.view(node);
+        const View after = instance_.view(node);
         if (publishes_disk || after != before) {
-            outcome.broken = protocol_.broken_invariants(subject_.published(node), before,
-                                                         subject_.disk(node), after);
+            outcome.broken = protocol_.broken_invariants(instance_.published(node), before,
+                                                         instance_.disk(node), after);
         }
         if (publishes_disk || outcome.broken != 0) {
-            disks.assign(subject_.published(node), subject_.disk(node));
+            disks.assign(instance_.published(node), instance_.disk(node));
         }
     }
     if (effects_->persists()) {
-        disks.assign(subject_.stable(node), subject_.disk(node));
+        disks.assign(instance_.stable(node), instance_.disk(node));
     }
     for (const auto& change : effects_->timers()) {
-        EL_ASSERT(subject_.timers.has(node.node, change.timer, change.about));
+        EL_ASSERT(instance_.timers.has(node.node, change.timer, change.about));
         const auto slot =
-            static_cast<std::uint32_t>(subject_.timers.slot_in_node(change.timer, change.about));
+            static_cast<std::uint32_t>(instance_.timers.slot_in_node(change.timer, change.about));
         const std::uint64_t bit = std::uint64_t{1} << slot;
         node.armed = change.set ? node.armed | bit : node.armed & ~bit;
         outcome.timers.push_back({slot, change.set, change.spec});
@@ -135,7 +135,7 @@ void Handlers::take_sends(Outcome& outcome) const {
         if (count == outcome.sends.size()) {
             outcome.sends.push_back({self, to, head.kind, Box(protocol_.message_type()), {}});
         }
-        KeptMessage& m = outcome.sends[count++];
+        InFlightMessage& m = outcome.sends[count++];
         m.to = to;
         m.from = self;
         m.kind = head.kind;
@@ -146,7 +146,7 @@ void Handlers::take_sends(Outcome& outcome) const {
         if (head.to != no_node && head.to != self) {
             take(head.to, head);
         }
-        for (NodeId to = 1; head.to == no_node && to <= subject_.members; ++to) {
+        for (NodeId to = 1; head.to == no_node && to <= instance_.members; ++to) {
             if (to != self) {
                 take(to, head);
             }
@@ -156,7 +156,7 @@ void Handlers::take_sends(Outcome& outcome) const {
 }
 
 bool Handlers::same(const Outcome& a, const Outcome& b) const {
-    const bool with_spans = subject_.clocks.has_value();
+    const bool with_spans = instance_.clocks.has_value();
     const auto same_timer = [&](const TimerChange& x, const TimerChange& y) {
         return x.slot == y.slot && x.armed == y.armed &&
                (!with_spans || (x.spec.min == y.spec.min && x.spec.max == y.spec.max));
@@ -168,24 +168,24 @@ bool Handlers::same(const Outcome& a, const Outcome& b) const {
 
 // --- random draws: the stream in the handler's context yields the value that the checker chose ---
 
-RandomStream Handlers::stream(const KeptNode& node, std::uint32_t choice) const {
+RandomStream Handlers::stream(const LocalState& node, std::uint32_t choice) const {
     return choices_ > 0 ? stream_with(draws_made(node), choice, choices_)
                         : RandomStream{mix64(choice)};
 }
 
-std::uint64_t Handlers::draws_made(const KeptNode& node) const {
+std::uint64_t Handlers::draws_made(const LocalState& node) const {
     return protocol_.has().counted_draws ? protocol_.draws_made(node.cell.get()) : 0;
 }
 
-bool Handlers::draws_unseen(Situation situation, const Outcome& first) {
+bool Handlers::has_unexplored_draws(Invocation invocation, const Outcome& first) {
     if (!protocol_.has().randomness) {
         return false;
     }
     if (choices_ > 0) {
         return first.draws > 1;
     }
-    situation.input.choice = ~situation.input.choice;  // rerun with a different random stream
-    return first.draws > 1 || !same(first, run(situation));
+    invocation.input.choice = ~invocation.input.choice;  // rerun with a different random stream
+    return first.draws > 1 || !same(first, run(invocation));
 }
 
 }  // namespace electionlab::check

@@ -122,7 +122,7 @@ struct Reaction {
     LocalId after = 0;
     std::vector<MessageId> sends{};
     std::vector<TimerChange> timers{};
-    std::uint64_t broken = 0;   ///< one bit for each transition invariant that it violates
+    std::uint64_t broken = 0;   ///< one bit for each node invariant that it violates
     bool claims = false;        ///< the node becomes leader, or stays leader with a new epoch
     bool shifts = false;        ///< the reaction is the same if all epochs are shifted up equally
     std::uint32_t choices = 1;  ///< number of equally likely outcomes of its random draw
@@ -164,17 +164,18 @@ class Rules {
     [[nodiscard]] virtual bool symmetric() const = 0;
     /// Return the hash that a node state or message would have if each node i had the id names[i -
     /// 1].
-    virtual std::uint64_t renamed_local(LocalId local, std::span<const NodeId> names) = 0;
-    virtual std::uint64_t renamed_message(MessageId message, std::span<const NodeId> names) = 0;
+    virtual std::uint64_t permuted_local_hash(LocalId local, std::span<const NodeId> names) = 0;
+    virtual std::uint64_t permuted_message_hash(MessageId message,
+                                                std::span<const NodeId> names) = 0;
     /// Convert a node state or message to a dictionary for display. Timestamps are relative to the
     /// current time. With `Clocks::since_start`, those in messages stay absolute.
     [[nodiscard]] virtual Value local_value(LocalId local) const = 0;
     [[nodiscard]] virtual Value message_value(MessageId message) const = 0;
     /// Converts a message to a dictionary with the timestamps that it has in a simulated cluster
-    /// after `ticks` ticks, if the clocks start at `clocks_show()`. The key "long_ago" is set if a
+    /// after `ticks` ticks, if the clocks start at `clock_value()`. The key "long_ago" is set if a
     /// timestamp was clamped, so that its true value may be earlier.
     [[nodiscard]] virtual Value message_value_at(MessageId message, std::int64_t ticks) const = 0;
-    [[nodiscard]] virtual Duration clocks_show() const = 0;
+    [[nodiscard]] virtual Duration clock_value() const = 0;
     [[nodiscard]] virtual std::string timer_name(std::uint32_t slot) const = 0;
     [[nodiscard]] virtual NodeId timer_about(std::uint32_t slot) const = 0;
     /// Describes a handler that gave two different results for the same input. Empty if none did.
@@ -183,7 +184,7 @@ class Rules {
     /// result of the search may then be incomplete (see `Clocks`).
     [[nodiscard]] virtual bool reads_clock() const = 0;
     /// Whether a handler has used randomness that the checker does not explore.
-    [[nodiscard]] virtual bool draws_unseen() const = 0;
+    [[nodiscard]] virtual bool has_unexplored_draws() const = 0;
     /// The number of values that are explored for each random draw, or 0 if draws are not explored.
     [[nodiscard]] virtual std::uint32_t draw_choices() const = 0;
 

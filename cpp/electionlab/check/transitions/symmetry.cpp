@@ -17,31 +17,33 @@ void rename(std::vector<NodeId>& owners, std::span<const NodeId> names) {
 
 }  // namespace
 
-KeptNode renamed(const Subject& subject, KeptNode node, std::span<const NodeId> names) {
+LocalState permuted(const ProtocolInstance& instance, LocalState node,
+                    std::span<const NodeId> names) {
     node.node = names[node.node - 1];
-    for (void* disk : {subject.disk(node), subject.stable(node), subject.published(node)}) {
-        subject.protocol.rename(Part::disk, disk, names);
+    for (void* disk : {instance.disk(node), instance.stable(node), instance.published(node)}) {
+        instance.protocol.rename(Part::disk, disk, names);
     }
-    subject.protocol.rename(Part::memory, subject.memory(node), names);
+    instance.protocol.rename(Part::memory, instance.memory(node), names);
     rename(node.owners, names);
     // The armed timers are not a field of the protocol, so the slots of per-peer timers are
     // permuted here.
     std::uint64_t armed = 0;
-    for (std::size_t slot = 0; slot < subject.timers.per_node(); ++slot) {
+    for (std::size_t slot = 0; slot < instance.timers.per_node(); ++slot) {
         if ((node.armed >> slot & 1) != 0) {
-            const auto place = subject.timers.place(slot);
+            const auto place = instance.timers.place(slot);
             armed |= std::uint64_t{1}
-                     << subject.timers.slot_in_node(place.timer, name_of(place.about, names));
+                     << instance.timers.slot_in_node(place.timer, name_of(place.about, names));
         }
     }
     node.armed = armed;
     return node;
 }
 
-KeptMessage renamed(const Subject& subject, KeptMessage message, std::span<const NodeId> names) {
+InFlightMessage permuted(const ProtocolInstance& instance, InFlightMessage message,
+                         std::span<const NodeId> names) {
     message.from = names[message.from - 1];
     message.to = names[message.to - 1];
-    subject.protocol.rename(Part::message, message.message.get(), names);
+    instance.protocol.rename(Part::message, message.message.get(), names);
     rename(message.owners, names);
     return message;
 }

@@ -3,13 +3,13 @@
 
 #include <span>
 
-#include "electionlab/check/transitions/subject.h"
+#include "electionlab/check/transitions/protocol_instance.h"
 
 namespace electionlab::check {
 
-[[nodiscard]] KeptNode renamed(const Subject& subject, KeptNode node,
-                               std::span<const NodeId> names);
-[[nodiscard]] KeptMessage renamed(const Subject& subject, KeptMessage message,
+[[nodiscard]] LocalState permuted(const ProtocolInstance& instance, LocalState node,
                                   std::span<const NodeId> names);
+[[nodiscard]] InFlightMessage permuted(const ProtocolInstance& instance, InFlightMessage message,
+                                       std::span<const NodeId> names);
 
 }  // namespace electionlab::check

@@ -10,7 +10,7 @@
 
 namespace electionlab::bindings {
 
-class Stretch {
+class BatchSizer {
  public:
     /// Starts a batch, and returns the number of steps to run in it.
     std::int64_t begin() {
@@ -21,10 +21,10 @@ class Stretch {
     /// Ends a batch, and adapts the size of the next one to the time it took. Throws if Ctrl-C was
     /// pressed meanwhile.
     void end() {
-        constexpr std::int64_t most = 200'000;
+        constexpr std::int64_t max_steps = 200'000;
         const auto took = Clock::now() - began_;
         if (took < std::chrono::milliseconds(10)) {
-            steps_ = std::min(2 * steps_, most);
+            steps_ = std::min(2 * steps_, max_steps);
         } else if (took > std::chrono::milliseconds(40)) {
             steps_ = std::max(steps_ / 4, std::int64_t{1});
         }
@@ -41,15 +41,15 @@ class Stretch {
 
 /// Ends a batch, releases the GIL briefly for other threads, calls `between` unless it is None, and
 /// starts the next batch. Returns the number of steps to run in that batch.
-inline std::int64_t next_stretch(Stretch& stretch, const pybind11::object& between) {
-    stretch.end();
+inline std::int64_t next_batch(BatchSizer& batches, const pybind11::object& between) {
+    batches.end();
     {
         const pybind11::gil_scoped_release others;
     }
     if (!between.is_none()) {
         between();
     }
-    return stretch.begin();
+    return batches.begin();
 }
 
 }  // namespace electionlab::bindings

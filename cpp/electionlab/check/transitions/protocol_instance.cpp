@@ -1,4 +1,4 @@
-#include "electionlab/check/transitions/subject.h"
+#include "electionlab/check/transitions/protocol_instance.h"
 
 #include <algorithm>
 #include <bit>
@@ -23,7 +23,7 @@ NodeId count_actors(const AnyProtocol& protocol, const void* options, NodeId mem
 
 // Returns the horizon, which is the constant value of the clocks. By default it is derived from the
 // longest duration in the options, because that limits how old a timestamp can be and still matter.
-Duration time_shown(const AnyProtocol& protocol, const void* options, const OptionsByNode& own,
+Duration horizon_of(const AnyProtocol& protocol, const void* options, const OptionsByNode& own,
                     const std::optional<Clocks>& clocks) {
     if (!clocks || clocks->since_start) {
         return {};
@@ -37,8 +37,9 @@ Duration time_shown(const AnyProtocol& protocol, const void* options, const Opti
 
 }  // namespace
 
-Subject::Subject(const AnyProtocol& of, std::shared_ptr<const void> with, NodeId nodes,
-                 NodeId leader, std::optional<Clocks> time, const Value& by_node)
+ProtocolInstance::ProtocolInstance(const AnyProtocol& of, std::shared_ptr<const void> with,
+                                   NodeId nodes, NodeId leader, std::optional<Clocks> time,
+                                   const Value& by_node)
     : protocol(of),
       options(std::move(with)),
       own_options(ClusterOptions{&of, options.get(), nodes}.read(by_node)),
@@ -46,7 +47,7 @@ Subject::Subject(const AnyProtocol& of, std::shared_ptr<const void> with, NodeId
       actors(count_actors(of, options.get(), nodes)),
       initial_leader(leader),
       clocks(std::move(time)),
-      clocks_show(time_shown(of, options.get(), own_options, clocks)),
+      clock_value(horizon_of(of, options.get(), own_options, clocks)),
       timers(of.describe().per_peer, actors) {
     EL_ASSERT(!clocks || clocks->step.size() == actors);
     for (NodeId node = 1; node <= actors; ++node) {
@@ -67,7 +68,7 @@ Subject::Subject(const AnyProtocol& of, std::shared_ptr<const void> with, NodeId
     }
 }
 
-std::vector<Instant*> Subject::instants(const KeptNode& node) const {
+std::vector<Instant*> ProtocolInstance::instants(const LocalState& node) const {
     std::vector<Instant*> found;
     protocol.find_instants(Part::disk, disk(node), found);
     protocol.find_instants(Part::memory, memory(node), found);
@@ -76,13 +77,13 @@ std::vector<Instant*> Subject::instants(const KeptNode& node) const {
     return found;
 }
 
-std::vector<Instant*> Subject::instants(const KeptMessage& message) const {
+std::vector<Instant*> ProtocolInstance::instants(const InFlightMessage& message) const {
     std::vector<Instant*> found;
     protocol.find_instants(Part::message, const_cast<void*>(message.message.get()), found);
     return found;
 }
 
-std::vector<Epoch> Subject::epochs(const KeptNode& node) const {
+std::vector<Epoch> ProtocolInstance::epochs(const LocalState& node) const {
     std::vector<Epoch> found;
     if (protocol.has().epochs) {
         protocol.find_epochs(Part::disk, disk(node), found);
@@ -93,7 +94,7 @@ std::vector<Epoch> Subject::epochs(const KeptNode& node) const {
     return found;
 }
 
-std::vector<Epoch> Subject::epochs(const KeptMessage& message) const {
+std::vector<Epoch> ProtocolInstance::epochs(const InFlightMessage& message) const {
     std::vector<Epoch> found;
     if (protocol.has().epochs) {
         protocol.find_epochs(Part::message, const_cast<void*>(message.message.get()), found);
@@ -101,18 +102,18 @@ std::vector<Epoch> Subject::epochs(const KeptMessage& message) const {
     return found;
 }
 
-void Subject::raise_epochs(KeptNode& node, Epoch by) const {
+void ProtocolInstance::raise_epochs(LocalState& node, Epoch by) const {
     protocol.raise_epochs(Part::disk, disk(node), by);
     protocol.raise_epochs(Part::memory, memory(node), by);
     protocol.raise_epochs(Part::disk, stable(node), by);
     protocol.raise_epochs(Part::disk, published(node), by);
 }
 
-void Subject::raise_epochs(KeptMessage& message, Epoch by) const {
+void ProtocolInstance::raise_epochs(InFlightMessage& message, Epoch by) const {
     protocol.raise_epochs(Part::message, message.message.get(), by);
 }
 
-std::uint64_t Subject::hash(const KeptNode& node) const {
+std::uint64_t ProtocolInstance::hash(const LocalState& node) const {
     const ValueType& disks = protocol.disk_type();
     std::uint64_t h = golden_gamma;
     hash_word(h, node.node);
@@ -137,7 +138,7 @@ std::uint64_t Subject::hash(const KeptNode& node) const {
     return h;
 }
 
-std::uint64_t Subject::hash(const KeptMessage& message) const {
+std::uint64_t ProtocolInstance::hash(const InFlightMessage& message) const {
     std::uint64_t h = ~golden_gamma;
     hash_word(h, message.from);
     hash_word(h, message.to);
@@ -148,17 +149,17 @@ std::uint64_t Subject::hash(const KeptMessage& message) const {
     return h;
 }
 
-Subject::Context::Context(const Subject& subject, const KeptNode& node) {
-    subject.protocol.make_context(at_, subject.options_of(node.node),
-                                  {node.node,
-                                   subject.members,
-                                   subject.actors,
-                                   subject.initial_leader,
-                                   subject.clock(node),
-                                   {}});
+ProtocolInstance::Context::Context(const ProtocolInstance& instance, const LocalState& node) {
+    instance.protocol.make_context(at_, instance.options_of(node.node),
+                                   {node.node,
+                                    instance.members,
+                                    instance.actors,
+                                    instance.initial_leader,
+                                    instance.clock(node),
+                                    {}});
 }
 
-View Subject::view(const KeptNode& node) const {
+View ProtocolInstance::view(const LocalState& node) const {
     if (!node.up) {
         return {Role::down, no_node, 0};
     }

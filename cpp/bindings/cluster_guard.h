@@ -14,13 +14,13 @@ namespace electionlab {
 // Marks a cluster as in use for the duration of a call. Its state is inconsistent during an event,
 // so other threads and the protocol's own handlers must not access it. Observers may, because they
 // are called between two events.
-class Busy {
+class ClusterGuard {
  public:
-    explicit Busy(Cluster& cluster, Cluster::Use use = Cluster::Use::inside_event)
+    explicit ClusterGuard(Cluster& cluster, Cluster::Use use = Cluster::Use::inside_event)
         : cluster_(cluster), before_(claim(cluster, use)) {}
-    ~Busy() { cluster_.use = before_; }
-    Busy(const Busy&) = delete;
-    Busy& operator=(const Busy&) = delete;
+    ~ClusterGuard() { cluster_.use = before_; }
+    ClusterGuard(const ClusterGuard&) = delete;
+    ClusterGuard& operator=(const ClusterGuard&) = delete;
 
     [[noreturn]] static void refuse() {
         invalid("cluster", "a running cluster",
@@ -73,7 +73,7 @@ struct type_caster<electionlab::Cluster> : type_caster_base<electionlab::Cluster
         }
         using electionlab::Cluster;
         if (value != nullptr && static_cast<Cluster*>(value)->use == Cluster::Use::inside_event) {
-            electionlab::Busy::refuse();
+            electionlab::ClusterGuard::refuse();
         }
         return true;
     }

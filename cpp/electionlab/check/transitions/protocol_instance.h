@@ -17,7 +17,7 @@
 namespace electionlab::check {
 
 /// The complete state of one node between two inputs.
-struct KeptNode {
+struct LocalState {
     NodeId node = no_node;
     Box cell{};               ///< the protocol's state, in the layout of `NodeType`
     std::uint64_t armed = 0;  ///< one bit for each timer slot that is armed
@@ -28,30 +28,31 @@ struct KeptNode {
     /// If clock rates differ, the node whose clock each timestamp belongs to.
     std::vector<NodeId> owners{};
 
-    friend bool operator==(const KeptNode&, const KeptNode&) = default;
+    friend bool operator==(const LocalState&, const LocalState&) = default;
 };
 
 /// A message in flight.
-struct KeptMessage {
+struct InFlightMessage {
     NodeId from = no_node;
     NodeId to = no_node;
     std::uint32_t kind = 0;
     Box message{};
     std::vector<NodeId> owners{};
 
-    friend bool operator==(const KeptMessage& a, const KeptMessage& b) {
+    friend bool operator==(const InFlightMessage& a, const InFlightMessage& b) {
         return a.from == b.from && a.to == b.to && a.message == b.message && a.owners == b.owners;
     }
 };
 
 /// A protocol together with its options, cluster size and clocks. The classes that compute
 /// transitions share one instance.
-class Subject {
+class ProtocolInstance {
  public:
     /// The caller must have validated `options`. Throws `InvalidArgument` if a node has more than
     /// 64 timers.
-    Subject(const AnyProtocol& protocol, std::shared_ptr<const void> options, NodeId members,
-            NodeId initial_leader, std::optional<Clocks> clocks, const Value& by_node);
+    ProtocolInstance(const AnyProtocol& protocol, std::shared_ptr<const void> options,
+                     NodeId members, NodeId initial_leader, std::optional<Clocks> clocks,
+                     const Value& by_node);
 
     const AnyProtocol& protocol;
     const std::shared_ptr<const void> options;
@@ -62,7 +63,7 @@ class Subject {
     const std::optional<Clocks> clocks;
     const Duration
         /// The constant value of every clock. It is unused with `Clocks::since_start`.
-        clocks_show;
+        clock_value;
     const TimerLayout timers;
 
     [[nodiscard]] const Description& description() const { return protocol.describe(); }
@@ -72,27 +73,27 @@ class Subject {
     }
 
     // Pointers to the parts of a node's state. Write through them only on a copy of the state.
-    [[nodiscard]] void* disk(const KeptNode& n) const { return type().disk(cell(n)); }
-    [[nodiscard]] void* memory(const KeptNode& n) const { return type().memory(cell(n)); }
-    [[nodiscard]] void* published(const KeptNode& n) const { return type().published(cell(n)); }
-    [[nodiscard]] void* stable(const KeptNode& n) const { return type().stable(cell(n)); }
+    [[nodiscard]] void* disk(const LocalState& n) const { return type().disk(cell(n)); }
+    [[nodiscard]] void* memory(const LocalState& n) const { return type().memory(cell(n)); }
+    [[nodiscard]] void* published(const LocalState& n) const { return type().published(cell(n)); }
+    [[nodiscard]] void* stable(const LocalState& n) const { return type().stable(cell(n)); }
     /// Return pointers to all timestamps in a node state or message, always in the same order.
-    [[nodiscard]] std::vector<Instant*> instants(const KeptNode& node) const;
-    [[nodiscard]] std::vector<Instant*> instants(const KeptMessage& message) const;
+    [[nodiscard]] std::vector<Instant*> instants(const LocalState& node) const;
+    [[nodiscard]] std::vector<Instant*> instants(const InFlightMessage& message) const;
     /// Return the values of all fields that the protocol declares as epochs.
-    [[nodiscard]] std::vector<Epoch> epochs(const KeptNode& node) const;
-    [[nodiscard]] std::vector<Epoch> epochs(const KeptMessage& message) const;
-    void raise_epochs(KeptNode& node, Epoch by) const;
-    void raise_epochs(KeptMessage& message, Epoch by) const;
+    [[nodiscard]] std::vector<Epoch> epochs(const LocalState& node) const;
+    [[nodiscard]] std::vector<Epoch> epochs(const InFlightMessage& message) const;
+    void raise_epochs(LocalState& node, Epoch by) const;
+    void raise_epochs(InFlightMessage& message, Epoch by) const;
 
     /// Return a hash of all fields that `operator==` compares.
-    [[nodiscard]] std::uint64_t hash(const KeptNode& node) const;
-    [[nodiscard]] std::uint64_t hash(const KeptMessage& message) const;
+    [[nodiscard]] std::uint64_t hash(const LocalState& node) const;
+    [[nodiscard]] std::uint64_t hash(const InFlightMessage& message) const;
 
     /// Holds the context that is passed to a node's handlers, in the protocol's own context type.
     class Context {
      public:
-        Context(const Subject& subject, const KeptNode& node);
+        Context(const ProtocolInstance& instance, const LocalState& node);
         ContextBase& operator*() { return *reinterpret_cast<ContextBase*>(at_); }
         const ContextBase& operator*() const { return *reinterpret_cast<const ContextBase*>(at_); }
 
@@ -100,16 +101,16 @@ class Subject {
         alignas(ValueType::alignment) std::byte at_[AnyProtocol::context_size];
     };
     /// The value of the node's clock.
-    [[nodiscard]] Instant clock(const KeptNode& node) const {
+    [[nodiscard]] Instant clock(const LocalState& node) const {
         return clocks && clocks->since_start ? Instant{} + clocks->step[node.node - 1] * node.ticks
-                                             : Instant{} + clocks_show;
+                                             : Instant{} + clock_value;
     }
     /// Returns the node's role, leader and epoch. The role also shows if it is down or paused.
-    [[nodiscard]] View view(const KeptNode& node) const;
+    [[nodiscard]] View view(const LocalState& node) const;
 
  private:
     [[nodiscard]] const NodeType& type() const { return protocol.node_type(); }
-    static void* cell(const KeptNode& node) { return const_cast<void*>(node.cell.get()); }
+    static void* cell(const LocalState& node) { return const_cast<void*>(node.cell.get()); }
 };
 
 }  // namespace electionlab::check
