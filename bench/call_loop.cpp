@@ -1,6 +1,8 @@
-// Raft's heartbeats among five nodes, driven in C++: what a bulk run from Python is held against.
+// Runs Raft's heartbeats among five nodes directly in C++, as the baseline for a bulk run from
+// Python.
 //
-//     call_loop < counts      for each number of events, a line with its CPU time in nanoseconds
+// Usage: call_loop < counts
+// For each number of events that it reads, it prints the CPU time in nanoseconds.
 #include <cstdint>
 #include <ctime>
 #include <iostream>

@@ -1,9 +1,10 @@
-// The checker on the reference model, three nodes: how many states a second, at how many bytes.
+// Measures the checker's states per second and bytes per state, on the reference model with three
+// nodes.
 //
 //     checker [T [threads [variant [symmetry]]]]
 //
-// T is the highest term, variant one of base, loss, dup, restart and amnesia (which is searched to
-// its end, past the violation). Wrong counts of states end the program with an error.
+// T is the highest term. The variant is base, loss, dup, restart or amnesia, and the search
+// continues past a violation. The program fails if it finds a wrong number of states.
 #include <cstdint>
 #include <cstdio>
 #include <cstdlib>
@@ -31,7 +32,8 @@ struct Expected {
     std::int64_t states;
 };
 
-// Counted by other programs: tests/python/checker/test_reference_model.py, bench/peers.
+// State counts from independent programs: tests/python/checker/test_reference_model.py and
+// bench/peers.
 constexpr Expected all_expected[] = {
     {"base", 1, false, 1111},    {"base", 1, true, 205},      {"loss", 1, false, 1396},
     {"loss", 1, true, 255},      {"dup", 1, false, 197},      {"dup", 1, true, 41},

@@ -1,7 +1,7 @@
-// The engine's loop beside bare event loops that do the same queue operations with a trivial
-// handler, interleaved in one run: the ratio is the figure, absolute speeds swing with the machine.
-// The loops have the engine's own queue, the standard library's binary heap, and a calendar queue;
-// the limit is the fastest of them.
+// Compares the engine's event loop with bare loops that do the same queue operations with a trivial
+// handler. The bare loops use the engine's own queue, the standard library's binary heap and a
+// calendar queue, and the fastest of them is the baseline. The measurements are interleaved and
+// reported as a ratio, because absolute speeds vary with the machine.
 //
 //     engine_loop [rounds [milliseconds of one measurement]]
 #include <algorithm>
@@ -25,8 +25,8 @@ namespace {
 
 using namespace electionlab;
 
-/// Events a second of CPU time, which other programs disturb least, of a piece of work that reports
-/// how many it did, repeated for about `ms`.
+/// Repeats `work`, which returns its number of events, for about `ms` milliseconds. Returns the
+/// events per second of CPU time, which other programs disturb less than wall time.
 double rate(double ms, const std::function<std::int64_t()>& work) {
     std::int64_t events = 0;
     const std::clock_t start = std::clock();
@@ -51,8 +51,9 @@ class BinaryHeap {
     std::priority_queue<QueueKey, std::vector<QueueKey>, Later> heap_;
 };
 
-/// Brown's calendar (1988), for delays that are known beforehand: a ring of days that is longer
-/// than the longest delay, each day a sorted chain. It would not do for timers of any length.
+/// A calendar queue (Brown 1988): a ring of buckets ("days") that spans more than the longest
+/// delay, each holding a sorted list. It needs a known bound on delays, so the engine cannot use
+/// it.
 class Calendar {
  public:
     explicit Calendar(std::uint32_t pending) : chain_(pending) {
@@ -94,7 +95,8 @@ class Calendar {
     std::size_t today_ = 0;
 };
 
-/// The limit: take the earliest event, touch its body, draw a delay, put the next event in.
+/// The baseline loop. It pops the earliest event, touches its body, draws a delay and pushes a new
+/// event.
 template <class Queue>
 class BareLoop {
  public:
@@ -114,7 +116,7 @@ class BareLoop {
         }
         return events;
     }
-    /// The same for all queues after the same number of events: they keep one order.
+    /// A checksum of the order of events, which must be the same for all queues.
     [[nodiscard]] std::uint64_t check() const { return check_; }
 
  private:
@@ -154,9 +156,10 @@ struct Rates {
     }
 };
 
-/// The three loops with so many events pending, and the engine with so many nodes.
-struct Race {
-    explicit Race(NodeId count)
+/// Measures the engine with `count` nodes against the three bare loops with twice as many pending
+/// events.
+struct Comparison {
+    explicit Comparison(NodeId count)
         : nodes(count),
           engine(make_raft(count, 1)),
           own(2 * count),
@@ -196,7 +199,7 @@ struct Race {
     Rates rates[4];
 };
 
-/// Whether the queues give one and the same order; a fast queue with another would be no limit.
+/// Whether all queues pop events in the same order. Otherwise the comparison would be unfair.
 bool same_order(std::uint32_t pending) {
     BareLoop<EventQueue> own(pending);
     BareLoop<BinaryHeap> binary(pending);
@@ -219,8 +222,8 @@ int main(int argc, char** argv) {
         }
     }
 
-    Race five(5);
-    Race hundred(100), thousand(1000);
+    Comparison five(5);
+    Comparison hundred(100), thousand(1000);
     Rates crashes;
     TrialTable table;
     table.resize(200);

@@ -1,5 +1,5 @@
-// A whole election of Chang and Roberts on a large ring in random order: how long, how much memory,
-// and whether it took exactly the messages that the order asks for.
+// Measures the time and memory of a whole Chang-Roberts election on a large ring in random order.
+// It also checks that the number of messages is exactly the one that the order implies.
 //
 //     ring_election [nodes [shuffle]]
 #include <chrono>
@@ -17,22 +17,22 @@ namespace {
 
 using namespace electionlab;
 
-/// An id travels to the next greater one clockwise, the greatest all the way round: the sum of
-/// these distances, each id looked at twice.
+/// Returns the expected number of messages. Each id travels clockwise to the next greater id, and
+/// the greatest travels around the whole ring. A stack sums these distances in linear time.
 std::int64_t messages_by_order(const std::vector<NodeId>& clockwise) {
     const std::size_t n = clockwise.size();
     std::int64_t sum = 0;
-    std::vector<std::size_t> under_way;  // positions whose ids met no greater one yet; ids descend
+    std::vector<std::size_t> in_flight;  // positions whose ids have not met a greater one yet
     for (std::size_t at = 0; at < 2 * n; ++at) {
-        while (!under_way.empty() && clockwise[under_way.back()] < clockwise[at % n]) {
-            sum += static_cast<std::int64_t>(at - under_way.back());
-            under_way.pop_back();
+        while (!in_flight.empty() && clockwise[in_flight.back()] < clockwise[at % n]) {
+            sum += static_cast<std::int64_t>(at - in_flight.back());
+            in_flight.pop_back();
         }
         if (at < n) {
-            under_way.push_back(at);
+            in_flight.push_back(at);
         }
     }
-    return sum + static_cast<std::int64_t>(n);  // the greatest id is left
+    return sum + static_cast<std::int64_t>(n);  // the greatest id travels around the whole ring
 }
 
 std::int64_t sent(const Value& traffic, const char* kind) {
@@ -59,7 +59,7 @@ int main(int argc, char** argv) {
     options.prepare(nodes);
     const std::int64_t expected = messages_by_order(options.clockwise());
     const std::int64_t messages = sent(cluster->traffic(), "Election");
-    double mean = 0;  // n H_n
+    double mean = 0;  // the average over all orders: n times the harmonic number H_n
     for (NodeId k = nodes; k > 0; --k) {
         mean += static_cast<double>(nodes) / k;
     }

@@ -1,5 +1,5 @@
-// The least that a call from Python can cost which returns a small struct through pybind11: the
-// measure for Cluster.step().
+// The cheapest possible pybind11 call that returns a small struct, as the baseline for
+// Cluster.step().
 #include <cstdint>
 #include <optional>
 

@@ -1,16 +1,16 @@
-// Figure 16's experiment written by hand, and good for nothing else: what a program can do that
-// knows the protocol, the fault and the latencies beforehand.
+// A special-purpose simulator for the experiment in Figure 16 of the Raft paper. It shows how fast
+// a program can be if the protocol, the fault and the latencies are fixed in advance.
 //
 //     figure16 TRIALS [delay_ms [write_ms [seed [low_ms [high_ms [FILE]]]]]]
 //
-// Five servers have just handled a heartbeat; the leader crashes within the next half of the
-// minimum timeout. Two of the four survivors have shorter logs. A trial ends when all four name a
-// new leader. A message takes `delay_ms`, a durable write `write_ms`, in which its server handles
-// nothing. FILE gets the times since the crash as doubles, in ms.
+// Five servers have just handled a heartbeat, and the leader crashes within half of the minimum
+// timeout. Two of the four survivors have shorter logs. A trial ends when all four follow a new
+// leader. A message takes `delay_ms`. A durable write takes `write_ms` and blocks its server. FILE
+// receives each trial's time since the crash, as a double in ms.
 //
-// What it may leave out because latencies are constant and a round trip is short beside a
-// heartbeat: messages to the dead, answers to heartbeats, a second heartbeat, and a heap: what is
-// under way is nearly sorted, so the next event is found at the end of an array.
+// Latencies are constant and a round trip is much shorter than the heartbeat interval. So the
+// program leaves out messages to the crashed leader, replies to heartbeats and any second
+// heartbeat. It needs no heap either, because events are created in nearly sorted order.
 #include <array>
 #include <chrono>
 #include <cstdint>
@@ -22,7 +22,7 @@ namespace {
 
 using Nanoseconds = std::int64_t;
 constexpr Nanoseconds never = INT64_MAX;
-constexpr int survivors = 4, votes_needed = 3, nobody = -1;
+constexpr int survivors = 4, votes_needed = 3, no_server = -1;
 constexpr bool has_long_log[survivors] = {true, true, false, false};
 
 /// Steele, Lea and Flood's SplitMix64.
@@ -50,19 +50,20 @@ enum class Role : std::uint8_t { follower, candidate, leader };
 
 struct Event {
     Nanoseconds at;
-    std::int32_t term;  // of a timeout: which arming
+    std::int32_t term;  // for a timeout, the value of `armed` when the timer was set
     Kind kind;
     std::int8_t from, to;
 };
 
-/// Events to come, the latest first. Newcomers are nearly always among the latest.
-class Line {
+/// The pending events in a sorted array. Insertion is fast, because a new event nearly always
+/// belongs at the end.
+class EventQueue {
  public:
-    void clear() { first_ = last_ = room / 2; }
+    void clear() { first_ = last_ = capacity / 2; }
     [[nodiscard]] Nanoseconds next() const { return first_ == last_ ? never : events_[first_].at; }
     Event pop() { return events_[first_++]; }
     void push(const Event& event) {
-        if (last_ == room) {
+        if (last_ == capacity) {
             compact();
         }
         std::size_t hole = last_++;
@@ -73,10 +74,10 @@ class Line {
     }
 
  private:
-    static constexpr std::size_t room = 256;
+    static constexpr std::size_t capacity = 256;
     void compact() {
         if (first_ == 0) {
-            std::abort();  // 256 messages among four servers
+            std::abort();  // the queue is full, which four servers should never cause
         }
         for (std::size_t i = first_; i < last_; ++i) {
             events_[i - first_] = events_[i];
@@ -84,7 +85,7 @@ class Line {
         last_ -= first_;
         first_ = 0;
     }
-    std::array<Event, room> events_;
+    std::array<Event, capacity> events_;
     std::size_t first_ = 0, last_ = 0;
 };
 
@@ -101,21 +102,22 @@ class Experiment {
                std::uint64_t seed)
         : delay_(delay), write_(write), low_(low), high_(high), random_(seed) {}
 
-    /// Time from the crash until all survivors name a new leader, ns.
+    /// Runs one trial, and returns the nanoseconds from the crash until all survivors follow a new
+    /// leader.
     Nanoseconds trial() {
         const Nanoseconds crash = random_.between(0, low_ / 2);
-        line_.clear();
+        queue_.clear();
         for (Server& s : servers_) {
-            s = {random_.between(low_, high_), 0, 1, 0, nobody, nobody, 0, Role::follower};
+            s = {random_.between(low_, high_), 0, 1, 0, no_server, no_server, 0, Role::follower};
         }
         for (;;) {
             int first = 0;
             for (int i = 1; i < survivors; ++i) {
                 first = servers_[i].timeout < servers_[first].timeout ? i : first;
             }
-            if (servers_[first].timeout < line_.next()) {
+            if (servers_[first].timeout < queue_.next()) {
                 expire(first);
-            } else if (handle(line_.pop())) {
+            } else if (handle(queue_.pop())) {
                 return now_ - crash;
             }
         }
@@ -125,12 +127,12 @@ class Experiment {
     void expire(int self) {
         Server& s = servers_[self];
         now_ = s.timeout;
-        if (s.busy_until > now_) {  // it waits its turn, and lapses if it is set anew meanwhile
-            line_.push(
-                {s.busy_until, s.armed, Kind::timeout, nobody, static_cast<std::int8_t>(self)});
+        if (s.busy_until > now_) {  // queue the timeout; resetting the timer meanwhile cancels it
+            queue_.push(
+                {s.busy_until, s.armed, Kind::timeout, no_server, static_cast<std::int8_t>(self)});
             s.timeout = never;
         } else {
-            stand(s, self);
+            become_candidate(s, self);
         }
     }
 
@@ -139,41 +141,41 @@ class Experiment {
         ++s.armed;
     }
 
-    void stand(Server& s, int self) {
+    void become_candidate(Server& s, int self) {
         s.role = Role::candidate;
         ++s.term;
         s.voted_for = static_cast<std::int8_t>(self);
-        s.leader = nobody;
+        s.leader = no_server;
         s.votes = 1;
         s.busy_until = now_ + write_;
         arm(s);
-        tell_all(self, Kind::request, s.busy_until);
+        broadcast(self, Kind::request, s.busy_until);
     }
 
-    void tell_all(int self, Kind kind, Nanoseconds leaves) {
+    void broadcast(int self, Kind kind, Nanoseconds leaves) {
         for (int to = 0; to < survivors; ++to) {
             if (to != self) {
-                tell(self, to, kind, leaves);
+                send(self, to, kind, leaves);
             }
         }
     }
-    void tell(int self, int to, Kind kind, Nanoseconds leaves) {
-        line_.push({leaves + delay_, servers_[self].term, kind, static_cast<std::int8_t>(self),
-                    static_cast<std::int8_t>(to)});
+    void send(int self, int to, Kind kind, Nanoseconds leaves) {
+        queue_.push({leaves + delay_, servers_[self].term, kind, static_cast<std::int8_t>(self),
+                     static_cast<std::int8_t>(to)});
     }
 
-    /// True when all survivors name one leader.
+    /// Handles one event. Returns true once all survivors follow the same leader.
     bool handle(Event e) {
         now_ = e.at;
         Server& s = servers_[e.to];
         if (s.busy_until > now_) {
             e.at = s.busy_until;
-            line_.push(e);
+            queue_.push(e);
             return false;
         }
         if (e.kind == Kind::timeout) {
             if (e.term == s.armed) {
-                stand(s, e.to);
+                become_candidate(s, e.to);
             }
             return false;
         }
@@ -184,20 +186,20 @@ class Experiment {
             }
             s.term = e.term;
             s.role = Role::follower;
-            s.voted_for = s.leader = nobody;
+            s.voted_for = s.leader = no_server;
             writes = true;
         }
         bool grants = false;
         switch (e.kind) {
             case Kind::request:
-                if (e.term == s.term && (s.voted_for == nobody || s.voted_for == e.from) &&
+                if (e.term == s.term && (s.voted_for == no_server || s.voted_for == e.from) &&
                     (has_long_log[e.from] || !has_long_log[e.to])) {
                     s.voted_for = e.from;
                     grants = writes = true;
                     arm(s);
                 }
                 s.busy_until = writes ? now_ + write_ : s.busy_until;
-                tell(e.to, e.from, grants ? Kind::granted : Kind::refused,
+                send(e.to, e.from, grants ? Kind::granted : Kind::refused,
                      now_ + (writes ? write_ : 0));
                 return false;
             case Kind::granted:
@@ -206,7 +208,7 @@ class Experiment {
                     s.leader = e.to;
                     s.timeout = never;
                     ++s.armed;
-                    tell_all(e.to, Kind::heartbeat, now_);
+                    broadcast(e.to, Kind::heartbeat, now_);
                 }
                 break;
             case Kind::heartbeat:
@@ -214,7 +216,7 @@ class Experiment {
                     s.role = Role::follower;
                     s.leader = e.from;
                     arm(s);
-                    return all_name(e.from);
+                    return all_follow(e.from);
                 }
                 break;
             case Kind::refused:
@@ -225,7 +227,7 @@ class Experiment {
         return false;
     }
 
-    [[nodiscard]] bool all_name(std::int8_t leader) const {
+    [[nodiscard]] bool all_follow(std::int8_t leader) const {
         bool all = servers_[leader].role == Role::leader;
         for (const Server& s : servers_) {
             all = all && s.leader == leader;
@@ -236,7 +238,7 @@ class Experiment {
     Nanoseconds delay_, write_, low_, high_, now_ = 0;
     Random random_;
     std::array<Server, survivors> servers_{};
-    Line line_;
+    EventQueue queue_;
 };
 
 Nanoseconds from_ms(double ms) { return static_cast<Nanoseconds>(ms * 1e6); }

@@ -1,6 +1,6 @@
-// The reference model searched by a program written for it alone: three nodes, terms up to 2, no
-// faults. A state is 16 bytes: three nodes of 9 bits, and the messages in flight, a byte each, in
-// descending order. What is kept of a state is its fingerprint, its number and its parent's.
+// A special-purpose model checker for the reference model with three nodes, terms up to 2 and no
+// faults. A state takes 16 bytes: 9 bits for each node, and one byte for each message in flight, in
+// descending order. The visited set stores a state's fingerprint, its id and its parent's id.
 //
 //     packed T          prints: states, transitions, terminal states, seconds, peak bytes
 #include <bit>
@@ -16,12 +16,13 @@
 namespace {
 
 __extension__ typedef unsigned __int128
-    State;  // bytes 0 to 11: messages, 0 where there is none; above: nodes
+    State;  // Bytes 0 to 11 hold the messages (0 means none), and the higher bits hold the nodes.
 constexpr int messages_end = 96;
 
 enum Role : unsigned { follower, candidate, leader };
 
-// term: 2 bits, role: 2, voted_for: 2 (node i is i + 1, nobody 0), votes: 3
+// A node is packed as 2 bits of term, 2 of role, 2 of voted_for (node i is i + 1, none is 0) and 3
+// of votes.
 struct Node {
     unsigned term, role, voted_for, votes;
 };
@@ -35,12 +36,14 @@ State with(State s, unsigned i, Node n) {
     return (s & ~(State{0x1ff} << shift)) | State{bits} << shift;
 }
 
-// sender: 2 bits, receiver: 2, reply: 1, term: 2 (never 0), granted: 1
+// Packs a message into a byte: 1 bit for reply, 2 for sender, 2 for receiver, 2 for the term (never
+// 0) and 1 for granted.
 unsigned message(unsigned from, unsigned to, unsigned term, bool reply, bool granted) {
     return from << 5 | to << 3 | term << 1 | unsigned{reply} << 7 | unsigned{granted};
 }
 
-// How many of eight bytes are at least `code`; no byte of a word has its highest bit set in `low`.
+// Counts the bytes of `word` that are at least `code`. It compares the low 7 bits and the top bit
+// of each byte separately.
 unsigned at_least(std::uint64_t word, unsigned code) {
     constexpr std::uint64_t ones = 0x0101'0101'0101'0101, tops = ones << 7;
     const std::uint64_t low = word & ~tops, wanted = ones * (code & 0x7f);
@@ -105,13 +108,14 @@ std::uint64_t fingerprint(State s) {
         return z ^ (z >> 31);
     };
     const auto low = static_cast<std::uint64_t>(s), high = static_cast<std::uint64_t>(s >> 64);
-    return mix(low + 0x9e37'79b9'7f4a'7c15 * mix(high + 1)) | 1;  // 0 is a free place
+    // never 0, which marks an empty slot
+    return mix(low + 0x9e37'79b9'7f4a'7c15 * mix(high + 1)) | 1;
 }
 
 class Visited {
  public:
     void prefetch(std::uint64_t f) const { __builtin_prefetch(&fingerprints_[f >> shift_]); }
-    /// Whether it was not there yet; then its number is the last one.
+    /// Adds a fingerprint with the next free id. Returns false if it was already in the set.
     bool add(std::uint64_t f, std::uint32_t parent) {
         std::size_t i = f >> shift_;
         for (; fingerprints_[i] != 0; i = (i + 1) & (fingerprints_.size() - 1)) {
@@ -167,15 +171,15 @@ int main(int argc, char** argv) {
         std::uint64_t fingerprint;
         std::uint32_t parent;
     };
-    // States that wait for their place in the table to come from memory, first in first out.
-    constexpr std::size_t most = 32;
-    Waiting ring[most];
+    // A FIFO queue of states whose hash slots are being prefetched.
+    constexpr std::size_t capacity = 32;
+    Waiting ring[capacity];
     std::size_t first = 0, last = 0;
     Visited visited;
     std::vector<State> level{0}, next;
     std::uint64_t transitions = 0, terminal = 0, violations = 0;
     const auto look_up = [&] {
-        const Waiting& w = ring[first++ % most];
+        const Waiting& w = ring[first++ % capacity];
         if (visited.add(w.fingerprint, w.parent)) {
             next.push_back(w.state);
             violations += !one_leader_per_term(w.state);
@@ -187,10 +191,10 @@ int main(int argc, char** argv) {
         for (const State s : level) {
             const std::uint64_t before = transitions;
             const auto found = [&](State state) {
-                if (last - first == most) {
+                if (last - first == capacity) {
                     look_up();
                 }
-                Waiting& w = ring[last++ % most];
+                Waiting& w = ring[last++ % capacity];
                 w = {state, fingerprint(state), number};
                 visited.prefetch(w.fingerprint);
                 ++transitions;
@@ -207,7 +211,7 @@ int main(int argc, char** argv) {
                 if (code == 0) {
                     break;
                 }
-                if (code != previous) {  // not another copy
+                if (code != previous) {  // a copy of the previous message gives the same step
                     found(deliver(s, place, code));
                 }
                 previous = code;

@@ -5,7 +5,7 @@
 // The protocol keeps one `PeerWatch` and one timer for each peer:
 //
 //     on_start    effects.set_timer(Timer::suspect, peer, watch.begin(options, clock))
-//     heartbeat   if (const auto patience = watch.heard(options, number, clock)) { set_timer ... }
+//     heartbeat   if (const auto timeout = watch.heard(options, number, clock)) { set_timer ... }
 //     timer       watch.suspect()
 //
 // Heartbeats are numbered. Heartbeat i is sent when the sender's clock shows i heartbeat intervals.

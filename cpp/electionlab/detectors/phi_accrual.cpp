@@ -63,9 +63,9 @@ double PhiAccrual::phi(Instant now, const Options& options) const {
 // between 1 ns and `longest_duration`.
 Instant PhiAccrual::trusted_until(const Options& options) const {
     const double z = static_cast<double>(nano_deviations) * 1e-9;
-    const double patience =
+    const double wait =
         mean_ns() + static_cast<double>(options.acceptable_pause.ns) + z * deviation_ns(options);
-    const double bounded = std::clamp(patience, 1.0, static_cast<double>(longest_duration.ns));
+    const double bounded = std::clamp(wait, 1.0, static_cast<double>(longest_duration.ns));
     return last + Duration{static_cast<std::int64_t>(std::ceil(bounded))};
 }
 

@@ -25,7 +25,7 @@ TEST_CASE("catalog: has each protocol once, under its own name", "[catalog]") {
     CHECK(names.count("raft") + names.count("bully") + names.count("ring") == 3);
 }
 
-TEST_CASE("catalog: an unknown name is refused with the names there are", "[catalog][errors]") {
+TEST_CASE("catalog: the error for an unknown protocol lists the known ones", "[catalog][errors]") {
     CHECK_THROWS_WITH(find_protocol("rafft"), contains("protocol='rafft'") &&
                                                   contains("did you mean 'raft'?") &&
                                                   contains("'bully', 'ring', "));
@@ -45,7 +45,8 @@ TEST_CASE("catalog: a cluster's size is checked", "[catalog][errors]") {
     CHECK(entry.make_cluster(Dict{}, most, Dict{}, false)->members() == most);
 }
 
-TEST_CASE("catalog: a bad configuration is refused by name", "[catalog][errors]") {
+TEST_CASE("catalog: the error for an invalid configuration names the setting",
+          "[catalog][errors]") {
     const auto make = [](const Value& config) {
         return find_protocol("raft").make_cluster(Dict{}, 3, config, true);
     };
@@ -85,7 +86,7 @@ TEST_CASE("catalog: a configuration is read back as it was written", "[catalog][
     CHECK(s->trace().hash() == again->trace().hash());
 }
 
-TEST_CASE("catalog: large clusters work, too", "[catalog][scale]") {
+TEST_CASE("catalog: a Raft cluster of 300 nodes elects a leader", "[catalog][scale]") {
     Story s("raft", 300, Dict{{"election_timeout_ms", List{150, 3000}}}, Dict{}, false);
     CHECK(s.until_agreement(20'000));
     CHECK(s.violations() == 0);

@@ -1,4 +1,4 @@
-// The scenario files: this runner and the Python one must print the same bytes.
+// Runs the scenario files. This runner and the Python one must print the same bytes.
 #include "electionlab/catalog/scenario.h"
 
 #include <filesystem>
@@ -35,7 +35,7 @@ std::string read(const std::filesystem::path& path) {
 
 }  // namespace
 
-TEST_CASE("scenario: every file holds", "[scenario]") {
+TEST_CASE("scenario: every scenario file passes", "[scenario]") {
     const auto files = scenario_files();
     REQUIRE(files.size() >= 12);
     for (const auto& path : files) {
@@ -45,13 +45,13 @@ TEST_CASE("scenario: every file holds", "[scenario]") {
     }
 }
 
-TEST_CASE("scenario: a wrong output is replaced by the true one", "[scenario]") {
+TEST_CASE("scenario: a wrong output is replaced by the actual one", "[scenario]") {
     const std::string head = "cluster bully nodes=3 delay_ms=10\nrun agreement\nleaders\n----\n";
     CHECK(run_scenario(head + "node 1 acts as leader\n") ==
           head + "node 3 acts as leader; all live nodes agree: yes\n");
 }
 
-TEST_CASE("scenario: the caller is asked now and then, and may end it", "[scenario]") {
+TEST_CASE("scenario: the callback runs between batches, and can abort the scenario", "[scenario]") {
     const std::string text = read(ELECTIONLAB_TESTS_DIR "/scenarios/bully/textbook.scenario");
     int asked = 0;
     const NextStretch next = [&]() -> std::int64_t {
@@ -64,8 +64,8 @@ TEST_CASE("scenario: the caller is asked now and then, and may end it", "[scenar
     CHECK_THROWS_AS(run_scenario(text, end), std::runtime_error);
 }
 
-TEST_CASE("scenario: a bad directive is refused with its line", "[scenario][format]") {
-    const char* bad[] = {"crash 3\n----\n",  // before the cluster
+TEST_CASE("scenario: the error for an invalid directive names its line", "[scenario][format]") {
+    const char* bad[] = {"crash 3\n----\n",  // an action before the `cluster` directive
                          "cluster raft nodes=0\n----\n",
                          "cluster raft nodes=-3\n----\n",
                          "cluster raft\n----\n",
@@ -91,7 +91,7 @@ TEST_CASE("scenario: a bad directive is refused with its line", "[scenario][form
     }
 }
 
-TEST_CASE("scenario: one without a cluster says nothing and is refused", "[scenario][format]") {
+TEST_CASE("scenario: a scenario without a cluster is rejected", "[scenario][format]") {
     for (const char* text : {"", "\n", "# a comment\n\n"}) {
         CAPTURE(text);
         CHECK_THROWS_WITH(run_scenario(text), contains("cluster PROTOCOL nodes=N"));

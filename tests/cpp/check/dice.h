@@ -1,4 +1,4 @@
-// Seeded choices for tests that make up random checks.
+// Seeded random choices for tests that generate random check requests.
 #pragma once
 
 #include <cstdint>

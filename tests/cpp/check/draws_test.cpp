@@ -10,7 +10,7 @@
 using namespace electionlab;
 using namespace electionlab::check;
 
-TEST_CASE("draws: a stream can be made to say what is wanted, and a seed be found that does",
+TEST_CASE("draws: a stream yields the chosen value, and a seed is found for given draws",
           "[check][draws]") {
     for (std::uint32_t choices = 1; choices <= 16; ++choices) {
         for (std::uint32_t choice = 0; choice < choices; ++choice) {
@@ -29,5 +29,5 @@ TEST_CASE("draws: a stream can be made to say what is wanted, and a seed be foun
         const auto stream = random_stream(trial_key(*seed, 0), d.node, Purpose::protocol, d.life);
         CHECK(scale_word(stream.word(d.index), d.choices) == d.choice);
     }
-    CHECK_FALSE(seed_that_draws(draws, *seed));  // the first
+    CHECK_FALSE(seed_that_draws(draws, *seed));  // no smaller seed makes these draws
 }

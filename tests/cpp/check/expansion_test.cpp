@@ -15,8 +15,8 @@ using namespace electionlab::check;
 
 namespace {
 
-// A check with faults and bounds of all kinds, now and then.
-Value any_request(Dice& dice, bool knows_stale) {
+// Returns a request with a random selection of faults, bounds and network model.
+Value random_check_request(Dice& dice, bool knows_stale) {
     Value::Dict faults, bounds{{"epoch", 2}};
     for (const char* fault : {"crashes", "restarts", "reboots", "lost_disks", "losses",
                               "duplicates", "pauses", "partitions"}) {
@@ -52,9 +52,9 @@ bool same(const Transition& a, const Transition& b) {
 
 }  // namespace
 
-// Most fingerprints are worked out from what a step adds and takes away; without shortcuts the
-// state is made instead, and its parts are summed up.
-TEST_CASE("space: each step leads to the same fingerprint with and without shortcuts",
+// The fast paths compute a fingerprint incrementally. Without them, the successor state is built
+// and hashed from scratch.
+TEST_CASE("space: each step leads to the same fingerprint with and without the fast paths",
           "[check][expansion]") {
     for (const char* const protocol : {"raft", "bully", "paxos", "itai_rodeh"}) {
         const CatalogEntry& entry = find_protocol(protocol);
@@ -63,7 +63,7 @@ TEST_CASE("space: each step leads to the same fingerprint with and without short
             CAPTURE(protocol, seed);
             Dice dice(static_cast<std::uint64_t>(seed));
             const auto plain = entry.make_rules(Value::Dict{}, 3, {});
-            Request request = Request::from_value(any_request(dice, plain->knows_stale()),
+            Request request = Request::from_value(random_check_request(dice, plain->knows_stale()),
                                                   entry.describe(), 3, plain->actors());
             const auto rules = entry.make_rules(Value::Dict{}, 3, request.rules);
             request.space.symmetry = rules->symmetric() && !request.space.timing &&

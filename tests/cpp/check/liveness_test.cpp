@@ -25,7 +25,8 @@ struct TokenOptions {
     void validate(NodeId) const {}
 };
 
-// A token goes round for ever, unless a timer ends it.
+// A protocol that passes a token around a ring forever. Optionally, a timer makes node 1 leader,
+// which is the goal.
 struct Token {
     using Options = TokenOptions;
     struct Pass {
@@ -74,7 +75,7 @@ const Predicate ended{"ended", [](const Space& space, GlobalState state) {
                           return space.node(state, 1).view.leads();
                       }};
 
-LivenessResult ask(bool ends, SpaceSettings settings = {}) {
+LivenessResult check_token_ring(bool ends, SpaceSettings settings = {}) {
     TokenOptions options;
     options.ends = ends;
     const auto rules = make_protocol_rules(protocol_of<Token>(),
@@ -85,9 +86,9 @@ LivenessResult ask(bool ends, SpaceSettings settings = {}) {
 
 }  // namespace
 
-TEST_CASE("liveness: a circle that may go on for ever is found, and can be walked",
+TEST_CASE("liveness: a fair cycle is found, and it returns to its first state",
           "[check][liveness]") {
-    const LivenessResult result = ask(false);
+    const LivenessResult result = check_token_ring(false);
     CHECK(result.exhausted);
     CHECK(result.states == 3);
     REQUIRE(result.counterexample);
@@ -97,40 +98,42 @@ TEST_CASE("liveness: a circle that may go on for ever is found, and can be walke
     CHECK(cycle.states.front() == cycle.states.back());
 }
 
-TEST_CASE("liveness: no circle is fair in which a timer that can always fire never does",
+TEST_CASE("liveness: a cycle is unfair if an enabled timer never fires in it",
           "[check][liveness]") {
-    const LivenessResult result = ask(true);
+    const LivenessResult result = check_token_ring(true);
     CHECK(result.exhausted);
     CHECK_FALSE(result.counterexample);
     CHECK(result.bounds_hit.empty());
 }
 
-TEST_CASE("liveness: faults need not happen, and need not end but for pauses and cuts",
+TEST_CASE("liveness: a pause must end, but a crash or a loss may be permanent",
           "[check][liveness]") {
     SpaceSettings pauses;
     pauses.budget.pauses = 1;
-    CHECK_FALSE(ask(true, pauses).counterexample);
+    CHECK_FALSE(check_token_ring(true, pauses).counterexample);
     SpaceSettings crashes;
     crashes.budget.crashes = 1;
-    REQUIRE(ask(true, crashes).counterexample);
-    SpaceSettings losses;  // the token may be lost, and the timer still fires
+    REQUIRE(check_token_ring(true, crashes).counterexample);
+    SpaceSettings losses;  // even if the token is lost, the timer still fires
     losses.budget.losses = 1;
-    CHECK_FALSE(ask(true, losses).counterexample);
-    const LivenessResult lost = ask(false, losses);
+    CHECK_FALSE(check_token_ring(true, losses).counterexample);
+    const LivenessResult lost = check_token_ring(false, losses);
     REQUIRE(lost.counterexample);
-    CHECK(lost.counterexample->prefix.steps.size() == 1);  // lost at once: the nearest end
+    // The shortest counterexample loses the token in its first step.
+    CHECK(lost.counterexample->prefix.steps.size() == 1);
     CHECK(lost.counterexample->cycle.steps.empty());
 }
 
-TEST_CASE("liveness: with time, time must pass", "[check][liveness][time]") {
+TEST_CASE("liveness: with timing, a fair run lets time pass", "[check][liveness][time]") {
     SpaceSettings settings;
     settings.timing = Timing{us(250), {us(0), us(250)}, 0};
-    // The token may go round without end in no time; but a tick can then always be taken.
-    CHECK_FALSE(ask(true, settings).counterexample);
-    REQUIRE(ask(false, settings).counterexample);
+    // The token can circulate forever without time passing, but that is unfair, because a tick
+    // stays enabled.
+    CHECK_FALSE(check_token_ring(true, settings).counterexample);
+    REQUIRE(check_token_ring(false, settings).counterexample);
 }
 
-TEST_CASE("liveness: where a bound cuts steps off no run is reported",
+TEST_CASE("liveness: a run is not reported if a bound cuts off its next steps",
           "[check][liveness][bounds]") {
     const auto rules = make_protocol_rules(
         protocol_of<reference::Model>(), std::make_shared<const reference::ModelOptions>(), 3, {});
@@ -143,13 +146,14 @@ TEST_CASE("liveness: where a bound cuts steps off no run is reported",
                           }};
     const LivenessResult result = search_lasso(space, leads, {});
     CHECK(result.exhausted);
-    CHECK_FALSE(result.counterexample);  // votes may be split; who knows what term 2 brings
+    // The votes may split in term 1, but the bound hides whether term 2 elects a leader.
+    CHECK_FALSE(result.counterexample);
     CHECK(result.bounds_hit == std::vector<std::string>{"epoch"});
 }
 
 namespace {
 
-const Predicate somebody_leads{"a leader", [](const Space& space, GlobalState state) {
+const Predicate any_node_leads{"a leader", [](const Space& space, GlobalState state) {
                                    bool leads = false;
                                    for (NodeId node = 1; node <= space.actors(); ++node) {
                                        leads = leads || space.node(state, node).view.leads();
@@ -157,9 +161,9 @@ const Predicate somebody_leads{"a leader", [](const Space& space, GlobalState st
                                    return leads;
                                }};
 
-// One node that stands again and again, in ever higher terms: `leads_in` of them is special, or
-// every second.
-struct StubbornOptions {
+// A single node that runs for election again and again, in ever higher terms. The options make it
+// depend on absolute terms: it leads in term `leads_in`, or notices every second term.
+struct EndlessCandidateOptions {
     std::int64_t leads_in = 0;
     bool every_second = false;
     template <class Self, class Visit>
@@ -170,8 +174,8 @@ struct StubbornOptions {
     void validate(NodeId) const {}
 };
 
-struct Stubborn {
-    using Options = StubbornOptions;
+struct EndlessCandidate {
+    using Options = EndlessCandidateOptions;
     struct Nothing {
         EL_FIELDS(Nothing)
     };
@@ -184,7 +188,7 @@ struct Stubborn {
         bool second = false;
         EL_FIELDS(Memory, term, second)
     };
-    using State = electionlab::State<Stubborn>;
+    using State = electionlab::State<EndlessCandidate>;
     using Context = electionlab::Context<Options>;
     using Effects = electionlab::Effects<Message>;
     enum class Timer : std::uint8_t { election };
@@ -206,8 +210,8 @@ struct Stubborn {
                 no_node, s.memory.term};
     }
     static About about() {
-        return {.name = "stubborn",
-                .title = "Stands for ever",
+        return {.name = "endless_candidate",
+                .title = "Runs for election forever",
                 .source = "for tests",
                 .assumptions = "none",
                 .cost = "none",
@@ -221,22 +225,23 @@ struct Stubborn {
     }
 };
 
-struct Asked {
+struct LivenessCheck {
     std::unique_ptr<Rules> rules;
     std::unique_ptr<Space> space;
     LivenessResult result;
 };
 
 template <class P>
-Asked ask_for_leader(const typename P::Options& options, NodeId nodes, SpaceSettings settings) {
+LivenessCheck check_eventual_leader(const typename P::Options& options, NodeId nodes,
+                                    SpaceSettings settings) {
     RulesRequest request;
     request.shifts = true;
-    Asked asked;
-    asked.rules = make_protocol_rules(
+    LivenessCheck outcome;
+    outcome.rules = make_protocol_rules(
         protocol_of<P>(), std::make_shared<const typename P::Options>(options), nodes, request);
-    asked.space = std::make_unique<Space>(*asked.rules, std::move(settings));
-    asked.result = search_lasso(*asked.space, somebody_leads, {});
-    return asked;
+    outcome.space = std::make_unique<Space>(*outcome.rules, std::move(settings));
+    outcome.result = search_lasso(*outcome.space, any_node_leads, {});
+    return outcome;
 }
 
 std::string failure_of(const LivenessResult& result) {
@@ -252,7 +257,7 @@ std::string failure_of(const LivenessResult& result) {
 
 }  // namespace
 
-TEST_CASE("liveness: a circle may lead to the same state in higher epochs",
+TEST_CASE("liveness: a cycle may return to the same state with higher epochs",
           "[check][liveness][epochs]") {
     const NodeId nodes = GENERATE(NodeId{2}, NodeId{3});
     CAPTURE(nodes);
@@ -260,21 +265,22 @@ TEST_CASE("liveness: a circle may lead to the same state in higher epochs",
     settings.bounds.epoch = 2;
     settings.bounds.copies = 1;
     settings.bounds.messages = nodes == 2 ? 2 : 4;
-    const auto [rules, space, result] = ask_for_leader<reference::Model>({}, nodes, settings);
+    const auto [rules, space, result] =
+        check_eventual_leader<reference::Model>({}, nodes, settings);
     REQUIRE(result.counterexample);
     const Lasso& lasso = *result.counterexample;
     REQUIRE(lasso.shift > 0);
     std::vector<std::uint32_t> raised = lasso.cycle.states.front();
     space->raise(raised, lasso.shift);
     CHECK(lasso.cycle.states.back() == raised);
-    // Six rounds on, all epochs have risen six times, and nobody has led.
+    // After six rounds, all epochs have risen by six times the shift, and no node has led.
     const Path far = unroll(*space, lasso, 6);
     CHECK(far.steps.size() == lasso.prefix.steps.size() + 6 * lasso.cycle.steps.size());
     raised = lasso.cycle.states.front();
     space->raise(raised, 6 * lasso.shift);
     CHECK(far.states.back() == raised);
     for (const auto& state : far.states) {
-        CHECK_FALSE(somebody_leads.holds(*space, state));
+        CHECK_FALSE(any_node_leads.holds(*space, state));
     }
     for (NodeId node = 1; node <= nodes; ++node) {
         const Epoch before = space->node(lasso.cycle.states.front(), node).view.epoch;
@@ -282,33 +288,38 @@ TEST_CASE("liveness: a circle may lead to the same state in higher epochs",
     }
 }
 
-TEST_CASE("liveness: one node is enough to stand for ever", "[check][liveness][epochs]") {
-    const auto [rules, space, result] = ask_for_leader<Stubborn>({}, 1, {});
+TEST_CASE("liveness: a single node that runs for election forever is a counterexample",
+          "[check][liveness][epochs]") {
+    const auto [rules, space, result] = check_eventual_leader<EndlessCandidate>({}, 1, {});
     REQUIRE(result.counterexample);
     CHECK(result.counterexample->shift == 1);
     CHECK(result.counterexample->cycle.steps.size() == 1);
     CHECK(result.exhausted);
-    CHECK(result.states == 3);  // before its first term; in it; in any later one
+    CHECK(result.states == 3);  // before term 1, in term 1, and in any later term
     CHECK(result.bounds_hit.empty());
 }
 
-TEST_CASE("liveness: what is declared to be an epoch and is none is told of",
+TEST_CASE("liveness: a field that is wrongly declared as an epoch raises an error",
           "[check][liveness][epochs]") {
-    StubbornOptions in_the_fourth;
-    in_the_fourth.leads_in = 4;  // no state that the search looks at shows it: the repetition does
-    const auto [rules, space, result] = ask_for_leader<Stubborn>(in_the_fourth, 1, {});
+    EndlessCandidateOptions in_the_fourth;
+    // The search never reaches term 4, but the replay of the cycle does.
+    in_the_fourth.leads_in = 4;
+    const auto [rules, space, result] =
+        check_eventual_leader<EndlessCandidate>(in_the_fourth, 1, {});
     CHECK_FALSE(result.counterexample);
     CHECK(failure_of(result) ==
-          "stubborn: the fields declared by is_epoch do not behave like epochs: a run that was "
+          "endless_candidate: the fields declared by is_epoch do not behave like epochs: a run "
+          "that was "
           "found cannot be replayed with the actual epochs");
-    StubbornOptions parity;
+    EndlessCandidateOptions parity;
     parity.every_second =
-        true;  // a handler that is run again in a higher epoch does something else
-    CHECK(failure_of(ask_for_leader<Stubborn>(parity, 1, {}).result) ==
-          "stubborn: the fields declared by is_epoch do not behave like epochs: node 1 acts "
-          "differently when all of them are increased");
-    StubbornOptions second;
-    second.leads_in = 2;  // the goal itself depends on the number
-    CHECK(failure_of(ask_for_leader<Stubborn>(second, 1, {}).result).find("a leader: depends") ==
-          0);
+        true;  // The handler behaves differently when it is rerun with a higher epoch.
+    CHECK(
+        failure_of(check_eventual_leader<EndlessCandidate>(parity, 1, {}).result) ==
+        "endless_candidate: the fields declared by is_epoch do not behave like epochs: node 1 acts "
+        "differently when all of them are increased");
+    EndlessCandidateOptions second;
+    second.leads_in = 2;  // the goal itself depends on the absolute term
+    CHECK(failure_of(check_eventual_leader<EndlessCandidate>(second, 1, {}).result)
+              .find("a leader: depends") == 0);
 }

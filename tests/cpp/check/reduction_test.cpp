@@ -1,4 +1,5 @@
-// The reductions against the plain search, on protocols whose rules are drawn at random.
+// Compares the reduced searches with the plain search, on protocols whose rules are drawn at
+// random.
 #include <algorithm>
 #include <map>
 #include <memory>
@@ -33,7 +34,7 @@ struct RandomOptions {
     void validate(NodeId) const {}
 };
 
-// The seed decides what a node does for each combination of state and input.
+// A protocol whose seed decides what a node does for each combination of state and input.
 struct Random {
     using Options = RandomOptions;
     struct Note {
@@ -153,7 +154,7 @@ struct Explored {
     std::map<std::string, std::size_t> lengths;
 };
 
-std::uint64_t hash_without_names(Rules& rules, const std::vector<LocalId>& locals) {
+std::uint64_t canonical_hash(Rules& rules, const std::vector<LocalId>& locals) {
     std::vector<NodeId> names(locals.size());
     std::iota(names.begin(), names.end(), NodeId{1});
     std::uint64_t least = UINT64_MAX;
@@ -187,7 +188,7 @@ Explored explore_model(std::int64_t seed, SearchSettings settings, bool symmetry
     Explored found{search(space, settings), {}, {}, {}};
     if (found.result.exhausted) {
         for (const std::vector<LocalId>& locals : reached) {
-            found.nodes.insert(hash_without_names(*rules, locals));
+            found.nodes.insert(canonical_hash(*rules, locals));
         }
     }
     for (const auto& violation : found.result.violations) {
@@ -236,9 +237,9 @@ TEST_CASE("reduction: random protocols reach the same node states and get the sa
     }
 }
 
-// A step that leaves the role and the epoch unchanged is invisible to both invariants. It is still
+// A step that leaves the role and the epoch unchanged cannot affect either invariant. It is still
 // not independent, because it changes what its node does next.
-TEST_CASE("reduction: the comparison catches an unsound independence", "[check][reduction]") {
+TEST_CASE("reduction: the comparison catches an unsound independence rule", "[check][reduction]") {
     SearchSettings unsound{.reduction = Reduction::full};
     unsound.is_invisible = [](const Rules& rules, const Reaction& reaction) {
         return rules.local(reaction.before).view == rules.local(reaction.after).view;

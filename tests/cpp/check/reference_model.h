@@ -1,5 +1,5 @@
-// The reference model: Raft's election reduced to its bones, as a protocol. Small enough to be
-// written again in any tool, so that numbers of states can be compared to the last one.
+// The reference model, a minimal version of Raft's election. It is small enough to reimplement in
+// any other tool, so that the state counts can be compared exactly.
 #pragma once
 
 #include <variant>
@@ -21,8 +21,8 @@ using electionlab::TimerSpec;
 using electionlab::View;
 
 struct ModelOptions {
-    bool amnesia = false;        ///< a bug: a restart forgets the vote
-    bool wrongly_stale = false;  ///< a bug: old requests are called stale, but they are answered
+    bool amnesia = false;        ///< planted bug: a restart forgets the vote
+    bool wrongly_stale = false;  ///< planted bug: requests that get a reply count as stale
 
     template <class Self, class Visit>
     static void describe(Self& self, Visit&& option) {

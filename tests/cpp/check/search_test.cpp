@@ -42,8 +42,8 @@ Checked explore(Epoch terms, SpaceSettings settings = {}, SearchSettings search_
     return checked;
 }
 
-// The states along the counterexample; the numbers of messages depend on which thread was first.
-std::string in_words(const Checked& checked) {
+// Returns the states along the counterexample as text, because message ids depend on thread timing.
+std::string counterexample_text(const Checked& checked) {
     std::string text;
     for (const auto& state : checked.result.violations.at(0).path.states) {
         text += checked.space->state_value(state).to_json() + "\n";
@@ -65,9 +65,9 @@ SpaceSettings variant(const std::string& name) {
 
 }  // namespace
 
-// The numbers are those of a second search, in Python:
+// The expected numbers come from an independent search in
 // tests/python/checker/test_reference_model.py.
-TEST_CASE("reference model: states, transitions, ends and levels of five small variants",
+TEST_CASE("reference model: five variants have the expected numbers of states and transitions",
           "[check][reference]") {
     struct Expected {
         const char* name;
@@ -113,7 +113,7 @@ TEST_CASE("reference model: states, transitions, ends and levels of five small v
     }
 }
 
-TEST_CASE("reference model: the shortest way to two leaders of one term has seven steps",
+TEST_CASE("reference model: the shortest run to two leaders in one term has seven steps",
           "[check][reference]") {
     for (const bool symmetry : {false, true}) {
         CAPTURE(symmetry);
@@ -125,7 +125,7 @@ TEST_CASE("reference model: the shortest way to two leaders of one term has seve
         CHECK(result.violations[0].invariant == "one_leader_per_term");
         CHECK(path.steps.size() == 7);
         REQUIRE(path.states.size() == 8);
-        // The steps can be taken one after the other, and only the last state is broken.
+        // The steps can be replayed, and only the last state violates the invariant.
         const Path again = follow(*space, path.steps);
         CHECK(again.states == path.states);
         for (std::size_t i = 0; i < path.states.size(); ++i) {
@@ -135,7 +135,8 @@ TEST_CASE("reference model: the shortest way to two leaders of one term has seve
 }
 
 TEST_CASE("reference model: symmetry keeps one state of each orbit", "[check][symmetry]") {
-    // Counted from outside: tests/python/checker/test_reference_model.py renames every state.
+    // tests/python/checker/test_reference_model.py counts these independently, by permuting every
+    // state.
     const std::pair<const char*, std::int64_t> orbits[] = {
         {"base", 205}, {"loss", 255}, {"dup", 41}, {"restart", 911}, {"amnesia", 1521}};
     for (const auto& [name, expected] : orbits) {
@@ -148,7 +149,7 @@ TEST_CASE("reference model: symmetry keeps one state of each orbit", "[check][sy
     }
 }
 
-TEST_CASE("searches: any number of threads gives the same result, to the last step",
+TEST_CASE("searches: the result and the counterexample do not depend on the number of threads",
           "[check][threads]") {
     SearchSettings settings;
     const auto one = explore(1, variant("amnesia"), settings, true);
@@ -162,7 +163,7 @@ TEST_CASE("searches: any number of threads gives the same result, to the last st
         CHECK(many.result.levels == one.result.levels);
         CHECK(many.result.transitions == one.result.transitions);
         REQUIRE(many.result.violations.size() == 1);
-        CHECK(in_words(many) == in_words(one));
+        CHECK(counterexample_text(many) == counterexample_text(one));
         settings.stop_at_first = false;
         const auto all = explore(1, variant("restart"), settings);
         CHECK(all.result.levels == whole.result.levels);
@@ -171,7 +172,7 @@ TEST_CASE("searches: any number of threads gives the same result, to the last st
     }
 }
 
-TEST_CASE("searches: a fingerprint from differences is that of the whole world",
+TEST_CASE("searches: an incremental fingerprint equals the fingerprint of the whole state",
           "[check][fingerprint]") {
     struct Case {
         bool symmetry = false;
@@ -211,7 +212,7 @@ TEST_CASE("searches: a fingerprint from differences is that of the whole world",
         settings.budget.pauses = 1;
         settings.symmetry = each.symmetry;
         settings.per_epoch = true;
-        settings.bounds.depth = 2;  // of the search; the walk below goes on
+        settings.bounds.depth = 2;  // limits only the search, not the random walk below
         const auto [result, rules, space] = explore(1, settings, {}, false);
         Space::Worker worker, other;
         std::vector<std::uint32_t> state = space->initial(worker);
@@ -240,10 +241,11 @@ TEST_CASE("searches: a fingerprint from differences is that of the whole world",
     }
 }
 
-TEST_CASE("searches: without stale messages the nodes reach the same states", "[check][stale]") {
+TEST_CASE("searches: dropping stale messages does not change the reachable node states",
+          "[check][stale]") {
     for (const char* name : {"base", "loss", "dup", "restart"}) {
         CAPTURE(name);
-        std::map<std::string, std::size_t> reached[2];  // by the states of all nodes
+        std::map<std::string, std::size_t> reached[2];  // keyed by the states of all nodes
         std::int64_t states[2];
         for (const bool drop : {false, true}) {
             SpaceSettings settings = variant(name);
@@ -270,7 +272,7 @@ TEST_CASE("searches: without stale messages the nodes reach the same states", "[
     }
 }
 
-TEST_CASE("searches: a wrong word about stale messages is noticed", "[check][stale]") {
+TEST_CASE("searches: a message that is wrongly declared stale is detected", "[check][stale]") {
     reference::ModelOptions options;
     options.wrongly_stale = true;
     const auto rules = make_protocol_rules(
@@ -282,7 +284,7 @@ TEST_CASE("searches: a wrong word about stale messages is noticed", "[check][sta
     CHECK(space.wrongly_stale().find("VoteRequest") != std::string::npos);
 }
 
-TEST_CASE("bounds: what each cuts off is named", "[check][bounds]") {
+TEST_CASE("bounds: the result names each bound that was hit", "[check][bounds]") {
     SearchSettings settings;
     SpaceSettings depth;
     depth.bounds.depth = 5;
@@ -306,15 +308,14 @@ TEST_CASE("bounds: what each cuts off is named", "[check][bounds]") {
     CHECK_FALSE(some.exhausted);
     CHECK(some.bounds_hit.front() == "states");
 
-    // A bound that cuts nothing off is not named.
+    // A bound that cuts nothing off is not reported.
     SpaceSettings wide;
     wide.bounds.depth = 100;
     wide.bounds.messages = 100;
     CHECK(explore(1, wide, settings).result.bounds_hit == std::vector<std::string>{"epoch"});
 }
 
-TEST_CASE("bounds: of equal messages so many are kept, and a further one adds nothing",
-          "[check][bounds]") {
+TEST_CASE("bounds: copies of a message beyond the bound are dropped", "[check][bounds]") {
     SpaceSettings settings;
     settings.budget.duplicates = 3;
     settings.bounds.copies = 2;
@@ -335,9 +336,9 @@ TEST_CASE("bounds: of equal messages so many are kept, and a further one adds no
     CHECK(explore(1, settings).result.violations.size() == 1);
 }
 
-TEST_CASE("time: equal time-outs split the votes for ever; clocks that differ do not",
+TEST_CASE("time: equal timeouts split the votes forever, unless the clocks drift",
           "[check][time]") {
-    // The model's time-out is 1 ms, of ten ticks; a message takes two or three.
+    // The model's timeout is 1 ms, which is ten ticks. A message takes two or three ticks.
     SearchSettings search_settings;
     search_settings.sometimes = {{"a leader", [](const Space& space, GlobalState state) {
                                       return space.node(state, 1).view.leads() ||
@@ -350,7 +351,8 @@ TEST_CASE("time: equal time-outs split the votes for ever; clocks that differ do
         CAPTURE(terms);
         const auto same = explore(terms, settings, search_settings).result;
         CHECK(same.exhausted);
-        CHECK_FALSE(same.witnesses[0].path);  // all stand at one instant, each time
+        // All nodes time out at the same instant in every term, so none can win.
+        CHECK_FALSE(same.witnesses[0].path);
     }
     settings.timing->drift = 0.3;
     const auto result = explore(1, settings, search_settings).result;
@@ -360,10 +362,10 @@ TEST_CASE("time: equal time-outs split the votes for ever; clocks that differ do
     for (const Step& step : result.witnesses[0].path->steps) {
         ticks += step.kind == StepKind::tick;
     }
-    CHECK(ticks >= 7 + 2 * 2);  // 10 / 1.3, then a request and a reply
+    CHECK(ticks >= 7 + 2 * 2);  // the earliest timeout (10 / 1.3 ticks), a request and a reply
 }
 
-TEST_CASE("searches: the caller may end one, and has what was found", "[check]") {
+TEST_CASE("searches: the progress callback can stop a search, which keeps its results", "[check]") {
     SearchSettings settings;
     int calls = 0;
     settings.progress = [&](const Progress& p) {
@@ -377,7 +379,7 @@ TEST_CASE("searches: the caller may end one, and has what was found", "[check]")
     CHECK(result.states > 1);
 }
 
-TEST_CASE("searches: what a predicate throws ends one, and is kept with what was found",
+TEST_CASE("searches: an exception from a predicate ends the search and is kept in the result",
           "[check]") {
     SpaceSettings settings;
     settings.always.push_back({"throws", [](const Space& space, GlobalState state) {
@@ -393,7 +395,8 @@ TEST_CASE("searches: what a predicate throws ends one, and is kept with what was
     CHECK_THROWS_WITH(std::rethrow_exception(result.failure), contains("too many messages"));
 }
 
-TEST_CASE("sometimes: the shortest run to a leader, and nothing where there is none", "[check]") {
+TEST_CASE("sometimes: a reachable predicate gets a shortest witness, an unreachable one none",
+          "[check]") {
     SearchSettings settings;
     const auto leads = [](std::size_t count) {
         return [count](const Space& space, GlobalState state) {
@@ -408,11 +411,11 @@ TEST_CASE("sometimes: the shortest run to a leader, and nothing where there is n
     const auto [result, rules, space] = explore(1, {}, settings);
     REQUIRE(result.witnesses.size() == 2);
     REQUIRE(result.witnesses[0].path);
-    CHECK(result.witnesses[0].path->steps.size() == 3);  // time-out, request, reply
+    CHECK(result.witnesses[0].path->steps.size() == 3);  // timeout, request, reply
     CHECK_FALSE(result.witnesses[1].path);
 }
 
-TEST_CASE("networks: on FIFO links a later message never comes first", "[check][network]") {
+TEST_CASE("networks: on FIFO links a message never overtakes an earlier one", "[check][network]") {
     SpaceSettings fifo;
     fifo.network = NetworkKind::fifo;
     const auto ordered = explore(1, fifo, {}).result;
@@ -422,7 +425,7 @@ TEST_CASE("networks: on FIFO links a later message never comes first", "[check][
     CHECK(ordered.levels == Levels{1, 3, 9, 22, 39, 69, 83, 96, 96, 79, 60, 42, 26, 15, 6, 1});
 }
 
-TEST_CASE("searches: depth first and exactly, the same states as breadth first",
+TEST_CASE("searches: depth-first and exact search find the same states as breadth-first",
           "[check][orders]") {
     for (const char* name : {"base", "loss", "dup", "restart", "amnesia"}) {
         CAPTURE(name);
@@ -433,8 +436,8 @@ TEST_CASE("searches: depth first and exactly, the same states as breadth first",
         exact.exact = true;
         const SearchResult all = explore(1, variant(name), breadth, amnesia).result;
         const SearchResult deep = explore(1, variant(name), depth, amnesia).result;
-        const SearchResult sure = explore(1, variant(name), exact, amnesia).result;
-        for (const SearchResult& other : {deep, sure}) {
+        const SearchResult exact_result = explore(1, variant(name), exact, amnesia).result;
+        for (const SearchResult& other : {deep, exact_result}) {
             CHECK(other.states == all.states);
             CHECK(other.transitions == all.transitions);
             CHECK(other.terminal == all.terminal);
@@ -442,19 +445,20 @@ TEST_CASE("searches: depth first and exactly, the same states as breadth first",
             CHECK(other.exhausted);
             CHECK(other.violations.size() == all.violations.size());
         }
-        CHECK(sure.levels == all.levels);
-        CHECK(sure.collisions == 0);
-        CHECK(sure.omission_probability == 0);
-        CHECK(sure.shortest);
+        CHECK(exact_result.levels == all.levels);
+        CHECK(exact_result.collisions == 0);
+        CHECK(exact_result.omission_probability == 0);
+        CHECK(exact_result.shortest);
         CHECK_FALSE(deep.shortest);
         if (amnesia) {
-            CHECK(sure.violations[0].path.steps.size() == 7);
+            CHECK(exact_result.violations[0].path.steps.size() == 7);
             CHECK(deep.violations[0].path.steps.size() >= 7);
         }
     }
 }
 
-TEST_CASE("searches: depth first to a bound sees all that lies within", "[check][orders]") {
+TEST_CASE("searches: a bounded depth-first search finds every state within the bound",
+          "[check][orders]") {
     for (const std::int64_t depth : {0, 1, 5, 9}) {
         CAPTURE(depth);
         SpaceSettings settings = variant("restart");
@@ -470,7 +474,7 @@ TEST_CASE("searches: depth first to a bound sees all that lies within", "[check]
     }
 }
 
-TEST_CASE("searches: walks and swarms find what there is, the same for any number of threads",
+TEST_CASE("searches: walks and swarms find the same violation with any number of threads",
           "[check][orders][threads]") {
     for (const Order order : {Order::walks, Order::swarm}) {
         CAPTURE(enum_name(order));
@@ -486,25 +490,26 @@ TEST_CASE("searches: walks and swarms find what there is, the same for any numbe
             const Path& path = checked.result.violations[0].path;
             CHECK(checked.space->broken(path.states.back()) != 0);
             CHECK_FALSE(checked.result.exhausted);
-            const std::string words = in_words(checked) + std::to_string(checked.result.states);
+            const std::string words =
+                counterexample_text(checked) + std::to_string(checked.result.states);
             first = first.empty() ? words : first;
             CHECK(words == first);
 
             how.seed = 8;
             const Checked other = explore(1, variant("amnesia"), how, true);
-            CHECK(in_words(other) + std::to_string(other.result.states) != first);
+            CHECK(counterexample_text(other) + std::to_string(other.result.states) != first);
         }
         SearchSettings nothing;
         nothing.order = order;
         nothing.runs = 40;
         const SearchResult result = explore(1, variant("base"), nothing).result;
         CHECK(result.violations.empty());
-        // Some member of the swarm was large enough; walks never know.
+        // One search of the swarm is large enough to see every state. Walks can never tell.
         CHECK(result.exhausted == (order == Order::swarm));
     }
 }
 
-TEST_CASE("searches: a swarm ends when its caller says so", "[check][orders]") {
+TEST_CASE("searches: the progress callback can stop a swarm", "[check][orders]") {
     SearchSettings how;
     how.order = Order::swarm;
     how.runs = 1000;

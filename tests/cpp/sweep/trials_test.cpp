@@ -38,11 +38,11 @@ TEST_CASE("trials: each stage of a failover comes after the one before", "[sweep
     }
 }
 
-TEST_CASE("trials: detection in Raft takes as long as theory says", "[sweep][raft]") {
-    // The crash is uniform in the heartbeat interval of 50 ms, whose beats arrive 5 to 10 ms later.
-    // Four survivors draw from U(150, 300) when the last beat reached them: the first timer has
-    // mean 180 after it, if all were reached at once; the spread of the delay lowers that by less
-    // than 5. The last beat arrived 7.5 - 25 = -17.5 ms before the crash on average.
+TEST_CASE("trials: the mean detection time in Raft matches the theory", "[sweep][raft]") {
+    // The crash is uniform within the heartbeat interval of 50 ms, and heartbeats take 5 to 10 ms.
+    // So on average the last one arrives 25 - 7.5 = 17.5 ms before the crash. The four survivors
+    // then draw timeouts from U(150, 300), whose minimum has a mean of 180 ms. The variation in
+    // delay lowers that by less than 5 ms.
     const auto trials = seeds(20'000);
     const TrialTable table =
         run_parallel(leader_crashes("raft", Dict{}, Experiment::leader_crash({ms(50), ms(100)})), 0,
@@ -58,9 +58,9 @@ TEST_CASE("trials: detection in Raft takes as long as theory says", "[sweep][raf
     CHECK(mean > 180 - 17.5 - 5 - 4 * error);
 }
 
-TEST_CASE("trials: a crash that hits nobody is no measurement", "[sweep]") {
-    // A cold start: the first leader comes after 150 ms at the earliest, in some trials later than
-    // the crash.
+TEST_CASE("trials: a trial without a leader to crash is not measured", "[sweep]") {
+    // In a cold start the first leader appears after 150 ms at the earliest, so some trials have no
+    // leader to crash.
     const Experiment early = Experiment::leader_crash({ms(150), ms(250)});
     const auto make = find_protocol("raft").make_trials(Dict{}, 5, Dict{{"seed", 3}}, early);
     const TrialTable table = run_parallel(make, 0, 400, 1, {});
@@ -68,7 +68,7 @@ TEST_CASE("trials: a crash that hits nobody is no measurement", "[sweep]") {
     for (std::size_t i = 0; i < table.size(); ++i) {
         const double at = table.from_ms[i];
         CAPTURE(i, at);
-        // The same trial by hand: who acts at that moment?
+        // Repeat the trial as an ordinary simulation, to see whether it has a leader at that time.
         Story s("raft", 5, Dict{}, Dict{{"seed", 3}, {"trial", i}}, false);
         s.until(at);
         REQUIRE(table.measured[i] == (s.leader() != no_node ? 1 : 0));
@@ -89,8 +89,9 @@ TEST_CASE("trials: a crash that hits nobody is no measurement", "[sweep]") {
     CHECK(hits < 360);
 }
 
-TEST_CASE("trials: the stages of the crash are measured, not those of a later loss", "[sweep]") {
-    // Many messages are lost, so that successors are lost before everybody names them.
+TEST_CASE("trials: the stages are measured from the crash, even if the next leader is lost too",
+          "[sweep]") {
+    // So many messages are lost that a new leader may be replaced before all nodes follow it.
     const Experiment experiment = Experiment::leader_crash({ms(1000), ms(1100)});
     const Value lossy = Dict{{"network", network(5, Dict{{"loss_probability", 0.35}})}};
     const TrialTable table = run_parallel(leader_crashes("raft", lossy, experiment), 0, 400, 1, {});
@@ -121,7 +122,8 @@ TEST_CASE("trials: the stages of the crash are measured, not those of a later lo
     CHECK(lost_again > 0);
 }
 
-TEST_CASE("trials: without a majority every trial is censored, and says so with NaN", "[sweep]") {
+TEST_CASE("trials: without a majority every trial is censored and has no election time",
+          "[sweep]") {
     Experiment experiment = Experiment::leader_crash();
     experiment.horizon = seconds(2);
     const auto make =
@@ -135,7 +137,7 @@ TEST_CASE("trials: without a majority every trial is censored, and says so with 
     }
 }
 
-TEST_CASE("trials: may end as soon as somebody acts as leader", "[sweep]") {
+TEST_CASE("trials: a trial can end as soon as a node acts as leader", "[sweep]") {
     Experiment early = Experiment::leader_crash();
     early.until = Until::elected;
     const TrialTable table = run_parallel(leader_crashes("raft", Dict{}, early), 0, 100, 1, {});
@@ -145,7 +147,7 @@ TEST_CASE("trials: may end as soon as somebody acts as leader", "[sweep]") {
     }
 }
 
-TEST_CASE("trials: progress is told, and returning false cancels", "[sweep]") {
+TEST_CASE("trials: progress is reported, and returning false cancels the rest", "[sweep]") {
     std::int64_t last = -1;
     run_parallel(leader_crashes("raft"), 0, 1000, 2, [&](std::int64_t finished) {
         CHECK(finished >= last);
@@ -160,7 +162,7 @@ TEST_CASE("trials: progress is told, and returning false cancels", "[sweep]") {
         run_parallel(leader_crashes("raft"), 0,
                      static_cast<std::int64_t>(std::min<std::size_t>(cut.size(), 500)), 1, {});
     for (std::size_t i = 0; i < whole.size(); ++i) {
-        REQUIRE(whole.agreed_ms[i] == cut.agreed_ms[i]);  // what was finished is kept
+        REQUIRE(whole.agreed_ms[i] == cut.agreed_ms[i]);  // the finished trials are kept
     }
 }
 
