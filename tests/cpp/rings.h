@@ -16,7 +16,7 @@
 
 namespace rings {
 
-using namespace story;  // NOLINT: tests only
+using namespace story;
 using Ids = std::vector<NodeId>;
 
 inline Value as_list(const Ids& ids) { return List(ids.begin(), ids.end()); }

@@ -15,7 +15,7 @@
 
 namespace story {
 
-using namespace electionlab;  // NOLINT: tests only
+using namespace electionlab;
 using Dict = Value::Dict;
 using List = Value::List;
 

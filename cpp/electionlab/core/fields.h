@@ -105,7 +105,7 @@ inline constexpr bool is_list<std::vector<T>> = !std::same_as<T, NodeId> && !std
 
 struct AnyField {
     template <class T>
-    operator T() const;  // NOLINT: the conversion only exists in unevaluated code
+    operator T() const;  // the conversion only exists in unevaluated code
 };
 template <std::size_t>
 using AnyFieldAt = AnyField;

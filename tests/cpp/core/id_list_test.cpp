@@ -16,7 +16,7 @@ TEST_CASE("id list: a copy shares, a longer list is another list", "[core][id_li
     CHECK(empty.size() == 0);
     CHECK(empty.front() == no_node);
     const IdList two{4, 9};
-    const IdList same = two;  // NOLINT: the copy is the point
+    const IdList same = two;  // the copy is what this test checks
     CHECK(same.ids().data() == two.ids().data());
     const IdList three = two.with(1);
     CHECK(two.size() == 2);
@@ -73,7 +73,7 @@ TEST_CASE("id list: may be copied, changed and freed in other threads",
     for (std::size_t t = 0; t < made.size(); ++t) {
         threads.emplace_back([&, t] {
             for (NodeId i = 0; i < 2000; ++i) {
-                const IdList copy = shared;  // NOLINT: the copy is the point
+                const IdList copy = shared;  // the copy is what this test checks
                 made[t] = copy.with(i);      // the old one is freed here
             }
         });

@@ -44,7 +44,7 @@ Space::Space(Rules& rules, SpaceSettings settings)
     }
 }
 
-// Appends the names of the checked invariants to `names`, in the order of their bits: transition
+// Appends the names of the checked invariants to `names`, in the order of their bits: node
 // invariants, one leader per epoch, state invariants, and last the `between` predicates.
 Reactions::Asked Space::name_invariants(const Description& protocol, const SpaceSettings& settings,
                                         std::vector<std::string>& names) {

@@ -98,7 +98,7 @@ void Handlers::crash(LocalState& node) const {
     node.up = node.paused = false;
 }
 
-// Applies a handler's effects in the same order as the simulator: it checks the transition
+// Applies a handler's effects in the same order as the simulator: it checks the node
 // invariants, then persists the disk, sets the timers and collects the messages.
 void Handlers::finish(const View& before, Outcome& outcome) {
     LocalState& node = outcome.after;
