@@ -1,7 +1,8 @@
-// Catch2 for every test file, whichever of versions 2 and 3 is installed.
+// Includes Catch2, in whichever of versions 2 and 3 is installed.
 //
-// Use only what both have: TEST_CASE, TEMPLATE_TEST_CASE, SECTION, GENERATE, CAPTURE, INFO, CHECK,
-// REQUIRE and their _THROWS, _THROWS_AS and _THROWS_WITH forms; `contains` below for messages.
+// Tests may use only what both versions have: TEST_CASE, TEMPLATE_TEST_CASE, SECTION, GENERATE,
+// CAPTURE, INFO, CHECK, REQUIRE and their _THROWS, _THROWS_AS and _THROWS_WITH forms. Use
+// `contains` below to match error messages.
 #pragma once
 
 #include <string>

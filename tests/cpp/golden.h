@@ -1,6 +1,7 @@
-// Golden runs of one protocol: the hash of each one's whole trace stands in
-// tests/golden/<file>.txt. After a change that is meant to move them, ELECTIONLAB_REWRITE_GOLDEN=1
-// core_tests [golden] writes them anew.
+// Golden runs. The hash of each run's whole trace is stored in tests/golden/<file>.txt. After a
+// change that is meant to alter the runs, update the files with
+//
+//     ELECTIONLAB_REWRITE_GOLDEN=1 core_tests [golden]
 #pragma once
 
 #include <cstdint>
@@ -21,7 +22,7 @@ struct Run {
     double until_ms;
 };
 
-/// Things that runs are made of: a seeded plan of faults, an action at a random node, bad links and
+/// Building blocks for runs: a random fault plan, an action on a random node, unreliable links, and
 /// machines with every kind of delay and drift.
 electionlab::Value plan(const electionlab::Value& action, double interval_ms);
 electionlab::Value random_node(const char* kind);
@@ -30,11 +31,12 @@ electionlab::Value machines();
 
 std::uint64_t play(const Run& run);
 
-/// Compares these hashes with the file's; both must hold the same names.
+/// Compares these hashes with those in the file. Both must have the same names.
 void check_hashes(const std::string& file, const std::map<std::string, std::uint64_t>& hashes);
 
-/// Plays each run: it has the trace it always had, comes out the same twice and from a fork
-/// half-way, has at least so many rows, a leader, and no violation. Needs the tag [golden].
+/// Checks that each run has its stored hash, also when it is repeated or forked halfway. Each run
+/// must have more than `rows` trace rows, a leader and no violation. The calling test needs the tag
+/// [golden].
 void check_runs(const std::string& file, const std::vector<Run>& runs, std::size_t rows = 500);
 
 }  // namespace golden

@@ -1,5 +1,5 @@
-// The first promise of the whole project, for any protocol: whenever the leader crashes, every live
-// node names one live leader within a bound that follows from the options.
+// Tests the basic guarantee of every protocol. Whenever the leader crashes, all live nodes follow
+// one live leader again within a time bound that the options determine.
 #pragma once
 
 #include <functional>
@@ -13,19 +13,19 @@ using electionlab::NodeId;
 using electionlab::Value;
 using story::Story;
 
-/// How the leader is found and killed; each is one kind of bad luck.
+/// Which nodes are crashed, and when.
 enum class Moment {
-    any,                    ///< a leader that all follow, at any moment of its heartbeat interval
-    during_elections,       ///< somebody, at any moment of the first elections
-    after_first_heartbeat,  ///< a leader with the messages of its first step under way
-    twice,                  ///< as many as may die, each as soon as it leads or somewhat later
-    heir,  ///< the leader, then the highest live node or another in the next election
+    any,                    ///< an agreed leader, at a random point between two heartbeats
+    during_elections,       ///< the leader or a random node, during the first elections
+    after_first_heartbeat,  ///< a new leader, while its first messages are in flight
+    twice,                  ///< up to three leaders in a row, each soon after it is elected
+    heir,                   ///< the leader, and then the highest live node or a random one
 };
 inline constexpr std::int64_t moments = 5;
 
-/// One crash of a trial, for those who count.
+/// Describes the crashes of one trial to the callbacks.
 struct Crash {
-    const Story& story;  ///< at the moment of the last crash
+    const Story& story;  ///< the cluster right after the last crash
     NodeId nodes, dead;
     Moment moment;
 };
@@ -34,30 +34,34 @@ struct Promise {
     std::string protocol;
     Value options = Value::Dict{};
     Value config = Value::Dict{};
-    /// Milliseconds that no crash may pass, derived in docs/protocols/<protocol>.md.
+    /// The longest allowed recovery time in ms, as derived in docs/protocols/<protocol>.md.
     std::function<double(const Crash&)> bound_ms{};
-    /// The most nodes that may be down; a majority protocol's by default, else nodes - 1.
+    /// The most nodes that may be down. The default is a minority if the protocol needs a majority,
+    /// and otherwise all nodes but one.
     std::function<NodeId(NodeId)> max_dead{};
-    /// Who must lead in the end; anybody by default.
+    /// The node that must lead in the end. By default any node may.
     std::function<NodeId(const Story&)> heir{};
-    /// After the bound the leader stays for `stays_ms`: not by luck at the bound.
+    /// Whether the leader must then stay for `stays_ms`, which shows that the agreement was not a
+    /// coincidence.
     bool stays = true;
     double stays_ms = 1000;
-    /// First elections may take so long, and happen within so long.
+    /// How long the test waits for a first leader, and the period in which `during_elections`
+    /// crashes a node.
     double patience_ms = 20'000, first_elections_ms = 600;
-    /// A leader that is followed is killed at a moment of this span after that.
+    /// An agreed leader is crashed at a random time within this span after the agreement.
     double heartbeat_ms = 200;
-    /// The slowest of all seeds needs more than this share of its bound: the bound is alive.
+    /// The slowest seed must need more than this share of its bound, which shows that the bound is
+    /// tight.
     double alive = 0;
     std::int64_t seeds = 5000;
     std::function<void(const Crash&, double took_ms)> seen{};
 };
 
-/// The highest node that is up.
+/// The highest-numbered node that is up.
 NodeId highest_live(const Story& s);
 NodeId count_down(const Story& s);
 
-/// Tries thousands of seeds with that many members, and fails with the seed in its message.
+/// Runs the crash test with many seeds on a cluster of this size. A failure reports its seed.
 void survives(const Promise& promise, NodeId nodes);
 
 }  // namespace leader_crash

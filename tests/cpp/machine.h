@@ -1,4 +1,4 @@
-// One node of a protocol on its own: inputs go in, what it wants done is looked at.
+// Runs a single node without a simulator. A test feeds it inputs and inspects its effects.
 #pragma once
 
 #include <string>
@@ -51,7 +51,7 @@ struct Machine {
         P::on_command(state, context(), typename P::Command{std::move(asked)}, effects);
     }
 
-    /// The messages of a kind that the last input sent.
+    /// The messages of one kind that the last handler sent, with their receivers.
     template <class Kind>
     [[nodiscard]] std::vector<std::pair<electionlab::NodeId, Kind>> sent() {
         std::vector<std::pair<electionlab::NodeId, Kind>> found;
@@ -70,7 +70,7 @@ struct Machine {
     electionlab::NodeId self;
     electionlab::NodeId members;
     electionlab::NodeId initial_leader = electionlab::no_node;
-    electionlab::RandomStream random{};  // what a protocol that draws is given
+    electionlab::RandomStream random{};  // becomes `context.random`
     electionlab::Instant clock{};
     electionlab::State<P> state{};
     electionlab::Effects<Message> effects{};

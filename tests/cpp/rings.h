@@ -1,4 +1,5 @@
-// Shared by the tests of elections on rings: orders, initiators, and whole elections.
+// Helpers for the tests of ring elections, which generate ring orders and initiators and run whole
+// elections.
 #pragma once
 
 #include <algorithm>
@@ -37,7 +38,7 @@ inline Ids shuffled(NodeId count, std::int64_t seed) {
     return ids;
 }
 
-/// All orders of 1 to `count`.
+/// Calls `visit` with every permutation of the nodes 1 to `count`.
 template <class Visit>
 void each_order(NodeId count, Visit&& visit) {
     Ids order = ascending(count);
@@ -47,7 +48,7 @@ void each_order(NodeId count, Visit&& visit) {
     } while (std::ranges::next_permutation(order).found);
 }
 
-/// All sets of nodes of 1 to `count`, but the empty one.
+/// Calls `visit` with every non-empty subset of the nodes 1 to `count`.
 template <class Visit>
 void each_set(NodeId count, Visit&& visit) {
     for (unsigned bits = 1; bits < 1u << count; ++bits) {
@@ -67,7 +68,7 @@ inline std::int64_t floor_lg(std::int64_t n) {
 }
 inline std::int64_t ceil_lg(std::int64_t n) { return n == 1 ? 0 : floor_lg(n - 1) + 1; }
 
-/// Every message takes any time from 0 to 20 ms.
+/// A configuration in which every message takes a random time from 0 to 20 ms.
 inline Value any_delay(std::int64_t seed, bool fifo) {
     return Dict{{"seed", seed},
                 {"network", Dict{{"one_way_delay_ms", List{0, 20}}, {"fifo", fifo}}}};
@@ -77,13 +78,14 @@ inline Value ring(const Ids& order, const Ids& initiators = {}, const Value& mor
     return merged(Dict{{"order", as_list(order)}, {"initiators", as_list(initiators)}}, more);
 }
 
-/// The same with every kind of delay and drift of links and machines, for golden runs.
+/// Like `any_delay`, but the machines also have random delays and clock drift. Golden runs use it.
 inline Value odd_machines(std::int64_t seed, bool fifo) {
     return merged(any_delay(seed, fifo),
                   Dict{{"every_node", merged(golden::machines(), Dict{{"start_ms", 0}})}});
 }
 
-/// A whole election on a ring in which the greatest id wins and all learn of it, once.
+/// Runs an election to its end, and checks that the highest id wins and that every node is informed
+/// exactly once.
 inline Story greatest_wins(std::string_view protocol, NodeId n, const Value& options,
                            const Value& config = Dict{{"network", network(1)}}) {
     Story s(protocol, n, options, config, false);

@@ -1,4 +1,4 @@
-// Shared by the tests: clusters of any protocol by name, what is done to them, what is asked.
+// Test helpers that create a cluster of any protocol, apply actions to it and inspect it.
 #pragma once
 
 #include <cstdint>
@@ -19,7 +19,8 @@ using namespace electionlab;
 using Dict = Value::Dict;
 using List = Value::List;
 
-/// Sanitised and unoptimised builds try fewer seeds: `many` of them else.
+/// `seeds(many)` is the number of seeds to try. Sanitised and unoptimised builds try fewer than
+/// `many`.
 #if defined(__SANITIZE_ADDRESS__)
 inline constexpr bool slow_build = true;
 #elif defined(__has_feature)
@@ -37,19 +38,19 @@ constexpr std::int64_t seeds(std::int64_t many) { return slow_build ? many / 10 
 constexpr std::int64_t seeds(std::int64_t many) { return many / 40 + 1; }
 #endif
 
-/// Lists of nodes, and lists of such.
+/// Builds a list of nodes, or a list of groups of nodes.
 Value nodes(std::initializer_list<int> ids);
 Value groups(std::initializer_list<std::initializer_list<int>> groups);
 /// The nodes first..last.
 Value node_range(NodeId first, NodeId last);
 
-/// One dictionary with the entries of both; the later one wins.
+/// Merges two dictionaries. If both have a key, the value in `more` wins.
 Value merged(const Value& base, const Value& more);
 
-/// A link with a constant one-way delay, and perhaps more.
+/// Network settings with a constant one-way delay, plus the settings in `more`.
 Value network(double delay_ms, const Value& more = Dict{});
 
-/// A cluster that a test tells a story about.
+/// A cluster with shorthands for the actions and queries that tests need.
 class Story {
  public:
     Story(std::string_view protocol, NodeId nodes, const Value& options = Dict{},
@@ -60,7 +61,7 @@ class Story {
     [[nodiscard]] Cluster* operator->() const { return cluster_.get(); }
     [[nodiscard]] Story fork() const { return Story(cluster_->fork()); }
 
-    // --- what is done ---
+    // --- actions ---
     [[nodiscard]] Action action(const Value& entries) const;
     const Event& act(const Value& entries) { return cluster_->apply(action(entries)); }
     const Event& act(const char* kind) { return act(Dict{{"action", kind}}); }
@@ -81,29 +82,30 @@ class Story {
         return act(
             Dict{{"action", "cut"}, {"sender", from}, {"receiver", to}, {"both_ways", both_ways}});
     }
-    /// By hand, a message in flight: deliver, drop, duplicate.
+    /// Delivers, drops or duplicates the message in flight that has this number.
     const Event& touch(const char* what, std::int64_t message) {
         return act(Dict{{"action", what}, {"message", message}});
     }
-    /// Runs to that moment; a moment that has passed already does nothing.
+    /// Runs until the time `at_ms`. Does nothing if that time has passed.
     void until(double at_ms);
     void for_ms(double span_ms) { until(cluster_->now().to_ms() + span_ms); }
-    /// Runs until all live nodes name one acting leader; false if that takes longer than this.
+    /// Runs until all live nodes follow one acting leader. Returns false if that takes longer than
+    /// `within_ms`.
     bool until_agreement(double within_ms);
     bool until_leader(double within_ms);
 
-    // --- what is asked ---
+    // --- queries ---
     [[nodiscard]] double now_ms() const { return cluster_->now().to_ms(); }
     [[nodiscard]] NodeId leader() const { return cluster_->leader(); }
     [[nodiscard]] Role role(NodeId node) const { return cluster_->view(node).role; }
     [[nodiscard]] NodeId believes(NodeId node) const { return cluster_->view(node).leader; }
     [[nodiscard]] Epoch epoch(NodeId node) const { return cluster_->view(node).epoch; }
-    /// A node's field by its path: "disk.voted_for", "timers_due_ms.election".
+    /// A field of a node, given by a path such as "disk.voted_for" or "timers_due_ms.election".
     [[nodiscard]] Value field(NodeId node, std::string_view path) const;
     [[nodiscard]] std::int64_t whole(NodeId node, std::string_view path) const;
-    /// When a timer is due, in nanoseconds; -1 when it is not armed.
+    /// When a timer is due, in nanoseconds, or -1 if it is not armed.
     [[nodiscard]] std::int64_t due_ns(NodeId node, std::string_view timer) const;
-    /// A figure of a report: sent("VoteRequest"), figure(traffic, "dropped.loss").
+    /// Counters from the cluster's reports, such as sent("VoteRequest") or dropped("loss").
     [[nodiscard]] std::int64_t sent(std::string_view kind) const;
     [[nodiscard]] std::int64_t delivered(std::string_view kind) const;
     [[nodiscard]] std::int64_t dropped(std::string_view reason) const;
@@ -112,20 +114,21 @@ class Story {
     [[nodiscard]] const FaultCounts& faults() const { return cluster_->fault_counts(); }
     [[nodiscard]] const Measures& measures() const { return cluster_->monitor().measures(); }
     [[nodiscard]] std::size_t violations() const { return cluster_->monitor().violations().size(); }
-    /// Messages in flight of a kind (all kinds when empty), in the order of their arrival.
+    /// The messages in flight of one kind, in order of arrival. An empty `kind` selects all.
     [[nodiscard]] std::vector<PendingEvent> in_flight(std::string_view kind = "") const;
-    /// Rows of the trace of one kind.
+    /// All trace rows of one kind.
     [[nodiscard]] std::vector<TraceRow> rows(RowKind kind) const;
-    /// Every live node names this one leader, and it acts.
+    /// Whether `leader` is the only acting leader, and every live node follows it.
     [[nodiscard]] bool all_follow(NodeId leader) const;
-    /// The whole trace in words, for a failure's message.
+    /// The whole trace as text, for a failure message.
     [[nodiscard]] std::string told() const;
 
  private:
     std::unique_ptr<Cluster> cluster_;
 };
 
-/// The entry at a path of nested dictionaries ("by_kind.Ok.sent"); null when there is none.
+/// The entry at a path through nested dictionaries, such as "by_kind.Ok.sent". Null if there is
+/// none.
 Value at_path(const Value& value, std::string_view path);
 std::int64_t whole_at(const Value& value, std::string_view path);
 

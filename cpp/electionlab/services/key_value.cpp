@@ -117,13 +117,13 @@ void Store::record_event(bool deleted, KeyValue kv) {
     history.push_back({deleted, std::move(kv)});
     if (history.size() > max_history) {
         compacted = history.front().kv.mod_revision;
-        std::erase_if(history, [&](const Event& e) { return e.kv.mod_revision <= compacted; });
+        std::erase_if(history, [&](const KeyEvent& e) { return e.kv.mod_revision <= compacted; });
     }
 }
 
-std::vector<Event> Store::events(std::string_view key, bool prefix, Revision from) const {
-    std::vector<Event> found;
-    for (const Event& event : history) {
+std::vector<KeyEvent> Store::events(std::string_view key, bool prefix, Revision from) const {
+    std::vector<KeyEvent> found;
+    for (const KeyEvent& event : history) {
         if (event.kv.mod_revision >= from && matches(event.kv, key, prefix)) {
             found.push_back(event);
         }

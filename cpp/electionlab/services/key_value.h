@@ -43,10 +43,10 @@ struct KeyValue {
 };
 
 /// A put or a deletion, which happened at revision `kv.mod_revision`.
-struct Event {
+struct KeyEvent {
     bool deleted = false;
     KeyValue kv;
-    EL_FIELDS(Event, deleted, kv)
+    EL_FIELDS(KeyEvent, deleted, kv)
 };
 
 // --- messages (a reply carries the number of its request) ---------------------------------------
@@ -135,7 +135,7 @@ struct WatchReply {
     std::int64_t watch = 0;
     std::string key;         ///< the watched key or prefix
     bool compacted = false;  ///< the start revision was compacted, so the watch is cancelled
-    std::vector<Event> events;
+    std::vector<KeyEvent> events;
     EL_FIELDS(WatchReply, watch, key, compacted, events)
 };
 
@@ -154,7 +154,7 @@ struct Store {
     LeaseId last_lease = no_lease;
     std::vector<KeyValue> keys;        ///< sorted by key
     std::vector<GrantedLease> leases;  ///< sorted by id
-    std::vector<Event> history;        ///< the events after revision `compacted`
+    std::vector<KeyEvent> history;     ///< the events after revision `compacted`
     EL_FIELDS(Store, revision, compacted, last_lease, keys, leases, history)
 
     /// The history keeps at most this many events. Older ones are compacted.
@@ -170,7 +170,8 @@ struct Store {
     bool revoke(LeaseId id);
     TxnReply commit(const Txn& txn);
     /// Returns the events of a key or prefix, from revision `from` on.
-    [[nodiscard]] std::vector<Event> events(std::string_view key, bool prefix, Revision from) const;
+    [[nodiscard]] std::vector<KeyEvent> events(std::string_view key, bool prefix,
+                                               Revision from) const;
 
  private:
     void put(const Txn& txn);
@@ -252,7 +253,7 @@ struct Service {
         if (watch.next > store.revision) {
             return;
         }
-        std::vector<Event> events = store.events(watch.key, watch.prefix, watch.next);
+        std::vector<KeyEvent> events = store.events(watch.key, watch.prefix, watch.next);
         watch.next = store.revision + 1;
         if (!events.empty()) {
             effects.send(watch.client,

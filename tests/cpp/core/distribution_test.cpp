@@ -31,8 +31,8 @@ double mean(const std::vector<double>& values) {
     return sum / static_cast<double>(values.size());
 }
 
-// The sample's distribution function beside the true one at many places: Kolmogorov's bound with
-// n = 200,000 is 1.95 / sqrt(n) = 0.00436 at a level of 1 in 1,000. Seeds are fixed.
+// The Kolmogorov-Smirnov distance between a sample and the true distribution function. For n =
+// 200,000, the critical value at the 0.1 % level is 1.95 / sqrt(n) = 0.00436. The seeds are fixed.
 template <class Cdf>
 double distance(const std::vector<double>& sorted, Cdf&& cdf) {
     double worst = 0;
@@ -63,7 +63,8 @@ std::vector<Distribution> one_of_each_kind() {
 
 }  // namespace
 
-TEST_CASE("distribution: constant and uniform are what they say", "[core][distribution]") {
+TEST_CASE("distribution: constant and uniform draws have the given values",
+          "[core][distribution]") {
     CHECK(Distribution::constant(us(1500)).draw(12345) == us(1500));
     const auto drawn = draws_ms(Distribution::uniform(ms(5), ms(10)));
     CHECK(drawn.front() >= 5.0);
@@ -87,7 +88,7 @@ TEST_CASE("distribution: normal has its mean and deviation, cut off at its minim
 
     const auto cut = draws_ms(Distribution::normal(ms(10), ms(5), ms(8)));
     const auto at_minimum = std::count(cut.begin(), cut.end(), 8.0);
-    const double expected = phi(-0.4);  // 0.3446: all that lay below the minimum
+    const double expected = phi(-0.4);  // 0.3446, the probability below the minimum
     CHECK(std::abs(static_cast<double>(at_minimum) / n - expected) <
           sigmas * std::sqrt(expected * (1 - expected)));
 }
@@ -118,14 +119,14 @@ TEST_CASE("distribution: hyperexponential mixes two exponentials", "[core][distr
     const double second = 0.95 * 2 + 0.05 * 2 * 1600;
     const double m = 0.95 + 2;
     CHECK(std::abs(mean(drawn) - 2 - m) < sigmas * std::sqrt(second - m * m));
-    // With the whole weight on one branch it is that exponential.
+    // If one branch has all the weight, the result is a plain exponential.
     const auto plain = draws_ms(Distribution::hyperexponential(ms(1), ms(40), 0));
     CHECK(distance(plain, [](double x) { return 1 - std::exp(-x); }) < kolmogorov);
     const auto tail = draws_ms(Distribution::hyperexponential(ms(1), ms(40), 1));
     CHECK(distance(tail, [](double x) { return 1 - std::exp(-x / 40); }) < kolmogorov);
 }
 
-TEST_CASE("distribution: empirical follows the line between its quantiles",
+TEST_CASE("distribution: empirical interpolates linearly between its quantiles",
           "[core][distribution]") {
     const auto drawn = draws_ms(Distribution::empirical({ms(1), ms(2), ms(8)}));
     CHECK(drawn.front() >= 1.0);
@@ -149,7 +150,7 @@ TEST_CASE("distribution: no draw is ever below lowest() or above highest()",
             REQUIRE(drawn <= d.highest());
         }
     }
-    // A tail without end stops at the longest duration there may be.
+    // An unbounded tail is capped at `longest_duration`.
     CHECK(Distribution::pareto(seconds(1000), 0.01).draw(0) == longest_duration);
 }
 

@@ -26,10 +26,10 @@ TEST_CASE("exact math: log agrees with the library within 1e-14 relative", "[cor
         worst = std::max(worst, relative_error(exact::log(wide), std::log(wide)));
     }
     CHECK(worst < 1e-12);
-    CHECK(worst < 1e-14);  // what the header promises
+    CHECK(worst < 1e-14);  // the bound that the header states
 }
 
-TEST_CASE("exact math: log is good beside 1, where it is small", "[core][math]") {
+TEST_CASE("exact math: log is accurate near 1, where its value is small", "[core][math]") {
     double worst = 0;
     for (int k = 1; k <= 52; ++k) {
         const double near = 1 - std::ldexp(1.0, -k);
@@ -56,7 +56,8 @@ TEST_CASE("exact math: exp agrees with the library within 1e-14 relative", "[cor
 
 TEST_CASE("exact math: the normal quantile inverts the normal distribution function",
           "[core][math]") {
-    // P(x) through the library's erfc; a relative error of e in x moves it by about x e density(x).
+    // Compute P(x) with the library's erfc, and divide its error by the density to get the error in
+    // x.
     double worst = 0;
     for (std::uint64_t i = 0; i < 200'000; ++i) {
         const double p = open_unit(RandomStream{5}.word(i));

@@ -36,7 +36,7 @@ struct Nothing {
     EL_FIELDS(Nothing)
 };
 
-// What Paxos' promise, Zab's notification and a service's table need.
+// Fields of the types that Paxos' promise, Zab's notification and a service's table use.
 struct Accepted {
     std::int64_t ballot = 0;
     std::string value;
@@ -83,8 +83,7 @@ inline Whole example() {
 
 using namespace fields_test;
 
-TEST_CASE("fields: a change of any one field breaks equality and moves the hash",
-          "[core][fields]") {
+TEST_CASE("fields: changing any one field breaks equality and changes the hash", "[core][fields]") {
     const Whole original = example();
     CHECK(original == example());
     CHECK(hash_of(original) == hash_of(example()));
@@ -111,12 +110,12 @@ TEST_CASE("fields: neighbouring lists cannot be confused", "[core][fields]") {
     CHECK(hash_of(a) != hash_of(b));
 }
 
-TEST_CASE("fields: the hash is a number that never changes", "[core][fields][format]") {
-    // Written down once: golden traces and saved fingerprints depend on it.
+TEST_CASE("fields: the hash of a value never changes between versions", "[core][fields][format]") {
+    // This value must never change, because golden traces and saved fingerprints depend on it.
     CHECK(hash_of(Inner{7, Role::leader}) == 0xa2217721ecfdfd83ULL);
 }
 
-TEST_CASE("fields: prints with names, in the order of the list", "[core][fields]") {
+TEST_CASE("fields: a struct prints its fields by name, in the listed order", "[core][fields]") {
     CHECK(to_value(example()).to_json() ==
           R"({"inner": {"term": 7, "role": "leader"}, "flag": true, "span": 1.5, "set": [1, 65], )"
           R"("list": [3, 1, 2], "number": 4000000000, "more": [9, 8]})");
@@ -124,7 +123,7 @@ TEST_CASE("fields: prints with names, in the order of the list", "[core][fields]
     CHECK(in_words(to_value(Inner{7, Role::leader})) == "term 7, role leader");
 }
 
-TEST_CASE("fields: what is encoded is decoded to the same", "[core][fields][format]") {
+TEST_CASE("fields: encoding and decoding round-trip", "[core][fields][format]") {
     std::vector<std::int64_t> words;
     encode_fields(example(), words);
     encode_fields(Nothing{}, words);
@@ -137,7 +136,7 @@ TEST_CASE("fields: what is encoded is decoded to the same", "[core][fields][form
     CHECK(at == words.data() + words.size());
 }
 
-TEST_CASE("fields: text travels in words of eight bytes", "[core][fields][format]") {
+TEST_CASE("fields: text of any length is encoded and decoded unchanged", "[core][fields][format]") {
     const std::string text =
         GENERATE(as<std::string>{}, "", "a", "12345678", "123456789", "Zürich \xf0\x9f\x97\xb3");
     std::vector<std::int64_t> words;
@@ -148,7 +147,7 @@ TEST_CASE("fields: text travels in words of eight bytes", "[core][fields][format
     CHECK(at == words.data() + words.size());
 }
 
-TEST_CASE("fields: optional values, text and lists of structs compare, hash, print and travel",
+TEST_CASE("fields: optionals, text and lists of structs are compared, hashed, printed and encoded",
           "[core][fields][format]") {
     const Promise original = promise();
     CHECK(original == promise());
@@ -215,7 +214,7 @@ TEST_CASE("fields: a value that does not fit a field is refused by name", "[core
     CHECK_THROWS_AS(check_value(field_info<bool>("flag"), 1, "flag"), std::invalid_argument);
 }
 
-TEST_CASE("fields: a value of any make is encoded and decoded to the same",
+TEST_CASE("fields: a Value of any type is encoded and decoded unchanged",
           "[core][fields][format]") {
     const Value value = Value::Dict{{"none", Value()},
                                     {"yes", true},

@@ -10,7 +10,7 @@
 
 using namespace electionlab;
 
-TEST_CASE("id list: a copy shares, a longer list is another list", "[core][id_list]") {
+TEST_CASE("id list: a copy shares its storage, and appending makes a new list", "[core][id_list]") {
     const IdList empty;
     CHECK(empty.empty());
     CHECK(empty.size() == 0);
@@ -27,7 +27,7 @@ TEST_CASE("id list: a copy shares, a longer list is another list", "[core][id_li
     CHECK(empty.with(7) == IdList{7});
 }
 
-TEST_CASE("id list: equality and hash go by content and order", "[core][id_list]") {
+TEST_CASE("id list: equality and hash depend on content and order", "[core][id_list]") {
     const IdList a{1, 2, 3};
     const IdList b = IdList{1, 2}.with(3);
     CHECK(a.ids().data() != b.ids().data());
@@ -74,14 +74,14 @@ TEST_CASE("id list: may be copied, changed and freed in other threads",
         threads.emplace_back([&, t] {
             for (NodeId i = 0; i < 2000; ++i) {
                 const IdList copy = shared;  // the copy is what this test checks
-                made[t] = copy.with(i);      // the old one is freed here
+                made[t] = copy.with(i);      // frees the previous list
             }
         });
     }
     for (std::thread& thread : threads) {
         thread.join();
     }
-    for (const IdList& list : made) {  // blocks of threads that are gone
+    for (const IdList& list : made) {  // their threads have exited by now
         CHECK(list == IdList{1, 2, 3, 1999});
     }
     CHECK(shared == IdList{1, 2, 3});

@@ -11,7 +11,7 @@
 
 using namespace electionlab;
 
-TEST_CASE("node set: behaves as a set of ids, ends of words included", "[core][node_set]") {
+TEST_CASE("node set: behaves like std::set, also at word boundaries", "[core][node_set]") {
     NodeSet<200> ours;
     std::set<NodeId> reference;
     for (std::uint64_t i = 0; i < 5000; ++i) {
@@ -37,7 +37,7 @@ TEST_CASE("node set: behaves as a set of ids, ends of words included", "[core][n
     CHECK(ours == NodeSet<200>{});
 }
 
-TEST_CASE("node set: a vote that is counted twice counts once", "[core][node_set]") {
+TEST_CASE("node set: a node that is inserted twice counts once", "[core][node_set]") {
     NodeSet<8> votes;
     votes.insert(3);
     votes.insert(3);
@@ -46,7 +46,7 @@ TEST_CASE("node set: a vote that is counted twice counts once", "[core][node_set
     static_assert(sizeof(NodeSet<64>) == 8);
 }
 
-TEST_CASE("quorum: any two majorities share a node, and no smaller size has that",
+TEST_CASE("quorum: quorum_size is the smallest size at which any two sets intersect",
           "[core][quorum]") {
     for (std::size_t n = 1; n <= 100; ++n) {
         CHECK(2 * quorum_size(n) > n);

@@ -34,7 +34,7 @@ Quorum read(const Value& value) { return Quorum::from_value(value, "quorum"); }
 
 }  // namespace
 
-TEST_CASE("quorum: the majority is the smallest count of which any two sets meet",
+TEST_CASE("quorum: a majority is the smallest quorum size that validate accepts",
           "[core][quorum]") {
     for (NodeId nodes = 1; nodes <= 9; ++nodes) {
         const auto majority = static_cast<std::int64_t>(quorum_size(nodes));
@@ -52,8 +52,8 @@ TEST_CASE("quorum: the majority is the smallest count of which any two sets meet
     }
 }
 
-TEST_CASE("quorum: weights and sets decide as they say", "[core][quorum]") {
-    const Quorum heavy = Quorum::weighted({3, 1, 1});  // more than half of 5: 3
+TEST_CASE("quorum: weighted and listed quorums accept the right sets", "[core][quorum]") {
+    const Quorum heavy = Quorum::weighted({3, 1, 1});  // needs 3, more than half of 5
     CHECK(heavy.needed == 3);
     CHECK(heavy.is_met(nodes_of(0b001, 3), 3));
     CHECK_FALSE(heavy.is_met(nodes_of(0b110, 3), 3));
@@ -65,15 +65,15 @@ TEST_CASE("quorum: weights and sets decide as they say", "[core][quorum]") {
     CHECK(hash_of(grid) != hash_of(Quorum::of_sets({{1, 2}, {2, 3}})));
 }
 
-TEST_CASE("quorum: two quorums that share no node are refused unless called unsafe",
-          "[core][quorum][safety]") {
+TEST_CASE("quorum: disjoint quorums are rejected unless marked unsafe", "[core][quorum][safety]") {
     Quorum two = Quorum::at_least(2);
     CHECK(refusal(two, 4).find("share no node") != std::string::npos);
     two.unsafe = true;
     CHECK(refusal(two, 4).empty());
     CHECK(refusal(Quorum::of_sets({{1, 2}, {3}}), 3).find("share no node") != std::string::npos);
     CHECK(refusal(Quorum::weighted({1, 1, 1, 1}, 2), 4).find("share no node") != std::string::npos);
-    CHECK(refusal(Quorum::weighted({3, 3, 3}, 4), 3).empty());  // safe, though 4 is below half of 9
+    // This is safe although 4 is less than half of 9, because a quorum still needs two nodes.
+    CHECK(refusal(Quorum::weighted({3, 3, 3}, 4), 3).empty());
     CHECK(refusal(Quorum::weighted({1, 1}), 3).find("one weight for each of the 3") !=
           std::string::npos);
     CHECK_FALSE(refusal(Quorum::weighted({0, 0, 0}, 1), 3).empty());
@@ -84,8 +84,8 @@ TEST_CASE("quorum: two quorums that share no node are refused unless called unsa
     CHECK_FALSE(refusal(Quorum::at_least(4), 3).empty());
 }
 
-TEST_CASE("quorum: intersect is what trying every pair of disjoint sets finds", "[core][quorum]") {
-    // Flexible Paxos: 4 of 5 to prepare and 2 of 5 to accept meet, though 2 and 2 do not.
+TEST_CASE("quorum: intersect agrees with a brute-force search", "[core][quorum]") {
+    // As in Flexible Paxos, quorums of 4 and 2 out of 5 nodes intersect, but 3 and 2 do not.
     CHECK(intersect(Quorum::at_least(4), Quorum::at_least(2), 5));
     CHECK_FALSE(intersect(Quorum::at_least(3), Quorum::at_least(2), 5));
     const RandomStream stream{GENERATE(range<std::uint64_t>(1, 6))};
@@ -137,14 +137,15 @@ TEST_CASE("quorum: intersect is what trying every pair of disjoint sets finds", 
 
 TEST_CASE("quorum: a grid's quorums are a row and a column, and any two share a node",
           "[core][quorum][safety]") {
-    // 1 2 3
-    // 4 5 6
+    // The grid is:
+    //   1 2 3
+    //   4 5 6
     const Quorum two_by_three = Quorum::grid(2, 3);
     CHECK(two_by_three.sets.size() == 6);
-    CHECK(two_by_three.is_met(nodes_of(0b100111, 6), 6));  // the first row, and 6 below 3
-    CHECK(two_by_three.is_met(nodes_of(0b111001, 6), 6));  // the second row, and 1 above 4
+    CHECK(two_by_three.is_met(nodes_of(0b100111, 6), 6));  // the first row and third column
+    CHECK(two_by_three.is_met(nodes_of(0b111001, 6), 6));  // the second row and first column
     CHECK_FALSE(two_by_three.is_met(nodes_of(0b000111, 6), 6));
-    CHECK_FALSE(two_by_three.is_met(nodes_of(0b011011, 6), 6));  // two columns, four nodes
+    CHECK_FALSE(two_by_three.is_met(nodes_of(0b011011, 6), 6));  // two columns, but no row
     CHECK(read(Value::Dict{{"grid", Value::List{2, 3}}}) == two_by_three);
     CHECK(refusal(two_by_three, 5)
               .find("={\"grid\": [2, 3]}: rows times columns must be at most "
@@ -175,7 +176,8 @@ TEST_CASE("quorum: a grid's quorums are a row and a column, and any two share a 
     CHECK(refused(Value::List{2, 33}).find("from 1 to 32") != std::string::npos);
 }
 
-TEST_CASE("quorum: reads what it prints, and refuses the rest by name", "[core][quorum][format]") {
+TEST_CASE("quorum: printing and parsing round-trip, and invalid input is rejected by name",
+          "[core][quorum][format]") {
     for (const Quorum& q : {Quorum{}, Quorum::at_least(2), Quorum::weighted({2, 1, 1}, 3),
                             Quorum::of_sets({{1, 2}, {2, 3}})}) {
         CHECK(read(q.to_value()) == q);

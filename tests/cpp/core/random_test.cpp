@@ -9,7 +9,7 @@
 using namespace electionlab;
 
 TEST_CASE("random: SplitMix64 gives the published words", "[core][random]") {
-    // The reference program (S. Vigna, splitmix64.c) with the seeds of its published test vectors.
+    // The published test vectors of the reference implementation (S. Vigna, splitmix64.c).
     constexpr std::array<std::uint64_t, 5> of_1234567 = {
         6457827717110365317ULL, 3203168211198807973ULL, 9817491932198370423ULL,
         4593380528125082431ULL, 16408922859458223821ULL};
@@ -34,7 +34,8 @@ TEST_CASE("random: the high word of a product equals the compiler's 128-bit prod
     }
 }
 
-TEST_CASE("random: uniform_integer reaches both ends and never leaves them", "[core][random]") {
+TEST_CASE("random: uniform_integer reaches both ends of its range and never exceeds them",
+          "[core][random]") {
     CHECK(uniform_integer(0, -3, 4) == -3);
     CHECK(uniform_integer(~std::uint64_t{0}, -3, 4) == 4);
     CHECK(uniform_integer(~std::uint64_t{0}, 7, 7) == 7);
@@ -44,8 +45,8 @@ TEST_CASE("random: uniform_integer reaches both ends and never leaves them", "[c
 }
 
 TEST_CASE("random: uniform_integer is uniform", "[core][random]") {
-    // Chi-square of 17 cells: 16 degrees of freedom, 39.25 is exceeded once in 1,000 runs; the
-    // seeds are fixed, so this either always passes or never.
+    // A chi-square test with 16 degrees of freedom, for which 39.25 is the critical value at the
+    // 0.1 % level. The seeds are fixed, so the test cannot be flaky.
     const std::uint64_t seed = GENERATE(1u, 2u, 3u, 4u, 5u);
     CAPTURE(seed);
     constexpr int draws = 170'000;
@@ -61,7 +62,7 @@ TEST_CASE("random: uniform_integer is uniform", "[core][random]") {
         chi_square += (count - 10'000.0) * (count - 10'000.0) / 10'000.0;
     }
     CHECK(chi_square < 39.25);
-    CHECK(chi_square > 3.94);  // too even is as unlikely: 1 in 1,000
+    CHECK(chi_square > 3.94);  // the lower 0.1 % tail: too even to be random
 }
 
 TEST_CASE("random: chance is exact at 0 and at 1", "[core][random]") {
@@ -74,8 +75,8 @@ TEST_CASE("random: chance is exact at 0 and at 1", "[core][random]") {
     for (std::uint64_t i = 0; i < 100'000; ++i) {
         hits += chance(RandomStream{9}.word(i), 0.3) ? 1 : 0;
     }
-    CHECK(std::abs(hits - 30'000) <
-          4 * 145);  // four standard deviations: sqrt(n p (1 - p)) = 144.9
+    // The tolerance is four standard deviations, each sqrt(n p (1 - p)) = 144.9.
+    CHECK(std::abs(hits - 30'000) < 4 * 145);
 }
 
 TEST_CASE("random: open_unit stays inside (0, 1)", "[core][random]") {

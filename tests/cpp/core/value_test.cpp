@@ -14,11 +14,11 @@ using List = Value::List;
 TEST_CASE("value: JSON escapes what JSON must escape", "[core][value][format]") {
     CHECK(Value("a\"b\\c\nd\te\rf\x01g\x1f").to_json() ==
           "\"a\\\"b\\\\c\\nd\\te\\u000df\\u0001g\\u001f\"");
-    CHECK(Value("Zürich").to_json() == "\"Zürich\"");  // UTF-8 stays as it is
+    CHECK(Value("Zürich").to_json() == "\"Zürich\"");  // UTF-8 is not escaped
     CHECK(Value(Dict{{"k\"", 1}}).to_json() == "{\"k\\\"\": 1}");
 }
 
-TEST_CASE("value: numbers print so that they are read back as the same", "[core][value][format]") {
+TEST_CASE("value: printed numbers parse back unchanged", "[core][value][format]") {
     CHECK(Value(3).to_json() == "3");
     CHECK(Value(3.0).to_json() == "3.0");
     CHECK(Value(0.1).to_json() == "0.1");
@@ -34,7 +34,7 @@ TEST_CASE("value: numbers print so that they are read back as the same", "[core]
     CHECK(Value(List{1, "a", List{}, Value()}).to_json() == R"([1, "a", [], null])");
 }
 
-TEST_CASE("value: a dictionary keeps its order and is compared with it", "[core][value]") {
+TEST_CASE("value: a dictionary keeps its order, which matters for equality", "[core][value]") {
     const Value a = Dict{{"x", 1}, {"y", 2}};
     const Value b = Dict{{"y", 2}, {"x", 1}};
     CHECK(a.to_json() == R"({"x": 1, "y": 2})");
@@ -54,7 +54,8 @@ TEST_CASE("value: an error message shows values as Python writes them", "[core][
     CHECK(show(List{1, 2}) == "[1, 2]");
 }
 
-TEST_CASE("reader: refuses what it does not know and says what it knows", "[core][value][errors]") {
+TEST_CASE("reader: an unknown key is rejected with a list of the known keys",
+          "[core][value][errors]") {
     const Value source = Dict{{"nodes", 3}, {"sped", 1}};
     Reader in(source, "network");
     CHECK(in.integer("nodes", 0, 1, 9) == 3);
@@ -77,7 +78,7 @@ TEST_CASE("reader: a bad entry is refused with its name, its value and what is a
     CHECK_THROWS_WITH(in.number("nan", 0, 0, 1), contains("nan=nan"));
     CHECK_THROWS_WITH(in.boolean("yes", false), contains("yes=1") && contains("true or false"));
     CHECK_THROWS_WITH(in.text("name", ""), contains("name=4") && contains("text"));
-    CHECK(in.integer("none", 12, 0, 99) == 12);  // null is as good as absent
+    CHECK(in.integer("none", 12, 0, 99) == 12);  // null counts as missing
     CHECK_THROWS_WITH(Reader(Value(5), "options"), contains("options=5") && contains("dictionary"));
     CHECK_THROWS_WITH(Reader(Value(List{}), "x"), contains("x=[]"));
 }

@@ -1,5 +1,5 @@
-// What the contract asks of every protocol, tried by a runner without any time: an adversary that
-// delivers, loses and repeats messages and expires timers in any order, and crashes nodes.
+// Tests the protocol contract without simulated time. A random adversary delivers, drops and
+// duplicates messages, fires timers in any order, and crashes nodes.
 #include <algorithm>
 #include <iterator>
 #include <map>
@@ -8,8 +8,8 @@
 
 #include "electionlab/core/random.h"
 #include "electionlab/protocols/classic/bully.h"
-#include "electionlab/protocols/raft/election.h"
 #include "electionlab/protocols/classic/ring.h"
+#include "electionlab/protocols/raft/election.h"
 
 #include "catch_shim.h"
 #include "story.h"
@@ -34,14 +34,14 @@ class Untimed {
             const auto node =
                 static_cast<NodeId>(next(1, static_cast<std::int64_t>(nodes_.size())));
             const auto what = next(0, 99);
-            if (what < 85 && !flying_.empty()) {
-                // Mostly one of the latest, or else hardly anything would ever come to an end.
-                const auto size = static_cast<std::int64_t>(flying_.size());
+            if (what < 85 && !in_flight_.empty()) {
+                // Prefer recent messages, because otherwise an election would hardly ever finish.
+                const auto size = static_cast<std::int64_t>(in_flight_.size());
                 const auto oldest = next(0, 3) == 0 ? 0 : std::max<std::int64_t>(0, size - 8);
                 const auto pick = static_cast<std::size_t>(next(oldest, size - 1));
-                const Flying m = flying_[pick];
-                if (next(0, 9) != 0) {  // one in ten is delivered and stays in flight
-                    flying_.erase(flying_.begin() + static_cast<std::ptrdiff_t>(pick));
+                const InFlight m = in_flight_[pick];
+                if (next(0, 9) != 0) {  // one in ten stays in flight as a duplicate
+                    in_flight_.erase(in_flight_.begin() + static_cast<std::ptrdiff_t>(pick));
                 }
                 if (next(0, 19) != 0 && at(m.to).up) {
                     handle(m.to, [&](auto& s, const auto& ctx, auto& effects) {
@@ -69,8 +69,8 @@ class Untimed {
                     P::on_restart(s, ctx, effects);
                 });
             }
-            if (flying_.size() > 200) {  // an adversary may lose as much as it likes
-                flying_.erase(flying_.begin(), flying_.begin() + 100);
+            if (in_flight_.size() > 200) {  // drop old messages to bound the backlog
+                in_flight_.erase(in_flight_.begin(), in_flight_.begin() + 100);
             }
         }
     }
@@ -80,14 +80,14 @@ class Untimed {
     std::int64_t leaders = 0;
 
  private:
-    struct Flying {
+    struct InFlight {
         NodeId from, to;
         typename P::Message message;
     };
     struct Node {
         State<P> state{};
         typename P::Disk durable{};
-        std::map<std::pair<std::uint32_t, NodeId>, bool> timers;  // by name, and about whom
+        std::map<std::pair<std::uint32_t, NodeId>, bool> timers;  // keyed by (timer, peer)
         bool up = true;
     };
 
@@ -138,12 +138,12 @@ class Untimed {
             REQUIRE(outgoing.to <= nodes_.size());
             for (NodeId to = 1; to <= nodes_.size(); ++to) {
                 if (to != node && (outgoing.to == no_node || outgoing.to == to)) {
-                    flying_.push_back({node, to, outgoing.message});
+                    in_flight_.push_back({node, to, outgoing.message});
                     ++sends;
                 }
             }
         }
-        REQUIRE(!n.timers.empty());  // a node that waits for nothing never wakes again
+        REQUIRE(!n.timers.empty());  // a node without a timer might never act again
         watch(node, P::view(before, context(node)), P::view(n.state, context(node)));
     }
 
@@ -164,13 +164,13 @@ class Untimed {
     std::uint64_t draw_ = 0;
     typename P::Options options_{};
     std::vector<Node> nodes_;
-    std::vector<Flying> flying_;
+    std::vector<InFlight> in_flight_;
     std::map<Epoch, NodeId> leader_of_;
     Effects<typename P::Message> effects_[2];
 };
 
 template <class P>
-void keeps_the_contract() {
+void check_contract() {
     std::int64_t sends = 0, leaders = 0;
     for (std::int64_t seed = 0; seed < story::seeds(400); ++seed) {
         const auto members = static_cast<NodeId>(1 + seed % 6);
@@ -186,20 +186,21 @@ void keeps_the_contract() {
 
 }  // namespace
 
-TEST_CASE("contract: Raft keeps it, and one leader per term, without any timing",
+TEST_CASE("contract: Raft obeys the protocol contract and has one leader per term, without timing",
           "[node][contract][raft][safety]") {
-    keeps_the_contract<Raft<64>>();
+    check_contract<Raft<64>>();
 }
 
-TEST_CASE("contract: Bully keeps it without any timing", "[node][contract][bully]") {
-    keeps_the_contract<Bully>();
+TEST_CASE("contract: Bully obeys the protocol contract without timing", "[node][contract][bully]") {
+    check_contract<Bully>();
 }
 
-TEST_CASE("contract: Ring keeps it without any timing", "[node][contract][ring]") {
-    keeps_the_contract<Ring>();
+TEST_CASE("contract: Ring obeys the protocol contract without timing", "[node][contract][ring]") {
+    check_contract<Ring>();
 }
 
-TEST_CASE("contract: the large Raft is the small one with more room", "[node][contract][raft]") {
+TEST_CASE("contract: the Raft for large clusters obeys the protocol contract too",
+          "[node][contract][raft]") {
     Untimed<Raft<10240>> run(3, 1);
     run.run(2000);
     CHECK(run.leaders > 0);
@@ -207,7 +208,8 @@ TEST_CASE("contract: the large Raft is the small one with more room", "[node][co
     STATIC_REQUIRE(std::is_trivially_copyable_v<State<Raft<64>>>);
 }
 
-TEST_CASE("effects: a reused buffer keeps nothing of the last input", "[node][effects]") {
+TEST_CASE("effects: clearing the buffer removes all effects of the last handler",
+          "[node][effects]") {
     Effects<Bully::Message> effects;
     effects.want_notes(true);
     effects.persist();

@@ -1,6 +1,6 @@
-// What a protocol may have besides its four handlers: timers about single peers, commands from
-// outside, properties of all nodes, a blank disk of its own, quorums as an option, and fields that
-// are text, optional values and lists of structs. One small protocol uses all of them.
+// Tests the optional parts of the protocol interface with one small protocol that uses them all:
+// per-peer timers, commands, properties, `empty_disk`, a quorum option, and fields that hold text,
+// optional values and lists of structs.
 #include <algorithm>
 #include <array>
 #include <memory>
@@ -36,8 +36,8 @@ struct WatchOptions {
     void validate(NodeId nodes) const { quorum.validate(nodes, "quorum"); }
 };
 
-// Every node watches each peer with a timer of its own; the lowest that nobody suspects leads,
-// while it trusts a quorum. Clients write to a log that every node appends to.
+// Every node has a failure detector timer for each peer. The lowest node that is not suspected
+// leads, as long as it trusts a quorum. Clients write entries, which every node appends to its log.
 struct Watch {
     using Options = WatchOptions;
     struct Entry {
@@ -57,7 +57,7 @@ struct Watch {
 
     struct Write {
         std::string text;
-        std::optional<NodeId> to;  // tell this node only
+        std::optional<NodeId> to;  // if set, only this node receives the entry
         EL_FIELDS(Write, text, to)
     };
     struct Forget {
@@ -230,16 +230,15 @@ std::vector<std::string> broken(const Story& s) {
     return names;
 }
 
-bool told(const Story& s, std::string_view words) {
+bool trace_contains(const Story& s, std::string_view words) {
     return s.told().find(words) != std::string::npos;
 }
 
 }  // namespace
 
-// --- timers about single peers
-// --------------------------------------------------------------------
+// --- per-peer timers ---
 
-TEST_CASE("timer layout: every timer has one slot, and every slot one timer", "[node][timers]") {
+TEST_CASE("timer layout: timers and slots map one to one", "[node][timers]") {
     const NodeId actors = GENERATE(1u, 2u, 5u, 64u);
     const TimerLayout mixed({false, true, false, true}, actors);
     CHECK(mixed.per_node() == 2 + 2 * actors);
@@ -263,14 +262,14 @@ TEST_CASE("timer layout: every timer has one slot, and every slot one timer", "[
         }
     }
     const TimerLayout plain({false, false, false}, actors);
-    CHECK(plain.per_node() == 3);  // nobody pays for what it does not use
+    CHECK(plain.per_node() == 3);  // ordinary timers need no slots per peer
     CHECK(plain.has(1, 2, no_node));
     CHECK_FALSE(plain.has(1, 3, no_node));
     CHECK_FALSE(plain.has(1, 2, 1));
     CHECK(plain.place(plain.slot(actors, 2, no_node)).timer == 2);
 }
 
-TEST_CASE("peer timers: one handler is told which peer its timer was about", "[node][timers]") {
+TEST_CASE("peer timers: the handler receives the timer's peer", "[node][timers]") {
     Machine<Watch> node(1, 4);
     node.start();
     CHECK(node.effects.timers().size() == 4);
@@ -279,8 +278,7 @@ TEST_CASE("peer timers: one handler is told which peer its timer was about", "[n
     CHECK(node.state.memory.suspected.size() == 1);
 }
 
-TEST_CASE("peer timers: a detector suspects the peer that fell silent, and no other",
-          "[node][timers]") {
+TEST_CASE("peer timers: a detector suspects only the peer that has gone silent", "[node][timers]") {
     const auto seed = static_cast<std::uint64_t>(GENERATE(range(1, 6)));
     CAPTURE(seed);
     Story s = watch(4, seed);
@@ -298,7 +296,7 @@ TEST_CASE("peer timers: a detector suspects the peer that fell silent, and no ot
 
     s.crash(1);
     CHECK(s.field(1, "timers_due_ms") == Value(Dict{}));
-    s.for_ms(70);  // the last sign of life is up to 10 ms old, patience is up to 60
+    s.for_ms(70);  // the last message takes up to 10 ms, and the timeout up to 60
     for (NodeId node = 2; node <= 4; ++node) {
         CHECK(s.field(node, "memory.suspected") == Value(List{1}));
     }
@@ -306,11 +304,11 @@ TEST_CASE("peer timers: a detector suspects the peer that fell silent, and no ot
     for (const TraceRow& row : s.rows(RowKind::timer)) {
         REQUIRE(row.peer == (row.timer == 0 ? 1U : no_node));
     }
-    CHECK(told(s, "node 3: its suspect timer for node 1 expires"));
-    CHECK(told(s, "node 3: its beat timer expires"));
+    CHECK(trace_contains(s, "node 3: its suspect timer for node 1 expires"));
+    CHECK(trace_contains(s, "node 3: its beat timer expires"));
 }
 
-TEST_CASE("peer timers: each has draws of its own, and arming one leaves the others",
+TEST_CASE("peer timers: each has its own random draws, and arming one leaves the others unchanged",
           "[node][timers]") {
     Story s = watch(5);
     s->step();  // node 1 starts
@@ -321,7 +319,7 @@ TEST_CASE("peer timers: each has draws of its own, and arming one leaves the oth
         }
     }
     CHECK(due.size() == 4);
-    for (NodeId peer = 2; peer <= 5; ++peer) {  // all messages but node 2's are lost
+    for (NodeId peer = 2; peer <= 5; ++peer) {  // node 1 hears only from node 2
         if (peer != 2) {
             s.cut(nodes({static_cast<int>(peer)}), nodes({1}), false);
         }
@@ -333,7 +331,8 @@ TEST_CASE("peer timers: each has draws of its own, and arming one leaves the oth
     CHECK(*timers.find("suspect about 2")->get_if<double>() > 70);
 }
 
-TEST_CASE("peer timers: fire needs the peer, and refuses what is not there", "[node][timers]") {
+TEST_CASE("peer timers: fire needs the peer, and rejects a timer that is not armed",
+          "[node][timers]") {
     Story s = watch(3);
     s.until(10);
     const auto fire = [](const char* timer, NodeId about) {
@@ -353,23 +352,24 @@ TEST_CASE("peer timers: fire needs the peer, and refuses what is not there", "[n
     CHECK(s->fingerprint() == before);
 }
 
-TEST_CASE("peer timers: what runs out in a pause waits, and lapses if it was set anew",
+TEST_CASE("peer timers: a timeout during a pause is queued, and ignored if its timer is reset",
           "[node][timers][fault]") {
     Story s = watch(3);
     s.until(55);
     s.pause(3);
     s.crash(1);
     s.for_ms(100);
-    s.resume(3);  // held: signs of life of node 2, and timers about both; node 2's come first
+    // Node 3 has queued heartbeats of node 2, followed by its timeouts for both peers.
+    s.resume(3);
     s.for_ms(5);
     CHECK(s.field(3, "memory.suspected") == Value(List{1}));
-    CHECK(told(s, "node 3: its suspect timer for node 1 is queued"));
+    CHECK(trace_contains(s, "node 3: its suspect timer for node 1 is queued"));
     const auto lapses = s.rows(RowKind::lapse);
     CHECK(std::any_of(lapses.begin(), lapses.end(),
                       [](const TraceRow& row) { return row.peer == 2; }));
 }
 
-TEST_CASE("peer timers: history, replay and fork know them", "[node][timers][history]") {
+TEST_CASE("peer timers: seek, replay and fork preserve them", "[node][timers][history]") {
     Story s = watch(4, 3);
     s.until(80);
     s.act(Dict{{"action", "set_clock"}, {"node", 2}, {"drift_ppm", 200'000}});
@@ -394,7 +394,7 @@ TEST_CASE("peer timers: history, replay and fork know them", "[node][timers][his
     CHECK(fork->fingerprint() == s->fingerprint());
 }
 
-TEST_CASE("timers: a protocol that sets one that is not there fails an assertion",
+TEST_CASE("timers: setting a timer with an invalid peer fails an assertion",
           "[node][timers][errors]") {
     Story s = watch(3);
     s.until(30);
@@ -402,15 +402,13 @@ TEST_CASE("timers: a protocol that sets one that is not there fails an assertion
     CHECK_THROWS_AS(s.act(command(1, "WatchMyself")), EngineBug);
     CHECK_THROWS_AS(s.act(command(1, "WatchNobody")), EngineBug);
     CHECK(s->fingerprint() == before);
-    s.for_ms(100);  // and it goes on
+    s.for_ms(100);  // the cluster keeps running
     CHECK(s.leader() == 1);
 }
 
-// --- commands
-// ---------------------------------------------------------------------------------------
+// --- commands ---
 
-TEST_CASE("command: what is asked from outside reaches its handler as one step",
-          "[node][command]") {
+TEST_CASE("command: a command reaches its handler in one step", "[node][command]") {
     Story s = watch(3);
     s.until(30);
     const auto steps = s->steps();
@@ -418,22 +416,23 @@ TEST_CASE("command: what is asked from outside reaches its handler as one step",
     CHECK(event.kind == RowKind::action);
     CHECK(event.node == 2);
     CHECK(s->steps() == steps + 1);
-    CHECK(told(s, "node 2: command Write(text blue {})"));
+    CHECK(trace_contains(s, "node 2: command Write(text blue {})"));
     s.for_ms(15);
     for (NodeId node = 1; node <= 3; ++node) {
         CHECK(s.field(node, "durable.log").to_json() == R"([{"number": 1, "text": "blue {}"}])");
     }
-    CHECK(told(s, "Append(entries [{\"number\": 1, \"text\": \"blue {}\"}], last None)"));
+    CHECK(trace_contains(s, "Append(entries [{\"number\": 1, \"text\": \"blue {}\"}], last None)"));
     s.act(command(1, "Write", Dict{{"text", "red"}, {"to", 3}}));
     s.for_ms(15);
     CHECK(s.field(3, "durable.log").get_if<List>()->size() == 2);
     CHECK(s.field(2, "durable.log").get_if<List>()->size() == 1);
     CHECK(s.asked(ActionKind::command) == 2);
     CHECK(s.effective(ActionKind::command) == 2);
-    CHECK(s.measures().unexplained_changes == 0);  // asking is no fault
+    CHECK(s.measures().unexplained_changes == 0);  // a command is not a fault
 }
 
-TEST_CASE("command: at a time, at a condition, and in a replay", "[node][command][history]") {
+TEST_CASE("command: a command can be scheduled, triggered and replayed",
+          "[node][command][history]") {
     Story s = watch(3);
     s.act(Dict{{"action", "at"}, {"at_ms", 40}, {"do", write(2, "timed")}});
     Value when = write(1, "by the leader");
@@ -452,7 +451,7 @@ TEST_CASE("command: at a time, at a condition, and in a replay", "[node][command
     CHECK(again->fingerprint() == s->fingerprint());
 }
 
-TEST_CASE("command: a node that is down or paused hears nothing, a busy one hears it later",
+TEST_CASE("command: a down or paused node ignores it, and a busy node handles it later",
           "[node][command][fault]") {
     SimulationConfig config;
     config.every_node.write_delay = Distribution::constant(ms(8));
@@ -476,7 +475,7 @@ TEST_CASE("command: a node that is down or paused hears nothing, a busy one hear
     CHECK(s.field(3, "disk.log").get_if<List>()->size() == 2);
 }
 
-TEST_CASE("command: an unknown or bad one is refused by name, and nothing changes",
+TEST_CASE("command: an unknown or invalid command is rejected and changes nothing",
           "[node][command][errors]") {
     Story s = watch(3);
     s.until(30);
@@ -492,10 +491,9 @@ TEST_CASE("command: an unknown or bad one is refused by name, and nothing change
     CHECK_THROWS_WITH(bully.act(command(1, "Forget")), contains("takes no commands"));
 }
 
-// --- what must hold
-// ---------------------------------------------------------------------------------
+// --- invariants and properties ---
 
-TEST_CASE("properties: asked of all nodes after every event, and reported once while broken",
+TEST_CASE("properties: they are checked after every event, and a violation is reported once",
           "[node][properties]") {
     Story s = watch(3);
     s.until(30);
@@ -504,20 +502,20 @@ TEST_CASE("properties: asked of all nodes after every event, and reported once w
     CHECK(broken(s).empty());
     s.partition(groups({{1}, {2, 3}}));
     s.act(write(1, "one"));
-    CHECK(broken(s).empty());  // node 1's log is longer, not different
+    CHECK(broken(s).empty());  // node 1's log is longer, but does not conflict
     s.act(write(2, "other"));
     CHECK(broken(s) == std::vector<std::string>{"logs_agree"});
     const Violation violation = s->monitor().violations()[0];
     CHECK(violation.node == 2);
     CHECK(violation.step == s->steps());
-    CHECK(told(s, "VIOLATION at node 2: logs_agree"));
+    CHECK(trace_contains(s, "VIOLATION at node 2: logs_agree"));
     s.for_ms(30);
     CHECK(broken(s).size() == 1);
     CHECK(describe<Watch>().properties ==
           std::vector<std::string>{"logs_agree", "nobody_suspects_itself"});
 }
 
-TEST_CASE("properties: a node that is down counts with what its restart will find",
+TEST_CASE("properties: a node that is down counts with its durable disk",
           "[node][properties][fault]") {
     SimulationConfig config;
     config.every_node.write_delay = Distribution::constant(ms(4));
@@ -527,14 +525,14 @@ TEST_CASE("properties: a node that is down counts with what its restart will fin
     s.act(write(1, "a"));
     s.act(write(2, "b"));
     CHECK(broken(s).size() == 1);
-    s.crash(2);  // its write had not ended
+    s.crash(2);  // its write has not finished
     CHECK(s.field(2, "disk.log") == Value(List{}));
     s.restart(2);
     s.act(write(2, "c"));
-    CHECK(broken(s).size() == 2);  // it held in between
+    CHECK(broken(s).size() == 2);  // the property held in between, so it is reported again
 }
 
-TEST_CASE("promises: two that break in one event are both reported", "[node][properties]") {
+TEST_CASE("invariants: two violations in one event are both reported", "[node][properties]") {
     Story s = watch(3);
     s.until(30);
     s.act(write(1, "x"));
@@ -545,10 +543,9 @@ TEST_CASE("promises: two that break in one event are both reported", "[node][pro
     CHECK(broken(s).size() == 2);
 }
 
-// --- disks and quorums
-// ------------------------------------------------------------------------------
+// --- disks and quorums ---
 
-TEST_CASE("empty disk: a lost disk is what the protocol says a blank one is", "[node][fault]") {
+TEST_CASE("empty disk: a lost disk is replaced by the protocol's empty_disk", "[node][fault]") {
     Story s = watch(3);
     s.until(30);
     s.act(write(1, "x"));
@@ -581,7 +578,7 @@ TEST_CASE("quorum option: a safe one keeps one leader in a partition, an unsafe 
     CHECK(leaders(two) == 2);
 }
 
-TEST_CASE("quorum option: written, read and described as one", "[node][quorum][options]") {
+TEST_CASE("quorum option: it can be parsed, printed and described", "[node][quorum][options]") {
     const Value given = Dict{{"quorum", Dict{{"weights", List{2, 1, 1}}}}};
     const auto options = options_from_value<WatchOptions>(given);
     CHECK(options.quorum == Quorum::weighted({2, 1, 1}, 3));

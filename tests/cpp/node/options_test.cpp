@@ -4,8 +4,8 @@
 
 #include "electionlab/detectors/detector.h"
 #include "electionlab/protocols/classic/bully.h"
-#include "electionlab/protocols/raft/election.h"
 #include "electionlab/protocols/classic/ring.h"
+#include "electionlab/protocols/raft/election.h"
 
 #include "catch_shim.h"
 
@@ -13,7 +13,8 @@ using namespace electionlab;
 using Dict = Value::Dict;
 using List = Value::List;
 
-TEST_CASE("options: written with names and units, read back to the same", "[node][options]") {
+TEST_CASE("options: printed options have names and units, and parse back unchanged",
+          "[node][options]") {
     RaftOptions options;
     options.election_timeout = {us(150'500), ms(301)};
     options.timeout_policy = TimeoutPolicy::quantised;
@@ -36,7 +37,7 @@ TEST_CASE("options: written with names and units, read back to the same", "[node
           options_to_value(BullyOptions{}));
 }
 
-TEST_CASE("options: a pair and a dictionary both give a log", "[node][options]") {
+TEST_CASE("options: a log can be given as a pair or as a dictionary", "[node][options]") {
     const auto read = options_from_value<RaftOptions>(
         Dict{{"logs", List{List{2, 9}, Dict{{"term", 1}, {"index", 5}}}}});
     REQUIRE(read.logs.size() == 2);
@@ -44,7 +45,7 @@ TEST_CASE("options: a pair and a dictionary both give a log", "[node][options]")
     CHECK(read.logs[1] == LogEnd{1, 5});
 }
 
-TEST_CASE("options: a number may be whole or not, but finite", "[node][options]") {
+TEST_CASE("options: a number may be an integer or a float, but must be finite", "[node][options]") {
     CHECK(options_from_value<DetectorOptions>(Dict{{"phi_threshold", 3}}).phi_threshold == 3);
     CHECK(options_from_value<DetectorOptions>(Dict{{"phi_threshold", 2.5}}).phi_threshold == 2.5);
     for (const Value& bad : {Value("high"), Value(true), Value(List{1}), Value(HUGE_VAL)}) {
@@ -53,7 +54,7 @@ TEST_CASE("options: a number may be whole or not, but finite", "[node][options]"
     }
 }
 
-TEST_CASE("options: heartbeats that are not more frequent than the silence allowed warn",
+TEST_CASE("options: a heartbeat interval that is not below the timeout gives a warning",
           "[node][options]") {
     RaftOptions raft;
     CHECK(option_warnings(raft).empty());
@@ -68,11 +69,11 @@ TEST_CASE("options: heartbeats that are not more frequent than the silence allow
     DetectorOptions detector;
     detector.heartbeat_interval = detector.timeout;
     CHECK(option_warnings(detector).size() == 1);
-    detector.detector = DetectorKind::phi;  // has no fixed silence
+    detector.detector = DetectorKind::phi;  // phi has no fixed timeout
     CHECK(option_warnings(detector).empty());
 }
 
-TEST_CASE("options: an unknown or bad one is refused by name", "[node][options][errors]") {
+TEST_CASE("options: an unknown or invalid option is rejected by name", "[node][options][errors]") {
     CHECK_THROWS_WITH(options_from_value<RaftOptions>(Dict{{"heartbeat_ms", 5}}),
                       contains("heartbeat_ms") && contains("heartbeat_interval_ms"));
     CHECK_THROWS_WITH(

@@ -1,5 +1,5 @@
-// What may be done to a cluster, as a dictionary; what makes no sense is refused and changes
-// nothing.
+// Tests the parsing of actions, and that an invalid action is rejected without changing the
+// cluster.
 #include "electionlab/sim/action.h"
 
 #include "catch_shim.h"
@@ -17,7 +17,7 @@ Story running(const char* protocol = "raft") {
 
 }  // namespace
 
-TEST_CASE("action: what makes no sense is refused by name and changes nothing", "[sim][errors]") {
+TEST_CASE("action: an invalid action is rejected by name and changes nothing", "[sim][errors]") {
     Story s = running();
     const auto state = s->fingerprint(), trace = s->trace().hash();
     const auto steps = s->steps();
@@ -73,7 +73,7 @@ TEST_CASE("action: what makes no sense is refused by name and changes nothing", 
     refused(Dict{{"action", "at_random"},
                  {"plan", Dict{{"do", Dict{{"action", "heal"}}},
                                {"interval_ms", Dict{{"kind", "exponential"}, {"mean_ms", 0}}}}}},
-            contains("plan.interval_ms"));  // its every draw is 0: the run would never end
+            contains("plan.interval_ms"));  // every draw is 0, so time would stop
     refused(
         Dict{{"action", "at_random"},
              {"plan",
@@ -86,7 +86,8 @@ TEST_CASE("action: what makes no sense is refused by name and changes nothing", 
         contains("plan.until_ms=800") && contains("plan.from_ms=900"));
 }
 
-TEST_CASE("action: only what a condition does at once knows who met it", "[sim][errors]") {
+TEST_CASE("action: only the immediate action of a condition may target the trigger",
+          "[sim][errors]") {
     Story s = running();
     const Value crash = Dict{{"action", "crash"}, {"node", "trigger"}};
     const Value later = Dict{{"action", "at"}, {"at_ms", 5000}, {"do", crash}};
@@ -102,7 +103,8 @@ TEST_CASE("action: only what a condition does at once knows who met it", "[sim][
     s.act(Dict{{"action", "at"}, {"at_ms", 5000}, {"do", when(crash)}});
 }
 
-TEST_CASE("action: no condition waits for an epoch of a protocol without epochs", "[sim][errors]") {
+TEST_CASE("action: a condition on an epoch is rejected if the protocol has no epochs",
+          "[sim][errors]") {
     const auto when = [](std::int64_t epoch) {
         return Dict{{"action", "when"},
                     {"condition", Dict{{"role", "leader"}, {"epoch", epoch}}},
@@ -115,7 +117,7 @@ TEST_CASE("action: no condition waits for an epoch of a protocol without epochs"
     Story working("ring_with_workload", 3);
     CHECK_THROWS_WITH(working.act(when(1)), contains("when.epoch=1"));
     Story("raft", 3).act(when(1));
-    Story("invitation", 3).act(when(1));  // that fence nothing, but epochs
+    Story("invitation", 3).act(when(1));  // it has loose epochs, which count
 }
 
 TEST_CASE("action: to_value and action_from_value are inverse", "[sim][format]") {
@@ -167,7 +169,7 @@ TEST_CASE("action: to_value and action_from_value are inverse", "[sim][format]")
     CHECK(s.action(plan).to_value() == plan);
 }
 
-TEST_CASE("action: a message in flight is delivered, dropped, doubled or delayed by hand",
+TEST_CASE("action: a message in flight can be delivered, dropped, duplicated or delayed",
           "[sim][adversary]") {
     Story s("raft", 3, Dict{{"election_timeout_ms", 1e6}, {"heartbeat_interval_ms", 50}},
             Dict{{"network", network(20)}, {"initial_leader", 1}});
@@ -177,7 +179,7 @@ TEST_CASE("action: a message in flight is delivered, dropped, doubled or delayed
     const Event event = s.touch("deliver", flying[0].message);
     CHECK(event.kind == RowKind::deliver);
     CHECK(event.node == flying[0].node);
-    CHECK(event.at == Instant{} + ms(51));  // before its time, and one step in all
+    CHECK(event.at == Instant{} + ms(51));  // delivered early, in a single step
     CHECK(event.step == s->steps());
     CHECK(s.delivered("Heartbeat") == 1);
 
@@ -186,9 +188,9 @@ TEST_CASE("action: a message in flight is delivered, dropped, doubled or delayed
     CHECK(s.faults().duplicated == 1);
     s.act(Dict{{"action", "delay"}, {"message", flying[1].message}, {"by_ms", 15}});
     s.until(84.9);
-    CHECK(s.delivered("Heartbeat") == 2);  // one copy at 70
+    CHECK(s.delivered("Heartbeat") == 2);  // one copy arrives at 70 ms
     s.until(85);
-    CHECK(s.delivered("Heartbeat") == 3);  // the other at 85
+    CHECK(s.delivered("Heartbeat") == 3);  // the other arrives at 85 ms
 
     s.until(101);
     flying = s.in_flight("Heartbeat");
@@ -203,7 +205,8 @@ TEST_CASE("action: a message in flight is delivered, dropped, doubled or delayed
 
 TEST_CASE("action: a message that has not left its node cannot be delivered by hand",
           "[sim][adversary][disk]") {
-    // Its sender still writes what the message depends on: persist before send holds for everybody.
+    // The sender has not finished the write that the message depends on, and even a manual delivery
+    // must wait for it.
     Story s("raft", 3, Dict{{"election_timeout_ms", 1e6}},
             Dict{{"network", network(5)}, {"every_node", Dict{{"write_delay_ms", 10}}}});
     s.until(1);

@@ -1,5 +1,5 @@
-// Clusters whose actors are of several kinds: members that compete for a lock, the service that
-// grants it, and a resource that the holder writes to. A paused holder shows what fencing is for.
+// Tests clusters with several kinds of actors: members that compete for a lock, the service that
+// grants it, and a resource that the holder writes to. A paused holder shows why fencing is needed.
 #include <algorithm>
 #include <memory>
 #include <variant>
@@ -29,7 +29,7 @@ struct LockOptions {
     void validate(NodeId) const {}
 };
 
-// Members 1..n, then the lock service, then the resource.
+// The members are nodes 1..n. The lock service and the resource come after them.
 struct LockHolder {
     using Options = LockOptions;
     struct Acquire {
@@ -45,16 +45,16 @@ struct LockHolder {
     };
     using Message = std::variant<Acquire, Granted, Write>;
     struct Disk {
-        std::int64_t last_token =
-            0;  // the service: of the last grant; the resource: of the last write
+        // The highest token that the service has granted, or that the resource has accepted.
+        std::int64_t last_token = 0;
         EL_FIELDS(Disk, last_token)
     };
     struct Memory {
-        std::int64_t token = 0;     // a member: that it holds
-        NodeId holder = no_node;    // the service
-        std::int64_t accepted = 0;  // the resource
+        std::int64_t token = 0;     // at a member: the token it holds
+        NodeId holder = no_node;    // at the service: the lock's holder
+        std::int64_t accepted = 0;  // at the resource: the accepted writes
         std::int64_t refused = 0;
-        std::int64_t stale = 0;  // accepted though a newer token had been seen
+        std::int64_t stale = 0;  // writes accepted after one with a newer token
         EL_FIELDS(Memory, token, holder, accepted, refused, stale)
     };
     using State = electionlab::State<LockHolder>;
@@ -161,7 +161,8 @@ Story lock_cluster(bool fencing, std::uint64_t seed) {
     return Story(make_recorded_cluster(protocol_of<LockHolder>(), options, 3, config, true));
 }
 
-// The holder sleeps through the end of its lease; its late writes race those of the next one.
+// Pauses the holder until after its lease has expired, so that its late writes race with those of
+// the next holder.
 Story with_a_paused_holder(bool fencing, std::uint64_t seed) {
     Story s = lock_cluster(fencing, seed);
     s.until(60);
@@ -187,7 +188,7 @@ TEST_CASE("actors: members, a service and a resource share one cluster", "[sim][
     CHECK(s->actor_kind(resource) == "resource");
     s.until(100);
     CHECK(s.role(service) == Role::service);
-    CHECK(s->monitor().live_members() == 3);  // services do not vote and are not counted
+    CHECK(s->monitor().live_members() == 3);  // services are not members
     CHECK(s.leader() != no_node);
     CHECK(s.whole(resource, "memory.accepted") > 0);
     CHECK(s.violations() == 0);
@@ -223,11 +224,11 @@ TEST_CASE("actors: clients can be cut off from the service, and it can be down",
     s.restart(service);
     s.for_ms(200);
     CHECK(s.leader() != no_node);
-    CHECK(s.whole(service, "disk.last_token") > token);  // tokens outlive the crash
+    CHECK(s.whole(service, "disk.last_token") > token);  // the token counter survives the crash
     CHECK(s.violations() == 0);
 }
 
-TEST_CASE("actors: fork and replay hold for them, too", "[sim][actors][history]") {
+TEST_CASE("actors: fork and replay work with services", "[sim][actors][history]") {
     Story s = with_a_paused_holder(true, 7);
     Story fork = s.fork();
     CHECK(fork->fingerprint() == s->fingerprint());

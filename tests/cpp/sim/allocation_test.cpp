@@ -1,4 +1,5 @@
-// In steady state no event allocates: counted by replacing the allocation functions.
+// Tests that events do not allocate in steady state. The global allocation functions are replaced
+// by counting ones.
 #include <atomic>
 #include <cstdlib>
 #include <new>
@@ -57,7 +58,7 @@ std::int64_t allocations_of(Work&& work) {
 
 }  // namespace
 
-TEST_CASE("allocation: the counter counts", "[sim][allocation]") {
+TEST_CASE("allocation: the counter detects an allocation", "[sim][allocation]") {
     CHECK(allocations_of([] { delete new int(3); }) == 1);
 }
 
@@ -70,7 +71,7 @@ TEST_CASE("allocation: a running cluster allocates nothing", "[sim][allocation]"
                                                 {"fifo", true}})
                               : network(5);
     Story s(protocol, 5, Dict{}, Dict{{"network", link}}, false);
-    s.until(20'000);  // every buffer has its size
+    s.until(20'000);  // lets all buffers reach their final size
     CAPTURE(protocol, faulty);
     const std::int64_t steps = s->steps();
     const Instant end = s->now() + seconds(60);
@@ -78,7 +79,7 @@ TEST_CASE("allocation: a running cluster allocates nothing", "[sim][allocation]"
     CHECK(s->steps() - steps >= 6000);
 }
 
-TEST_CASE("allocation: what waits for a slow, writing or paused node needs no new memory",
+TEST_CASE("allocation: queueing events at a slow, writing or paused node allocates nothing",
           "[sim][allocation][waiting]") {
     const char* mode = GENERATE("blocking", "pipelined");
     const Value node = Dict{{"processing_ms", List{0, 1}}, {"write_delay_ms", List{1, 6}}};
@@ -94,13 +95,13 @@ TEST_CASE("allocation: what waits for a slow, writing or paused node needs no ne
     const Instant later = end + seconds(1);
     s->run(later, INT64_MAX, StopWhen::never, {});
     CHECK(s.faults().held_by_pause > 100);
-    // The places of what was held are used again.
+    // The slots of the queued events are reused after the resume.
     s.resume(1);
     s->run(later + seconds(1), INT64_MAX, StopWhen::never, {});
     CHECK(allocations_of([&] { s->run(later + seconds(3), INT64_MAX, StopWhen::never, {}); }) == 0);
 }
 
-TEST_CASE("allocation: a trial that follows others allocates nothing", "[sim][allocation][sweep]") {
+TEST_CASE("allocation: a repeated trial allocates nothing", "[sim][allocation][sweep]") {
     const char* protocol = GENERATE("raft", "bully");
     const bool disk = GENERATE(false, true);
     const auto make = find_protocol(protocol).make_trials(
@@ -116,7 +117,7 @@ TEST_CASE("allocation: a trial that follows others allocates nothing", "[sim][al
     std::atomic<std::int64_t> finished{0};
     run(0, 300, table, 0, cancelled, finished);
     CAPTURE(protocol, disk);
-    // The same trials again: whatever they need is there.
+    // Repeating the same trials needs no new memory.
     CHECK(allocations_of([&] { run(0, 300, table, 300, cancelled, finished); }) == 0);
     CHECK(finished == 600);
 }

@@ -1,4 +1,4 @@
-// A node's own clock, and how its timeouts are drawn.
+// Tests the nodes' clocks and the policies for drawing timeouts.
 #include <algorithm>
 #include <cmath>
 #include <map>
@@ -17,14 +17,14 @@ Value clock_of_1(const Value& config) {
     return Dict{{"network", network(5)}, {"nodes", List{Dict{{"node", 1}, {"config", config}}}}};
 }
 
-// Node 1 leads and sends a heartbeat each millisecond, so that node 2 draws a timeout as often.
-// Returns (when it was armed, when it would expire) in nanoseconds.
+// Node 1 leads and sends a heartbeat every millisecond, and node 2 draws a new timeout for each.
+// Returns pairs of (arming time, deadline) in nanoseconds.
 std::vector<std::pair<std::int64_t, std::int64_t>> timeouts(const char* policy, double tick_ms,
                                                             int count, std::int64_t seed,
                                                             const Value& config = Dict{}) {
     Story s("raft", 2,
             Dict{{"election_timeout_ms", List{150, 300}},
-                 {"heartbeat_interval_ms", 1.0007},  // no multiple of a tick
+                 {"heartbeat_interval_ms", 1.0007},  // not a multiple of the tick
                  {"timeout_policy", policy},
                  {"tick_ms", tick_ms}},
             merged(Dict{{"seed", seed}, {"initial_leader", 1}, {"network", network(5)}}, config),
@@ -39,7 +39,7 @@ std::vector<std::pair<std::int64_t, std::int64_t>> timeouts(const char* policy, 
     return drawn;
 }
 
-// Chi-square of counts against shares of the total; the seeds are fixed.
+// The chi-square statistic of the observed counts against their expected shares of the total.
 double chi_square(const std::map<std::int64_t, int>& counts,
                   const std::map<std::int64_t, double>& shares, int total) {
     double sum = 0;
@@ -61,7 +61,7 @@ TEST_CASE("clock: a timer on a clock that runs 10 % fast expires after 1/1.1 of 
     Story s("raft", 3, Dict{{"election_timeout_ms", 110}},
             clock_of_1(Dict{{"clock_drift_ppm", 1e5}}));
     s.until(1);
-    CHECK(s.due_ns(1, "election") == 100'000'000);  // to the nanosecond
+    CHECK(s.due_ns(1, "election") == 100'000'000);  // exact to the nanosecond
     CHECK(s.due_ns(2, "election") == 110'000'000);
     s.until(99.999999);
     CHECK(s.role(1) == Role::follower);
@@ -70,7 +70,7 @@ TEST_CASE("clock: a timer on a clock that runs 10 % fast expires after 1/1.1 of 
     CHECK(s.faults().timers_on_odd_clocks >= 1);
 }
 
-TEST_CASE("clock: for any rate the timer is right to the nanosecond", "[sim][clock][fault]") {
+TEST_CASE("clock: a timer is accurate to the nanosecond at any clock rate", "[sim][clock][fault]") {
     const std::int64_t ppb =
         GENERATE(1, -1, 1000, 20'000, -20'000, 200'000'000, -500'000'000, 500'000'000, 123'456'789);
     CAPTURE(ppb);
@@ -81,7 +81,7 @@ TEST_CASE("clock: for any rate the timer is right to the nanosecond", "[sim][clo
     CHECK(std::abs(static_cast<double>(s.due_ns(1, "election")) - exact) <= 1.0);
 }
 
-TEST_CASE("clock: a timer takes a nanosecond at least, however short it is and fast the clock",
+TEST_CASE("clock: a timer takes at least one nanosecond, even on a fast clock",
           "[sim][clock][fault]") {
     Story s("raft", 2, Dict{{"election_timeout_ms", 1e6}, {"heartbeat_interval_ms", 1e-6}},
             merged(clock_of_1(Dict{{"clock_drift_ppm", 500'000}}), Dict{{"initial_leader", 1}}),
@@ -91,7 +91,7 @@ TEST_CASE("clock: a timer takes a nanosecond at least, however short it is and f
     CHECK(s.sent("Heartbeat") == 1000);
 }
 
-TEST_CASE("clock: shows its offset and its rate", "[sim][clock]") {
+TEST_CASE("clock: its reading includes the offset and the drift", "[sim][clock]") {
     Story s("raft", 3, Dict{{"election_timeout_ms", 1e6}},
             clock_of_1(Dict{{"clock_offset_ms", -20}, {"clock_drift_ppm", 1e5}}));
     s.until(1000);
@@ -100,13 +100,13 @@ TEST_CASE("clock: shows its offset and its rate", "[sim][clock]") {
     CHECK(s.due_ns(2, "election") == 1'000'000'000'000);
 }
 
-TEST_CASE("clock: a timer that runs keeps what is left of it when the rate changes",
+TEST_CASE("clock: an armed timer keeps its remaining local time when the rate changes",
           "[sim][clock][fault]") {
     Story s("raft", 3, Dict{{"election_timeout_ms", 100}}, Dict{{"network", network(5)}});
     s.until(40);
     s.act(Dict{{"action", "clock"}, {"node", 1}, {"drift_ppm", 500'000}});  // 60 ms are left
     CHECK(s.due_ns(1, "election") == 80'000'000);
-    s.until(60);  // half of them are gone
+    s.until(60);  // half of the remaining time has passed
     s.act(Dict{{"action", "clock"}, {"node", 1}, {"drift_ppm", 0}});
     CHECK(s.due_ns(1, "election") == 90'000'000);
     s.act(Dict{{"action", "clock"}, {"node", 1}, {"drift_ppm", 0}});
@@ -123,7 +123,7 @@ TEST_CASE("clock: a change of its rate does not make it jump", "[sim][clock][fau
     CHECK(s.field(1, "clock_ms") == Value(1080.0));
     s.until(1100);
     CHECK(s.field(1, "clock_ms") == Value(1130.0));
-    // The offset is set to so much beyond true time, and the rate stays.
+    // The offset is relative to true time, and setting it leaves the rate unchanged.
     s.act(Dict{{"action", "clock"}, {"node", 1}, {"offset_ms", 7}});
     CHECK(s.field(1, "clock_ms") == Value(1107.0));
     s.until(1200);
@@ -132,8 +132,7 @@ TEST_CASE("clock: a change of its rate does not make it jump", "[sim][clock][fau
                       contains("offset_ms") && contains("drift_ppm"));
 }
 
-TEST_CASE("clock: after a random fault it is what it would have been without",
-          "[sim][clock][fault][plan]") {
+TEST_CASE("clock: the repair of a random fault restores the clock", "[sim][clock][fault][plan]") {
     const Value fault = GENERATE(
         Value(Dict{{"action", "clock"}, {"node", 1}, {"drift_ppm", 4e5}}),
         Value(Dict{{"action", "clock"}, {"node", 1}, {"offset_ms", 900}, {"drift_ppm", 4e5}}));
@@ -161,14 +160,15 @@ TEST_CASE("clock: after a random fault it is what it would have been without",
     CAPTURE(steps, seed, plain[2], faulty[2]);
     CHECK(faulty[0] == plain[0]);
     CHECK(std::abs(faulty[1] - plain[1]) > 1);
-    // The rate of this node and trial is back, and so is its offset if that was touched.
+    // The repair restores the drift that this trial drew, and also the offset if the fault changed
+    // it.
     CHECK(std::abs((faulty[3] - faulty[2]) - (plain[3] - plain[2])) < 1e-5);
     CHECK((std::abs(faulty[3] - plain[3]) < 1e-5) == steps);
 }
 
 TEST_CASE("clock: no timer expires early by its node's own clock, not by a nanosecond",
           "[sim][clock][fault]") {
-    // Heartbeats on clocks of many rates, whose rate changes while they wait.
+    // Heartbeat timers run on clocks with random rates, which change while the timers are armed.
     const auto ns = [](const Value& clock_ms) {
         return static_cast<std::int64_t>(std::llround(*clock_ms.get_if<double>() * 1e6));
     };
@@ -206,7 +206,7 @@ TEST_CASE("clock: no timer expires early by its node's own clock, not by a nanos
     }
 }
 
-TEST_CASE("clock: a spread of rates is drawn once for each node and trial", "[sim][clock]") {
+TEST_CASE("clock: a range of drifts is sampled once per node and trial", "[sim][clock]") {
     std::set<std::int64_t> dues;
     for (int trial = 0; trial < 20; ++trial) {
         Story s("raft", 5, Dict{{"election_timeout_ms", 1000}},
@@ -214,7 +214,8 @@ TEST_CASE("clock: a spread of rates is drawn once for each node and trial", "[si
         s.until(0);
         for (NodeId node = 1; node <= 5; ++node) {
             const auto due = s.due_ns(node, "election");
-            CHECK(std::abs(due - 1'000'000'000) <= 200'041);  // 200 ppm of a second, and its square
+            // 200 ppm of 1 s, plus the second-order term
+            CHECK(std::abs(due - 1'000'000'000) <= 200'041);
             dues.insert(due);
         }
     }
@@ -262,7 +263,7 @@ TEST_CASE("timeouts: drawn once is kept until the node starts again", "[sim][tim
     CHECK(s.due_ns(1, "election") - 10'000'000 != first);
 }
 
-TEST_CASE("timeouts: rounded has half the weight at both ends", "[sim][timeout]") {
+TEST_CASE("timeouts: rounded makes both ends of the range half as likely", "[sim][timeout]") {
     const auto drawn = timeouts("rounded", 10, 30'000, 1);
     std::map<std::int64_t, int> counts;
     std::map<std::int64_t, double> shares;
@@ -276,17 +277,16 @@ TEST_CASE("timeouts: rounded has half the weight at both ends", "[sim][timeout]"
     CHECK(chi_square(counts, shares, 30'000) < 37.7);  // 15 degrees of freedom, 1 in 1,000
 }
 
-TEST_CASE(
-    "timeouts: quantised fires at a tick of the node, a whole number of them after the arming",
-    "[sim][timeout]") {
+TEST_CASE("timeouts: quantised fires on a tick of the node, after a uniform number of ticks",
+          "[sim][timeout]") {
     for (const std::int64_t seed : {1, 2, 3}) {
         const auto drawn = timeouts("quantised", 10, 11'000, seed);
         const std::int64_t tick = 10'000'000, phase = drawn[0].second % tick;
         std::map<std::int64_t, int> counts;
         std::map<std::int64_t, double> shares;
         for (const auto& [at, due] : drawn) {
-            REQUIRE(due % tick == phase);  // the tick goes on whatever the node does
-            // Ticks that pass after the arming, the one that fires included.
+            REQUIRE(due % tick == phase);  // ticks keep their phase
+            // Count the ticks after the arming, including the one at which the timer fires.
             const std::int64_t before = (at - phase + tick) / tick,
                                last = (due - phase + tick) / tick;
             ++counts[last - before];
@@ -330,15 +330,15 @@ TEST_CASE("timeouts: quantised ticks run on the node's own clock", "[sim][timeou
     const auto drawn = timeouts(
         "quantised", 10, 200, 1,
         Dict{{"nodes", List{Dict{{"node", 2}, {"config", Dict{{"clock_drift_ppm", 250'000}}}}}}});
-    const std::int64_t tick = 8'000'000;  // 10 ms of a clock that runs 1.25 times too fast
+    const std::int64_t tick = 8'000'000;  // 10 ms on a clock that runs at 1.25 times the rate
     const std::int64_t phase = drawn[0].second % tick;
     for (const auto& [at, due] : drawn) {
         const std::int64_t off = std::abs(due % tick - phase);
-        REQUIRE(std::min(off, tick - off) <= 2);  // both roundings of a nanosecond
+        REQUIRE(std::min(off, tick - off) <= 2);  // allows for two roundings of 1 ns
     }
 }
 
-TEST_CASE("timeouts: redrawn each tick fires as likely as the time past the minimum has grown",
+TEST_CASE("timeouts: redrawn each tick fires with a probability that grows with each tick",
           "[sim][timeout]") {
     // At the i-th tick past the minimum it fires with probability i * tick / (max - min).
     const auto drawn = timeouts("redrawn_each_tick", 15, 20'000, 1);
@@ -353,14 +353,14 @@ TEST_CASE("timeouts: redrawn each tick fires as likely as the time past the mini
         shares[i] = left * i / 10.0;
         left *= 1 - i / 10.0;
     }
-    shares[7] = left;                                  // seventh and later
+    shares[7] = left;                                  // the seventh tick and all later ones
     CHECK(chi_square(counts, shares, 20'000) < 22.5);  // 6 degrees of freedom, 1 in 1,000
 }
 
-TEST_CASE("timeouts: the first of s live Raft timers is where theory says",
+TEST_CASE("timeouts: the earliest of s Raft timeouts has the mean that theory predicts",
           "[sim][timeout][raft]") {
-    // The minimum of s draws from U(a, b) has mean a + (b-a)/(s+1) and variance
-    // (b-a)^2 s / ((s+1)^2 (s+2)); the band is four standard errors.
+    // The minimum of s draws from U(a, b) has mean a + (b-a)/(s+1) and variance (b-a)^2 s /
+    // ((s+1)^2 (s+2)). The tolerance is four standard errors.
     const NodeId live = GENERATE(1u, 2u, 4u, 8u);
     const auto trials = seeds(4000);
     double sum = 0;

@@ -1,6 +1,5 @@
-// One seed fixes everything: the same run on every compiler, at every optimisation level, alone or
-// beside others, this year and next. Golden runs of single protocols stand beside their other
-// tests.
+// Tests that a seed determines the run, whatever the compiler, the optimisation level or the number
+// of threads. The golden runs of each protocol are in that protocol's test file.
 #include <bit>
 #include <map>
 #include <string>
@@ -25,7 +24,7 @@ Value descending(NodeId count) {
     return ids;
 }
 
-// Every kind of distribution, fault and timeout policy decides something in one of these.
+// Together, these runs use every kind of distribution, fault and timeout policy.
 std::vector<Run> runs() {
     const Value bad_links = golden::bad_links(), machines = golden::machines();
     const Value up_at_once = merged(machines, Dict{{"start_ms", 0}});
@@ -115,12 +114,12 @@ TrialTable trials(const char* protocol, std::int64_t first, std::int64_t count, 
 
 }  // namespace
 
-TEST_CASE("determinism: every run has the trace it always had, twice, and from a fork half-way",
+TEST_CASE("determinism: every golden run has its stored hash, also when repeated or forked",
           "[determinism][golden]") {
     golden::check_runs("engine", runs());
 }
 
-TEST_CASE("determinism: tables of trials are what they always were", "[determinism][golden]") {
+TEST_CASE("determinism: tables of trials have their stored hashes", "[determinism][golden]") {
     std::map<std::string, std::uint64_t> now;
     for (const char* protocol : {"raft", "bully", "ring"}) {
         now[protocol] = hash_of_table(trials(protocol, 0, 300, 1));
@@ -144,8 +143,8 @@ TEST_CASE("determinism: trials are the same in one thread, in three and one by o
     }
 }
 
-// A run that nobody watches leaves out what only a watcher could see.
-TEST_CASE("determinism: a run in one go is the run event by event", "[determinism]") {
+// An unobserved run takes the fast path, which must give the same result as the slow path.
+TEST_CASE("determinism: running in one call equals running step by step", "[determinism]") {
     const std::size_t index = GENERATE(range(std::size_t{0}, catalog().size()));
     const std::string name(catalog()[index].describe().about.name);
     CAPTURE(name);
@@ -168,7 +167,7 @@ TEST_CASE("determinism: a run in one go is the run event by event", "[determinis
     }
 }
 
-TEST_CASE("determinism: another seed or trial is another run", "[determinism]") {
+TEST_CASE("determinism: another seed or trial gives a different run", "[determinism]") {
     const auto run = [](std::int64_t seed, std::int64_t trial) {
         Story s("raft", 5, Dict{}, Dict{{"seed", seed}, {"trial", trial}});
         s.until(1000);

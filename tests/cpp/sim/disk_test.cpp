@@ -1,4 +1,5 @@
-// Durable writes: the order of duties is persist, then send; a crash between loses both.
+// Tests durable writes. A node persists before it sends, and a crash during the write loses both
+// the write and the messages.
 #include "catch_shim.h"
 #include "story.h"
 
@@ -6,7 +7,8 @@ using namespace story;
 
 namespace {
 
-// Node 1 will stand for election when told; nobody else stirs. Writes take 8 ms, links 5 ms.
+// A cluster in which nodes run for election only when the test fires their timers. Writes take 8
+// ms, and links 5 ms.
 Story slow_disks(const char* mode, const Value& every_node = Dict{{"write_delay_ms", 8}}) {
     return Story("raft", 3, Dict{{"election_timeout_ms", 1e8}, {"heartbeat_interval_ms", 50}},
                  Dict{{"network", network(5)}, {"write_mode", mode}, {"every_node", every_node}});
@@ -19,7 +21,7 @@ TEST_CASE("disk: a message leaves only when the write before it is done", "[sim]
     CAPTURE(mode);
     Story s = slow_disks(mode);
     s.until(10);
-    s.fire(1, "election");  // votes for itself: a write until 18, then the requests leave
+    s.fire(1, "election");  // writes its own vote until 18 ms, then sends the requests
     CHECK(s.whole(1, "disk.current_term") == 1);
     CHECK(s.whole(1, "durable.current_term") == 0);
     const auto requests = s.in_flight("VoteRequest");
@@ -29,7 +31,7 @@ TEST_CASE("disk: a message leaves only when the write before it is done", "[sim]
         CHECK(request.at == Instant{} + ms(23));
     }
     s.until(23);
-    // The voters write their vote until 31, then the answers leave.
+    // The voters write their votes until 31 ms, and then send their replies.
     const auto replies = s.in_flight("VoteReply");
     REQUIRE(replies.size() == 2);
     CHECK(replies[0].sent == Instant{} + ms(31));
@@ -53,14 +55,15 @@ TEST_CASE("disk: a crash during the write loses the write and the message", "[si
     CHECK(s.whole(2, "disk.voted_for") == 0);
     CHECK(s.whole(2, "disk.current_term") == 0);
     s.until(60);
-    CHECK(s.delivered("VoteReply") == 1);  // node 3's
+    CHECK(s.delivered("VoteReply") == 1);  // only node 3's reply
     CHECK(s.leader() == 1);
     s.restart(2);
     CHECK(s.whole(2, "disk.voted_for") == 0);
     CHECK(s.violations() == 0);
 }
 
-TEST_CASE("disk: a crash after the write loses neither", "[sim][disk][crash]") {
+TEST_CASE("disk: a crash after the write loses neither the write nor the message",
+          "[sim][disk][crash]") {
     const char* mode = GENERATE("blocking", "pipelined");
     CAPTURE(mode);
     Story s = slow_disks(mode);
@@ -81,18 +84,19 @@ TEST_CASE("disk: a blocked node handles nothing while it writes, a pipelined one
     s.until(10);
     s.fire(1, "election");
     s.until(10);
-    s.fire(2, "election");  // both write until 18, the requests arrive at 23 and are refused
+    // Both nodes write until 18 ms. Their requests arrive at 23 ms and are refused.
+    s.fire(2, "election");
     s.until(14);
     CHECK(s.whole(3, "disk.current_term") == 0);
     s.fire(1, "election");  // in the middle of its write
     if (blocking) {
-        CHECK(s.whole(1, "disk.current_term") == 1);  // it waits for its turn
+        CHECK(s.whole(1, "disk.current_term") == 1);  // the timeout is queued
         s.until(18);
         CHECK(s.whole(1, "disk.current_term") == 2);
         CHECK(s.faults().held_by_load > 0);
     } else {
         CHECK(s.whole(1, "disk.current_term") == 2);
-        // Its second write queues behind the first: 18 + 8.
+        // The second write starts after the first, so it ends at 18 + 8 ms.
         std::int64_t leave_last = 0;
         for (const PendingEvent& e : s.in_flight("VoteRequest")) {
             leave_last = std::max(leave_last, e.sent.ns);
@@ -101,16 +105,17 @@ TEST_CASE("disk: a blocked node handles nothing while it writes, a pipelined one
     }
 }
 
-TEST_CASE("disk: what is written later is never replaced by an older write", "[sim][disk][crash]") {
-    // The disk becomes quick after a slow write; the slow one must not come back at the crash.
+TEST_CASE("disk: an older write never overwrites a newer one", "[sim][disk][crash]") {
+    // The disk becomes fast after a slow write. A crash must not bring back the slow write's older
+    // state.
     const char* mode = GENERATE("blocking", "pipelined");
     CAPTURE(mode);
     Story s = slow_disks(mode);
     s.until(10);
-    s.fire(1, "election");  // term 1, durable at 18
+    s.fire(1, "election");  // term 1, durable at 18 ms
     s.until(20);
     s.act(Dict{{"action", "set_disk"}, {"node", 1}, {"write_delay_ms", 0}});
-    s.fire(1, "election");  // term 2, durable at once
+    s.fire(1, "election");  // term 2, durable immediately
     CHECK(s.whole(1, "durable.current_term") == 2);
     s.crash(1);
     CHECK(s.whole(1, "disk.current_term") == 2);
@@ -121,7 +126,7 @@ TEST_CASE("disk: what is written later is never replaced by an older write", "[s
 
 TEST_CASE("disk: no vote is counted twice however often voters crash while they write",
           "[sim][disk][crash][safety]") {
-    // Many crashes and restarts in the middle of writes: the classic way to elect two leaders.
+    // Crashes and restarts in the middle of writes are the classic way to elect two leaders.
     for (std::int64_t seed = 0; seed < seeds(400); ++seed) {
         Story s("raft", 5,
                 Dict{{"election_timeout_ms", List{20, 40}}, {"heartbeat_interval_ms", 10}},

@@ -18,7 +18,7 @@ struct Earlier {
 
 }  // namespace
 
-TEST_CASE("event queue: gives out keys by time and then by order number", "[sim][queue]") {
+TEST_CASE("event queue: keys come out by time, and then by sequence number", "[sim][queue]") {
     const std::uint64_t seed = GENERATE(range(1u, 41u));
     CAPTURE(seed);
     EventQueue queue;
@@ -33,11 +33,12 @@ TEST_CASE("event queue: gives out keys by time and then by order number", "[sim]
                 (queue.top().at == reference.begin()->at &&
                  queue.top().order_and_slot == reference.begin()->order_and_slot));
     };
-    std::int64_t now = 0, longest = 0;  // of delays, in some stretches of the run
+    std::int64_t now = 0, longest = 0;  // `longest` is the largest delay in this phase
     int pushes = 0;
     std::vector<std::uint32_t> slots;
     for (int i = 0; i < 20'000; ++i) {
-        if (i % 2500 == 0) {  // from ties to years; more come than go, or fewer
+        // Start a new phase, with delays from 0 to days, in which the queue grows or shrinks.
+        if (i % 2500 == 0) {
             const std::int64_t scales[] = {0,          15,          1000,
                                            10'000'000, 400'000'000, 1'000'000'000'000'000};
             longest = scales[next(0, 5)];
@@ -56,7 +57,7 @@ TEST_CASE("event queue: gives out keys by time and then by order number", "[sim]
             now = std::min(queue.top().at, std::int64_t{1} << 60);
             queue.pop();
             reference.erase(reference.begin());
-        } else if (!slots.empty()) {  // by hand, out of the middle; sometimes it is gone already
+        } else if (!slots.empty()) {  // remove a random key, which may already be gone
             const auto pick =
                 static_cast<std::size_t>(next(0, static_cast<std::int64_t>(slots.size()) - 1));
             const auto slot = slots[pick];
@@ -76,7 +77,7 @@ TEST_CASE("event queue: gives out keys by time and then by order number", "[sim]
                                    return a.at == b.at && a.order_and_slot == b.order_and_slot;
                                }));
         }
-        if (i % 7000 == 6999 && seed % 2 == 0) {  // a trial ends, the next one begins
+        if (i % 7000 == 6999 && seed % 2 == 0) {  // as between two trials
             queue.clear();
             reference.clear();
             slots.clear();
@@ -93,7 +94,8 @@ TEST_CASE("event queue: gives out keys by time and then by order number", "[sim]
     CHECK(queue.empty());
 }
 
-TEST_CASE("event queue: a key keeps its time, order and slot apart", "[sim][queue]") {
+TEST_CASE("event queue: a key stores its time, sequence number and slot without overlap",
+          "[sim][queue]") {
     const auto key = QueueKey::make(Instant{-5}, (std::uint64_t{1} << 40) - 1, (1U << 24) - 1);
     CHECK(key.at == -5);
     CHECK(key.order() == (std::uint64_t{1} << 40) - 1);

@@ -1,5 +1,5 @@
-// The fingerprint tells two clusters apart as soon as their futures may differ. In each pair below
-// both are done to alike, as often and at the same times; one thing that decides differs.
+// Tests that two clusters have different fingerprints if their futures may differ. The clusters of
+// each pair take the same number of steps at the same times, and differ in exactly one detail.
 #include <array>
 #include <memory>
 #include <variant>
@@ -21,13 +21,14 @@ struct ProbeOptions {
     void validate(NodeId) const {}
 };
 
-// A node that does one small thing for each timer, so that states can be built piece by piece.
+// A protocol in which each timer does one small thing, so that a test can build a state step by
+// step.
 struct Probe {
     using Options = ProbeOptions;
-    struct Word {
-        EL_FIELDS(Word)
+    struct Ping {
+        EL_FIELDS(Ping)
     };
-    using Message = std::variant<Word>;
+    using Message = std::variant<Ping>;
     struct Disk {
         std::int64_t value = 0;
         EL_FIELDS(Disk, value)
@@ -39,11 +40,11 @@ struct Probe {
     using State = electionlab::State<Probe>;
     using Context = electionlab::Context<Options>;
     using Effects = electionlab::Effects<Message>;
-    enum class Timer : std::uint8_t { set, tell, arm_x, arm_y, x, y, write };
+    enum class Timer : std::uint8_t { set, send, arm_x, arm_y, x, y, write };
 
     static Disk initial_disk(const Options&, NodeId) { return {}; }
     static void on_start(Probe::State&, const Context& ctx, Effects& effects) {
-        for (const Timer t : {Timer::set, Timer::tell, Timer::arm_x, Timer::arm_y, Timer::write}) {
+        for (const Timer t : {Timer::set, Timer::send, Timer::arm_x, Timer::arm_y, Timer::write}) {
             if (ctx.self == 1) {
                 effects.set_timer(t, TimerSpec::fixed(seconds(100)));
             }
@@ -55,8 +56,8 @@ struct Probe {
             case Timer::set:
                 s.disk.value = 5;
                 break;
-            case Timer::tell:
-                effects.send(2, Word{});
+            case Timer::send:
+                effects.send(2, Ping{});
                 break;
             case Timer::arm_x:
                 effects.set_timer(Timer::x, TimerSpec::fixed(ms(10)));
@@ -124,7 +125,7 @@ Value action(const char* kind, const Value& entries) {
 
 }  // namespace
 
-TEST_CASE("fingerprint: tells apart whatever was done with another value", "[sim][fingerprint]") {
+TEST_CASE("fingerprint: differs after actions that differ in one value", "[sim][fingerprint]") {
     const auto link = [](const Value& change) { return action("link", Dict{{"link", change}}); };
     const auto on = [](int node, const Value& entries) {
         return merged(Dict{{"node", node}}, entries);
@@ -188,7 +189,7 @@ TEST_CASE("fingerprint: tells apart whatever was done with another value", "[sim
     }
 }
 
-TEST_CASE("fingerprint: knows seed and trial", "[sim][fingerprint]") {
+TEST_CASE("fingerprint: depends on the seed and the trial", "[sim][fingerprint]") {
     const auto of = [](std::int64_t seed, std::int64_t trial) {
         return Story("bully", 3, Dict{}, Dict{{"seed", seed}, {"trial", trial}})->fingerprint();
     };
@@ -197,19 +198,19 @@ TEST_CASE("fingerprint: knows seed and trial", "[sim][fingerprint]") {
     CHECK(of(1, 0) != of(1, 1));
 }
 
-TEST_CASE("fingerprint: knows what messages that left may depend on", "[sim][fingerprint]") {
-    Story first_set = probe(), first_told = probe();
-    for (Story* s : {&first_set, &first_told}) {
+TEST_CASE("fingerprint: depends on the published disk", "[sim][fingerprint]") {
+    Story first_set = probe(), first_sent = probe();
+    for (Story* s : {&first_set, &first_sent}) {
         s->until(1);
-        s->cut(nodes({1}), nodes({2}), false);  // the word itself is lost
+        s->cut(nodes({1}), nodes({2}), false);  // so that the message is lost
     }
-    fire_in(first_set, {"set", "tell"});
-    fire_in(first_told, {"tell", "set"});
-    REQUIRE(first_set->node(1) == first_told->node(1));
-    check_differ(first_set, first_told);
+    fire_in(first_set, {"set", "send"});
+    fire_in(first_sent, {"send", "set"});
+    REQUIRE(first_set->node(1) == first_sent->node(1));
+    check_differ(first_set, first_sent);
 }
 
-TEST_CASE("fingerprint: knows which of two timers of one instant comes first",
+TEST_CASE("fingerprint: depends on the order of two timers that are due together",
           "[sim][fingerprint][timers]") {
     Story x_first = probe(), y_first = probe();
     x_first.until(1);
@@ -220,7 +221,7 @@ TEST_CASE("fingerprint: knows which of two timers of one instant comes first",
     check_differ(x_first, y_first);
 }
 
-TEST_CASE("fingerprint: knows the order of what waits", "[sim][fingerprint][waiting]") {
+TEST_CASE("fingerprint: depends on the order of a node's inbox", "[sim][fingerprint][waiting]") {
     Story x_first = probe(), y_first = probe();
     for (Story* s : {&x_first, &y_first}) {
         s->until(1);
@@ -232,23 +233,25 @@ TEST_CASE("fingerprint: knows the order of what waits", "[sim][fingerprint][wait
     check_differ(x_first, y_first);
 }
 
-TEST_CASE("fingerprint: knows what a pause keeps from leaving", "[sim][fingerprint][waiting]") {
+TEST_CASE("fingerprint: depends on the messages that a pause holds back",
+          "[sim][fingerprint][waiting]") {
     Story one =
         probe(Dict{{"nodes", List{Dict{{"node", 1}, {"config", Dict{{"write_delay_ms", 20}}}}}},
                    {"write_mode", "pipelined"}});
     one.until(1);
-    fire_in(one, {"write", "tell"});
+    fire_in(one, {"write", "send"});
     Story other = one.fork();
-    const auto word = one.in_flight().at(0).message;
-    one.act(action("delay", Dict{{"message", word}, {"by_ms", 1}}));
-    other.act(action("delay", Dict{{"message", word}, {"by_ms", 2}}));
+    const auto message = one.in_flight().at(0).message;
+    one.act(action("delay", Dict{{"message", message}, {"by_ms", 1}}));
+    other.act(action("delay", Dict{{"message", message}, {"by_ms", 2}}));
     one.pause(1);
     other.pause(1);
     REQUIRE(one.in_flight().empty());
     check_differ(one, other);
 }
 
-TEST_CASE("fingerprint: knows which pause a repair belongs to", "[sim][fingerprint][schedule]") {
+TEST_CASE("fingerprint: depends on which pause a repair belongs to",
+          "[sim][fingerprint][schedule]") {
     Story repaired = probe(), resumed = probe();
     for (Story* s : {&repaired, &resumed}) {
         s->until(1);
@@ -260,7 +263,7 @@ TEST_CASE("fingerprint: knows which pause a repair belongs to", "[sim][fingerpri
     check_differ(repaired, resumed);
 }
 
-TEST_CASE("fingerprint: knows since when a link is cut", "[sim][fingerprint][network]") {
+TEST_CASE("fingerprint: depends on when a link was cut", "[sim][fingerprint][network]") {
     Story early = probe(), late = probe();
     early.until(1);
     late.until(1);
@@ -272,7 +275,7 @@ TEST_CASE("fingerprint: knows since when a link is cut", "[sim][fingerprint][net
     late.act("heal");
     early.until(3);
     late.until(3);
-    CHECK(early->fingerprint() == late->fingerprint());  // healed: no matter any more
+    CHECK(early->fingerprint() == late->fingerprint());  // healed cuts no longer matter
     const Value nothing = action("heal", Dict{{"sender", nodes({2})}, {"receiver", nodes({1})}});
     early.cut(nodes({1}), nodes({2}), false);
     late.act(nothing);
@@ -283,7 +286,8 @@ TEST_CASE("fingerprint: knows since when a link is cut", "[sim][fingerprint][net
     check_differ(early, late);
 }
 
-TEST_CASE("fingerprint: a write that is done is done, noticed or not", "[sim][fingerprint][disk]") {
+TEST_CASE("fingerprint: a finished write is durable even if no event has followed it",
+          "[sim][fingerprint][disk]") {
     const Value slow_disk =
         Dict{{"nodes", List{Dict{{"node", 1}, {"config", Dict{{"write_delay_ms", 8}}}}}}};
     Story s = probe(slow_disk);

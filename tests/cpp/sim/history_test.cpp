@@ -1,4 +1,4 @@
-// Step, peek, fork, undo and replay: whatever was done, the past stays what it was.
+// Tests that step, peek, fork, undo and replay never change the recorded past.
 #include <algorithm>
 #include <map>
 #include <string>
@@ -12,17 +12,17 @@ using namespace story;
 
 namespace {
 
-struct Moment {
+struct Snapshot {
     std::uint64_t state = 0;
     std::uint64_t trace = 0;
     Instant now;
 
-    bool operator==(const Moment&) const = default;
+    bool operator==(const Snapshot&) const = default;
 };
 
-Moment moment(const Story& s) { return {s->fingerprint(), s->trace().hash(), s->now()}; }
+Snapshot snapshot(const Story& s) { return {s->fingerprint(), s->trace().hash(), s->now()}; }
 
-// One random program against one random cluster.
+// A random sequence of operations on a random cluster.
 class Program {
  public:
     Program(const char* protocol, std::uint64_t seed)
@@ -98,7 +98,7 @@ class Program {
         story_->run(story_->now() + ms(50), steps, StopWhen::never, {});
     }
 
-    // Something is done to the cluster: a fault, or a message or timer that is chosen.
+    // Applies a random action, which is a fault or a choice of a pending message or timer.
     void act(Story& s) {
         const auto n = static_cast<std::int64_t>(s->members());
         const auto node = next(1, n);
@@ -167,11 +167,11 @@ class Program {
         return story_->description().timers[static_cast<std::size_t>(event.timer)].c_str();
     }
 
-    // A look ahead changes nothing, and shows what then happens.
+    // A peek must not change the cluster, and must predict the next step.
     void peek() {
-        const Moment before = moment(story_);
+        const Snapshot before = snapshot(story_);
         const Trace ahead = story_->peek(nullptr);
-        REQUIRE(moment(story_) == before);
+        REQUIRE(snapshot(story_) == before);
         const std::size_t rows = story_->trace().size();
         const Event event = story_->step();
         if (!event) {
@@ -185,51 +185,51 @@ class Program {
         }
     }
 
-    // Back to a step that is remembered, perhaps forwards again.
+    // Seeks back to a random step, and usually forwards again.
     void go_back() {
         const std::int64_t here = story_->steps();
-        const Moment now = moment(story_);
+        const Snapshot now = snapshot(story_);
         const std::int64_t step = next(0, here);
         story_->seek(step);
         REQUIRE(story_->steps() == step);
         const auto known = seen_.find(step);
         if (known != seen_.end()) {
-            REQUIRE(moment(story_) == known->second);
+            REQUIRE(snapshot(story_) == known->second);
         }
-        if (next(0, 2) != 0) {  // and forwards: what was undone is done again
+        if (next(0, 2) != 0) {  // redo the undone steps
             story_->seek(here);
-            REQUIRE(moment(story_) == now);
+            REQUIRE(snapshot(story_) == now);
         }
     }
 
-    // A fork goes its own way; the original does not notice, nor does the fork notice it.
+    // A fork and its original must not affect each other.
     void fork() {
-        const Moment before = moment(story_);
+        const Snapshot before = snapshot(story_);
         Story copy = story_.fork();
-        REQUIRE(moment(copy) == before);
+        REQUIRE(snapshot(copy) == before);
         for (int i = 0; i < 3; ++i) {
             copy->step();
             act(copy);
         }
-        REQUIRE(moment(story_) == before);
+        REQUIRE(snapshot(story_) == before);
         Story twin = story_.fork();
-        const Moment of_copy = moment(copy);
+        const Snapshot of_copy = snapshot(copy);
         const std::int64_t of_copy_steps = copy->steps();
         walk(10);
         twin->run(before.now + ms(50), 10, StopWhen::never, {});
-        REQUIRE(moment(twin) == moment(story_));  // alone or beside others: the same run
-        REQUIRE(moment(copy) == of_copy);
+        REQUIRE(snapshot(twin) == snapshot(story_));  // a fork continues exactly like its original
+        REQUIRE(snapshot(copy) == of_copy);
         copy->seek(0);
         copy->seek(of_copy_steps);
-        REQUIRE(moment(copy) == of_copy);
+        REQUIRE(snapshot(copy) == of_copy);
     }
 
-    // What is refused changes nothing, the future included.
+    // A rejected action must change nothing, and must keep the undone steps.
     void refused() {
-        const Moment before = moment(story_);
+        const Snapshot before = snapshot(story_);
         const std::int64_t last = story_->last_step();
         REQUIRE_THROWS_AS(story_.touch("drop", 1'000'000'000), InvalidArgument);
-        REQUIRE(moment(story_) == before);
+        REQUIRE(snapshot(story_) == before);
         REQUIRE(story_->last_step() == last);
     }
 
@@ -237,20 +237,21 @@ class Program {
         const auto journal = story_->journal();
         Story again(protocol_, story_->members(), options_, config_);
         again->replay(journal, story_->steps(), story_->now(), [&] {
-            (void)again->trace();  // somebody looks at it meanwhile
+            (void)again->trace();  // read the trace during the replay
             return std::int64_t{7};
         });
-        REQUIRE(moment(again) == moment(story_));
+        REQUIRE(snapshot(again) == snapshot(story_));
         REQUIRE(again->trace().size() == story_->trace().size());
     }
 
-    // Where there is no future, all that was remembered beyond the last place is of another one.
+    // Remembers the current state. If new steps have replaced undone ones, it first forgets the
+    // states of the old ones.
     void remember() {
         const std::int64_t step = story_->steps();
         if (story_->last_step() == step) {
             forget_after(std::min(at_, step));
         }
-        seen_[step] = moment(story_);
+        seen_[step] = snapshot(story_);
         at_ = step;
     }
     void forget_after(std::int64_t step) { seen_.erase(seen_.upper_bound(step), seen_.end()); }
@@ -261,7 +262,7 @@ class Program {
     Value options_;
     Value config_;
     Story story_;
-    std::map<std::int64_t, Moment> seen_;
+    std::map<std::int64_t, Snapshot> seen_;
     std::int64_t at_ = 0;
 };
 
@@ -289,28 +290,28 @@ TEST_CASE("history: random programs of step, peek, fork, undo and replay, Ring",
     programs("ring", seeds(3300));
 }
 
-TEST_CASE("history: a new future replaces the one that was undone, copies of it included",
-          "[sim][history]") {
-    // 64 steps lie between two kept copies: step 64 is one thing first and another thing later.
+TEST_CASE("history: new steps replace the undone steps and their checkpoints", "[sim][history]") {
+    // There is a checkpoint every 64 steps. The one at step 64 must be replaced when that step
+    // changes.
     Story s("raft", 3, Dict{{"election_timeout_ms", 1e6}, {"heartbeat_interval_ms", 10}},
             Dict{{"network", network(3)}, {"initial_leader", 1}});
     while (s->steps() < 80) {
         s->step();
     }
     s->seek(63);
-    s.crash(2);  // step 64, in the new future
-    const Moment crashed = moment(s);
+    s.crash(2);  // the new step 64
+    const Snapshot crashed = snapshot(s);
     while (s->steps() < 75) {
         s->step();
     }
     s->seek(64);
     CHECK(s.role(2) == Role::down);
-    CHECK(moment(s) == crashed);
+    CHECK(snapshot(s) == crashed);
     CHECK_THROWS_WITH(s->seek(76), contains("event=76") && contains("0 (the start) to 75"));
     CHECK_THROWS_AS(s->seek(-1), InvalidArgument);
 }
 
-TEST_CASE("history: a run that is not recorded is the same run", "[sim][history][determinism]") {
+TEST_CASE("history: recording does not change the run", "[sim][history][determinism]") {
     const char* protocol = GENERATE("raft", "bully", "ring");
     for (std::int64_t seed = 0; seed < seeds(100); ++seed) {
         const Value config =
@@ -331,14 +332,14 @@ TEST_CASE("history: a run that is not recorded is the same run", "[sim][history]
     }
 }
 
-TEST_CASE("history: without a record there is no way back", "[sim][history][errors]") {
+TEST_CASE("history: a cluster that does not record cannot seek", "[sim][history][errors]") {
     Story s("raft", 3, Dict{}, Dict{}, false);
     s.until(100);
     CHECK_THROWS_WITH(s->seek(1), contains("record"));
     CHECK(s->trace().size() == 0);
 }
 
-TEST_CASE("history: a journal that leads elsewhere is refused", "[sim][history][errors]") {
+TEST_CASE("history: a journal that does not fit the run is rejected", "[sim][history][errors]") {
     Story s("raft", 3);
     s.until(100);
     s.crash(2);

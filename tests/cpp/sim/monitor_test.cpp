@@ -1,4 +1,4 @@
-// Each measure has one definition; these runs are short enough to work them out by hand.
+// Tests each measure on runs that are short enough to work out by hand.
 #include "electionlab/sim/monitor.h"
 
 #include <optional>
@@ -11,20 +11,20 @@ using namespace story;
 
 namespace {
 
-// A monitor that is told views by hand.
-struct Told {
-    explicit Told(NodeId members, Monitor::Checks checks = {true, false})
+// A monitor without a simulation, to which the test reports view changes directly.
+struct ManualMonitor {
+    explicit ManualMonitor(NodeId members, Monitor::Checks checks = {true, false})
         : views(members, View{Role::down, no_node, 0}) {
         monitor.reset(members, checks);
     }
-    void say(std::int64_t at_ms, NodeId node, Role role, NodeId leader, Epoch epoch) {
+    void set_view(std::int64_t at_ms, NodeId node, Role role, NodeId leader, Epoch epoch) {
         const View before = views[node - 1];
         views[node - 1] = {role, leader, epoch};
         monitor.on_view(node, before, views[node - 1], Instant{} + ms(at_ms), ++step, views);
     }
     void all_start() {
         for (NodeId node = 1; node <= views.size(); ++node) {
-            say(0, node, Role::follower, no_node, 0);
+            set_view(0, node, Role::follower, no_node, 0);
         }
     }
     Monitor monitor;
@@ -35,9 +35,9 @@ struct Told {
 }  // namespace
 
 TEST_CASE("measures: a failover in Bully, to the millisecond", "[sim][measures][bully]") {
-    // Delay 5; heartbeats of node 3 at 50 and 100, the last one arrives at 105. It dies at 100.5.
-    // At 305 nodes 1 and 2 give up (leader timeout 200); node 2 waits for an answer until 355 and
-    // leads; node 1 hears of it at 360.
+    // Messages take 5 ms. Node 3 crashes at 100.5, and its last heartbeat arrives at 105. Nodes 1
+    // and 2 time out 200 ms later, at 305. Node 2 waits for an answer until 355 and then leads,
+    // which node 1 learns at 360.
     Story s("bully", 3, Dict{}, Dict{{"network", network(5)}, {"initial_leader", 3}});
     s.until(100.5);
     CHECK(s.measures().no_leader.ns == 0);
@@ -51,7 +51,7 @@ TEST_CASE("measures: a failover in Bully, to the millisecond", "[sim][measures][
     CHECK(f.by_fault);
     CHECK(f.detected == Instant{} + ms(305));
     CHECK(f.elected == Instant{} + ms(355));
-    CHECK(f.followed == Instant{} + ms(360));  // two of three: a majority of all members
+    CHECK(f.followed == Instant{} + ms(360));  // two of three are a majority
     CHECK(f.agreed == Instant{} + ms(360));
     CHECK(f.successor == 2);
     CHECK(s.measures().no_leader.to_ms() == 254.5);
@@ -70,9 +70,10 @@ TEST_CASE("measures: a failover in Bully, to the millisecond", "[sim][measures][
 }
 
 TEST_CASE("measures: split brain in Bully, to the millisecond", "[sim][measures][split_brain]") {
-    // Cut off at 100.5, the heartbeats of 100 are lost under way: nodes 1 and 2 last heard at 55
-    // and give up at 255; node 2 leads from 305. The heal is at 500.5. Node 2's heartbeat of 505
-    // reaches node 4 at 510, which says again that it leads; node 2 hears that at 515.
+    // The partition at 100.5 loses the heartbeats sent at 100, so nodes 1 and 2 last heard from the
+    // leader at 55. They time out at 255, and node 2 leads from 305. After the heal at 500.5, node
+    // 2's heartbeat reaches node 4 at 510. Node 4 announces itself again, and node 2 steps down at
+    // 515.
     Story s("bully", 4, Dict{}, Dict{{"network", network(5)}, {"initial_leader", 4}});
     s.until(100.5);
     s.partition(groups({{1, 2}, {3, 4}}));
@@ -82,99 +83,98 @@ TEST_CASE("measures: split brain in Bully, to the millisecond", "[sim][measures]
     s.until(1000);
     CHECK(s.measures().split_brain.to_ms() == 210.0);
     CHECK(s.measures().no_leader.ns == 0);
-    CHECK(s->monitor().failovers().empty());  // somebody led all the time
+    CHECK(s->monitor().failovers().empty());  // there was always a leader
 }
 
 TEST_CASE("measures: the first leader and the first agreement", "[sim][measures]") {
     Story s("bully", 3, Dict{}, Dict{{"network", network(5)}});
     s.until(100);
-    CHECK(s.measures().first_leader == Instant{});  // node 3, as it starts
+    CHECK(s.measures().first_leader == Instant{});  // node 3 leads from its start
     CHECK(s.measures().first_agreement == Instant{} + ms(5));
     CHECK(s.measures().no_agreed_leader == ms(5));
 }
 
 TEST_CASE("measures: agreement waits for every member that ever starts", "[sim][measures]") {
-    Told t(3);
-    t.say(0, 1, Role::follower, no_node, 0);
-    t.say(0, 2, Role::follower, no_node, 0);
-    t.say(5, 1, Role::leader, 1, 1);
-    t.say(6, 2, Role::follower, 1, 1);
-    CHECK_FALSE(t.monitor.agreed());  // node 3 has not been switched on yet
-    t.say(7, 3, Role::follower, no_node, 0);
+    ManualMonitor t(3);
+    t.set_view(0, 1, Role::follower, no_node, 0);
+    t.set_view(0, 2, Role::follower, no_node, 0);
+    t.set_view(5, 1, Role::leader, 1, 1);
+    t.set_view(6, 2, Role::follower, 1, 1);
+    CHECK_FALSE(t.monitor.agreed());  // node 3 has not started yet
+    t.set_view(7, 3, Role::follower, no_node, 0);
     CHECK_FALSE(t.monitor.agreed());
-    t.say(8, 3, Role::follower, 1, 1);
+    t.set_view(8, 3, Role::follower, 1, 1);
     CHECK(t.monitor.agreed());
-    t.say(9, 2, Role::down, no_node, 0);
-    CHECK(t.monitor.agreed());  // the dead are not asked
+    t.set_view(9, 2, Role::down, no_node, 0);
+    CHECK(t.monitor.agreed());  // crashed nodes do not count
     CHECK(t.monitor.live_members() == 2);
 }
 
-TEST_CASE("measures: agreement does not wait for a member that was taken down before its start",
+TEST_CASE("measures: agreement does not wait for a member that crashed before its start",
           "[sim][measures]") {
-    Told t(3);
-    t.say(0, 1, Role::follower, no_node, 0);
-    t.say(0, 2, Role::leader, 2, 1);
-    t.say(5, 1, Role::follower, 2, 1);
+    ManualMonitor t(3);
+    t.set_view(0, 1, Role::follower, no_node, 0);
+    t.set_view(0, 2, Role::leader, 2, 1);
+    t.set_view(5, 1, Role::follower, 2, 1);
     CHECK_FALSE(t.monitor.agreed());
     CHECK(t.monitor.why_not_agreed(t.views) == "node 3 has never started");
     t.monitor.on_never_started(3, Instant{} + ms(7), t.views);
     CHECK(t.monitor.agreed());
     CHECK(t.monitor.measures().first_agreement == Instant{} + ms(7));
-    t.say(8, 1, Role::follower, no_node, 1);
+    t.set_view(8, 1, Role::follower, no_node, 1);
     CHECK(t.monitor.why_not_agreed(t.views) == "node 1 does not follow it");
-    t.say(9, 1, Role::leader, 1, 2);
+    t.set_view(9, 1, Role::leader, 1, 2);
     CHECK(t.monitor.why_not_agreed(t.views) == "nodes 1, 2 act as leader at once");
 }
 
-TEST_CASE(
-    "measures: who wakes up as a leader that was replaced changes nothing, until it is followed",
-    "[sim][measures]") {
-    Told t(3);
+TEST_CASE("measures: a replaced leader that resumes is no leader change until it is followed",
+          "[sim][measures]") {
+    ManualMonitor t(3);
     t.all_start();
-    const Epoch newer = GENERATE(0, 2);  // 0: a protocol without epochs
-    t.say(10, 3, Role::leader, 3, newer / 2);
-    t.say(20, 3, Role::paused, 3, newer / 2);
-    t.say(30, 2, Role::leader, 2, newer);
+    const Epoch newer = GENERATE(0, 2);  // 0 models a protocol without epochs
+    t.set_view(10, 3, Role::leader, 3, newer / 2);
+    t.set_view(20, 3, Role::paused, 3, newer / 2);
+    t.set_view(30, 2, Role::leader, 2, newer);
     CHECK(t.monitor.measures().leader_changes == 1);
     CHECK(t.monitor.measures().false_elections == 1);
-    t.say(40, 3, Role::leader, 3, newer / 2);
+    t.set_view(40, 3, Role::leader, 3, newer / 2);
     CHECK(t.monitor.measures().leader_changes == 1);
-    if (newer == 0) {  // as in Bully: the replacement gives way
-        t.say(50, 2, Role::follower, 3, 0);
+    if (newer == 0) {  // as in Bully, the successor steps down
+        t.set_view(50, 2, Role::follower, 3, 0);
         CHECK(t.monitor.measures().leader_changes == 2);
         CHECK(t.monitor.measures().false_elections == 1);
     } else {
-        t.say(50, 2, Role::down, no_node, 0);  // what is left leads an old epoch
+        t.set_view(50, 2, Role::down, no_node, 0);  // the remaining leader has an old epoch
         CHECK(t.monitor.measures().leader_changes == 1);
     }
 }
 
 TEST_CASE("measures: an election is false if the leader had neither crashed nor given up",
           "[sim][measures]") {
-    Told t(3);
+    ManualMonitor t(3);
     t.all_start();
-    t.say(10, 1, Role::leader, 1, 1);
+    t.set_view(10, 1, Role::leader, 1, 1);
     std::int64_t expected = 0;
-    SECTION("it crashed") { t.say(20, 1, Role::down, no_node, 0); }
-    SECTION("it stepped down") { t.say(20, 1, Role::follower, no_node, 1); }
-    SECTION("it acts on") { expected = 1; }
-    SECTION("a newer term unseated it") {
-        t.say(20, 1, Role::follower, no_node, 2);
+    SECTION("it crashed") { t.set_view(20, 1, Role::down, no_node, 0); }
+    SECTION("it stepped down") { t.set_view(20, 1, Role::follower, no_node, 1); }
+    SECTION("it is still acting") { expected = 1; }
+    SECTION("it saw a newer term") {
+        t.set_view(20, 1, Role::follower, no_node, 2);
         expected = 1;
     }
-    t.say(30, 2, Role::leader, 2, 2);
+    t.set_view(30, 2, Role::leader, 2, 2);
     CHECK(t.monitor.measures().leader_changes == 1);
     CHECK(t.monitor.measures().false_elections == expected);
 }
 
-TEST_CASE("measures: a leader that is paused does not act, and acts again when it wakes",
+TEST_CASE("measures: a paused leader does not count as acting until it resumes",
           "[sim][measures]") {
-    Told t(3);
+    ManualMonitor t(3);
     t.all_start();
-    t.say(10, 1, Role::leader, 1, 1);
-    t.say(20, 1, Role::paused, 1, 1);
+    t.set_view(10, 1, Role::leader, 1, 1);
+    t.set_view(20, 1, Role::paused, 1, 1);
     CHECK(t.monitor.acting_leaders() == 0);
-    t.say(50, 1, Role::leader, 1, 1);
+    t.set_view(50, 1, Role::leader, 1, 1);
     t.monitor.advance(Instant{} + ms(60));
     CHECK(t.monitor.measures().no_leader == ms(40));  // 0 to 10 and 20 to 50
     CHECK(t.monitor.measures().leaderships == 2);
@@ -184,132 +184,134 @@ TEST_CASE("measures: a leader that is paused does not act, and acts again when i
     CHECK(t.monitor.failovers()[0].successor == 1);
 }
 
-TEST_CASE("measures: a change of leader without a fault is told apart", "[sim][measures]") {
-    Told t(3);
+TEST_CASE("measures: a leader change without a fault counts as unexplained", "[sim][measures]") {
+    ManualMonitor t(3);
     t.all_start();
-    t.say(10, 1, Role::leader, 1, 1);
-    t.say(20, 1, Role::follower, no_node, 2);
-    t.say(20, 2, Role::candidate, no_node, 2);
-    t.say(30, 2, Role::leader, 2, 2);
+    t.set_view(10, 1, Role::leader, 1, 1);
+    t.set_view(20, 1, Role::follower, no_node, 2);
+    t.set_view(20, 2, Role::candidate, no_node, 2);
+    t.set_view(30, 2, Role::leader, 2, 2);
     CHECK(t.monitor.measures().leader_changes == 1);
     CHECK(t.monitor.measures().unexplained_changes == 1);
     CHECK_FALSE(t.monitor.failovers()[0].by_fault);
     t.monitor.on_fault(Instant{} + ms(35));
-    t.say(40, 2, Role::down, no_node, 0);
-    t.say(50, 3, Role::leader, 3, 3);
+    t.set_view(40, 2, Role::down, no_node, 0);
+    t.set_view(50, 3, Role::leader, 3, 3);
     CHECK(t.monitor.measures().unexplained_changes == 1);
 }
 
-TEST_CASE("measures: a term without a winner is a split vote once a later term is stood in",
+TEST_CASE("measures: a term without a winner is a split vote once a later term has a candidate",
           "[sim][measures]") {
-    Told t(4);
+    ManualMonitor t(4);
     t.all_start();
-    t.say(10, 1, Role::candidate, no_node, 1);
-    t.say(10, 2, Role::candidate, no_node, 1);
+    t.set_view(10, 1, Role::candidate, no_node, 1);
+    t.set_view(10, 2, Role::candidate, no_node, 1);
     CHECK(t.monitor.measures().split_votes == 0);
-    t.say(20, 1, Role::candidate, no_node, 2);
+    t.set_view(20, 1, Role::candidate, no_node, 2);
     CHECK(t.monitor.measures().split_votes == 1);
-    t.say(30, 1, Role::leader, 1, 2);
-    t.say(40, 3, Role::candidate, no_node, 3);
+    t.set_view(30, 1, Role::leader, 1, 2);
+    t.set_view(40, 3, Role::candidate, no_node, 3);
     CHECK(t.monitor.measures().split_votes == 1);  // term 2 was won
     CHECK(t.monitor.measures().epochs_stood == 3);
     CHECK(t.monitor.measures().epochs_won == 1);
     CHECK(t.monitor.measures().candidacies == 4);
 }
 
-TEST_CASE("measures: a term that is won late, after a later one was stood in, was no split vote",
+TEST_CASE("measures: a term that is won after a later term began is not a split vote",
           "[sim][measures]") {
-    // The answer that decides term 1 is slow: by then node 2 has stood in term 2.
-    Told t(5);
+    // The vote that decides term 1 is slow, and node 2 runs in term 2 before it arrives.
+    ManualMonitor t(5);
     t.all_start();
-    t.say(10, 1, Role::candidate, no_node, 1);
-    t.say(20, 2, Role::candidate, no_node, 2);
-    CHECK(t.monitor.measures().split_votes == 1);  // so far
-    t.say(21, 1, Role::leader, 1, 1);
+    t.set_view(10, 1, Role::candidate, no_node, 1);
+    t.set_view(20, 2, Role::candidate, no_node, 2);
+    CHECK(t.monitor.measures().split_votes == 1);  // for now
+    t.set_view(21, 1, Role::leader, 1, 1);
     CHECK(t.monitor.measures().split_votes == 0);
     CHECK(t.monitor.measures().epochs_won == 1);
-    t.say(30, 2, Role::leader, 2, 2);
+    t.set_view(30, 2, Role::leader, 2, 2);
     CHECK(t.monitor.measures().epochs_stood == 2);
     CHECK(t.monitor.measures().epochs_won == 2);
     CHECK(t.monitor.measures().split_votes == 0);
 }
 
-TEST_CASE("measures: a minority that stands in vain does not hide the majority's elections",
+TEST_CASE("measures: failed candidacies in a minority do not hide the majority's elections",
           "[sim][measures]") {
-    // Node 5 is cut off and stands in terms 2, 3 and 4; then the others lose their leader of term 1
-    // and elect in term 2, and later in term 3: each term once, won or not.
-    Told t(5);
+    // Node 5 is cut off and runs in terms 2, 3 and 4. The others then lose their leader of term 1,
+    // and elect leaders in terms 2 and 3. Each term must be counted once.
+    ManualMonitor t(5);
     t.all_start();
-    t.say(5, 1, Role::leader, 1, 1);
+    t.set_view(5, 1, Role::leader, 1, 1);
     for (const Epoch term : {2, 3, 4}) {
-        t.say(10 * term, 5, Role::candidate, no_node, term);
+        t.set_view(10 * term, 5, Role::candidate, no_node, term);
     }
     CHECK(t.monitor.measures().epochs_stood == 3);
     CHECK(t.monitor.measures().split_votes == 2);  // term 4 may still be won
-    t.say(50, 1, Role::down, no_node, 0);
-    t.say(60, 2, Role::candidate, no_node, 2);
-    t.say(70, 2, Role::leader, 2, 2);
+    t.set_view(50, 1, Role::down, no_node, 0);
+    t.set_view(60, 2, Role::candidate, no_node, 2);
+    t.set_view(70, 2, Role::leader, 2, 2);
     CHECK(t.monitor.measures().epochs_stood == 3);
     CHECK(t.monitor.measures().epochs_won == 1);
     CHECK(t.monitor.measures().split_votes == 1);
-    t.say(80, 2, Role::down, no_node, 0);
-    t.say(90, 3, Role::candidate, no_node, 3);
-    t.say(95, 3, Role::leader, 3, 3);
+    t.set_view(80, 2, Role::down, no_node, 0);
+    t.set_view(90, 3, Role::candidate, no_node, 3);
+    t.set_view(95, 3, Role::leader, 3, 3);
     CHECK(t.monitor.measures().epochs_stood == 3);
     CHECK(t.monitor.measures().epochs_won == 2);
     CHECK(t.monitor.measures().split_votes == 0);
     CHECK(t.monitor.measures().candidacies == 5);
 }
 
-TEST_CASE("measures: an older epoch that is first stood in late counts, won or not",
+TEST_CASE("measures: an older epoch whose first candidate comes late is still counted",
           "[sim][measures]") {
-    // Epochs need not follow each other: node 2 stands in 7, then node 1 in 4 and wins it.
-    Told t(3);
+    // Epochs can appear out of order. Node 2 runs in epoch 7, and then node 1 runs in epoch 4 and
+    // wins.
+    ManualMonitor t(3);
     t.all_start();
-    t.say(10, 2, Role::candidate, no_node, 7);
-    t.say(20, 1, Role::candidate, no_node, 4);
+    t.set_view(10, 2, Role::candidate, no_node, 7);
+    t.set_view(20, 1, Role::candidate, no_node, 4);
     CHECK(t.monitor.measures().epochs_stood == 2);
     CHECK(t.monitor.measures().split_votes == 1);
-    t.say(30, 1, Role::leader, 1, 4);
+    t.set_view(30, 1, Role::leader, 1, 4);
     CHECK(t.monitor.measures().epochs_won == 1);
     CHECK(t.monitor.measures().split_votes == 0);
-    t.say(40, 1, Role::paused, 1, 4);
-    t.say(50, 1, Role::leader, 1, 4);  // the same leader of the same epoch
+    t.set_view(40, 1, Role::paused, 1, 4);
+    t.set_view(50, 1, Role::leader, 1, 4);  // the same leader of the same epoch
     CHECK(t.monitor.measures().epochs_won == 1);
     CHECK(t.monitor.violations().empty());
 }
 
 TEST_CASE("measures: hundreds of thousands of epochs are counted, in bounded memory",
           "[sim][measures]") {
-    Told t(3);
+    ManualMonitor t(3);
     t.all_start();
     const Epoch last = 300'000;
     for (Epoch term = 1; term <= last; ++term) {
-        t.say(term, 1, Role::candidate, no_node, term);
+        t.set_view(term, 1, Role::candidate, no_node, term);
         if (term % 3 == 0) {
-            t.say(term, 1, Role::leader, 1, term);
-            t.say(term, 1, Role::follower, no_node, term);
+            t.set_view(term, 1, Role::leader, 1, term);
+            t.set_view(term, 1, Role::follower, no_node, term);
         }
     }
     CHECK(t.monitor.measures().epochs_stood == last);
     CHECK(t.monitor.measures().epochs_won == last / 3);
     CHECK(t.monitor.measures().split_votes == last - last / 3);
     CHECK(t.monitor.epochs_kept() <= Monitor::max_epochs_kept);
-    t.say(last, 2, Role::candidate, no_node, last - 1);  // not long ago: known as stood in
+    t.set_view(last, 2, Role::candidate, no_node, last - 1);  // a recent epoch is still on record
     CHECK(t.monitor.measures().epochs_stood == last);
-    t.say(last, 2, Role::leader, 2, last);
-    CHECK(t.monitor.violations().size() == 1);  // node 1 led it
-    t.say(last, 2, Role::candidate, no_node, last + 1);
-    t.say(last, 2, Role::candidate, no_node, last + 2);
-    t.say(last, 2, Role::follower, no_node, last + 2);
+    t.set_view(last, 2, Role::leader, 2, last);
+    CHECK(t.monitor.violations().size() == 1);  // node 1 already led that epoch
+    t.set_view(last, 2, Role::candidate, no_node, last + 1);
+    t.set_view(last, 2, Role::candidate, no_node, last + 2);
+    t.set_view(last, 2, Role::follower, no_node, last + 2);
     const auto before = t.monitor.measures().epochs_stood;
-    t.say(last, 3, Role::candidate, no_node, 5);  // long ago: too old to be looked at
+    t.set_view(last, 3, Role::candidate, no_node, 5);  // this epoch's record has been discarded
     CHECK(t.monitor.measures().epochs_stood == before);
 }
 
-TEST_CASE("measures: a leader that never stood is its own detection", "[sim][measures][raft]") {
-    // A cluster of one: the crash at 100, the restart at 300, an election timeout of 200; it stands
-    // and wins in one step.
+TEST_CASE("measures: if no candidate is seen, the election counts as the detection",
+          "[sim][measures][raft]") {
+    // The only node crashes at 100 and restarts at 300. After its election timeout of 200 ms it
+    // becomes candidate and leader in one step.
     Story s("raft", 1, Dict{{"election_timeout_ms", 200}}, Dict{{"initial_leader", 1}});
     s.until(100);
     s.crash(1);
@@ -325,47 +327,47 @@ TEST_CASE("measures: a leader that never stood is its own detection", "[sim][mea
     CHECK(failovers[0].successor == 1);
 }
 
-TEST_CASE("measures: a loss that a candidate brought about is detected as it happens",
+TEST_CASE("measures: a leader loss that a candidate causes is detected immediately",
           "[sim][measures]") {
-    // Node 2 stands at 10; the leader hears of the newer term at 15 and steps down: nobody needs
-    // to notice anything any more.
-    Told t(3);
+    // Node 2 runs for election at 10, and the leader sees the newer term and steps down at 15.
+    // There already is a candidate, so the detection takes no time.
+    ManualMonitor t(3);
     t.all_start();
-    t.say(0, 1, Role::leader, 1, 1);
-    t.say(10, 2, Role::candidate, no_node, 2);
-    t.say(15, 1, Role::follower, no_node, 2);
+    t.set_view(0, 1, Role::leader, 1, 1);
+    t.set_view(10, 2, Role::candidate, no_node, 2);
+    t.set_view(15, 1, Role::follower, no_node, 2);
     REQUIRE(t.monitor.failovers().size() == 1);
     CHECK(t.monitor.failovers()[0].detected == Instant{} + ms(15));
-    t.say(20, 2, Role::leader, 2, 2);
+    t.set_view(20, 2, Role::leader, 2, 2);
     CHECK(t.monitor.failovers()[0].elected == Instant{} + ms(20));
-    // A candidate that is down or paused notices nothing.
-    t.say(30, 3, Role::candidate, no_node, 3);
-    t.say(31, 3, Role::paused, no_node, 3);
-    t.say(40, 2, Role::down, no_node, 0);
+    // A candidate that is down or paused does not count as a detection.
+    t.set_view(30, 3, Role::candidate, no_node, 3);
+    t.set_view(31, 3, Role::paused, no_node, 3);
+    t.set_view(40, 2, Role::down, no_node, 0);
     REQUIRE(t.monitor.failovers().size() == 2);
     CHECK(t.monitor.failovers()[1].detected == Instant::never());
 }
 
 TEST_CASE("measures: recovery is counted from the last fault to the agreement that lasts",
           "[sim][measures][liveness]") {
-    Told t(3);
+    ManualMonitor t(3);
     t.all_start();
     CHECK(t.monitor.recovery() == std::nullopt);  // no agreement yet
-    t.say(10, 3, Role::leader, 3, 1);
-    t.say(12, 1, Role::follower, 3, 1);
-    t.say(14, 2, Role::follower, 3, 1);
-    CHECK(t.monitor.recovery() == ms(14));  // no fault so far: since the start
-    t.say(50, 3, Role::down, no_node, 0);
+    t.set_view(10, 3, Role::leader, 3, 1);
+    t.set_view(12, 1, Role::follower, 3, 1);
+    t.set_view(14, 2, Role::follower, 3, 1);
+    CHECK(t.monitor.recovery() == ms(14));  // without a fault, it counts from the start
+    t.set_view(50, 3, Role::down, no_node, 0);
     t.monitor.on_fault(Instant{} + ms(50));
     CHECK(t.monitor.recovery() == std::nullopt);
-    t.say(60, 2, Role::leader, 2, 2);
-    t.say(65, 1, Role::follower, 2, 2);
+    t.set_view(60, 2, Role::leader, 2, 2);
+    t.set_view(65, 1, Role::follower, 2, 2);
     CHECK(t.monitor.recovery() == ms(15));
-    t.monitor.on_fault(Instant{} + ms(80));  // a link that nobody uses: it changes nothing
+    t.monitor.on_fault(Instant{} + ms(80));  // a fault without effect so far
     CHECK(t.monitor.recovery() == ms(0));
-    t.say(90, 1, Role::candidate, no_node, 3);  // or does it
+    t.set_view(90, 1, Role::candidate, no_node, 3);  // now the fault has an effect
     CHECK(t.monitor.recovery() == std::nullopt);
-    t.say(95, 1, Role::follower, 2, 2);
+    t.set_view(95, 1, Role::follower, 2, 2);
     CHECK(t.monitor.recovery() == ms(15));
 }
 
@@ -380,36 +382,38 @@ TEST_CASE("measures: failures survived are the leaders lost to a fault and repla
         REQUIRE(s.until_agreement(5000));
         CHECK(s.measures().failures_survived == killed);
     }
-    s.act(Dict{{"action", "crash"}, {"node", "leader"}});  // two of five are no majority
+    s.act(Dict{{"action", "crash"}, {"node", "leader"}});  // two of five are not a majority
     s.for_ms(5000);
     CHECK(s.measures().failures_survived == 2);
 
-    Told t(3);  // the successor is lost before all name it: both failures are survived in the end
+    // The successor fails too before there is agreement. Both failures count as survived in the
+    // end.
+    ManualMonitor t(3);
     t.all_start();
-    t.say(10, 1, Role::leader, 1, 1);
-    t.say(20, 1, Role::down, no_node, 0);
-    t.say(30, 2, Role::leader, 2, 2);
-    t.say(40, 2, Role::paused, 2, 2);
-    t.say(50, 3, Role::leader, 3, 3);
-    CHECK(t.monitor.measures().failures_survived == 2);  // node 3 is all that lives
-    t.say(60, 3, Role::follower, no_node, 4);            // no fault: it steps down
-    t.say(70, 3, Role::leader, 3, 5);
+    t.set_view(10, 1, Role::leader, 1, 1);
+    t.set_view(20, 1, Role::down, no_node, 0);
+    t.set_view(30, 2, Role::leader, 2, 2);
+    t.set_view(40, 2, Role::paused, 2, 2);
+    t.set_view(50, 3, Role::leader, 3, 3);
+    CHECK(t.monitor.measures().failures_survived == 2);  // node 3 is the only live node
+    t.set_view(60, 3, Role::follower, no_node, 4);       // it steps down without a fault
+    t.set_view(70, 3, Role::leader, 3, 5);
     CHECK(t.monitor.measures().failures_survived == 2);
 }
 
 TEST_CASE("measures: two leaders of one epoch are a violation, whenever they led",
           "[sim][measures][safety]") {
-    Told t(3);
+    ManualMonitor t(3);
     t.all_start();
-    t.say(10, 1, Role::leader, 1, 4);
-    t.say(20, 1, Role::down, no_node, 0);
-    t.say(30, 2, Role::leader, 2, 4);  // never at one instant, but of one epoch
+    t.set_view(10, 1, Role::leader, 1, 4);
+    t.set_view(20, 1, Role::down, no_node, 0);
+    t.set_view(30, 2, Role::leader, 2, 4);  // later, but in the same epoch
     REQUIRE(t.monitor.violations().size() == 1);
     CHECK(t.monitor.violations()[0].invariant == "one_leader_per_epoch");
     CHECK(t.monitor.violations()[0].node == 2);
     CHECK(t.monitor.violations()[0].other == 1);
     CHECK(t.monitor.violations()[0].epoch == 4);
-    t.say(40, 3, Role::leader, 3, 5);  // another epoch: two at one instant are allowed
+    t.set_view(40, 3, Role::leader, 3, 5);  // leaders of different epochs may overlap
     CHECK(t.monitor.violations().size() == 1);
     CHECK(t.monitor.leader(t.views) == 3);
 }
@@ -418,7 +422,7 @@ TEST_CASE("measures: the leaders' share of the load counts both directions", "[s
     Story s("raft", 5, Dict{{"election_timeout_ms", 1e6}},
             Dict{{"network", network(5)}, {"initial_leader", 1}});
     s.until(1040);
-    // Nothing but heartbeats and answers: the leader is at one end of each.
+    // There are only heartbeats and replies, so the leader is at one end of every message.
     CHECK(at_path(s->traffic(), "leader_share") == Value(0.5));
     CHECK(whole_at(s->traffic(), "sent") == 2 * 4 * 20);
     CHECK(whole_at(s->traffic(), "delivered") == 2 * 4 * 20);

@@ -11,7 +11,8 @@ using namespace story;
 
 namespace {
 
-// Node 1 leads for ever and sends a heartbeat to everybody each millisecond; all answer.
+// A cluster in which node 1 leads forever and sends heartbeats every millisecond, which all other
+// nodes answer.
 Story chatter(NodeId count, const Value& link, std::uint64_t seed = 1, bool record = false) {
     return Story("raft", count, Dict{{"election_timeout_ms", 1e8}, {"heartbeat_interval_ms", 1}},
                  Dict{{"seed", seed}, {"initial_leader", 1}, {"network", link}}, record);
@@ -23,7 +24,7 @@ double sigmas_off(std::int64_t count, std::int64_t total, double p) {
     return std::abs(static_cast<double>(count) - n * p) / std::sqrt(n * p * (1 - p));
 }
 
-// Arrivals that are older than one that came before on the same link.
+// The number of messages that arrived after a later message on the same link.
 std::int64_t overtaken(const Story& s) {
     std::map<std::pair<NodeId, NodeId>, std::int64_t> last;
     std::int64_t late = 0;
@@ -39,7 +40,7 @@ const Value jitter = Dict{{"one_way_delay_ms", List{0, 20}}};
 
 }  // namespace
 
-TEST_CASE("network: messages are lost as often as told", "[sim][network][fault]") {
+TEST_CASE("network: messages are lost at the configured rate", "[sim][network][fault]") {
     const double p = GENERATE(0.01, 0.2, 0.9);
     Story s = chatter(2, network(5, Dict{{"loss_probability", p}}));
     s.until(20'000);
@@ -48,7 +49,7 @@ TEST_CASE("network: messages are lost as often as told", "[sim][network][fault]"
     CHECK(sent > 20'000);
     CHECK(sigmas_off(s.faults().lost, sent, p) < 4);
     CHECK(s.dropped("loss") == s.faults().lost);
-    // What was sent was lost, arrived, or is on its way.
+    // Every message that was sent is lost, delivered or still in flight.
     CHECK(sent == s.dropped("loss") + s.delivered("Heartbeat") + s.delivered("HeartbeatReply") +
                       static_cast<std::int64_t>(s.in_flight().size()));
 }
@@ -63,7 +64,7 @@ TEST_CASE("network: loss 0 loses nothing and loss 1 everything", "[sim][network]
     CHECK(dead.dropped("loss") == dead.sent("Heartbeat"));
 }
 
-TEST_CASE("network: messages are doubled as often as told", "[sim][network][fault]") {
+TEST_CASE("network: messages are duplicated at the configured rate", "[sim][network][fault]") {
     Story s = chatter(2, network(5, Dict{{"duplicate_probability", 0.1}}));
     s.until(20'000);
     const std::int64_t sent = s.sent("Heartbeat") + s.sent("HeartbeatReply");
@@ -72,7 +73,7 @@ TEST_CASE("network: messages are doubled as often as told", "[sim][network][faul
                                               static_cast<std::int64_t>(s.in_flight().size()));
 }
 
-TEST_CASE("network: the delay is drawn anew for each message, from its range", "[sim][network]") {
+TEST_CASE("network: each message draws its own delay from the range", "[sim][network]") {
     Story s = chatter(2, jitter, 3, true);
     s.until(3000);
     double low = 1e9, high = 0, sum = 0;
@@ -87,11 +88,11 @@ TEST_CASE("network: the delay is drawn anew for each message, from its range", "
     CHECK(low >= 0);
     CHECK(high <= 20);
     CHECK(high > 19.9);
-    // Four standard errors of the mean of U(0, 20).
+    // The tolerance is four standard errors of the mean of U(0, 20).
     CHECK(std::abs(sum / count - 10) < 4 * 20 / std::sqrt(12 * count));
 }
 
-TEST_CASE("network: a link without order lets messages overtake, a FIFO link never does",
+TEST_CASE("network: messages can overtake each other, except on a FIFO link",
           "[sim][network][fault]") {
     const std::uint64_t seed = GENERATE(range(1u, 6u));
     CAPTURE(seed);
@@ -104,7 +105,7 @@ TEST_CASE("network: a link without order lets messages overtake, a FIFO link nev
     CHECK(fifo.rows(RowKind::deliver).size() > 3000);
     CHECK(overtaken(fifo) == 0);
 
-    // Neither held-up messages nor second copies jump the queue.
+    // Reordering and duplication must not break FIFO order either.
     Story busy = chatter(3,
                          merged(jitter, Dict{{"fifo", true},
                                              {"reorder_probability", 0.3},
@@ -117,7 +118,7 @@ TEST_CASE("network: a link without order lets messages overtake, a FIFO link nev
     CHECK(busy.faults().overtaken == 0);
 }
 
-TEST_CASE("network: reordering holds some messages up, and later ones overtake them",
+TEST_CASE("network: reordering delays some messages, so that later ones overtake them",
           "[sim][network][fault]") {
     Story s = chatter(2, network(5, Dict{{"reorder_probability", 0.25}, {"reorder_delay_ms", 10}}),
                       1, true);
@@ -141,7 +142,7 @@ TEST_CASE("network: a one-way cut stops one direction only", "[sim][network][fau
     const auto before = s.delivered("Heartbeat"), answers = s.delivered("HeartbeatReply");
     s.for_ms(100);
     CHECK(s.delivered("Heartbeat") == before + 100);
-    CHECK(s.delivered("HeartbeatReply") == answers);  // even those that were under way
+    CHECK(s.delivered("HeartbeatReply") == answers);  // including those in flight
     CHECK(s.dropped("cut") == s.faults().cut);
     CHECK(s.faults().cut > 90);
     s.act(Dict{{"action", "heal"},
@@ -218,7 +219,7 @@ TEST_CASE("network: one direction of one link may differ from all others", "[sim
     }
 }
 
-TEST_CASE("network: a change of all links keeps what one link has of its own",
+TEST_CASE("network: changing all links keeps the other settings of an override",
           "[sim][network][fault]") {
     Story s(
         "raft", 3, Dict{{"election_timeout_ms", 1e8}, {"heartbeat_interval_ms", 50}},
@@ -236,22 +237,23 @@ TEST_CASE("network: a change of all links keeps what one link has of its own",
     }
 }
 
-TEST_CASE("network: what is under way when a link is cut is lost, after a heal it is not",
+TEST_CASE("network: a message in flight survives a cut that heals before it arrives",
           "[sim][network][fault]") {
     Story s = chatter(2, network(5));
-    s.until(1.5);  // the first heartbeat is under way
+    s.until(1.5);  // the first heartbeat is in flight
     s.cut(nodes({1}), nodes({2}), true);
     s.until(4);
     s.act("heal");
     s.until(6.5);
     CHECK(s.delivered("Heartbeat") == 1);  // it arrived after the heal
-    CHECK(s.dropped("cut") == 3);          // those of 2, 3 and 4 ms met the cut when they were sent
+    CHECK(s.dropped("cut") == 3);          // the heartbeats of 2, 3 and 4 ms were sent into the cut
 }
 
-TEST_CASE("network: a cut link is judged when a message leaves, not when its handler ran",
+TEST_CASE("network: a cut is checked when a message leaves, not when its handler ran",
           "[sim][network][disk][fault]") {
-    // Node 1 stands at 10 and writes until 18; its requests leave then and arrive at 23.
-    const auto stands = [] {
+    // Node 1 runs for election at 10 ms and writes until 18. Its requests leave then, and arrive at
+    // 23.
+    const auto slow_writer = [] {
         Story s("raft", 3, Dict{{"election_timeout_ms", 1e8}, {"heartbeat_interval_ms", 50}},
                 Dict{{"network", network(5)},
                      {"nodes", List{Dict{{"node", 1}, {"config", Dict{{"write_delay_ms", 8}}}}}}});
@@ -259,7 +261,7 @@ TEST_CASE("network: a cut link is judged when a message leaves, not when its han
         return s;
     };
     SECTION("cut when the handler ran, healed when they left: they arrive") {
-        Story s = stands();
+        Story s = slow_writer();
         s.cut(nodes({1}), nodes({2, 3}), true);
         s.until(10);
         s.fire(1, "election");
@@ -269,7 +271,7 @@ TEST_CASE("network: a cut link is judged when a message leaves, not when its han
         CHECK(s.delivered("VoteRequest") == 2);
     }
     SECTION("cut when they left, healed when they arrive: they are lost") {
-        Story s = stands();
+        Story s = slow_writer();
         s.until(10);
         s.fire(1, "election");
         s.until(15);
@@ -283,8 +285,8 @@ TEST_CASE("network: a cut link is judged when a message leaves, not when its han
         CHECK(s.dropped("cut") == 2);
         CHECK(s.faults().cut == 2);
     }
-    SECTION("cut while they wait and while they travel only: they arrive") {
-        Story s = stands();
+    SECTION("cut only before they leave and while in flight: they arrive") {
+        Story s = slow_writer();
         s.until(10);
         s.fire(1, "election");
         s.until(12);
@@ -299,7 +301,7 @@ TEST_CASE("network: a cut link is judged when a message leaves, not when its han
         CHECK(s.delivered("VoteRequest") == 2);
     }
     SECTION("held by a pause, they leave at its end") {
-        Story s = stands();
+        Story s = slow_writer();
         s.until(10);
         s.fire(1, "election");
         s.until(12);
@@ -315,7 +317,7 @@ TEST_CASE("network: a cut link is judged when a message leaves, not when its han
     }
 }
 
-TEST_CASE("network: a link that becomes FIFO keeps the order of what is on its way, too",
+TEST_CASE("network: on a link that becomes FIFO, new messages stay behind those in flight",
           "[sim][network][fault]") {
     const bool one_link = GENERATE(false, true);
     const std::uint64_t seed = GENERATE(range(1u, 6u));
@@ -341,14 +343,15 @@ TEST_CASE("network: a link that becomes FIFO keeps the order of what is on its w
         auto& newest = last[{r.peer, r.node}];
         if (r.at > Instant{} + ms(100)) {
             CAPTURE(r.peer, r.node, r.message, newest, last_before);
-            // Those sent before may still overtake each other; nothing sent after overtakes.
+            // Messages sent before the change may still overtake each other, but later ones may
+            // not.
             REQUIRE((r.message > newest || newest <= last_before));
         }
         newest = std::max(newest, r.message);
     }
 }
 
-TEST_CASE("network: copies share a number, and what is done by it happens to the earliest",
+TEST_CASE("network: copies share a number, and an action on it applies to the earliest copy",
           "[sim][network][fault]") {
     Story s = chatter(2, network(5));
     s.until(1.5);

@@ -1,4 +1,4 @@
-// What can happen to one node: crash, restart, a lost disk, pause, slowness.
+// Tests the faults of a single node: crash, restart, disk loss, pause and slowness.
 #include <map>
 
 #include "catch_shim.h"
@@ -32,7 +32,7 @@ TEST_CASE("crash: memory, timers and unhandled messages are gone, the disk is ke
     CHECK(s.whole(leader, "disk.voted_for") == leader);
     s.until(s.now_ms() + 20);
     CHECK(s.dropped("receiver_down") == s.faults().receiver_down);
-    s.crash(leader);  // again: nothing is left to crash
+    s.crash(leader);  // a second crash has no effect
     CHECK(s.asked(ActionKind::crash) == 2);
     CHECK(s.effective(ActionKind::crash) == 1);
 
@@ -44,14 +44,14 @@ TEST_CASE("crash: memory, timers and unhandled messages are gone, the disk is ke
     CHECK(s.effective(ActionKind::restart) == 1);
 }
 
-TEST_CASE("crash: messages that have left arrive all the same", "[sim][crash][fault]") {
+TEST_CASE("crash: messages that have already left still arrive", "[sim][crash][fault]") {
     Story s = led_by_1(3);
-    s.until(11);  // the heartbeats of 10 ms are under way
+    s.until(11);  // the heartbeats sent at 10 ms are in flight
     s.crash(1);
     s.until(14);
     CHECK(s.delivered("Heartbeat") == 2);
     s.until(20);
-    CHECK(s.dropped("receiver_down") == 2);  // the answers
+    CHECK(s.dropped("receiver_down") == 2);  // the replies
 }
 
 TEST_CASE("restart with a lost disk: the node forgets its term and its vote",
@@ -65,12 +65,12 @@ TEST_CASE("restart with a lost disk: the node forgets its term and its vote",
     CHECK(s.whole(other, "disk.current_term") == 0);
     CHECK(s.whole(other, "disk.voted_for") == 0);
     CHECK(s.faults().disks_lost == 1);
-    // The promise is broken, and is reported as what it is: a result.
+    // Losing the disk violates an invariant, which is reported as a result and not as an error.
     CHECK(s.violations() >= 1);
     CHECK((*s).monitor().violations()[0].node == other);
 }
 
-TEST_CASE("crash with a restart after a while", "[sim][crash][fault]") {
+TEST_CASE("crash: restart_after_ms restarts the node after that time", "[sim][crash][fault]") {
     Story s = led_by_1(3);
     s.until(15);
     s.act(Dict{{"action", "crash"}, {"node", 2}, {"restart_after_ms", 40}});
@@ -81,8 +81,7 @@ TEST_CASE("crash with a restart after a while", "[sim][crash][fault]") {
     CHECK(s.effective(ActionKind::restart) == 1);
 }
 
-TEST_CASE("pause: events are held, and happen late and in their order at the resume",
-          "[sim][pause][fault]") {
+TEST_CASE("pause: events are queued, and handled in order at the resume", "[sim][pause][fault]") {
     Story s = led_by_1(2);
     s.until(15);
     s.pause(2);
@@ -112,11 +111,12 @@ TEST_CASE("pause: events are held, and happen late and in their order at the res
     CHECK(s.asked(ActionKind::pause) == 3);
 }
 
-TEST_CASE("pause: a timer that runs out meanwhile expires at the resume", "[sim][pause][fault]") {
+TEST_CASE("pause: a timer that expires during the pause fires at the resume",
+          "[sim][pause][fault]") {
     Story s("raft", 3, Dict{{"election_timeout_ms", 100}, {"heartbeat_interval_ms", 10}},
             Dict{{"initial_leader", 1}, {"network", network(3)}});
     s.until(15);
-    s.pause(1);  // the leader stands still
+    s.pause(1);  // the leader is paused
     CHECK(s.leader() == no_node);
     const auto beats = s.sent("Heartbeat");
     s.until(80);
@@ -124,13 +124,14 @@ TEST_CASE("pause: a timer that runs out meanwhile expires at the resume", "[sim]
     s.resume(1);
     CHECK(s.leader() == 1);
     s.until(80);
-    CHECK(s.sent("Heartbeat") == beats + 2);  // the one of 20 ms, late; the next at 90
+    CHECK(s.sent("Heartbeat") == beats + 2);  // the heartbeat due at 20 ms, sent late
     CHECK(s.due_ns(1, "heartbeat") == 90'000'000);
 }
 
-TEST_CASE("pause: an expiry that a held message makes stale lapses", "[sim][pause][fault]") {
-    // Node 2 is paused; a heartbeat arrives and then its election timer runs out. At the resume the
-    // heartbeat comes first and sets the timer anew: nobody stands.
+TEST_CASE("pause: a queued timeout is ignored if a queued message resets its timer",
+          "[sim][pause][fault]") {
+    // While node 2 is paused, a heartbeat arrives and then its election timer expires. At the
+    // resume, the heartbeat is handled first and resets the timer, so there is no election.
     Story s("raft", 2, Dict{{"election_timeout_ms", 40}, {"heartbeat_interval_ms", 10}},
             Dict{{"initial_leader", 1}, {"network", network(3)}});
     s.until(15);
@@ -143,7 +144,8 @@ TEST_CASE("pause: an expiry that a held message makes stale lapses", "[sim][paus
     CHECK(s.sent("VoteRequest") == 0);
 }
 
-TEST_CASE("pause: a crash ends it and takes what was held with it", "[sim][pause][crash][fault]") {
+TEST_CASE("pause: a crash ends the pause and discards the queued events",
+          "[sim][pause][crash][fault]") {
     Story s = led_by_1(2);
     s.until(15);
     s.pause(2);
@@ -157,8 +159,8 @@ TEST_CASE("pause: a crash ends it and takes what was held with it", "[sim][pause
     CHECK(s.delivered("Heartbeat") == 1);
 }
 
-TEST_CASE("slow node: takes its events one at a time, in their order", "[sim][slow][fault]") {
-    // Four followers; their answers reach the leader together, and it needs 4 ms for each.
+TEST_CASE("slow node: handles its events one at a time, in order", "[sim][slow][fault]") {
+    // The replies of the four followers reach the leader together, and it needs 4 ms for each.
     Story s = led_by_1(
         5, Dict{{"nodes", List{Dict{{"node", 1}, {"config", Dict{{"processing_ms", 4}}}}}}});
     s.until(40);
@@ -168,14 +170,15 @@ TEST_CASE("slow node: takes its events one at a time, in their order", "[sim][sl
             handled.push_back(r.at.ns / 1'000'000);
         }
     }
-    // Sent at 10, back at 16, done at 20, 24, 28 and 32.
+    // The heartbeats leave at 10 ms, and the replies arrive at 16 and are handled at 20, 24, 28 and
+    // 32.
     REQUIRE(handled.size() >= 4);
     CHECK(std::vector<std::int64_t>(handled.begin(), handled.begin() + 4) ==
           std::vector<std::int64_t>{20, 24, 28, 32});
     CHECK(s.faults().held_by_load > 0);
 }
 
-TEST_CASE("slow node: made slow and quick again while it runs", "[sim][slow][fault]") {
+TEST_CASE("slow node: the processing time can change during a run", "[sim][slow][fault]") {
     Story s = led_by_1(2);
     s.act(Dict{{"action", "slow"}, {"node", 2}, {"processing_ms", 5}});
     s.until(25);
@@ -187,20 +190,21 @@ TEST_CASE("slow node: made slow and quick again while it runs", "[sim][slow][fau
             handled.push_back(r.at.ns / 1'000'000);
         }
     }
-    CHECK(handled == std::vector<std::int64_t>{18, 28, 33});  // the second was taken up while slow
+    // The node was still slow when it began to process the second heartbeat.
+    CHECK(handled == std::vector<std::int64_t>{18, 28, 33});
     s.act(Dict{{"action", "slow"}, {"node", 2}, {"processing_ms", 0}});
-    CHECK(s.effective(ActionKind::slow) == 2);  // the third changed nothing
+    CHECK(s.effective(ActionKind::slow) == 2);  // the third action changed nothing
     CHECK(s.asked(ActionKind::slow) == 3);
 }
 
-TEST_CASE("a node that is switched on later is down until then", "[sim][start]") {
+TEST_CASE("start: a node with a late start is down until then", "[sim][start]") {
     Story s("bully", 3, Dict{},
             Dict{{"nodes", List{Dict{{"node", 3}, {"config", Dict{{"start_ms", 400}}}}}}});
     s.until(399);
     CHECK(s.role(3) == Role::down);
     CHECK(s.leader() == 2);
-    CHECK_FALSE((*s).monitor().agreed());  // the third has not been asked yet
-    s.restart(3);                          // it is not down for a crash
+    CHECK_FALSE((*s).monitor().agreed());  // node 3 has not started yet
+    s.restart(3);                          // has no effect, because the node has not crashed
     CHECK(s.effective(ActionKind::restart) == 0);
     SECTION("then it starts") {
         s.until(500);

@@ -1,4 +1,5 @@
-// After a handler a property looks only at what the handler can have broken. It must find the same.
+// After a handler, properties examine only the nodes that changed. This test compares that with a
+// check of all nodes.
 #include <algorithm>
 #include <memory>
 #include <string>
@@ -15,7 +16,7 @@ using namespace story;
 
 namespace {
 
-// Which properties are broken, by a look at all nodes.
+// The violated properties, found by checking all nodes.
 std::uint64_t broken_now(const Simulation& s) {
     std::vector<const void*> states;
     std::vector<View> views;
@@ -27,7 +28,8 @@ std::uint64_t broken_now(const Simulation& s) {
                                           s.members());
 }
 
-// Crashes, restarts without a disk, pauses, and their ends, by chance.
+// Applies a random crash, restart (possibly without the disk), pause or resume. Returns whether the
+// action triggers a check of the properties.
 bool interfere(Simulation& s, std::uint64_t word) {
     Action action;
     action.kind = static_cast<ActionKind>(word % 4);
@@ -39,7 +41,7 @@ bool interfere(Simulation& s, std::uint64_t word) {
 
 }  // namespace
 
-TEST_CASE("properties: a look at what has changed finds what a look at all nodes finds",
+TEST_CASE("properties: the incremental check finds the same violations as a full check",
           "[sim][properties]") {
     static_assert(static_cast<int>(ActionKind::resume) == 3);
     std::size_t found = 0;
@@ -60,18 +62,18 @@ TEST_CASE("properties: a look at what has changed finds what a look at all nodes
                 if (step % 60 != 0) {
                     s.step();
                 } else if (!interfere(s, chance.word(step))) {
-                    continue;  // a pause is judged with the next event
+                    continue;  // after a pause or resume, the next event does the check
                 }
                 const std::uint64_t now = broken_now(s);
                 for (std::size_t i = 0; i < names.size(); ++i) {
                     const auto violations = s.monitor().violations().subspan(known);
-                    const bool told =
+                    const bool reported =
                         std::any_of(violations.begin(), violations.end(),
                                     [&](const Violation& v) { return v.invariant == names[i]; });
                     CAPTURE(names[i], step);
                     const bool breaks = ((now & ~before) >> i & 1) != 0;
-                    REQUIRE(told == breaks);
-                    found += told ? 1 : 0;
+                    REQUIRE(reported == breaks);
+                    found += reported ? 1 : 0;
                 }
                 before = now;
             }

@@ -1,4 +1,4 @@
-// Faults at a time, at a condition and at random.
+// Tests faults that are scheduled for a time, triggered by a condition or drawn at random.
 #include <algorithm>
 #include <set>
 
@@ -27,9 +27,10 @@ Value with(const Value& action, std::int64_t seed = 1) {
 
 }  // namespace
 
-TEST_CASE("schedule: an action at a time happens then, before all else of that instant",
+TEST_CASE("schedule: a timed action comes before all other events of its instant",
           "[sim][schedule]") {
-    // Heartbeats leave at 10, 20, ...; the crash at 20 comes before the one of 20.
+    // Heartbeats are due every 10 ms. The crash at 20 ms comes before the heartbeat of that
+    // instant.
     Story s(
         "raft", 2, Dict{{"election_timeout_ms", 1e6}, {"heartbeat_interval_ms", 10}},
         merged(with(at(20, Dict{{"action", "crash"}, {"node", 1}})), Dict{{"initial_leader", 1}}));
@@ -61,7 +62,7 @@ TEST_CASE("schedule: a condition on a role is met when a node takes it", "[sim][
     CHECK(s.role(leaders[0].node) == Role::down);
     for (const TraceRow& r : s.rows(RowKind::action)) {
         if (r.detail == static_cast<std::uint8_t>(ActionKind::crash)) {
-            CHECK(r.at == leaders[0].at);  // at that very instant
+            CHECK(r.at == leaders[0].at);  // in the same instant
             CHECK(r.node == leaders[0].node);
         }
     }
@@ -70,7 +71,7 @@ TEST_CASE("schedule: a condition on a role is met when a node takes it", "[sim][
 
 TEST_CASE("schedule: a condition may ask for a node, an occurrence and an epoch",
           "[sim][schedule]") {
-    SECTION("the second time that anybody stands") {
+    SECTION("the second time that any node becomes a candidate") {
         Story s(
             "raft", 3, Dict{},
             with(when(Dict{{"role", "candidate"}, {"occurrence", 2}}, Dict{{"action", "heal"}})));
@@ -109,7 +110,7 @@ TEST_CASE("schedule: a condition may ask for a node, an occurrence and an epoch"
 }
 
 TEST_CASE("schedule: a condition on a message is met when it is sent", "[sim][schedule]") {
-    // The leader dies right after its first heartbeats have left.
+    // The leader crashes right after sending its first heartbeats.
     Story s("raft", 3, Dict{}, with(when(Dict{{"message", "Heartbeat"}}, crash_the_trigger)));
     REQUIRE_FALSE(s.until_agreement(1));
     s.until(400);
@@ -118,19 +119,19 @@ TEST_CASE("schedule: a condition on a message is met when it is sent", "[sim][sc
     CHECK(s.role(s.rows(RowKind::leader)[0].node) == Role::down);
 }
 
-TEST_CASE("plan: repeats its action at the told rate", "[sim][schedule][plan]") {
+TEST_CASE("plan: repeats its action at the configured rate", "[sim][schedule][plan]") {
     Story s("raft", 5, Dict{},
             with(plan(Dict{{"do", Dict{{"action", "pause"}, {"node", "random"}}},
                            {"interval_ms", Dict{{"kind", "exponential"}, {"mean_ms", 100}}},
                            {"repair_after_ms", 30}})));
     s.until(100'000);
-    // A Poisson process: 1,000 expected, four standard deviations are 126.
+    // This Poisson process has a mean of 1,000 events, and four standard deviations are 126.
     CHECK(std::abs(s.asked(ActionKind::pause) - 1000) < 127);
     CHECK(s.asked(ActionKind::resume) >= s.effective(ActionKind::pause) - 1);
     CHECK(s.violations() == 0);
 }
 
-TEST_CASE("plan: never takes more down than it may", "[sim][schedule][plan]") {
+TEST_CASE("plan: always leaves keep_up members up", "[sim][schedule][plan]") {
     const std::int64_t seed = GENERATE(range(1, 6));
     const std::int64_t keep_up = GENERATE(1, 3, 4);
     CAPTURE(seed, keep_up);
@@ -150,11 +151,11 @@ TEST_CASE("plan: never takes more down than it may", "[sim][schedule][plan]") {
         fewest = std::min(fewest, up);
         REQUIRE(up >= static_cast<std::size_t>(keep_up));
     }
-    CHECK(fewest == static_cast<std::size_t>(keep_up));  // it goes to the limit
+    CHECK(fewest == static_cast<std::size_t>(keep_up));  // the plan reaches the limit
     CHECK(s.effective(ActionKind::restart) > 0);
 }
 
-TEST_CASE("plan: a random partition always keeps somebody from somebody", "[sim][schedule][plan]") {
+TEST_CASE("plan: a random partition always cuts at least one link", "[sim][schedule][plan]") {
     Story s("raft", 5, Dict{},
             with(plan(Dict{{"do", Dict{{"action", "partition"}}},
                            {"interval_ms", 500},
@@ -175,7 +176,7 @@ TEST_CASE("plan: a random partition always keeps somebody from somebody", "[sim]
         REQUIRE(shape.size() == 25);
         for (NodeId a = 1; a <= 5; ++a) {
             for (NodeId b = 1; b <= 5; ++b) {
-                REQUIRE_FALSE(s->is_cut(a, b));  // repaired
+                REQUIRE_FALSE(s->is_cut(a, b));  // the partition is healed
             }
         }
     }
@@ -183,7 +184,7 @@ TEST_CASE("plan: a random partition always keeps somebody from somebody", "[sim]
     CHECK(s.effective(ActionKind::partition) == 40);
 }
 
-TEST_CASE("plan: starts and ends when told, and repairs nothing when told",
+TEST_CASE("plan: runs only between from_ms and until_ms, and can leave faults unrepaired",
           "[sim][schedule][plan]") {
     Story s("bully", 4, Dict{},
             with(plan(Dict{{"do", Dict{{"action", "crash"}, {"node", "random"}}},
@@ -198,7 +199,7 @@ TEST_CASE("plan: starts and ends when told, and repairs nothing when told",
     CHECK(s.asked(ActionKind::restart) == 0);
 }
 
-TEST_CASE("plan: two plans and two seeds draw apart", "[sim][schedule][plan]") {
+TEST_CASE("plan: plans with different seeds draw different times", "[sim][schedule][plan]") {
     const auto crashes = [](std::int64_t plan_seed) {
         Story s("raft", 5, Dict{},
                 with(plan(Dict{{"do", Dict{{"action", "crash"}, {"node", "random"}}},
@@ -217,7 +218,7 @@ TEST_CASE("plan: two plans and two seeds draw apart", "[sim][schedule][plan]") {
     CHECK(crashes(1) != crashes(2));
 }
 
-TEST_CASE("plan: after a random change of links each link gets back what is its own",
+TEST_CASE("plan: the repair of a link change restores each link's own settings",
           "[sim][schedule][plan]") {
     Story s(
         "raft", 3, Dict{{"election_timeout_ms", 1e6}, {"heartbeat_interval_ms", 10}},
@@ -255,7 +256,7 @@ TEST_CASE("schedule: a repair ends the crash or pause that it belongs to, and no
     s.until(20);
     s.act(repair, 1);
     s.until(30);
-    s.act(fault, 1);  // this one is to last
+    s.act(fault, 1);  // the first fault's repair must not end this one
     s.until(60);
     CHECK(s.role(1) == role);
     CHECK(s.asked(repairs) == 2);
@@ -265,7 +266,7 @@ TEST_CASE("schedule: a repair ends the crash or pause that it belongs to, and no
     CHECK(s.role(1) == Role::follower);
 }
 
-TEST_CASE("plan: whom it hits comes from its own seed, not from what else is drawn",
+TEST_CASE("plan: its targets depend on its own seed, and not on other random draws",
           "[sim][schedule][plan]") {
     const auto hits = [](bool others) {
         List actions{plan(Dict{{"do", Dict{{"action", "pause"}, {"node", "random"}}},
@@ -277,7 +278,7 @@ TEST_CASE("plan: whom it hits comes from its own seed, not from what else is dra
         std::vector<NodeId> nodes;
         for (int i = 1; i <= 20; ++i) {
             s.until(100.0 * i - 50);
-            if (others) {  // a random clock by hand draws from the run's own stream
+            if (others) {  // a manual action with a random target draws from the run's own stream
                 s.act(Dict{{"action", "set_clock"}, {"node", "random"}, {"offset_ms", i}});
             }
         }
@@ -315,7 +316,8 @@ TEST_CASE("faults: a crash or a pause before the start takes effect", "[sim][fau
     CHECK(s.rows(RowKind::start).size() == (crash ? 2 : 3));
 }
 
-TEST_CASE("faults: what can mean nothing before the start is refused", "[sim][fault][errors]") {
+TEST_CASE("faults: an action that cannot apply before the start is rejected",
+          "[sim][fault][errors]") {
     const auto refused = [](const Value& action) {
         CHECK_THROWS_WITH(Story("raft", 3, Dict{}, with(action)),
                           contains("actions") && contains("before the first event"));
@@ -328,7 +330,8 @@ TEST_CASE("faults: what can mean nothing before the start is refused", "[sim][fa
     refused(Dict{{"action", "resume"}, {"node", 1}});
 }
 
-TEST_CASE("faults: one that touches nothing is asked for, but not effective", "[sim][fault]") {
+TEST_CASE("faults: a fault that changes nothing counts as asked, but not as effective",
+          "[sim][fault]") {
     Story s("raft", 3, Dict{{"election_timeout_ms", 1e6}, {"heartbeat_interval_ms", 10}},
             Dict{{"network", network(5)}, {"initial_leader", 1}});
     s.until(12);
@@ -374,10 +377,11 @@ TEST_CASE("faults: one that touches nothing is asked for, but not effective", "[
     }
 }
 
-TEST_CASE("faults: a target that nobody fits is asked for, but not effective", "[sim][fault]") {
+TEST_CASE("faults: a fault without a matching node counts as asked, but not as effective",
+          "[sim][fault]") {
     Story s("raft", 3, Dict{{"election_timeout_ms", 1e6}}, Dict{{"network", network(5)}});
     s.until(1);
-    s.act(Dict{{"action", "crash"}, {"node", "leader"}});  // there is none
+    s.act(Dict{{"action", "crash"}, {"node", "leader"}});  // there is no leader
     s.act(Dict{{"action", "resume"}, {"node", "random"}});
     s.act(Dict{{"action", "restart"}, {"node", "random"}});
     CHECK(s.effective(ActionKind::crash) == 0);

@@ -13,7 +13,7 @@ namespace {
 
 constexpr std::size_t none = static_cast<std::size_t>(-1);
 
-// The slot that a look at every slot finds.
+// Finds the earliest slot by a linear scan.
 std::size_t earliest_of(const std::vector<TimerTable::Due>& slots) {
     std::size_t best = none;
     for (std::size_t i = 0; i < slots.size(); ++i) {
@@ -30,7 +30,7 @@ std::size_t earliest_of(const std::vector<TimerTable::Due>& slots) {
 
 }  // namespace
 
-TEST_CASE("timer table: finds the earliest timer as a look at every slot does", "[sim][timers]") {
+TEST_CASE("timer table: finds the same earliest timer as a linear scan", "[sim][timers]") {
     const std::size_t size = GENERATE(1u, 2u, 63u, 64u, 65u, 300u, 777u, 4096u, 4200u);
     const std::uint64_t seed = GENERATE(range(1u, 6u));
     CAPTURE(size, seed);
@@ -45,14 +45,14 @@ TEST_CASE("timer table: finds the earliest timer as a look at every slot does", 
     for (int i = 0; i < 6000; ++i) {
         const auto slot = static_cast<std::size_t>(next(0, static_cast<std::int64_t>(size) - 1));
         const auto what = next(0, 9);
-        if (what < 5) {  // often to the same instant, so that the order number decides
+        if (what < 5) {  // ties are frequent, so the sequence number often decides
             const Instant at{now + next(0, 20)};
             table.set(slot, at, order);
             reference[slot] = {at.ns, order++};
         } else if (what < 7) {
             table.cancel(slot);
             reference[slot] = {Instant::never().ns, 0};
-        } else {  // the earliest one expires
+        } else {  // expire the earliest timer
             const std::size_t expected = earliest_of(reference);
             const std::size_t found = table.earliest();
             if (expected == none) {
@@ -64,13 +64,13 @@ TEST_CASE("timer table: finds the earliest timer as a look at every slot does", 
             table.expire(found);
             reference[found].at = Instant::never().ns;
         }
-        // By this an expiry that waits knows whether it is stale.
+        // A queued timeout uses the sequence number to find out whether it is stale.
         REQUIRE(table.at(slot).order == reference[slot].order);
         REQUIRE(table.armed(slot) == (reference[slot].at != Instant::never().ns));
     }
 }
 
-TEST_CASE("timer table: a very large one lets its timers expire in order", "[sim][timers][scale]") {
+TEST_CASE("timer table: timers expire in order in a very large table", "[sim][timers][scale]") {
     const std::size_t size = 300'000;
     TimerTable table;
     table.reset(size);
@@ -92,7 +92,7 @@ TEST_CASE("timer table: a very large one lets its timers expire in order", "[sim
     }
 }
 
-TEST_CASE("timer table: starts afresh after a reset", "[sim][timers]") {
+TEST_CASE("timer table: a reset cancels all timers", "[sim][timers]") {
     TimerTable table;
     table.reset(10);
     table.set(3, Instant{5}, 1);

@@ -463,7 +463,7 @@ void EtcdRecipe::on(State& s, const Context& ctx, NodeId, const kv::WatchReply& 
     Member& member = s.memory.member;
     const auto has = [&](bool deleted) {
         return std::any_of(m.events.begin(), m.events.end(),
-                           [&](const kv::Event& e) { return e.deleted == deleted; });
+                           [&](const kv::KeyEvent& e) { return e.deleted == deleted; });
     };
     const bool gone = m.compacted || has(true), put = m.compacted || has(false);
     if (m.watch == predecessor_watch && member.step == Step::waiting && m.key == member.waits_for &&

@@ -127,7 +127,7 @@ TEST_CASE("etcd_recipe: a watch tells what happened from its revision on, also b
     const auto told = [&](NodeId client) {
         std::vector<std::pair<bool, kv::Revision>> events;
         for (const auto& [to, reply] : service.sent<kv::WatchReply>()) {
-            for (const kv::Event& e : reply.events) {
+            for (const kv::KeyEvent& e : reply.events) {
                 if (to == client) {
                     events.emplace_back(e.deleted, e.kv.mod_revision);
                 }

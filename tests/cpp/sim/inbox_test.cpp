@@ -1,5 +1,5 @@
-// What arrives at a node that is paused, busy or slow waits there in a line: first come, first
-// served, whatever else happens at the same instant.
+// Tests the inbox of a paused, busy or slow node. It is FIFO, whatever else happens in the same
+// instant.
 #include <algorithm>
 #include <map>
 
@@ -21,30 +21,30 @@ Value at_node(int node, const Value& config) {
     return List{Dict{{"node", node}, {"config", config}}};
 }
 
-struct Visit {
+struct Arrival {
     std::int64_t message;
     std::int8_t timer;
-    bool operator==(const Visit&) const = default;
+    bool operator==(const Arrival&) const = default;
 };
 
-// What came to a node, in the order in which it came, and in the order in which it was handled.
-// A row of `wait` that follows another one of the same thing tells of the same visit.
+// Checks that every node handles its events in the order of their arrival. One event can have
+// several `wait` rows, of which only the first counts.
 void check_first_come_first_served(const Story& s) {
-    std::map<NodeId, std::vector<Visit>> line;
+    std::map<NodeId, std::vector<Arrival>> inboxes;
     const Trace& trace = s->trace();
     for (std::size_t i = 0; i < trace.size(); ++i) {
         const TraceRow r = trace.row(i);
-        const Visit visit{r.message, r.timer};
-        auto& waits = line[r.node];
+        const Arrival arrival{r.message, r.timer};
+        auto& waits = inboxes[r.node];
         if (r.kind == RowKind::wait) {
-            if (std::find(waits.begin(), waits.end(), visit) == waits.end()) {
-                waits.push_back(visit);
+            if (std::find(waits.begin(), waits.end(), arrival) == waits.end()) {
+                waits.push_back(arrival);
             }
         } else if (r.kind == RowKind::deliver || r.kind == RowKind::timer ||
                    r.kind == RowKind::lapse) {
             if (!waits.empty()) {
                 CAPTURE(i, r.at.ns, r.node, r.message, int{r.timer});
-                REQUIRE(waits.front() == visit);
+                REQUIRE(waits.front() == arrival);
                 waits.erase(waits.begin());
             }
         } else if (r.kind == RowKind::action &&
@@ -62,10 +62,10 @@ std::size_t waits_of(const Story& s, NodeId node) {
 
 }  // namespace
 
-TEST_CASE("waiting: an expiry whose timer is cancelled while it waits does not fire",
+TEST_CASE("inbox: a timeout does not fire if its timer is cancelled while it is queued",
           "[sim][waiting][pause][timers]") {
-    // A request of a higher term comes to the paused leader, then its heartbeat timer expires. At
-    // the resume the request makes it step down, and cancels the timer that waits behind.
+    // The paused leader receives a vote request of a higher term, and then its heartbeat timer
+    // expires. At the resume, the request makes it step down, which cancels the queued timer.
     Story s = led_by_1(2);
     s.until(15);
     s.pause(1);
@@ -81,10 +81,10 @@ TEST_CASE("waiting: an expiry whose timer is cancelled while it waits does not f
     }
 }
 
-TEST_CASE("waiting: what waits for a write comes before what arrives when the write is done",
+TEST_CASE("inbox: an event queued during a write precedes one that arrives as the write ends",
           "[sim][waiting][disk]") {
-    // Node 2 writes its vote from 13 to 21. A message of node 3 arrives at 14 and waits; one of
-    // node 1, sent earlier, arrives at 21.
+    // Node 2 writes its vote from 13 to 21 ms. A message from node 3 arrives at 14 and is queued. A
+    // message from node 1, which was sent earlier, arrives at 21.
     Story s(
         "raft", 3, steady,
         Dict{{"network",
@@ -94,15 +94,15 @@ TEST_CASE("waiting: what waits for a write comes before what arrives when the wr
                          Dict{{"from", 3}, {"to", 2}, {"link", Dict{{"one_way_delay_ms", 4}}}}}}}},
              {"nodes", at_node(2, Dict{{"write_delay_ms", 8}})}});
     s.until(9);
-    s.fire(3, "election");  // its request arrives at node 2 at 13
+    s.fire(3, "election");  // its request reaches node 2 at 13 ms
     s.until(10);
-    s.fire(1, "election");  // at node 2 at 21
-    s.fire(3, "election");  // at node 2 at 14
+    s.fire(1, "election");  // its request reaches node 2 at 21 ms
+    s.fire(3, "election");  // its request reaches node 2 at 14 ms
     s.until(60);
     CAPTURE(s.told());
     std::vector<NodeId> senders;
     for (const TraceRow& r : s.rows(RowKind::deliver)) {
-        if (r.node == 2 && r.message_kind == 0) {  // requests
+        if (r.node == 2 && r.message_kind == 0) {  // vote requests
             senders.push_back(r.peer);
         }
     }
@@ -112,7 +112,7 @@ TEST_CASE("waiting: what waits for a write comes before what arrives when the wr
     check_first_come_first_served(s);
 }
 
-TEST_CASE("waiting: first come, first served, with any disks, speeds, pauses and crashes",
+TEST_CASE("inbox: the order is FIFO with any disks, processing times, pauses and crashes",
           "[sim][waiting][property]") {
     for (std::int64_t seed = 0; seed < seeds(60); ++seed) {
         const auto plan = [](const char* kind, double mean) {
@@ -137,20 +137,20 @@ TEST_CASE("waiting: first come, first served, with any disks, speeds, pauses and
     }
 }
 
-TEST_CASE("waiting: the longer the line, the more waits, and no more than that",
+TEST_CASE("inbox: the number of wait events grows only linearly with the queue",
           "[sim][waiting][slow]") {
-    // 39 answers reach the leader together; it takes them up one after the other.
+    // 39 replies reach the leader together, and it processes them one at a time.
     Story s = led_by_1(40, Dict{{"nodes", at_node(1, Dict{{"processing_ms", 0.1}})}});
     s.until(19.9);
     CHECK(s.delivered("HeartbeatReply") == 39);
     CHECK(waits_of(s, 1) <= 2 * 39);
-    CHECK(s.faults().held_by_load == 39);  // each of them once
+    CHECK(s.faults().held_by_load == 39);  // each reply counts once
 }
 
-TEST_CASE("waiting: a pause stops what a slow node is at; it needs the rest of its time after it",
+TEST_CASE("inbox: a pause interrupts a slow node's processing, which continues after it",
           "[sim][waiting][pause][slow]") {
     Story s = led_by_1(2, Dict{{"nodes", at_node(2, Dict{{"processing_ms", 6}})}});
-    s.until(15);  // the heartbeat of 10 arrived at 13 and would be done at 19
+    s.until(15);  // the first heartbeat arrived at 13 ms and would be done at 19
     s.pause(2);
     s.until(50);
     CHECK(s.delivered("Heartbeat") == 0);
@@ -164,9 +164,10 @@ TEST_CASE("waiting: a pause stops what a slow node is at; it needs the rest of i
     check_first_come_first_served(s);
 }
 
-TEST_CASE("waiting: a stopped process sends nothing; what it was about to send leaves later",
+TEST_CASE("inbox: a paused node holds back its unsent messages until it resumes",
           "[sim][waiting][pause][disk]") {
-    // As with SIGSTOP in fsync: the disk ends its write, but the call returns only at SIGCONT.
+    // This models SIGSTOP during fsync. The disk finishes the write, but the call returns only
+    // after SIGCONT.
     const char* mode = GENERATE("blocking", "pipelined");
     CAPTURE(mode);
     Story s("raft", 3, steady,
@@ -174,12 +175,12 @@ TEST_CASE("waiting: a stopped process sends nothing; what it was about to send l
                  {"write_mode", mode},
                  {"every_node", Dict{{"write_delay_ms", 8}}}});
     s.until(10);
-    s.fire(1, "election");  // writes until 18; the requests would arrive at 23
+    s.fire(1, "election");  // writes until 18 ms, so the requests would arrive at 23
     s.until(15);
     s.pause(1);
     s.until(40);
     CHECK(s.delivered("VoteRequest") == 0);
-    CHECK(s.whole(1, "durable.voted_for") == 1);  // the write itself is the disk's
+    CHECK(s.whole(1, "durable.voted_for") == 1);  // the disk finished the write anyway
     s.resume(1);
     for (const PendingEvent& request : s.in_flight("VoteRequest")) {
         CHECK(request.sent == Instant{} + ms(40));
@@ -203,7 +204,7 @@ TEST_CASE("waiting: a stopped process sends nothing; what it was about to send l
         t.until(23);
         CHECK(t.delivered("VoteRequest") == 2);
     }
-    SECTION("a crash during the pause takes them") {
+    SECTION("a crash during the pause loses the held messages") {
         Story t("raft", 3, steady,
                 Dict{{"network", network(5)},
                      {"write_mode", mode},
@@ -222,7 +223,8 @@ TEST_CASE("waiting: a stopped process sends nothing; what it was about to send l
     }
 }
 
-TEST_CASE("waiting: messages that left before the pause arrive during it", "[sim][waiting]") {
+TEST_CASE("inbox: messages that left before their sender's pause arrive during it",
+          "[sim][waiting]") {
     Story s = led_by_1(2);
     s.until(11);
     s.pause(1);
@@ -232,8 +234,8 @@ TEST_CASE("waiting: messages that left before the pause arrive during it", "[sim
 
 namespace {
 
-// Kind, receiver or node, why it waits, and when it is due.
-std::string told(const PendingEvent& e, const Cluster& cluster) {
+// Formats a pending event's kind, node, reason for waiting and due time.
+std::string format_pending(const PendingEvent& e, const Cluster& cluster) {
     std::string text(enum_name(e.kind));
     if (e.message_kind >= 0) {
         text += " " + cluster.description().messages[static_cast<std::size_t>(e.message_kind)].name;
@@ -252,7 +254,7 @@ std::vector<std::string> waiting(const Story& s) {
     std::vector<std::string> found;
     for (const PendingEvent& e : s->pending()) {
         if (e.kind == PendingEvent::Kind::waiting) {
-            found.push_back(told(e, *s));
+            found.push_back(format_pending(e, *s));
         }
     }
     return found;
@@ -262,15 +264,15 @@ using Lines = std::vector<std::string>;
 
 }  // namespace
 
-TEST_CASE("waiting: pending lists what waits, and why", "[sim][waiting][pending]") {
-    SECTION("at a paused node, or unsent by one") {
+TEST_CASE("inbox: pending lists the queued events with their reasons", "[sim][waiting][pending]") {
+    SECTION("queued at a paused node, or held back by one") {
         Story s("raft", 3, Dict{{"election_timeout_ms", List{1e8, 1e8}}},
                 Dict{{"network", network(5)}, {"every_node", Dict{{"write_delay_ms", 8}}}});
         s.until(10);
         s.fire(1, "election");
         s.until(11);
         s.pause(1);
-        s.fire(2, "election");  // its request arrives at 24
+        s.fire(2, "election");  // its request arrives at 24 ms
         s.until(25);
         CHECK(waiting(s) == Lines{"waiting VoteRequest at 1, paused",
                                   "waiting VoteRequest at 2, sender_paused",
@@ -286,7 +288,8 @@ TEST_CASE("waiting: pending lists what waits, and why", "[sim][waiting][pending]
         s.until(10);
         s.fire(1, "election");
         s.until(11);
-        s.fire(2, "election");  // node 3 votes at 15 and writes until 23; this comes at 16
+        // Node 3 votes at 15 ms and writes until 23. Node 2's requests arrive at 16.
+        s.fire(2, "election");
         s.fire(2, "election");
         s.until(17);
         CHECK(waiting(s) ==
@@ -294,7 +297,7 @@ TEST_CASE("waiting: pending lists what waits, and why", "[sim][waiting][pending]
     }
     SECTION("at a slow node") {
         Story s = led_by_1(4, Dict{{"nodes", at_node(1, Dict{{"processing_ms", 4}})}});
-        s.until(17);  // three answers came at 16
+        s.until(17);  // three replies arrived at 16 ms
         CHECK(waiting(s) == Lines{"waiting HeartbeatReply at 1, handled, 20",
                                   "waiting HeartbeatReply at 1, busy, 20",
                                   "waiting HeartbeatReply at 1, busy, 20"});
@@ -306,7 +309,7 @@ TEST_CASE("waiting: pending lists what waits, and why", "[sim][waiting][pending]
     }
 }
 
-TEST_CASE("waiting: what is first in pending is what happens next", "[sim][waiting][pending]") {
+TEST_CASE("inbox: the first pending event is the one that runs next", "[sim][waiting][pending]") {
     for (std::int64_t seed = 0; seed < seeds(40); ++seed) {
         Story s("raft", 4,
                 Dict{{"election_timeout_ms", List{20, 40}}, {"heartbeat_interval_ms", 8}},
