@@ -1,5 +1,5 @@
-// Raft, Bully and Ring keep the first promise of the project (leader_crash.h). The bounds are
-// derived in docs/protocols/*.md, "How long after a crash".
+// Raft, Bully and Ring elect a new leader within a bound after every leader crash (see
+// leader_crash.h). The bounds are derived in docs/protocols/*.md, "How long after a crash".
 #include "leader_crash.h"
 
 #include <algorithm>
@@ -16,29 +16,30 @@ namespace {
 
 constexpr double delay = 10;  // the default link's largest one-way delay [ms]
 
-// Raft: no time is certain, as a term may be split again and again. Later than k b + 4 delays come
-// at most p^k of all crashes of a leader that all follow; one term more where the crash hits an
-// election, whose timers were not set together.
+// Raft has no certain bound, because votes may split again and again. Let b be the longest election
+// timeout and p the chance of a lost term. At most p^k of all crashes of a stable leader take
+// longer than k * b + 4 delays. A crash during an election gets one more term, because the timers
+// were not set together.
 constexpr double raft_min = 150, raft_max = 300;
 double raft_lost_term(NodeId live) {
     return 1 - std::pow(1 - 3 * delay / (raft_max - raft_min), static_cast<double>(live));
 }
 double raft_terms(double terms) { return terms * raft_max + 4 * delay; }
 
-// What less than one crash in 10^9 may pass.
+// Returns a bound that fewer than one in 10^9 crashes exceed.
 double raft_bound(const Crash& crash) {
     const double terms = std::log(1e-9) / std::log(raft_lost_term(crash.nodes - crash.dead));
     return raft_terms(std::ceil(terms) + 1);
 }
 
-// Bully: max(L, C) + A + 2 delays, with L = leader_timeout, C = coordinator_timeout and
-// A = answer_timeout.
+// Bully's bound is max(L, C) + A + 2 delays, with L = leader_timeout, C = coordinator_timeout and A
+// = answer_timeout.
 double bully_bound(const Crash&) { return std::max(200, 150) + 50 + 2 * delay; }
 
-// Ring: one round takes T. A leader that all follow, with no election under way: L + delay + 2 T.
-// In the middle of elections: delay + max(2 T + L, R) + 2 T, with R = max(round_timeout, 2 n
-// ack_timeout). L = max(leader_timeout, n ack_timeout), as the crash may come before the first
-// heartbeat.
+// Let T be the time of one trip around the ring. If no election is running, Ring's bound is L +
+// delay + 2 T. During an election, it is delay + max(2 T + L, R) + 2 T. Here R = max(round_timeout,
+// 2 n ack_timeout), and L = max(leader_timeout, n ack_timeout) because the crash may come before
+// the first heartbeat.
 double ring_bound(const Crash& crash) {
     const double live = crash.nodes - crash.dead, dead = crash.dead;
     const bool quiet = crash.moment == Moment::any && crash.story.in_flight("Election").empty() &&
@@ -50,7 +51,7 @@ double ring_bound(const Crash& crash) {
                  : delay + std::max(2 * round + silence, restart) + 2 * round;
 }
 
-// Raft's other side: how many crashes of each kind took longer than k terms.
+// Counts how many of Raft's failovers took longer than k terms, to compare that with the bound p^k.
 struct LateTerms {
     static constexpr int max_terms = 5;
     void add(const Crash& crash, double took_ms) {
@@ -66,7 +67,7 @@ struct LateTerms {
             CAPTURE(k, count);
             CHECK(late[k - 1] <= allowed[k - 1]);
         }
-        // The bounds are generous; in truth two terms do nearly always.
+        // The bounds are generous. In practice, two terms are nearly always enough.
         CHECK(late[1] <= 0.02 * count + 3);
     }
     std::array<double, max_terms> late{}, allowed{};

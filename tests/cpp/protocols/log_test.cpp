@@ -1,9 +1,9 @@
 #include <array>
 #include <vector>
 
-#include "electionlab/protocols/replication/log_invariants.h"
-#include "electionlab/protocols/raft/raft_log.h"
 #include "electionlab/protocols/consensus/zab.h"
+#include "electionlab/protocols/raft/raft_log.h"
+#include "electionlab/protocols/replication/log_invariants.h"
 
 #include "catch_shim.h"
 
@@ -11,7 +11,7 @@ using namespace electionlab;
 
 namespace {
 
-/// Just enough of a protocol for the promises. A test plays the part of its handlers.
+/// A minimal protocol for testing the log invariants. Each test plays the part of its handlers.
 struct Bare {
     struct Entry {
         Epoch term = 0;
@@ -121,7 +121,7 @@ TEST_CASE("log: the witness records a leader that commits and steps down at once
     State<Bare> s{{{1, 71}, {1, 72}}, {{Role::leader, 1, 1}, 0, {}}};
     BarePromises::watch(s, 0, [&] { s.memory = {{Role::follower, no_node, 1}, 1, {}}; });
     const Witness<Bare::Entry> recorded{s.disk.prefix(1), 1};
-    BarePromises::watch(s, 0, [&] { s.disk.truncate(1); });  // a follower may do this
+    BarePromises::watch(s, 0, [&] { s.disk.truncate(1); });  // a follower may truncate its log
     BarePromises::forget(s, false);
     CHECK(s.memory.witness == recorded);
     s.memory.committed = 1;

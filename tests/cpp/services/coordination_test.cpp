@@ -1,4 +1,5 @@
-// The coordination service and its client, by hand: one test for each rule of the documentation.
+// Tests of the coordination service and its client, with one test for each rule of ZooKeeper's
+// documentation.
 #include "electionlab/services/coordination.h"
 
 #include <algorithm>
@@ -16,7 +17,8 @@ using namespace electionlab::coordination;
 
 namespace {
 
-// The service with clients that send requests by hand: node n has one session, and counts its xids.
+// A service to which the test sends requests directly. It tracks one session and its xids for each
+// client.
 struct Bench {
     SessionOptions options;
     Database db = make_database({{"/a", "first"}});
@@ -71,7 +73,8 @@ struct Bench {
     }
     void ping(NodeId client) { service().receive(client, Ping{calls[client]}); }
     void tick() { service().tick(); }
-    std::vector<std::string> events() const {  // "2 deleted /a"
+    // Returns the watch events just sent, each in the form "2 deleted /a".
+    std::vector<std::string> events() const {
         std::vector<std::string> found;
         for (const auto& [to, event] : sent<WatchEvent>()) {
             found.push_back(std::to_string(to) + " " + std::string(enum_name(event.type)) + " " +
@@ -85,23 +88,25 @@ using Strings = std::vector<std::string>;
 
 }  // namespace
 
-TEST_CASE("coordination: sequential names carry ten digits of the parent's count of creates",
+TEST_CASE("coordination: a sequential name ends in ten digits that count the parent's creates",
           "[coordination]") {
     Bench b;
     b.connect(1);
     CHECK(b.create(1, "/a/x-", true, true).path == "/a/x-0000000000");
-    CHECK(b.create(1, "/a/plain").path == "/a/plain");  // counts as well
+    CHECK(b.create(1, "/a/plain").path == "/a/plain");  // a plain create advances the counter too
     CHECK(b.create(1, "/a/x-", true, true).path == "/a/x-0000000002");
     CHECK(b.ask(1, Delete{{}, "/a/x-0000000002", any_version}).code == Code::ok);
-    CHECK(b.create(1, "/a/y-", true, true).path == "/a/y-0000000003");  // never used twice
-    CHECK(b.create(1, "/z-", false, true).path == "/z-0000000001");     // a parent, a counter
+    // a deleted number is not reused
+    CHECK(b.create(1, "/a/y-", true, true).path == "/a/y-0000000003");
+    // each parent has its own counter
+    CHECK(b.create(1, "/z-", false, true).path == "/z-0000000001");
     CHECK(b.ask(1, GetChildren{{}, "/a", false}).children ==
           Strings{"plain", "x-0000000000", "y-0000000003"});
     CHECK(b.ask(1, GetChildren{{}, "/", false}).children == Strings{"a", "z-0000000001"});
     CHECK(b.ask(1, GetChildren{{}, "/a/plain", false}).children.empty());
 }
 
-TEST_CASE("coordination: requests that cannot be done say why, and change nothing",
+TEST_CASE("coordination: a failed request returns its error code and changes nothing",
           "[coordination]") {
     Bench b;
     b.connect(1);
@@ -127,16 +132,17 @@ TEST_CASE("coordination: the stat counts as the documentation says", "[coordinat
     const SessionId session = b.connect(1);
     const Zxid start = b.db.zxid;
     b.create(1, "/a/e", true);
-    CHECK(b.work.persist);  // durable before it is answered
+    CHECK(b.work.persist);  // the change is persisted before it is answered
     b.create(1, "/a/f");
     b.ask(1, Delete{{}, "/a/f", any_version});
     CHECK(b.ask(1, SetData{{}, "/a", "second", 0}).stat->version == 1);
     const Stat a = *b.exists(1, "/a").stat;
-    CHECK(a == Stat{1, start + 4, start + 3, 1, 3, 0, 1});  // 2 creates and 1 delete of children
+    // cversion is 3, from two creates and one delete
+    CHECK(a == Stat{1, start + 4, start + 3, 1, 3, 0, 1});
     const Stat e = *b.exists(1, "/a/e").stat;
     CHECK(e == Stat{start + 1, start + 1, start + 1, 0, 0, session, 0});
     CHECK(b.ask(1, GetData{{}, "/a", false}).data == "second");
-    CHECK_FALSE(b.work.persist);  // reads are no transactions
+    CHECK_FALSE(b.work.persist);  // a read is not a transaction
     CHECK(b.db.zxid == start + 4);
 }
 
@@ -158,15 +164,16 @@ TEST_CASE("coordination: a multi is done whole or not at all, under one zxid", "
     CHECK(b.ask(1, Multi{{}, ops}).code == Code::bad_version);  // /a is at version 1 now
     const std::vector<Op> late{{OpKind::create, "/lock", "1", any_version, true, false},
                                {OpKind::set, "/a", "third", 0, false, false}};
-    CHECK(b.ask(1, Multi{{}, late}).code == Code::bad_version);  // and the create is undone
+    CHECK(b.ask(1, Multi{{}, late}).code == Code::bad_version);  // the create is rolled back too
     CHECK(b.db == unchanged);
 }
 
-TEST_CASE("coordination: which change fires which watch", "[coordination]") {
+TEST_CASE("coordination: each kind of change fires exactly the documented watches",
+          "[coordination]") {
     struct Case {
-        const char* set;  // by node 2: "data", "exists", "children" and a path
+        const char* set;  // the watch that node 2 sets on `path`: "data", "exists" or "children"
         const char* path;
-        const char* does;  // by node 1
+        const char* does;  // the change that node 1 makes
         Strings events;
     };
     const Case c = GENERATE(values<Case>({
@@ -176,7 +183,7 @@ TEST_CASE("coordination: which change fires which watch", "[coordination]") {
         {"data", "/a", "child", {}},
         {"children", "/a", "child", {"2 children_changed /a"}},
         {"exists", "/a/c", "child", {"2 created /a/c"}},
-        {"data", "/a/c", "child", {}},  // getData of nothing sets no watch
+        {"data", "/a/c", "child", {}},  // getData on a missing znode sets no watch
         {"data", "/b", "delete", {"2 deleted /b"}},
         {"exists", "/b", "delete", {"2 deleted /b"}},
         {"children", "/b", "delete", {"2 deleted /b"}},
@@ -200,11 +207,11 @@ TEST_CASE("coordination: which change fires which watch", "[coordination]") {
     CHECK(b.events() == c.events);
     if (does == "set") {
         change();
-        CHECK(b.events().empty());  // once
+        CHECK(b.events().empty());  // a watch fires only once
     }
 }
 
-TEST_CASE("coordination: data and child watches of one znode tell of its deletion once",
+TEST_CASE("coordination: data and child watches on one znode report its deletion once",
           "[coordination]") {
     Bench b;
     b.connect(1);
@@ -217,7 +224,7 @@ TEST_CASE("coordination: data and child watches of one znode tell of its deletio
     CHECK(b.events() == Strings{"2 deleted /b"});
 }
 
-TEST_CASE("coordination: who changes what it watches gets the event before the reply",
+TEST_CASE("coordination: a client that changes a watched znode gets the event before the reply",
           "[coordination]") {
     Bench b;
     b.connect(1);
@@ -228,9 +235,9 @@ TEST_CASE("coordination: who changes what it watches gets the event before the r
     CHECK(reply.order == 3);
 }
 
-TEST_CASE("coordination: a session ends after its time-out, at the next tick, and not before",
+TEST_CASE("coordination: a session ends after its timeout, at the next tick, and not before",
           "[coordination]") {
-    Bench b;  // 300 ms, ticks of 50: six ticks of silence are survived
+    Bench b;  // with a 300 ms timeout and 50 ms ticks, a session survives six ticks
     const SessionId session = b.connect(1);
     b.connect(2);
     b.create(1, "/a/e", true);
@@ -241,7 +248,7 @@ TEST_CASE("coordination: a session ends after its time-out, at the next tick, an
         b.ping(2);
         REQUIRE(b.db.find_session(session) != nullptr);
     }
-    b.ping(1);  // in the last moment
+    b.ping(1);  // a ping at the last moment renews the session
     CHECK(b.sent<Pong>().size() == 1);
     for (int i = 0; i < 6; ++i) {
         b.tick();
@@ -254,7 +261,7 @@ TEST_CASE("coordination: a session ends after its time-out, at the next tick, an
     CHECK(b.db.find("/a/stays") != nullptr);
     CHECK(b.events() == Strings{"2 deleted /a/e"});
     CHECK(b.work.persist);
-    CHECK(b.sent<Expired>().empty());  // it is told when it comes back
+    CHECK(b.sent<Expired>().empty());  // the client learns of the expiry only when it reconnects
     b.ping(1);
     CHECK(b.sent<ConnectionClosed>().size() == 1);
     b.connect(1, session);
@@ -279,8 +286,9 @@ TEST_CASE("coordination: closing a session removes its ephemerals at once", "[co
     CHECK(b.sent<Expired>().size() == 1);
 }
 
-TEST_CASE("coordination: a copy of a request is done once, a message of an old connection never",
-          "[coordination]") {
+TEST_CASE(
+    "coordination: a duplicated request is executed once, and one from an old connection never",
+    "[coordination]") {
     Bench b;
     const SessionId session = b.connect(1);
     const Create request{{session, 1, 1}, "/a/x-", "", true, true};
@@ -288,37 +296,40 @@ TEST_CASE("coordination: a copy of a request is done once, a message of an old c
     b.service().receive(1, request);
     CHECK(b.work.sends.empty());
     CHECK(b.db.find("/a")->children == 1);
-    b.service().receive(1, Create{{session, 1, 3}, "/a/x-", "", true, true});  // where is 2?
+    // Request 3 is dropped, because request 2 is missing.
+    b.service().receive(1, Create{{session, 1, 3}, "/a/x-", "", true, true});
     CHECK(b.db.find("/a")->children == 1);
     b.ping(1);
     CHECK(b.sent<Pong>()[0].second.complete);
     b.service().receive(1, Ping{{session, 1, 3}});
     CHECK_FALSE(b.sent<Pong>()[0].second.complete);
-    b.connect(1, session);  // connection 2
+    b.connect(1, session);  // this opens connection 2
     b.service().receive(1, Create{{session, 1, 2}, "/a/x-", "", true, true});
     CHECK(b.sent<ConnectionClosed>().size() == 1);
     CHECK(b.db.find("/a")->children == 1);
-    b.service().receive(1, Connect{session, 1, 1, 0, {}});  // the first attempt again, overtaken
+    b.service().receive(1, Connect{session, 1, 1, 0, {}});  // a late duplicate of the first Connect
     CHECK(b.work.sends.empty());
     CHECK(b.create(1, "/a/y").code == Code::ok);
 }
 
-TEST_CASE("coordination: after a crash the tree and the sessions are there, with a whole time-out",
-          "[coordination][fault]") {
+TEST_CASE(
+    "coordination: the tree and the sessions survive a crash, and sessions get a full timeout",
+    "[coordination][fault]") {
     Bench b;
     const SessionId session = b.connect(1);
     b.create(1, "/a/e", true);
     for (int i = 0; i < 6; ++i) {
         b.tick();
     }
-    b.desk = {};  // the crash
+    b.desk = {};  // a crash loses the volatile state
     b.service().start();
     for (int i = 0; i < 6; ++i) {
         b.tick();
     }
     CHECK(b.db.find("/a/e") != nullptr);
     b.ping(1);
-    CHECK(b.sent<ConnectionClosed>().size() == 1);  // its connection is gone, its session is not
+    // the connection is lost, but the session is not
+    CHECK(b.sent<ConnectionClosed>().size() == 1);
     CHECK(b.connect(1, session) == session);
     CHECK(b.exists(1, "/a/e").stat->ephemeral_owner == session);
     b.service().start();
@@ -328,7 +339,8 @@ TEST_CASE("coordination: after a crash the tree and the sessions are there, with
     CHECK(b.db.find("/a/e") == nullptr);
 }
 
-TEST_CASE("coordination: who has seen more than the service is refused", "[coordination][fault]") {
+TEST_CASE("coordination: a client that has seen a later zxid than the service is refused",
+          "[coordination][fault]") {
     Bench b;
     const SessionId session = b.connect(1);
     b.connect(1, session, b.db.zxid + 1);
@@ -337,7 +349,7 @@ TEST_CASE("coordination: who has seen more than the service is refused", "[coord
     CHECK(b.sent<Connected>().size() == 1);
 }
 
-TEST_CASE("coordination: watches that are set again fire for what has happened meanwhile",
+TEST_CASE("coordination: restored watches fire for the changes that they missed",
           "[coordination][fault]") {
     Bench b;
     const SessionId session = b.connect(1);
@@ -349,27 +361,28 @@ TEST_CASE("coordination: watches that are set again fire for what has happened m
     b.ask(2, Delete{{}, "/a/old", any_version});
     b.create(2, "/b");
     b.connect(1, session, seen,
-              {{WatchKind::data, "/a"},           // changed
-               {WatchKind::children, "/a"},       // changed
-               {WatchKind::data, "/a/old"},       // gone
-               {WatchKind::existence, "/a/new"},  // came
-               {WatchKind::data, "/b"},           // newer than what it saw
+              {{WatchKind::data, "/a"},           // its data has changed
+               {WatchKind::children, "/a"},       // its children have changed
+               {WatchKind::data, "/a/old"},       // it was deleted
+               {WatchKind::existence, "/a/new"},  // it was created
+               {WatchKind::data, "/b"},           // it was created after `seen`
                {WatchKind::existence, "/c"},
                {WatchKind::data, "/"},
-               {WatchKind::children, "/b"}});  // newer as well: its children are from then
+               {WatchKind::children, "/b"}});  // its pzxid is later than `seen` too
     CHECK(b.events() == Strings{"1 data_changed /a", "1 children_changed /a", "1 deleted /a/old",
                                 "1 created /a/new", "1 data_changed /b", "1 children_changed /b"});
     b.create(2, "/c");
     CHECK(b.events() == Strings{"1 created /c"});
     b.ask(2, SetData{{}, "/", "x", any_version});
-    CHECK(b.events() == Strings{"1 data_changed /"});  // these two were set again, and waited
+    // the watches on /c and / were restored without firing
+    CHECK(b.events() == Strings{"1 data_changed /"});
 }
 
 // --- the client ----------------------------------------------------------------------------------
 
 namespace {
 
-// A client whose messages are looked at, and answered by hand.
+// A client for which the test plays the service.
 struct Handle {
     SessionOptions options;
     Client client;
@@ -423,16 +436,16 @@ TEST_CASE("coordination: a client tries until it has a session", "[coordination]
     CHECK(h.work.silence->min == ms(50));
     h.part().silence();
     CHECK(h.sent<Connect>() == Connect{0, 3, 2, 0, {}});
-    h.part().receive(Connected{7, 3, 1});  // of the first attempt: that session is nobody's
+    h.part().receive(Connected{7, 3, 1});  // the reply to the abandoned first attempt is ignored
     CHECK(h.client.link == ClientState::connecting);
-    h.part().receive(Connected{8, 2, 2});  // of an earlier life
+    h.part().receive(Connected{8, 2, 2});  // a reply to an attempt from before a restart
     CHECK(h.client.link == ClientState::connecting);
     h.part().receive(Connected{9, 3, 2});
     CHECK(h.client.session == 9);
     CHECK(h.events() == Strings{"opened"});
-    CHECK(h.work.silence->min == ms(200));  // 2/3 of 300
-    CHECK(h.work.ping->min == ms(100));     // 1/3
-    h.part().receive(Connected{9, 3, 2});   // a copy
+    CHECK(h.work.silence->min == ms(200));  // 2/3 of the 300 ms session timeout
+    CHECK(h.work.ping->min == ms(100));     // 1/3 of the session timeout
+    h.part().receive(Connected{9, 3, 2});   // a duplicate
     CHECK(h.work.events.empty());
 }
 
@@ -443,7 +456,7 @@ TEST_CASE("coordination: replies and events reach the user in the service's orde
     h.part().ask(Exists{{}, "/a", true});
     CHECK(h.sent<Exists>().call == Call{7, 1, 1});
     CHECK_FALSE(h.client.idle());
-    h.part().receive(h.event(2, EventType::deleted, "/a"));  // has overtaken the reply
+    h.part().receive(h.event(2, EventType::deleted, "/a"));  // the event overtakes the reply
     CHECK(h.work.events.empty());
     CHECK_FALSE(h.alive());
     h.part().receive(h.event(2, EventType::deleted, "/a"));
@@ -466,19 +479,19 @@ TEST_CASE("coordination: a pong counts only when nothing is missing", "[coordina
     h.part().ask(Exists{{}, "/a", false});
     h.part().ping_due();
     CHECK(h.sent<Ping>().call.xid == 1);
-    h.part().receive(Pong{7, 1, false, 0});  // the request is lost
+    h.part().receive(Pong{7, 1, false, 0});  // the service has not received the request
     CHECK_FALSE(h.alive());
-    h.part().receive(Pong{7, 1, true, 1});  // the reply is lost, or late
+    h.part().receive(Pong{7, 1, true, 1});  // the client has not received the reply
     CHECK_FALSE(h.alive());
     h.part().receive(h.reply(1, 1));
     CHECK(h.alive());
     h.part().receive(Pong{7, 1, true, 1});
     CHECK(h.alive());
-    h.part().receive(Pong{7, 0, true, 1});  // of another connection
+    h.part().receive(Pong{7, 0, true, 1});  // a Pong of another connection
     CHECK_FALSE(h.alive());
 }
 
-TEST_CASE("coordination: silence disconnects and never expires; the service's word does",
+TEST_CASE("coordination: silence only disconnects a client, and only Expired ends its session",
           "[coordination][client]") {
     Handle h;
     h.open();
@@ -496,7 +509,7 @@ TEST_CASE("coordination: silence disconnects and never expires; the service's wo
     }
     h.part().receive(Connected{7, 1, 99});
     CHECK(h.events() == Strings{"reconnected"});
-    CHECK(h.client.idle());  // the request under way is nobody's now
+    CHECK(h.client.idle());  // the request that was in flight is abandoned
     h.part().receive(h.event(1, EventType::deleted, "/a"));
     CHECK(h.events() == Strings{"event"});
     h.part().receive(ConnectionClosed{7, 98});
@@ -550,17 +563,16 @@ TEST_CASE("coordination: a client knows its watches as the service does",
     CHECK(h.client.watches.size() == 1);
 }
 
-TEST_CASE("coordination: time-outs that make no sense are refused by name",
-          "[coordination][errors]") {
+TEST_CASE("coordination: invalid timeouts are refused by name", "[coordination][errors]") {
     const auto check = [](Duration timeout, Duration tick, DurationRange connect) {
         SessionOptions{timeout, tick, connect}.validate();
     };
-    const DurationRange usual{ms(50), ms(100)};
-    CHECK_NOTHROW(check(ms(100), ms(50), usual));
-    CHECK_NOTHROW(check(ms(1000), ms(50), usual));
-    CHECK_THROWS_WITH(check(ms(99), ms(50), usual), contains("tick_ms=50"));
-    CHECK_THROWS_WITH(check(ms(1001), ms(50), usual), contains("tick_ms=50"));
-    CHECK_THROWS_WITH(check(ms(0), ms(50), usual), contains("session_timeout_ms=0"));
-    CHECK_THROWS_WITH(check(ms(300), ms(0), usual), contains("tick_ms=0"));
+    const DurationRange valid_range{ms(50), ms(100)};
+    CHECK_NOTHROW(check(ms(100), ms(50), valid_range));
+    CHECK_NOTHROW(check(ms(1000), ms(50), valid_range));
+    CHECK_THROWS_WITH(check(ms(99), ms(50), valid_range), contains("tick_ms=50"));
+    CHECK_THROWS_WITH(check(ms(1001), ms(50), valid_range), contains("tick_ms=50"));
+    CHECK_THROWS_WITH(check(ms(0), ms(50), valid_range), contains("session_timeout_ms=0"));
+    CHECK_THROWS_WITH(check(ms(300), ms(0), valid_range), contains("tick_ms=0"));
     CHECK_THROWS_WITH(check(ms(300), ms(50), {ms(0), ms(9)}), contains("connect_timeout_ms"));
 }

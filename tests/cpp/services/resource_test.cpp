@@ -1,5 +1,5 @@
-// The resource that leaders work on, by itself and under protocols: what fencing is for, and which
-// epochs serve as tokens.
+// Tests of the shared resource, alone and under protocols. They show what fencing prevents, and
+// which epochs can serve as tokens.
 #include "electionlab/services/resource.h"
 
 #include "catch_shim.h"
@@ -18,9 +18,10 @@ Resource resource_with(Fencing fencing) {
 
 Value work(const char* fencing) { return Dict{{"fencing", fencing}}; }
 
-// The leader sleeps, others elect another, it wakes and writes before it hears of that.
-Story sleeper(const char* protocol, const char* fencing, std::int64_t seed,
-              const Value& options = Dict{}) {
+// Pauses the leader until another is elected. The old leader then resumes, and may write before it
+// hears of its successor.
+Story pause_the_leader(const char* protocol, const char* fencing, std::int64_t seed,
+                       const Value& options = Dict{}) {
     Story s(protocol, 5, merged(work(fencing), options), Dict{{"seed", seed}});
     REQUIRE(s.until_agreement(20'000));
     s.for_ms(100 + static_cast<double>(seed % 20));
@@ -45,7 +46,8 @@ void check_that_work_is_done_once(const Story& s) {
     CHECK(s.violations() == 0);
 }
 
-// The coordination service and the leader cannot reach each other, everybody else can.
+// Cuts the link between the leader and the coordination service for 2 s. All other links keep
+// working.
 Story cut_off_from_the_service(const Value& options, const char* fencing, std::int64_t seed) {
     Story s("zk_lock_with_workload", 5, merged(work(fencing), options), Dict{{"seed", seed}});
     REQUIRE(s.until_agreement(20'000));
@@ -63,19 +65,19 @@ TEST_CASE("resource: jobs are done once and in order by one leader", "[resource]
     Resource r = resource_with(Fencing::token);
     const TakeOverReply first = r.take_over(2, {7});
     CHECK(first == TakeOverReply{7, true, 1, 1});
-    CHECK(r.take_over(2, {7}) == first);  // its answer was lost
+    CHECK(r.take_over(2, {7}) == first);  // a retry after a lost reply is the same takeover
     CHECK(r.write({7, 1, 1}) == WriteReply{1, 1, true, 2});
-    CHECK(r.write({7, 1, 1}) == WriteReply{1, 1, true, 2});  // the write came twice
+    CHECK(r.write({7, 1, 1}) == WriteReply{1, 1, true, 2});  // a duplicate of the write
     CHECK(r.write({7, 1, 2}) == WriteReply{1, 2, true, 3});
-    CHECK(r.write({7, 1, 1}) == WriteReply{1, 1, true, 3});  // an old copy of it
+    CHECK(r.write({7, 1, 1}) == WriteReply{1, 1, true, 3});  // a late duplicate of the first write
     for (std::int64_t job = 3; job <= 30; ++job) {
         r.write({7, 1, job});
     }
-    CHECK(r.write({7, 1, 1}).accepted);  // a very old copy
+    CHECK(r.write({7, 1, 1}).accepted);  // a duplicate from beyond the remembered jobs
     CHECK((r.accepted == 30 && r.repeated == 0 && r.stale == 0 && r.refused == 0));
 }
 
-TEST_CASE("resource: what it compares decides whom it refuses", "[resource]") {
+TEST_CASE("resource: the fencing mode decides whether a stale write is refused", "[resource]") {
     const auto after_a_takeover = [](Fencing fencing, Epoch old_token, Epoch new_token) {
         Resource r = resource_with(fencing);
         r.take_over(1, {old_token});
@@ -105,7 +107,7 @@ TEST_CASE("resource: a late takeover with an old token is refused", "[resource]"
     open.take_over(2, {5});
     CHECK(open.take_over(1, {4}) == TakeOverReply{4, true, 2, 1});
     CHECK(open.take_over(1, {4}) ==
-          TakeOverReply{4, true, 2, 1});  // asked again: the same takeover
+          TakeOverReply{4, true, 2, 1});  // A repeated request is the same takeover.
 }
 
 TEST_CASE("fencing: a paused leader's late write gets through without tokens and not with them",
@@ -113,11 +115,11 @@ TEST_CASE("fencing: a paused leader's late write gets through without tokens and
     std::int64_t stale = 0;
     for (std::int64_t seed = 0; seed < seeds(60); ++seed) {
         CAPTURE(seed);
-        const Story open = sleeper("raft_with_workload", "none", seed);
+        const Story open = pause_the_leader("raft_with_workload", "none", seed);
         stale += at_resource(open, "stale");
         CHECK(open.violations() == 0);
         for (const char* fencing : {"token", "takeover"}) {
-            check_that_work_is_done_once(sleeper("raft_with_workload", fencing, seed));
+            check_that_work_is_done_once(pause_the_leader("raft_with_workload", fencing, seed));
         }
     }
     if (seeds(60) == 60) {
@@ -132,10 +134,10 @@ TEST_CASE("fencing: views, epochs and lock numbers serve as tokens", "[resource]
     std::int64_t stale = 0;
     for (std::int64_t seed = 0; seed < seeds(25); ++seed) {
         CAPTURE(protocol, seed);
-        const Story open = sleeper(protocol, "none", seed);
+        const Story open = pause_the_leader(protocol, "none", seed);
         stale += at_resource(open, "stale");
         CHECK(open.violations() == 0);
-        const Story fenced = sleeper(protocol, "token", seed);
+        const Story fenced = pause_the_leader(protocol, "token", seed);
         check_that_work_is_done_once(fenced);
         CHECK(at_resource(fenced, "highest_token") == fenced.epoch(fenced.leader()));
         CHECK(at_resource(fenced, "takeovers") >= 2);
@@ -145,7 +147,7 @@ TEST_CASE("fencing: views, epochs and lock numbers serve as tokens", "[resource]
     }
 }
 
-TEST_CASE("fencing: YARN's breadcrumb fences whom it reaches, without the resource's help",
+TEST_CASE("fencing: YARN's breadcrumb fences a reachable old leader without the resource's help",
           "[resource][fencing]") {
     std::int64_t kafka_stale = 0, asleep_stale = 0;
     const Value yarn = Dict{{"flavour", "yarn"}};
@@ -158,10 +160,14 @@ TEST_CASE("fencing: YARN's breadcrumb fences whom it reaches, without the resour
         const Story reached = cut_off_from_the_service(yarn, "none", seed);
         check_that_work_is_done_once(reached);
         CHECK(at_resource(reached, "takeovers") >= 2);
-        // A sleeper does not answer: somebody has to give in, or the resource to compare tokens.
-        asleep_stale += at_resource(sleeper("zk_lock_with_workload", "none", seed, yarn), "stale");
-        check_that_work_is_done_once(sleeper("zk_lock_with_workload", "none", seed, careful));
-        check_that_work_is_done_once(sleeper("zk_lock_with_workload", "token", seed, yarn));
+        // A paused leader cannot answer Fence, so the new holder must give up or the resource must
+        // compare tokens.
+        asleep_stale +=
+            at_resource(pause_the_leader("zk_lock_with_workload", "none", seed, yarn), "stale");
+        check_that_work_is_done_once(
+            pause_the_leader("zk_lock_with_workload", "none", seed, careful));
+        check_that_work_is_done_once(
+            pause_the_leader("zk_lock_with_workload", "token", seed, yarn));
     }
     CHECK(kafka_stale > 0);
     if (seeds(25) == 25) {
@@ -169,18 +175,17 @@ TEST_CASE("fencing: YARN's breadcrumb fences whom it reaches, without the resour
     }
 }
 
-TEST_CASE(
-    "fencing: Bully and Ring have no epoch that could be a token; the resource's own number is",
-    "[resource][fencing]") {
+TEST_CASE("fencing: Bully and Ring have no epoch for a token, but takeover numbers fence them",
+          "[resource][fencing]") {
     const char* protocol = GENERATE("bully_with_workload", "ring_with_workload");
     std::int64_t stale = 0;
     for (std::int64_t seed = 0; seed < seeds(60); ++seed) {
         CAPTURE(protocol, seed);
-        const Story tokens = sleeper(protocol, "token", seed);
+        const Story tokens = pause_the_leader(protocol, "token", seed);
         stale += at_resource(tokens, "stale");
         CHECK(at_resource(tokens, "highest_token") == 0);
         CHECK(at_resource(tokens, "refused") == 0);
-        const Story own = sleeper(protocol, "takeover", seed);
+        const Story own = pause_the_leader(protocol, "takeover", seed);
         CHECK(at_resource(own, "stale") == 0);
         CHECK(at_resource(own, "repeated") == 0);
         CHECK(own.violations() == 0);
@@ -190,7 +195,7 @@ TEST_CASE(
     }
 }
 
-TEST_CASE("fencing: under loss, copies and reordering fenced jobs are done once each",
+TEST_CASE("fencing: under loss, duplicates and reordering fenced jobs are done once each",
           "[resource][fencing]") {
     const auto [protocol, many] =
         GENERATE(std::pair("raft_with_workload", 100), std::pair("zk_lock_with_workload", 20),
@@ -211,7 +216,7 @@ TEST_CASE("fencing: under loss, copies and reordering fenced jobs are done once 
     }
 }
 
-TEST_CASE("fencing: each member does as many jobs as it may, and rests", "[resource]") {
+TEST_CASE("fencing: each member stops after its limit of jobs", "[resource]") {
     Story s("raft_with_workload", 3, Dict{{"jobs", 2}}, Dict{{"seed", 2}, {"network", network(3)}},
             false);
     s.until(2'000);

@@ -9,7 +9,8 @@ using BullyNode = Machine<Bully>;
 
 namespace {
 
-// All follow node n and nobody notices anything until a timer is fired by hand.
+// Returns a cluster that follows its highest node. By default, no follower times out until a test
+// fires its timer.
 Story warm(NodeId count, const Value& options = Dict{{"leader_timeout_ms", 1e6}},
            const Value& config = Dict{}) {
     Story s("bully", count, options,
@@ -32,7 +33,7 @@ TEST_CASE("bully: worked example, A(1) B(2) C(3): C fails, B detects it, B leads
     CHECK(asked[0].node == 3);
     s.until(100);
     CHECK(s.all_follow(2));
-    // A takes no part: it only hears who leads.
+    // A takes no part in the election, and only learns the result.
     CHECK(s.sent("Ok") == 0);
     CHECK(s.sent("Coordinator") == 1);
     for (const TraceRow& r : s.rows(RowKind::deliver)) {
@@ -41,7 +42,7 @@ TEST_CASE("bully: worked example, A(1) B(2) C(3): C fails, B detects it, B leads
     }
 }
 
-TEST_CASE("bully: the messages of an election are the closed forms, for every detector",
+TEST_CASE("bully: an election's message counts match the closed forms for every detector",
           "[bully][cost]") {
     const std::int64_t n = GENERATE(3, 4, 5, 6, 7, 8, 9, 10);
     for (std::int64_t detector = 1; detector < n; ++detector) {
@@ -74,18 +75,18 @@ TEST_CASE("bully: the closed forms hold with the delays of a real network, too",
     }
 }
 
-TEST_CASE("bully: holds no second election while it holds one", "[bully]") {
+TEST_CASE("bully: a node starts no second election while its first is running", "[bully]") {
     BullyNode node(2, 4);
     node.initial_leader = 4;
     node.start();
     node.receive(1, Bully::Election{4});
     CHECK(node.sent<Bully::Ok>().size() == 1);
-    CHECK(node.sent<Bully::Election>().size() == 2);  // to 3 and 4
+    CHECK(node.sent<Bully::Election>().size() == 2);  // to nodes 3 and 4
     CHECK(node.sets(Bully::Timer::answer));
     node.receive(1, Bully::Election{4});
     CHECK(node.sent<Bully::Ok>().size() == 1);
     CHECK(node.sent<Bully::Election>().empty());
-    CHECK_FALSE(node.sets(Bully::Timer::answer));  // and its time-out goes on
+    CHECK_FALSE(node.sets(Bully::Timer::answer));  // the running timeout is not restarted
     node.receive(3, Bully::Ok{});
     node.receive(1, Bully::Election{4});
     CHECK(node.sent<Bully::Election>().empty());
@@ -99,7 +100,7 @@ TEST_CASE("bully: a leader answers OK and tells the sender alone who leads", "[b
         node.expire(Bully::Timer::answer);
     }
     REQUIRE(node.view().leads());
-    // A node that starts, and one that missed this leader's heartbeats.
+    // The sender has just started, or it has missed the heartbeats of node 4 or 5.
     for (const NodeId missed : {no_node, NodeId{4}, NodeId{5}}) {
         node.receive(2, Bully::Election{missed});
         REQUIRE(node.sent<Bully::Ok>().size() == 1);
@@ -108,15 +109,14 @@ TEST_CASE("bully: a leader answers OK and tells the sender alone who leads", "[b
         CHECK(told[0].first == 2);
         CHECK(node.sent<Bully::Election>().empty());
         CHECK(node.view().leads());
-        CHECK_FALSE(node.sets(Bully::Timer::heartbeat));  // and its heartbeats go on
+        CHECK_FALSE(node.sets(Bully::Timer::heartbeat));  // the heartbeat timer is not restarted
     }
-    node.receive(3, Bully::Heartbeat{});  // a rival: corrected
+    node.receive(3, Bully::Heartbeat{});  // a lower node claims to lead, and is corrected
     REQUIRE(node.sent<Bully::Coordinator>().size() == 1);
     CHECK(node.sent<Bully::Coordinator>()[0].first == 3);
 }
 
-TEST_CASE("bully: a follower holds an election only if the leader that is missed is its own",
-          "[bully]") {
+TEST_CASE("bully: a follower starts an election only if the missing leader is its own", "[bully]") {
     BullyNode node(2, 4);
     node.start();
     node.receive(3, Bully::Coordinator{});
@@ -126,25 +126,27 @@ TEST_CASE("bully: a follower holds an election only if the leader that is missed
         CHECK(node.sent<Bully::Ok>().size() == 1);
         CHECK(node.sent<Bully::Election>().empty());
         CHECK(node.view() == View{Role::follower, 3, 0});
-        CHECK_FALSE(node.sets(Bully::Timer::leader));  // no heartbeat: its patience is not renewed
+        CHECK_FALSE(node.sets(Bully::Timer::leader));  // ELECTION does not reset the leader timeout
     }
-    node.receive(1, Bully::Heartbeat{});  // a lower node believes that it leads: not followed
+    node.receive(1, Bully::Heartbeat{});  // a lower node's claim to lead is ignored
     CHECK(node.view() == View{Role::follower, 3, 0});
     node.receive(1, Bully::Election{3});
     CHECK(node.sent<Bully::Ok>().size() == 1);
     const auto asked = node.sent<Bully::Election>();
     REQUIRE(asked.size() == 2);
-    CHECK(asked[0].second.missed == 3);  // and tells those above whom it is about
+    CHECK(asked[0].second.missed == 3);  // its ELECTION names the missing leader
     CHECK(node.view().role == Role::candidate);
     node.receive(3, Bully::Ok{});
     node.expire(Bully::Timer::coordinator);
     REQUIRE(node.sent<Bully::Election>().size() == 2);
     CHECK(node.sent<Bully::Election>()[0].second.missed == 3);
-    node.receive(3, Bully::Coordinator{});  // it lives: late news of its silence are old
+    // The leader is alive, so late ELECTION messages about it are stale.
+    node.receive(3, Bully::Coordinator{});
     node.receive(1, Bully::Election{3});
     CHECK(node.sent<Bully::Ok>().size() == 1);
     CHECK(node.view() == View{Role::follower, 3, 0});
-    node.receive(3, Bully::Heartbeat{});  // what is missed from now on is missed anew
+    // After this heartbeat, a report that the leader is missing counts again.
+    node.receive(3, Bully::Heartbeat{});
     node.receive(1, Bully::Election{3});
     CHECK(node.view().role == Role::candidate);
 }
@@ -165,7 +167,7 @@ TEST_CASE("bully: a cold start costs O(n^2) messages, however late they arrive",
     }
 }
 
-TEST_CASE("bully: nodes that recover, or miss a live leader, start no storm", "[bully][cost]") {
+TEST_CASE("bully: a restart or a false alarm starts no election storm", "[bully][cost]") {
     const NodeId n = GENERATE(5u, 20u, 50u, 100u);
     for (std::int64_t seed = 0; seed < seeds(10); ++seed) {
         Story s("bully", n, Dict{}, Dict{{"seed", seed}, {"initial_leader", n}}, false);
@@ -179,16 +181,16 @@ TEST_CASE("bully: nodes that recover, or miss a live leader, start no storm", "[
         REQUIRE(s.sent("Election") == n - 1);
         REQUIRE(s.sent("Ok") == n - 1);
         REQUIRE(s.sent("Coordinator") == 1);
-        // Node 1 misses the leader for no reason: all above it look into it.
+        // Node 1 wrongly suspects the leader, so all higher nodes start elections.
         s.fire(1, "leader");
         s.until(1000);
         REQUIRE(s.all_follow(n));
-        // Once each, and once more if a heartbeat came in between.
+        // Each node starts one election, and one more if a heartbeat arrived in between.
         REQUIRE(s.sent("Election") <= n - 1 + std::int64_t{2} * (n * (n - 1) / 2));
     }
 }
 
-TEST_CASE("bully: lost messages delay a leader, and no more", "[bully][liveness][fault]") {
+TEST_CASE("bully: lost messages only delay the election of a leader", "[bully][liveness][fault]") {
     const NodeId n = GENERATE(2u, 3u, 4u, 5u, 6u, 7u, 8u, 9u);
     for (std::int64_t seed = 0; seed < seeds(200); ++seed) {
         Story s("bully", n, Dict{},
@@ -199,7 +201,7 @@ TEST_CASE("bully: lost messages delay a leader, and no more", "[bully][liveness]
         s.until(3000 + 10 * static_cast<double>(seed % 100));
         s.crash(n);
         REQUIRE(s.until_agreement(30'000));
-        // From now on nothing is lost any more: L, C, A and two delays later all is well, for good.
+        // Without further loss, the cluster is stable after the three timeouts and two delays.
         s.act(Dict{{"action", "link"}, {"link", Dict{{"loss_probability", 0}}}});
         s.for_ms(2 * (200 + 150 + 50 + 20));
         REQUIRE(s.all_follow(n - 1));
@@ -210,7 +212,8 @@ TEST_CASE("bully: lost messages delay a leader, and no more", "[bully][liveness]
     }
 }
 
-TEST_CASE("bully: asks higher nodes only, tells lower nodes only", "[bully]") {
+TEST_CASE("bully: ELECTION goes only to higher nodes, and COORDINATOR only to lower ones",
+          "[bully]") {
     BullyNode node(3, 5);
     node.start();
     const auto asked = node.sent<Bully::Election>();
@@ -225,7 +228,8 @@ TEST_CASE("bully: asks higher nodes only, tells lower nodes only", "[bully]") {
     CHECK(node.view().leads());
 }
 
-TEST_CASE("bully: a leader follows nobody below it, and is silent when it follows", "[bully]") {
+TEST_CASE("bully: a leader yields only to a higher node, and then stops its heartbeats",
+          "[bully]") {
     BullyNode node(4, 5);
     node.start();
     node.expire(Bully::Timer::answer);
@@ -237,18 +241,18 @@ TEST_CASE("bully: a leader follows nobody below it, and is silent when it follow
     CHECK(node.cancels(Bully::Timer::heartbeat));
 }
 
-TEST_CASE("bully: with minimum_nodes a node leads only while so many say that they follow it",
+TEST_CASE("bully: with minimum_nodes, a node leads only while enough nodes follow it",
           "[bully][safety]") {
     BullyOptions options;
     options.minimum_nodes = 3;
     BullyNode node(5, 5, options);
     node.start();
     node.receive(2, Bully::Join{});
-    node.receive(2, Bully::Join{});  // one node, twice
+    node.receive(2, Bully::Join{});  // a duplicate counts once
     CHECK(node.view().role == Role::candidate);
     node.receive(1, Bully::Join{});
     CHECK(node.view() == View{Role::leader, 5, 0});
-    node.expire(Bully::Timer::heartbeat);  // from now on it counts anew
+    node.expire(Bully::Timer::heartbeat);  // the count of followers restarts here
     CHECK(node.view().leads());
     node.receive(2, Bully::Join{});
     node.expire(Bully::Timer::heartbeat);
@@ -257,12 +261,13 @@ TEST_CASE("bully: with minimum_nodes a node leads only while so many say that th
     BullyNode follower(1, 5, options);
     follower.initial_leader = 4;
     follower.start();
-    follower.receive(5, Bully::Coordinator{});  // it hears node 4 still
+    follower.receive(5, Bully::Coordinator{});  // the follower still hears from node 4
     CHECK(follower.view().leader == 4);
     CHECK(follower.sent<Bully::Join>().empty());
 }
 
-TEST_CASE("bully: both time-outs lead on: no answer leads, no coordinator asks again", "[bully]") {
+TEST_CASE("bully: a node leads if it gets no OK, and retries if it gets no COORDINATOR",
+          "[bully]") {
     BullyNode node(2, 3);
     node.start();
     node.receive(3, Bully::Ok{});
@@ -277,11 +282,12 @@ TEST_CASE("bully: both time-outs lead on: no answer leads, no coordinator asks a
     CHECK(node.view() == View{Role::leader, 2, 0});
 }
 
-TEST_CASE("bully: a node that answers and dies is noticed by the coordinator time-out", "[bully]") {
+TEST_CASE("bully: a node that answers and dies is noticed by the coordinator timeout", "[bully]") {
     Story s = warm(4);
     s.crash(4);
     s.fire(1, "leader");
-    s.until(7);  // 2 and 3 have been asked; 3 answers 1 and 2, then it dies
+    // Nodes 2 and 3 have received ELECTION. Node 3 answers nodes 1 and 2, and then crashes.
+    s.until(7);
     s.until(12);
     s.crash(3);
     s.until(500);
@@ -294,10 +300,10 @@ TEST_CASE("bully: a recovered higher node takes over", "[bully]") {
     REQUIRE(s.until_agreement(1000));
     CHECK(s.leader() == 3);
     s.restart(4);
-    CHECK(s.role(4) == Role::leader);  // nobody is above it
+    CHECK(s.role(4) == Role::leader);  // there is no higher node to ask
     s.for_ms(6);
     CHECK(s.all_follow(4));
-    CHECK(s.measures().unexplained_changes == 0);  // the restart explains it
+    CHECK(s.measures().unexplained_changes == 0);  // the restart explains the change of leader
     s.crash(2);
     s.for_ms(20);
     s.restart(2);  // a lower node that recovers changes nothing
@@ -335,7 +341,7 @@ TEST_CASE("bully: two leaders at one instant are reported when asked for", "[bul
     CHECK(s->monitor().violations()[0].other == 4);
 }
 
-TEST_CASE("bully: time-outs must be above zero", "[bully][errors]") {
+TEST_CASE("bully: timeouts must be above zero", "[bully][errors]") {
     const char* name = GENERATE("answer_timeout_ms", "coordinator_timeout_ms",
                                 "heartbeat_interval_ms", "leader_timeout_ms");
     CHECK_THROWS_WITH(find_protocol("bully").check_options(Dict{{name, 0}}, 3), contains(name));

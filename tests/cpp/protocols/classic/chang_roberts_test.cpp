@@ -25,7 +25,8 @@ std::vector<NodeId> ascending(NodeId count) {
     return ids;
 }
 
-/// A whole election in which the greatest id wins; how many ELECTION messages it took.
+/// Runs a whole election, checks that the greatest id wins, and returns the number of ELECTION
+/// messages.
 std::int64_t cost(const std::vector<NodeId>& order, const std::vector<NodeId>& initiators = {},
                   const Value& config = Dict{{"network", network(1)}}) {
     const auto n = static_cast<NodeId>(order.size());
@@ -44,9 +45,9 @@ std::int64_t cost(const std::vector<NodeId>& order, const std::vector<NodeId>& i
 
 }  // namespace
 
-TEST_CASE("chang_roberts: over all orders at least 2n-1, at most n(n+1)/2, on average n H_n",
+TEST_CASE("chang_roberts: the cost is at least 2n-1, at most n(n+1)/2, and n H_n on average",
           "[chang_roberts][cost]") {
-    const NodeId most = seeds(40) > 20 ? 7 : 5;  // 5040 orders of 7
+    const NodeId most = seeds(40) > 20 ? 7 : 5;  // 7 nodes have 5040 orders
     for (NodeId n = 2; n <= most; ++n) {
         auto order = ascending(n);
         std::int64_t orders = 0, total = 0, least = 1'000'000, greatest = 0;
@@ -58,7 +59,8 @@ TEST_CASE("chang_roberts: over all orders at least 2n-1, at most n(n+1)/2, on av
             least = std::min(least, messages);
             greatest = std::max(greatest, messages);
         } while (std::ranges::next_permutation(order).found);
-        // orders = n!, which every k up to n divides: n H_n n! is a whole number.
+        // There are n! orders, and every k up to n divides n!, so the total n * H_n * n! is an
+        // integer.
         std::int64_t expected = 0;
         for (NodeId k = 1; k <= n; ++k) {
             REQUIRE(orders % k == 0);
@@ -81,7 +83,7 @@ TEST_CASE("chang_roberts: ascending ids cost 2n-1, descending ones n(n+1)/2",
     CHECK(cost(order) == std::int64_t{n} * (n + 1) / 2);
 }
 
-TEST_CASE("chang_roberts: one initiator, d hops before the greatest id: d + n",
+TEST_CASE("chang_roberts: one initiator d hops before the greatest id costs d + n messages",
           "[chang_roberts][cost]") {
     for (NodeId n = 2; n <= 5; ++n) {
         auto order = ascending(n);
@@ -117,7 +119,7 @@ TEST_CASE("chang_roberts: any initiators elect the greatest of all ids, within t
     }
 }
 
-TEST_CASE("chang_roberts: delays and overtaking change nothing, not even the cost",
+TEST_CASE("chang_roberts: delays and reordering change neither the winner nor the cost",
           "[chang_roberts][fault]") {
     for (std::int64_t seed = 0; seed < seeds(600); ++seed) {
         const auto n = static_cast<NodeId>(2 + seed % 9);
@@ -138,7 +140,7 @@ TEST_CASE("chang_roberts: a ring of one leads without a message", "[chang_robert
     CHECK(cost({1}) == 0);
 }
 
-TEST_CASE("chang_roberts: copies of messages cost messages, not agreement",
+TEST_CASE("chang_roberts: duplicates cost extra messages but do not break agreement",
           "[chang_roberts][fault]") {
     for (std::int64_t seed = 0; seed < seeds(200); ++seed) {
         Story s("chang_roberts", 5, Dict{{"order", nodes({2, 4, 1, 5, 3})}},
@@ -154,11 +156,11 @@ TEST_CASE("chang_roberts: copies of messages cost messages, not agreement",
     }
 }
 
-TEST_CASE("chang_roberts: the greatest id lost, nobody is ever elected; it comes back, it is",
+TEST_CASE("chang_roberts: if the greatest id is lost, nobody leads until its owner restarts",
           "[chang_roberts][fault]") {
     const bool crashes = GENERATE(true, false);
     Story s("chang_roberts", 4, Dict{}, Dict{{"network", network(10)}});
-    s.until(15);  // node 4's id is on its way from node 1 to node 2
+    s.until(15);  // node 4's id is in flight from node 1 to node 2
     if (crashes) {
         s.crash(4);
     } else {
@@ -184,8 +186,9 @@ TEST_CASE("chang_roberts: the greatest id lost, nobody is ever elected; it comes
     CHECK(s.all_follow(4));
 }
 
-TEST_CASE("chang_roberts: a node stops smaller ids once it takes part, and replaces them before",
-          "[chang_roberts]") {
+TEST_CASE(
+    "chang_roberts: a node replaces the first smaller id with its own, and discards later ones",
+    "[chang_roberts]") {
     ChangRobertsNode node(3, 5, {{1, 3, 2, 5, 4}, {1}});
     node.start();
     CHECK(node.sent<Election>().empty());
@@ -202,7 +205,7 @@ TEST_CASE("chang_roberts: a node stops smaller ids once it takes part, and repla
     CHECK(node.view() == View{Role::follower, 5, 0});
 }
 
-TEST_CASE("chang_roberts: a node that passed a greater id on never sends its own",
+TEST_CASE("chang_roberts: a node that has forwarded a greater id never sends its own",
           "[chang_roberts]") {
     ChangRobertsNode node(3, 5, {{}, {5}});
     node.start();
@@ -219,23 +222,23 @@ TEST_CASE("chang_roberts: the winner announces itself once", "[chang_roberts]") 
     REQUIRE(node.sent<Elected>().size() == 1);
     CHECK(node.sent<Elected>()[0] == std::pair{NodeId{1}, Elected{5}});
     CHECK(node.view() == View{Role::leader, 5, 0});
-    node.receive(4, Election{5});  // a copy
+    node.receive(4, Election{5});  // a duplicate
     CHECK(node.effects.sends().empty());
     node.receive(4, Elected{5});
     CHECK(node.effects.sends().empty());
     CHECK(node.view().leads());
 }
 
-TEST_CASE("chang_roberts: it has no timers, and says so", "[chang_roberts][errors]") {
+TEST_CASE("chang_roberts: firing a timer is an error, because the protocol has none",
+          "[chang_roberts][errors]") {
     Story s("chang_roberts", 3);
     CHECK(find_protocol("chang_roberts").describe().timers.empty());
     CHECK_THROWS_WITH(s.fire(1, "leader"),
                       contains("fire.timer='leader'") && contains("this protocol has none"));
 }
 
-TEST_CASE(
-    "chang_roberts: a node that knows the leader from the start stops a smaller id and sends none",
-    "[chang_roberts]") {
+TEST_CASE("chang_roberts: with an initial leader, a node discards a smaller id and sends none",
+          "[chang_roberts]") {
     Story s("chang_roberts", 4, Dict{}, Dict{{"network", network(1)}, {"initial_leader", 4}});
     s.until(100);
     CHECK(s.all_follow(4));

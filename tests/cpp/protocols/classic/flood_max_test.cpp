@@ -28,8 +28,8 @@ std::int64_t directed_edges(const FloodMaxOptions& options, NodeId n) {
     return count;
 }
 
-/// What the optimised variant costs, by rounds that all nodes take at once.
-std::int64_t counted(const FloodMaxOptions& options, NodeId n) {
+/// Returns the optimised variant's number of messages, by simulating synchronous rounds.
+std::int64_t expected_messages(const FloodMaxOptions& options, NodeId n) {
     Ids greatest = ascending(n);
     std::vector<bool> learned(n, true);
     std::int64_t messages = 0;
@@ -49,7 +49,7 @@ std::int64_t counted(const FloodMaxOptions& options, NodeId n) {
     return messages;
 }
 
-/// A whole election in which the greatest id wins.
+/// Runs a whole election, and checks that the greatest id wins.
 Story greatest_leads(NodeId n, const Value& options,
                      const Value& config = Dict{{"network", network(1)}}) {
     Story s("flood_max", n, options, config, false);
@@ -62,7 +62,8 @@ Story greatest_leads(NodeId n, const Value& options,
     return s;
 }
 
-/// Every topology with n nodes in some order, and a few graphs of edges: a tree with more edges.
+/// Returns every topology with n nodes in a random order, and one edge list, which is a random tree
+/// with extra edges.
 std::vector<Value> graphs(NodeId n, std::int64_t seed) {
     std::vector<Value> found;
     const Ids order = shuffled(n, seed);
@@ -88,7 +89,7 @@ std::vector<Value> graphs(NodeId n, std::int64_t seed) {
 
 }  // namespace
 
-TEST_CASE("flood_max: exactly diameter x 2 edges messages on every graph, with any delay",
+TEST_CASE("flood_max: the cost is exactly diameter x 2 edges on every graph, with any delay",
           "[flood_max][cost]") {
     for (std::int64_t seed = 0; seed < seeds(400); ++seed) {
         const auto n = static_cast<NodeId>(1 + seed % 13);
@@ -101,8 +102,7 @@ TEST_CASE("flood_max: exactly diameter x 2 edges messages on every graph, with a
     }
 }
 
-TEST_CASE("flood_max: the named graphs have the edges and the diameter that they should",
-          "[flood_max]") {
+TEST_CASE("flood_max: the named topologies have the expected edges and diameter", "[flood_max]") {
     for (NodeId n = 1; n <= 20; ++n) {
         for (const Value& graph : graphs(n, n)) {
             const FloodMaxOptions options = options_of(graph, n);
@@ -118,7 +118,8 @@ TEST_CASE("flood_max: the named graphs have the edges and the diameter that they
             const auto count = static_cast<std::int64_t>(edges.size());
             REQUIRE(directed_edges(options, n) == 2 * count);
             const auto same = options_of(Dict{{"topology", "edges"}, {"edges", edges}}, n);
-            REQUIRE(same.rounds(n) == options.rounds(n));  // from all pairs, not from a formula
+            // An edge list gets its diameter by search, which checks the formula.
+            REQUIRE(same.rounds(n) == options.rounds(n));
             const std::int64_t all = n;
             switch (options.topology) {
                 case Topology::ring:
@@ -142,7 +143,8 @@ TEST_CASE("flood_max: the named graphs have the edges and the diameter that they
     CHECK(grid.neighbours(3, 9) == Ids{2, 6});
 }
 
-TEST_CASE("flood_max: the optimised variant sends what is new, and no more", "[flood_max][cost]") {
+TEST_CASE("flood_max: the optimised variant sends only ids that it has just learned",
+          "[flood_max][cost]") {
     for (std::int64_t seed = 0; seed < seeds(400); ++seed) {
         const auto n = static_cast<NodeId>(1 + seed % 13);
         for (const Value& graph : graphs(n, seed)) {
@@ -152,13 +154,14 @@ TEST_CASE("flood_max: the optimised variant sends what is new, and no more", "[f
             const Value delays =
                 Dict{{"seed", seed}, {"network", Dict{{"one_way_delay_ms", List{0, 19}}}}};
             const Story s = greatest_leads(n, options, delays);
-            REQUIRE(s.sent("Greatest") == counted(read, n));
+            REQUIRE(s.sent("Greatest") == expected_messages(read, n));
             REQUIRE(s.sent("Greatest") <= read.rounds(n) * directed_edges(read, n));
         }
     }
 }
 
-TEST_CASE("flood_max: closed forms of the optimised variant", "[flood_max][cost]") {
+TEST_CASE("flood_max: the optimised variant's message counts match the closed forms",
+          "[flood_max][cost]") {
     const std::int64_t n = GENERATE(3, 4, 10, 33);
     const auto nodes = static_cast<NodeId>(n);
     CAPTURE(n);
@@ -171,10 +174,11 @@ TEST_CASE("flood_max: closed forms of the optimised variant", "[flood_max][cost]
     Ids descending = ascending(nodes);
     std::ranges::reverse(descending);
     CHECK(sent("complete", ascending(nodes)) == n * (n - 1));
-    // The centre has the greatest id: round 1 takes both directions of n-1 edges, and round 2 what
-    // the leaves have learned.
+    // The centre has the greatest id. Round 1 uses the n-1 edges in both directions, and in round 2
+    // each leaf sends the id that it has learned.
     CHECK(sent("star", descending) == 3 * (n - 1));
-    // Along a line of ascending ids, the k-th node learns in n-k rounds, the first in the last too.
+    // On a line of ascending ids, node k learns a greater id in n-k rounds. Node 1 learns its last
+    // id in the final round, and so never sends it.
     CHECK(sent("line", ascending(nodes)) == [&] {
         std::int64_t messages = 0;
         for (std::int64_t k = 1; k <= n; ++k) {
@@ -196,13 +200,13 @@ TEST_CASE("flood_max: a message that takes longer than a round may make several 
         CAPTURE(seed);
         REQUIRE((s.violations() > 0) == (s.measures().leaderships > 1));
         several += s.measures().leaderships > 1 ? 1 : 0;
-        greatest_leads(5, line,  // without a clock, any delay will do
+        greatest_leads(5, line,  // the plain variant tolerates any delay
                        Dict{{"seed", seed}, {"network", Dict{{"one_way_delay_ms", List{5, 60}}}}});
     }
     CHECK(several > 0);
 }
 
-TEST_CASE("flood_max: an underrated diameter makes several leaders, an overrated one costs more",
+TEST_CASE("flood_max: too small a diameter makes several leaders, and too large a one costs more",
           "[flood_max][fault]") {
     Story s("flood_max", 5,
             Dict{{"topology", "line"}, {"order", nodes({5, 1, 2, 3, 4})}, {"diameter", 2}},
@@ -222,7 +226,7 @@ TEST_CASE("flood_max: a round is over when every neighbour has been heard, in an
     CHECK(node.sent<Greatest>()[0] == std::pair{NodeId{1}, Greatest{1, 2}});
     CHECK(node.sent<Greatest>()[1] == std::pair{NodeId{3}, Greatest{1, 2}});
     CHECK_FALSE(node.sets(FloodMax::Timer::round));
-    node.receive(3, Greatest{2, 4});  // its round 2 before its round 1
+    node.receive(3, Greatest{2, 4});  // node 3's round 2 arrives before its round 1
     node.receive(1, Greatest{1, 1});
     CHECK(node.effects.sends().empty());
     SECTION("one neighbour ahead") {
@@ -242,7 +246,8 @@ TEST_CASE("flood_max: a round is over when every neighbour has been heard, in an
     }
 }
 
-TEST_CASE("flood_max: by the clock, a node speaks only of what it learned", "[flood_max]") {
+TEST_CASE("flood_max: an optimised node sends only after a round in which it learned an id",
+          "[flood_max]") {
     FloodMaxNode node(2, 4, options_of(merged(optimised, Dict{{"topology", "line"}}), 4));
     node.start();
     CHECK(node.sent<Greatest>().size() == 2);
@@ -258,11 +263,11 @@ TEST_CASE("flood_max: by the clock, a node speaks only of what it learned", "[fl
     node.expire(FloodMax::Timer::round);
     CHECK_FALSE(node.sets(FloodMax::Timer::round));
     CHECK(node.view() == View{Role::follower, 3, 0});
-    node.receive(3, Greatest{4, 4});  // too late
+    node.receive(3, Greatest{4, 4});  // this arrives after the last round
     CHECK(node.view() == View{Role::follower, 3, 0});
 }
 
-TEST_CASE("flood_max: a lost message stops the rounds for ever, or by the clock misleads",
+TEST_CASE("flood_max: a lost message blocks the plain variant and misleads the optimised one",
           "[flood_max][fault]") {
     std::int64_t waiting = 0, misled = 0;
     for (std::int64_t seed = 0; seed < seeds(300); ++seed) {
@@ -283,14 +288,14 @@ TEST_CASE("flood_max: a lost message stops the rounds for ever, or by the clock 
     CHECK(misled > 0);
 }
 
-TEST_CASE("flood_max: nodes that know the leader from the start send nothing", "[flood_max]") {
+TEST_CASE("flood_max: with an initial leader, the nodes send nothing", "[flood_max]") {
     Story s("flood_max", 4, Dict{}, Dict{{"network", network(1)}, {"initial_leader", 2}});
     s.until(100);
     CHECK(s.all_follow(2));
     CHECK(s.sent("Greatest") == 0);
 }
 
-TEST_CASE("flood_max: graphs that are none are refused", "[flood_max][errors]") {
+TEST_CASE("flood_max: invalid graphs are refused", "[flood_max][errors]") {
     const auto check = [](const Value& options) {
         return find_protocol("flood_max").check_options(options, 4);
     };

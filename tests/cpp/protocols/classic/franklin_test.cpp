@@ -11,7 +11,8 @@ using Elected = Franklin::Elected;
 
 namespace {
 
-/// Rounds as the source counts them, by rounds that all take at once: only local maxima go on.
+/// Returns the paper's number of rounds, by simulating synchronous rounds in which only local
+/// maxima stay active.
 std::int64_t rounds(Ids active) {
     std::int64_t count = 1;
     for (; active.size() > 1; ++count) {
@@ -35,7 +36,7 @@ std::int64_t cost(const Ids& order, const Ids& initiators = {},
 
 }  // namespace
 
-TEST_CASE("franklin: exactly 2n messages a round, at most floor(lg n) + 1 rounds, in every order",
+TEST_CASE("franklin: every order takes 2n messages a round and at most floor(lg n) + 1 rounds",
           "[franklin][cost]") {
     const NodeId most = seeds(40) > 20 ? 7 : 5;
     for (NodeId n = 2; n <= most; ++n) {
@@ -46,11 +47,11 @@ TEST_CASE("franklin: exactly 2n messages a round, at most floor(lg n) + 1 rounds
             greatest = std::max(greatest, messages);
         });
         CAPTURE(n);
-        CHECK(greatest == 2 * n * (floor_lg(n) + 1));  // and the bound is reached
+        CHECK(greatest == 2 * n * (floor_lg(n) + 1));  // some order reaches the bound
     }
 }
 
-TEST_CASE("franklin: whoever begins, with any delay on links that keep the order, the same cost",
+TEST_CASE("franklin: on FIFO links, the cost depends on neither the initiators nor the delays",
           "[franklin][cost][fault]") {
     for (NodeId n = 2; n <= 4; ++n) {
         each_order(n, [&](const Ids& order) {
@@ -68,7 +69,8 @@ TEST_CASE("franklin: whoever begins, with any delay on links that keep the order
 }
 
 TEST_CASE("franklin: alternating ids of 2^k nodes take k + 1 rounds", "[franklin][cost]") {
-    // The binary digits of the place, read backwards: half of the active nodes go on each time.
+    // Each id is its position with the bits reversed, so half of the active nodes survive each
+    // round.
     for (int k = 1; k <= 7; ++k) {
         const NodeId n = NodeId{1} << k;
         Ids order;
@@ -84,9 +86,9 @@ TEST_CASE("franklin: alternating ids of 2^k nodes take k + 1 rounds", "[franklin
     }
 }
 
-TEST_CASE("franklin: where messages overtake one another the greatest still wins, at another cost",
+TEST_CASE("franklin: reordering changes the cost, but the greatest id still wins",
           "[franklin][fault]") {
-    std::int64_t dearer = 0, cheaper = 0;
+    std::int64_t costlier = 0, cheaper = 0;
     for (std::int64_t seed = 0; seed < seeds(2000); ++seed) {
         const auto n = static_cast<NodeId>(20 + seed % 21);
         const Ids order = shuffled(n, seed);
@@ -97,11 +99,12 @@ TEST_CASE("franklin: where messages overtake one another the greatest still wins
                                    Dict{{"kind", "pareto"}, {"scale_ms", 1}, {"shape", 1.1}}}}}};
         const std::int64_t messages = cost(order, {}, far_apart);
         const std::int64_t in_order = 2 * std::int64_t{n} * rounds(order);
-        REQUIRE(messages <= 2 * n * (floor_lg(n) + 1));  // not proved: none was found above it
-        dearer += messages > in_order ? 1 : 0;
+        // This bound is not proved for reordered messages, but no run has exceeded it.
+        REQUIRE(messages <= 2 * n * (floor_lg(n) + 1));
+        costlier += messages > in_order ? 1 : 0;
         cheaper += messages < in_order ? 1 : 0;
     }
-    CHECK(dearer > 0);
+    CHECK(costlier > 0);
     CHECK(cheaper > 0);
 }
 
@@ -109,7 +112,7 @@ TEST_CASE("franklin: a ring of one leads without a message", "[franklin]") {
     CHECK(cost({1}) == 0);
 }
 
-TEST_CASE("franklin: a node goes on past two smaller ids, and gives up before a greater one",
+TEST_CASE("franklin: a node stays active between two smaller ids, and gives up at a greater one",
           "[franklin]") {
     FranklinNode node(3, 5);
     node.start();
@@ -132,12 +135,12 @@ TEST_CASE("franklin: a node goes on past two smaller ids, and gives up before a 
     CHECK(node.sent<Election>().at(0) == std::pair{NodeId{4}, Election{1, true}});
 }
 
-TEST_CASE("franklin: what is a round early waits, and goes on when its node gives up",
+TEST_CASE("franklin: an id that is a round early is queued, and forwarded if the node gives up",
           "[franklin]") {
     FranklinNode node(3, 5);
     node.start();
     node.receive(2, Election{2, true});
-    node.receive(2, Election{1, true});  // of the next round
+    node.receive(2, Election{1, true});  // this id belongs to the next round
     CHECK(node.effects.sends().empty());
     SECTION("the node goes on, and compares it then") {
         node.receive(4, Election{1, false});
@@ -153,8 +156,9 @@ TEST_CASE("franklin: what is a round early waits, and goes on when its node give
     }
 }
 
-TEST_CASE("franklin: its id is back: it leads, announces it once, and stops the other copy",
-          "[franklin]") {
+TEST_CASE(
+    "franklin: a node whose id returns leads, announces that once, and discards the other copy",
+    "[franklin]") {
     FranklinNode node(5, 5);
     node.start();
     node.receive(4, Election{5, true});
@@ -188,7 +192,7 @@ TEST_CASE("franklin: a lost message may leave nobody elected, and never elects a
     CHECK(none > 0);
 }
 
-TEST_CASE("franklin: nodes that know the leader from the start send nothing", "[franklin]") {
+TEST_CASE("franklin: with an initial leader, the nodes send nothing", "[franklin]") {
     Story s("franklin", 4, Dict{}, Dict{{"network", network(1)}, {"initial_leader", 2}});
     s.until(100);
     CHECK(s.all_follow(2));
@@ -196,7 +200,7 @@ TEST_CASE("franklin: nodes that know the leader from the start send nothing", "[
     s.crash(1);
     s.restart(1);
     s.for_ms(100);
-    CHECK(s.role(1) == Role::candidate);  // node 2 leads, and stops its id
+    CHECK(s.role(1) == Role::candidate);  // the leader, node 2, discards node 1's id
     CHECK(s.in_flight().empty());
     CHECK(s.leader() == 2);
 }

@@ -22,7 +22,7 @@ Node started(NodeId self, NodeId members) {
     return node;
 }
 
-// A member of the group of the highest of so many nodes.
+// Returns a node that starts in the group of the highest node.
 Node member(NodeId self, NodeId members) {
     Node node(self, members);
     node.initial_leader = members;
@@ -30,13 +30,13 @@ Node member(NodeId self, NodeId members) {
     return node;
 }
 
-// The one answer that the last input sent.
+// Returns whether the last input sent exactly this one answer.
 bool answers(Node& node, NodeId to, std::int64_t call, bool yes = true) {
     const auto sent = node.sent<G::Answer>();
     return sent.size() == 1 && sent[0].first == to && sent[0].second == G::Answer{call, yes};
 }
 
-// All follow node n; nobody misses anybody until a timer is fired by hand.
+// Returns a cluster that follows node n. No node times out until a test fires its timer.
 Story warm(NodeId n, const Value& config = Dict{}) {
     Story s("garcia_molina", n, Dict{{"coordinator_timeout_ms", 1e6}},
             merged(Dict{{"network", network(d)}, {"initial_leader", n}}, config));
@@ -76,28 +76,28 @@ TEST_CASE("garcia_molina: every call is answered, whatever it changes", "[garcia
     CHECK(node.state.memory.task == IdList{2, 3});
 }
 
-TEST_CASE("garcia_molina: only who halted a node last becomes its coordinator, and only in order",
+TEST_CASE("garcia_molina: a node accepts only the coordinator that halted it last",
           "[garcia_molina][safety]") {
     Node node = member(1, 4);
-    node.receive(3, G::NewCoordinator{1});  // not halted
+    node.receive(3, G::NewCoordinator{1});  // ignored, because node 3 has not halted it
     CHECK(node.state.memory.coordinator == 4);
     node.receive(3, G::Halt{2});
     node.receive(4, G::Halt{3});
     node.receive(3, G::NewCoordinator{4});
     CHECK(answers(node, 3, 4));
     CHECK(node.state.memory.status == Status::election);
-    node.receive(4, G::Ready{5, IdList{1, 4}});  // not yet its coordinator
+    node.receive(4, G::Ready{5, IdList{1, 4}});  // ignored, because NewCoordinator must come first
     CHECK(node.state.memory.status == Status::election);
     node.receive(4, G::NewCoordinator{6});
     CHECK(node.state.memory.coordinator == 4);
     node.receive(3, G::Ready{7, IdList{1, 3}});
     CHECK(node.state.memory.status == Status::reorganization);
     node.receive(4, G::Ready{8, IdList{1, 4}});
-    node.receive(4, G::NewCoordinator{6});  // a copy: it works already
+    node.receive(4, G::NewCoordinator{6});  // a duplicate, after the node is Normal
     CHECK(node.state.memory.status == Status::normal);
 }
 
-TEST_CASE("garcia_molina: a call of its coordinator keeps a node quiet, another's does not",
+TEST_CASE("garcia_molina: only a call from its own coordinator resets a node's timeout",
           "[garcia_molina]") {
     Node node = member(1, 4);
     node.receive(4, G::AreYouNormal{1});
@@ -106,7 +106,7 @@ TEST_CASE("garcia_molina: a call of its coordinator keeps a node quiet, another'
     CHECK_FALSE(node.sets(G::Timer::timeout));
 }
 
-TEST_CASE("garcia_molina: a leader from the start that was silent is replaced by a higher node",
+TEST_CASE("garcia_molina: a silent initial leader is replaced by a higher node",
           "[garcia_molina]") {
     Node node(3, 4);
     node.initial_leader = 2;
@@ -116,11 +116,12 @@ TEST_CASE("garcia_molina: a leader from the start that was silent is replaced by
     CHECK(node.sent<G::AreYouThere>()[0].first == 2);
     node.receive(2, G::Answer{node.state.memory.call, true});
     REQUIRE(node.sent<G::AreYouThere>().size() == 1);
-    CHECK(node.sent<G::AreYouThere>()[0].first == 4);  // it holds an election
+    CHECK(node.sent<G::AreYouThere>()[0].first == 4);  // the node has started an election
 }
 
-TEST_CASE("garcia_molina: asks upwards one by one, and leaves it to the first that is there",
-          "[garcia_molina]") {
+TEST_CASE(
+    "garcia_molina: a node asks higher nodes one by one, and defers to the first that answers",
+    "[garcia_molina]") {
     Node node = started(2, 5);
     for (const NodeId next : {3, 4}) {
         const auto asked = node.sent<G::AreYouThere>();
@@ -130,9 +131,9 @@ TEST_CASE("garcia_molina: asks upwards one by one, and leaves it to the first th
     }
     REQUIRE(node.sent<G::AreYouThere>().size() == 1);
     const std::int64_t call = node.sent<G::AreYouThere>()[0].second.call;
-    node.receive(5, G::Answer{call - 1, true});  // to an older call
+    node.receive(5, G::Answer{call - 1, true});  // an answer to an older call
     CHECK(node.state.memory.loop == G::Loop::ask);
-    node.receive(4, G::Answer{call, true});  // of somebody else
+    node.receive(4, G::Answer{call, true});  // an answer from the wrong node
     CHECK(node.state.memory.loop == G::Loop::ask);
     node.receive(5, G::Answer{call, true});
     CHECK(node.state.memory.loop == G::Loop::none);
@@ -140,13 +141,15 @@ TEST_CASE("garcia_molina: asks upwards one by one, and leaves it to the first th
     CHECK(node.sets(G::Timer::timeout));
 }
 
-TEST_CASE("garcia_molina: halts downwards one by one, then names itself, then hands out the task",
-          "[garcia_molina]") {
+TEST_CASE(
+    "garcia_molina: the winner halts lower nodes one by one, then sends NewCoordinator and Ready",
+    "[garcia_molina]") {
     Node node = started(4, 4);
     const auto answer = [&](NodeId from) {
         node.receive(from, G::Answer{node.state.memory.call, true});
     };
-    REQUIRE(node.sent<G::Halt>().size() == 1);  // one at a time: who is halted cannot halt others
+    // Nodes are halted one at a time, because a halted node can no longer halt others.
+    REQUIRE(node.sent<G::Halt>().size() == 1);
     CHECK(node.sent<G::Halt>()[0].first == 3);
     answer(3);
     REQUIRE(node.sent<G::Halt>().size() == 1);
@@ -171,7 +174,7 @@ TEST_CASE("garcia_molina: halts downwards one by one, then names itself, then ha
     CHECK(node.sets(G::Timer::check));
 }
 
-TEST_CASE("garcia_molina: a member that is lost between Halt and Ready is a new election",
+TEST_CASE("garcia_molina: losing a member between Halt and Ready starts a new election",
           "[garcia_molina]") {
     const bool after_one = GENERATE(true, false);
     Node node = started(2, 2);
@@ -185,19 +188,18 @@ TEST_CASE("garcia_molina: a member that is lost between Halt and Ready is a new 
     CHECK(node.sent<G::Halt>().size() == 1);
 }
 
-TEST_CASE("garcia_molina: who is halted drops the election that it holds",
-          "[garcia_molina][safety]") {
+TEST_CASE("garcia_molina: a halted node abandons its own election", "[garcia_molina][safety]") {
     Node node = started(3, 4);
-    node.expire(G::Timer::answer);  // node 4 is not there: it halts
+    node.expire(G::Timer::answer);  // node 4 does not answer, so this node starts to send Halt
     const std::int64_t call = node.state.memory.call;
-    node.receive(4, G::Halt{1});  // it was just coming
+    node.receive(4, G::Halt{1});  // node 4 was just starting up
     CHECK(node.cancels(G::Timer::answer));
     node.receive(2, G::Answer{call, true});
     CHECK(node.effects.sends().empty());
     CHECK(node.state.memory.halted_by == 4);
 }
 
-TEST_CASE("garcia_molina: the coordinator's check finds who is not normal, and holds an election",
+TEST_CASE("garcia_molina: the coordinator starts an election if a node is not in state Normal",
           "[garcia_molina]") {
     Node node = member(4, 4);
     node.expire(G::Timer::check);
@@ -206,7 +208,7 @@ TEST_CASE("garcia_molina: the coordinator's check finds who is not normal, and h
         CHECK(node.sent<G::AreYouNormal>()[0].first == next);
         node.receive(next, G::Answer{node.state.memory.call, true});
     }
-    node.expire(G::Timer::answer);  // node 3 is down: no reason
+    node.expire(G::Timer::answer);  // node 3 is down, which needs no election
     CHECK(node.view().leads());
     CHECK(node.sets(G::Timer::check));
     node.expire(G::Timer::check);
@@ -230,7 +232,7 @@ TEST_CASE("garcia_molina: starting together costs 8(n-1) messages and 6(n-1) del
     CHECK(calls(s) + s.sent("Answer") == 8 * (n - 1));
 }
 
-TEST_CASE("garcia_molina: with the highest dead and all looking for it, 9n-16 messages",
+TEST_CASE("garcia_molina: replacing the highest node costs 9n-16 messages if all nodes time out",
           "[garcia_molina][cost]") {
     const std::int64_t n = GENERATE(3, 4, 5, 6, 7, 8, 9, 10);
     CAPTURE(n);
@@ -239,7 +241,7 @@ TEST_CASE("garcia_molina: with the highest dead and all looking for it, 9n-16 me
     for (NodeId node = 1; node < n; ++node) {
         s.fire(node, "timeout");
     }
-    // Two calls that nobody answers, then the election of n-1 nodes.
+    // Two calls time out, and then the n-1 live nodes hold an election.
     s.until(1 + 2 * 50 + 6 * d * static_cast<double>(n - 2) + 0.001);
     REQUIRE(s.all_follow(static_cast<NodeId>(n - 1)));
     CHECK(calls(s) + s.sent("Answer") == 9 * n - 16);
@@ -251,7 +253,7 @@ TEST_CASE("garcia_molina: a lower node that misses the coordinator starts no ele
     s.crash(5);
     s.fire(1, "timeout");
     s.until(1000);
-    CHECK(s.sent("AreYouThere") == 2);  // node 5, and then node 2, which is there
+    CHECK(s.sent("AreYouThere") == 2);  // to node 5, and then to node 2, which answers
     CHECK(s.sent("Halt") == 0);
     CHECK(s.leader() == no_node);
     s.fire(4, "timeout");
@@ -259,7 +261,7 @@ TEST_CASE("garcia_molina: a lower node that misses the coordinator starts no ele
     CHECK(s.all_follow(4));
 }
 
-TEST_CASE("garcia_molina: a recovered higher node takes over, a lower one is taken in",
+TEST_CASE("garcia_molina: a recovered higher node takes over, and a lower one rejoins",
           "[garcia_molina]") {
     Story s("garcia_molina", 4, Dict{}, Dict{{"network", network(d)}, {"initial_leader", 4}});
     s.until(100);
@@ -281,7 +283,7 @@ TEST_CASE("garcia_molina: whatever crashes and recovers, nobody works for two co
           "[garcia_molina][safety][fault]") {
     for (std::int64_t seed = 0; seed < seeds(300); ++seed) {
         const auto n = static_cast<NodeId>(2 + seed % 7);
-        // Delays from next to nothing up to the bound: the order of arrival is anybody's guess.
+        // Delays range from almost zero to the bound, so messages arrive in any order.
         const Value net = Dict{{"one_way_delay_ms", List{0.1, 20}}};
         Story s("garcia_molina", n, Dict{},
                 Dict{{"seed", seed},
@@ -295,7 +297,7 @@ TEST_CASE("garcia_molina: whatever crashes and recovers, nobody works for two co
     }
 }
 
-TEST_CASE("garcia_molina: a partition breaks the promise, and its heal does not repair it",
+TEST_CASE("garcia_molina: a partition leaves two coordinators, even after it heals",
           "[garcia_molina][split_brain]") {
     Story s("garcia_molina", 5, Dict{}, Dict{{"network", network(d)}, {"initial_leader", 5}});
     s.until(100.5);
@@ -306,13 +308,13 @@ TEST_CASE("garcia_molina: a partition breaks the promise, and its heal does not 
     REQUIRE(s.violations() > 0);
     CHECK(s->monitor().violations()[0].invariant == "one_coordinator");
     s.act("heal");
-    s.until(10'000);  // all are normal, and nobody asks for more
+    s.until(10'000);  // all nodes are Normal, so no check starts an election
     CHECK(s.role(2) == Role::leader);
     CHECK(s.role(5) == Role::leader);
     CHECK(s.believes(1) == 2);
 }
 
-TEST_CASE("garcia_molina: a coordinator that pauses breaks the promise",
+TEST_CASE("garcia_molina: a paused coordinator resumes as a second coordinator",
           "[garcia_molina][split_brain]") {
     Story s("garcia_molina", 3, Dict{}, Dict{{"network", network(d)}, {"initial_leader", 3}});
     s.until(100.5);
@@ -325,8 +327,7 @@ TEST_CASE("garcia_molina: a coordinator that pauses breaks the promise",
     CHECK(s.violations() > 0);
 }
 
-TEST_CASE("garcia_molina: options that make no sense are refused by name",
-          "[garcia_molina][errors]") {
+TEST_CASE("garcia_molina: invalid options are refused by name", "[garcia_molina][errors]") {
     const char* name = GENERATE("answer_timeout_ms", "check_interval_ms", "coordinator_timeout_ms");
     CHECK_THROWS_WITH(find_protocol("garcia_molina").check_options(Dict{{name, 0}}, 3),
                       contains(name));

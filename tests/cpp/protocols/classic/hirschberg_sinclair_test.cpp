@@ -22,8 +22,8 @@ std::int64_t cost(const Ids& order, const Ids& initiators = {},
 
 std::int64_t bound(std::int64_t n) { return 8 * n * (1 + ceil_lg(n)); }
 
-/// What it costs when all phases are taken by all at once, hop by hop.
-std::int64_t counted(const Ids& order) {
+/// Returns the number of messages if all nodes run their phases in lockstep.
+std::int64_t lockstep_messages(const Ids& order) {
     const auto n = static_cast<std::int64_t>(order.size());
     const auto id = [&](std::int64_t place) {
         return order[static_cast<std::size_t>(((place % n) + n) % n)];
@@ -64,12 +64,13 @@ TEST_CASE("hirschberg_sinclair: at most 8n(1 + ceil(lg n)) messages in every ord
         each_order(n, [&](const Ids& order) {
             const std::int64_t messages = cost(order);
             REQUIRE(messages <= bound(n));
-            REQUIRE(messages <= counted(order));  // a node that hears of a greater id stops sooner
+            REQUIRE(messages <=
+                    lockstep_messages(order));  // a node that sees a greater id stops sooner
         });
     }
 }
 
-TEST_CASE("hirschberg_sinclair: whoever begins, with any delay in any order, within the bound",
+TEST_CASE("hirschberg_sinclair: the bound holds for any initiators, delays and reordering",
           "[hirschberg_sinclair][cost][fault]") {
     for (NodeId n = 2; n <= 4; ++n) {
         each_order(n, [&](const Ids& order) {
@@ -93,16 +94,18 @@ TEST_CASE("hirschberg_sinclair: large rings in any order keep the bound",
     CHECK(cost(ascending(n)) <= bound(n));
 }
 
-TEST_CASE("hirschberg_sinclair: a ring of one leads without a message, one of two with twelve",
-          "[hirschberg_sinclair]") {
+TEST_CASE(
+    "hirschberg_sinclair: a ring of one node needs no message, and a ring of two needs twelve",
+    "[hirschberg_sinclair]") {
     CHECK(cost({1}) == 0);
-    // Node 2 asks node 1 both ways and is answered (4), and asks round the ring both ways (4); node
-    // 1 asks both ways and is refused (4).
+    // Node 2 probes node 1 both ways and is approved (4 messages), then probes around the ring both
+    // ways (4). Node 1 probes both ways and is refused (4).
     CHECK(cost({1, 2}) == 12);
 }
 
-TEST_CASE("hirschberg_sinclair: smaller ids are refused, greater ones passed on or answered",
-          "[hirschberg_sinclair]") {
+TEST_CASE(
+    "hirschberg_sinclair: smaller ids are refused, and greater ones are forwarded or approved",
+    "[hirschberg_sinclair]") {
     HirschbergSinclairNode node(3, 6);
     node.start();
     REQUIRE(node.sent<Election>().size() == 2);
@@ -118,8 +121,9 @@ TEST_CASE("hirschberg_sinclair: smaller ids are refused, greater ones passed on 
     CHECK(node.sent<Reply>().at(0) == std::pair{NodeId{4}, Reply{6, true, true}});
 }
 
-TEST_CASE("hirschberg_sinclair: two answers double the reach, a refusal ends it",
-          "[hirschberg_sinclair]") {
+TEST_CASE(
+    "hirschberg_sinclair: two approvals double the reach, and a refusal makes the node passive",
+    "[hirschberg_sinclair]") {
     HirschbergSinclairNode node(3, 6);
     node.start();
     node.receive(4, Reply{3, true, false});
@@ -129,7 +133,7 @@ TEST_CASE("hirschberg_sinclair: two answers double the reach, a refusal ends it"
         CHECK(node.state.memory.reach == 2);
         CHECK(node.sent<Election>().at(0) == std::pair{NodeId{4}, Election{3, 1, 2, true}});
         node.receive(2, Reply{3, true, true});
-        CHECK(node.effects.sends().empty());  // the other side's answer to this reach is missing
+        CHECK(node.effects.sends().empty());  // the other side has not answered at this reach yet
     }
     SECTION("a refusal") {
         node.receive(2, Reply{3, false, true});
@@ -144,7 +148,7 @@ TEST_CASE("hirschberg_sinclair: two answers double the reach, a refusal ends it"
     CHECK(node.sent<Reply>().at(0) == std::pair{NodeId{4}, Reply{1, true, true}});
 }
 
-TEST_CASE("hirschberg_sinclair: its question is back: it leads, and announces it once",
+TEST_CASE("hirschberg_sinclair: a node whose probe returns leads, and announces that once",
           "[hirschberg_sinclair]") {
     HirschbergSinclairNode node(6, 6);
     node.start();
@@ -178,7 +182,7 @@ TEST_CASE("hirschberg_sinclair: a lost message may leave nobody elected, and nev
     CHECK(none > 0);
 }
 
-TEST_CASE("hirschberg_sinclair: nodes that know the leader from the start send nothing",
+TEST_CASE("hirschberg_sinclair: with an initial leader, the nodes send nothing",
           "[hirschberg_sinclair]") {
     Story s("hirschberg_sinclair", 4, Dict{}, Dict{{"network", network(1)}, {"initial_leader", 2}});
     s.until(100);
@@ -187,7 +191,7 @@ TEST_CASE("hirschberg_sinclair: nodes that know the leader from the start send n
     s.crash(1);
     s.restart(1);
     s.for_ms(100);
-    CHECK(s.role(1) == Role::candidate);  // it is refused by its neighbours
+    CHECK(s.role(1) == Role::candidate);  // its neighbours refuse its probes
     CHECK(s.in_flight().empty());
     CHECK(s.leader() == 2);
 }

@@ -34,7 +34,7 @@ Node member(NodeId self, NodeId members, NodeId coordinator) {
     return node;
 }
 
-// Node 3 of 4 has checked; these say that they coordinate.
+// Returns node 3 of 4 after a check in which the given nodes answered that they are coordinators.
 Node checked(std::initializer_list<NodeId> coordinators) {
     Node node = alone(3, 4);
     node.expire(I::Timer::check);
@@ -58,8 +58,8 @@ double step_ms(const Node& node) {
     return span;
 }
 
-// These nodes are one group with one coordinator that knows them all. (It may still count on some
-// that it was cut off from: nothing tells it.)
+// Returns whether the nodes form one group whose coordinator knows them all. The coordinator may
+// also count unreachable nodes as members, because nothing tells it that they are gone.
 bool one_group(const Story& s, const std::vector<NodeId>& nodes) {
     NodeId coordinators = 0;
     for (const NodeId node : nodes) {
@@ -82,11 +82,11 @@ bool one_group(const Story& s, const std::vector<NodeId>& nodes) {
 
 }  // namespace
 
-TEST_CASE("invitation: a node that starts is a group of its own, under a number never used before",
+TEST_CASE("invitation: a starting node forms its own group, with a number never used before",
           "[invitation][safety]") {
     Node node = alone(2, 3);
     CHECK(node.effects.persists());
-    CHECK(node.view() == View{Role::leader, 2, 12});  // its group 1: the counter, then the node
+    CHECK(node.view() == View{Role::leader, 2, 12});  // epoch 12 is group 1 of node 2
     node.restart();
     CHECK(node.effects.persists());
     CHECK(node.view() == View{Role::leader, 2, 22});
@@ -103,20 +103,19 @@ TEST_CASE("invitation: only a normal coordinator says that it coordinates", "[in
     CHECK(node.sent<I::Answer>()[0].second == I::Answer{6, false});
 }
 
-TEST_CASE(
-    "invitation: the call of its own coordinator in its own group is a sign of life, no other",
-    "[invitation][liveness]") {
+TEST_CASE("invitation: only a call from a node's own coordinator and group counts as a heartbeat",
+          "[invitation][liveness]") {
     Node node = member(1, 3, 3);
     node.receive(3, I::AreYouCoordinator{5, {1, 3}});
     CHECK(node.sets(I::Timer::timeout));
-    node.receive(3, I::AreYouCoordinator{6, {2, 3}});  // it has lost this member, and forms another
+    // The coordinator has formed a new group without this member.
+    node.receive(3, I::AreYouCoordinator{6, {2, 3}});
     CHECK_FALSE(node.sets(I::Timer::timeout));
     node.receive(2, I::AreYouCoordinator{7, {1, 2}});
     CHECK_FALSE(node.sets(I::Timer::timeout));
 }
 
-TEST_CASE("invitation: an answer to a call of an earlier life of the node does not count",
-          "[invitation]") {
+TEST_CASE("invitation: an answer to a call from before a restart is ignored", "[invitation]") {
     Node node = alone(3, 3);
     node.expire(I::Timer::check);
     const std::int64_t earlier = node.state.memory.call;
@@ -126,18 +125,19 @@ TEST_CASE("invitation: an answer to a call of an earlier life of the node does n
     CHECK(node.state.memory.found.empty());
 }
 
-TEST_CASE("invitation: AreYouThere asks for a member of that very group", "[invitation]") {
+TEST_CASE("invitation: AreYouThere is confirmed only for a member of exactly that group",
+          "[invitation]") {
     Node node = member(3, 3, 3);
     node.receive(1, I::AreYouThere{1, {1, 3}});
     CHECK(node.sent<I::Answer>()[0].second.yes);
     node.receive(1, I::AreYouThere{2, {2, 3}});
     CHECK_FALSE(node.sent<I::Answer>()[0].second.yes);
     Node single = alone(3, 3);
-    single.receive(1, I::AreYouThere{3, {1, 3}});  // not invited
+    single.receive(1, I::AreYouThere{3, {1, 3}});  // node 1 was never invited
     CHECK_FALSE(single.sent<I::Answer>()[0].second.yes);
 }
 
-TEST_CASE("invitation: the highest merges at once, the others wait for each number above them",
+TEST_CASE("invitation: the highest coordinator merges at once, and lower ones wait longer",
           "[invitation]") {
     Node low = checked({1, 2});
     CHECK(low.sent<I::Invite>().size() == 2);
@@ -147,25 +147,26 @@ TEST_CASE("invitation: the highest merges at once, the others wait for each numb
     Node high = checked({1, 4});
     CHECK(high.sent<I::Invite>().empty());
     CHECK(step_ms(high) == 100);
-    high.expire(I::Timer::step);  // node 4 did nothing
+    high.expire(I::Timer::step);  // node 4 sent no invitation
     CHECK(high.sent<I::Invite>().size() == 2);
     Node nobody = checked({});
     CHECK(nobody.effects.sends().empty());
     CHECK(nobody.sets(I::Timer::check));
 
-    Node group = member(4, 4, 4);  // node 1 has left it
+    Node group = member(4, 4, 4);  // node 1 will answer that it has its own group
     group.expire(I::Timer::check);
     for (const NodeId other : {1, 2, 3}) {
         group.receive(other, I::Answer{group.state.memory.call, other == 1});
     }
-    CHECK(group.sent<I::Invite>().size() == 1 + 3);  // its members come with it
+    // it invites node 1 as a coordinator, and its three members
+    CHECK(group.sent<I::Invite>().size() == 1 + 3);
 
     Node one = alone(1, 4);
     one.expire(I::Timer::check);
     one.receive(4, I::Answer{one.state.memory.call, true});
     one.expire(I::Timer::step);
     CHECK(step_ms(one) == 300);
-    one.receive(4, I::Invite{{2, 4}});  // the wait was for this
+    one.receive(4, I::Invite{{2, 4}});  // the invitation that it was waiting for
     CHECK(one.cancels(I::Timer::step));
     CHECK(one.sent<I::Accept>().size() == 1);
 }
@@ -175,24 +176,25 @@ TEST_CASE("invitation: a coordinator that accepts passes the invitation on to it
     Node node = member(2, 4, 2);
     node.receive(4, I::Invite{{5, 4}});
     const auto passed = node.sent<I::Invite>();
-    REQUIRE(passed.size() == 2);  // not to who invites
+    REQUIRE(passed.size() == 2);  // the inviting node gets no copy
     CHECK(passed[0].first == 1);
     CHECK(passed[1].first == 3);
     CHECK(passed[0].second.group == GroupNumber{5, 4});
     REQUIRE(node.sent<I::Accept>().size() == 1);
     CHECK(node.sent<I::Accept>()[0].first == 4);
     CHECK(node.view() == View{Role::follower, no_node, 54});
-    node.receive(3, I::Invite{{9, 3}});  // in an election already
+    node.receive(3, I::Invite{{9, 3}});  // ignored, because the node is in state Election
     CHECK(node.effects.sends().empty());
 
     Node follower = member(1, 4, 2);
     follower.receive(2, I::Invite{{5, 4}});
     CHECK(follower.sent<I::Invite>().empty());
     REQUIRE(follower.sent<I::Accept>().size() == 1);
-    CHECK(follower.sent<I::Accept>()[0].first == 4);  // to the coordinator, not to who passed it on
+    // Accept goes to the new coordinator, not to the node that forwarded the invitation.
+    CHECK(follower.sent<I::Accept>()[0].first == 4);
 }
 
-TEST_CASE("invitation: a member is normal when it is ready, and alone when it is not answered",
+TEST_CASE("invitation: a member becomes Normal on Ready, and forms its own group on a timeout",
           "[invitation]") {
     Node node = alone(1, 3);
     node.receive(3, I::Invite{{2, 3}});
@@ -200,7 +202,7 @@ TEST_CASE("invitation: a member is normal when it is ready, and alone when it is
     SECTION("answered, and ready") {
         node.receive(3, I::Answer{call, true});
         CHECK(node.state.memory.status == Status::reorganization);
-        node.receive(3, I::Ready{9, {1, 3}, IdList{1, 3}});  // of another group
+        node.receive(3, I::Ready{9, {1, 3}, IdList{1, 3}});  // Ready for another group
         CHECK(node.state.memory.status == Status::reorganization);
         node.receive(3, I::Ready{9, {2, 3}, IdList{1, 3}});
         CHECK(node.view() == View{Role::follower, 3, 23});
@@ -234,16 +236,16 @@ TEST_CASE("invitation: a member is normal when it is ready, and alone when it is
     }
 }
 
-TEST_CASE("invitation: a merge counts who accepts in time, and is undone if one is lost",
+TEST_CASE("invitation: a merge includes the nodes that accept in time, and fails if one is lost",
           "[invitation]") {
     Node node = checked({1, 2});
     node.receive(1, I::Accept{1, {2, 3}});
     node.receive(1, I::Accept{1, {2, 3}});
-    node.receive(2, I::Accept{1, {1, 3}});  // of another group
+    node.receive(2, I::Accept{1, {1, 3}});  // Accept for another group
     node.expire(I::Timer::step);
     REQUIRE(node.sent<I::Ready>().size() == 1);
     CHECK(node.sent<I::Ready>()[0].second.task == IdList{1, 3});
-    node.receive(2, I::Accept{1, {2, 3}});  // too late
+    node.receive(2, I::Accept{1, {2, 3}});  // this Accept comes too late
     CHECK(node.state.memory.up == IdList{1});
     CHECK(node.view().role == Role::candidate);
     SECTION("ready") {
@@ -257,12 +259,12 @@ TEST_CASE("invitation: a merge counts who accepts in time, and is undone if one 
     }
 }
 
-TEST_CASE("invitation: starting together costs 2n(n-1) messages to look around and 5(n-1) to merge",
+TEST_CASE("invitation: starting together costs 2n(n-1) messages to check and 5(n-1) to merge",
           "[invitation][cost]") {
     const std::int64_t n = GENERATE(2, 3, 4, 5, 6, 7, 8, 9, 10);
     CAPTURE(n);
     Story s("invitation", static_cast<NodeId>(n), Dict{}, Dict{{"network", network(d)}});
-    const double end = 50 + 2 * d + 50 + 2 * d;  // a check, and a merge
+    const double end = 50 + 2 * d + 50 + 2 * d;  // the duration of one check and one merge
     s.until(end - 0.001);
     CHECK_FALSE(s->monitor().agreed());
     s.until(end + 0.001);
@@ -274,7 +276,7 @@ TEST_CASE("invitation: starting together costs 2n(n-1) messages to look around a
     CHECK(s.sent("Answer") == n * (n - 1) + 2 * (n - 1));
 }
 
-TEST_CASE("invitation: every part of a partition settles to one group, and a heal to one of all",
+TEST_CASE("invitation: each side of a partition forms one group, and all merge after the heal",
           "[invitation][partition][liveness]") {
     for (std::int64_t seed = 0; seed < seeds(300); ++seed) {
         const RandomStream stream{mix64(static_cast<std::uint64_t>(seed) + 9)};
@@ -333,7 +335,7 @@ TEST_CASE("invitation: no loss, delay or pause gives a group two tasks",
     }
 }
 
-TEST_CASE("invitation: after lost messages all come together again",
+TEST_CASE("invitation: all nodes merge into one group once messages are no longer lost",
           "[invitation][liveness][fault]") {
     for (std::int64_t seed = 0; seed < seeds(150); ++seed) {
         const auto n = static_cast<NodeId>(2 + seed % 6);
@@ -352,7 +354,8 @@ TEST_CASE("invitation: after lost messages all come together again",
     }
 }
 
-TEST_CASE("invitation: a lost disk uses a group's number twice", "[invitation][safety][fault]") {
+TEST_CASE("invitation: a node that loses its disk reuses a group number",
+          "[invitation][safety][fault]") {
     Story s("invitation", 3, Dict{{"coordinator_timeout_ms", 1e6}}, Dict{{"network", network(d)}});
     s.until(160);
     REQUIRE(s.all_follow(3));
@@ -366,7 +369,7 @@ TEST_CASE("invitation: a lost disk uses a group's number twice", "[invitation][s
     CHECK(s->monitor().violations().back().invariant == "one_task_per_group");
 }
 
-TEST_CASE("invitation: options that make no sense are refused by name", "[invitation][errors]") {
+TEST_CASE("invitation: invalid options are refused by name", "[invitation][errors]") {
     const char* name = GENERATE("check_interval_ms", "answer_timeout_ms", "invitation_timeout_ms",
                                 "merge_delay_ms", "coordinator_timeout_ms");
     CHECK_THROWS_WITH(find_protocol("invitation").check_options(Dict{{name, 0}}, 3),
@@ -376,8 +379,8 @@ TEST_CASE("invitation: options that make no sense are refused by name", "[invita
 // The bounds are derived in docs/protocols/invitation.md, "How long after a crash".
 TEST_CASE("invitation: 2 to 9 nodes find a new leader whenever the old one dies",
           "[invitation][liveness][acceptance]") {
-    const double answer = 30, alone = d + 200 + answer;  // d + L + A
-    const double round = 50 + answer + 50;               // P + A + W
+    const double answer = 30, alone = d + 200 + answer;  // d + L + A in the docs
+    const double round = 50 + answer + 50;               // P + A + W in the docs
     leader_crash::survives({.protocol = "invitation",
                             .bound_ms =
                                 [=](const Crash& crash) {
@@ -385,7 +388,8 @@ TEST_CASE("invitation: 2 to 9 nodes find a new leader whenever the old one dies"
                                     if (crash.moment == Moment::any) {
                                         return single ? alone : alone + round + 2 * d;
                                     }
-                                    // It may wait for the invitations of the dead first.
+                                    // A node may first wait for an invitation from a coordinator
+                                    // that has died.
                                     const double first =
                                         answer + std::max(alone, answer + 100 * crash.dead);
                                     return first + (single ? 50 : 2 * (round + answer));

@@ -13,7 +13,7 @@ using Elected = ItaiRodeh::Elected;
 
 namespace {
 
-/// A whole election: one winner, whom all follow.
+/// Runs a whole election, and checks that all nodes follow one winner.
 Story elected(NodeId n, const Value& options, const Value& config) {
     Story s("itai_rodeh", n, options, config, false);
     s.until(100'000);
@@ -30,7 +30,7 @@ Value seeded(std::int64_t seed) { return Dict{{"seed", seed}, {"network", networ
 
 std::int64_t rounds(const Story& s) { return s.whole(s.leader(), "memory.round"); }
 
-/// A node that is given words of its own.
+/// Returns a started node whose random stream has the given key.
 ItaiRodehNode node_of(NodeId self, ItaiRodehOptions options = {}, std::uint64_t key = 1) {
     ItaiRodehNode node(self, 5, std::move(options));
     node.random = {key};
@@ -38,7 +38,7 @@ ItaiRodehNode node_of(NodeId self, ItaiRodehOptions options = {}, std::uint64_t 
     return node;
 }
 
-/// The id that such a node draws in its n-th round.
+/// Returns the id that a node from `node_of` draws in round n.
 std::int64_t drawn(std::uint64_t n, std::int64_t most = 5, std::uint64_t key = 1) {
     return uniform_integer(RandomStream{key}.word(n - 1), 1, most);
 }
@@ -56,7 +56,7 @@ TEST_CASE("itai_rodeh: one of the nodes leads and all know which, with any delay
     }
 }
 
-TEST_CASE("itai_rodeh: two nodes take 3 + 4(r-1) messages in r rounds, 3 + 4/(K-1) on average",
+TEST_CASE("itai_rodeh: two nodes need 3 + 4(r-1) messages for r rounds, and 3 + 4/(K-1) on average",
           "[itai_rodeh][cost]") {
     const std::int64_t ids = GENERATE(2, 3, 10);
     const std::int64_t trials = seeds(4000);
@@ -68,20 +68,23 @@ TEST_CASE("itai_rodeh: two nodes take 3 + 4(r-1) messages in r rounds, 3 + 4/(K-
         total += static_cast<double>(s.sent("Election"));
     }
     const auto k = static_cast<double>(ids), n = static_cast<double>(trials);
-    const double error = 4 * std::sqrt(k / ((k - 1) * (k - 1)) / n);  // of rounds - 1: geometric
+    // the standard error, since rounds - 1 is geometric
+    const double error = 4 * std::sqrt(k / ((k - 1) * (k - 1)) / n);
     CAPTURE(ids, total / n);
     CHECK(std::abs(total / n - (3 + 4 / (k - 1))) < 5 * error);
 }
 
-TEST_CASE("itai_rodeh: one round is enough exactly when the greatest draw is alone, by its chance",
-          "[itai_rodeh][cost]") {
+TEST_CASE(
+    "itai_rodeh: one round suffices exactly if the greatest id is unique, as often as predicted",
+    "[itai_rodeh][cost]") {
     const NodeId n = 5;
     const std::int64_t ids = GENERATE(2, 5, 20);
     const std::int64_t trials = seeds(4000);
     std::int64_t first = 0;
     for (std::int64_t seed = 0; seed < trials; ++seed) {
         const Story s = elected(n, Dict{{"ids", ids}}, seeded(seed));
-        // All draw before the first message arrives: what they drew stands in a cluster at 0.5 ms.
+        // All nodes draw before the first message arrives, so a second run that stops at 0.5 ms
+        // shows their first ids.
         Story early("itai_rodeh", n, Dict{{"ids", ids}}, seeded(seed), false);
         early.until(0.5);
         std::int64_t greatest = 0, times = 0;
@@ -94,7 +97,7 @@ TEST_CASE("itai_rodeh: one round is enough exactly when the greatest draw is alo
         REQUIRE((rounds(s) == 1) == (times == 1));
         first += times == 1 ? 1 : 0;
     }
-    double p = 0;  // one of n draws m, all others less
+    double p = 0;  // the probability that one node draws some m and all others draw less
     for (std::int64_t m = 1; m <= ids; ++m) {
         p += n * std::pow(static_cast<double>(m - 1) / static_cast<double>(ids), n - 1) /
              static_cast<double>(ids);
@@ -104,16 +107,17 @@ TEST_CASE("itai_rodeh: one round is enough exactly when the greatest draw is alo
     CHECK(std::abs(static_cast<double>(first) / count - p) < 5 * std::sqrt(p * (1 - p) / count));
 }
 
-TEST_CASE("itai_rodeh: one possible id, and nobody ever leads", "[itai_rodeh][fault]") {
+TEST_CASE("itai_rodeh: with only one possible id, nobody ever leads", "[itai_rodeh][fault]") {
     Story s("itai_rodeh", 4, Dict{{"ids", 1}}, seeded(1), false);
     s.until(10'000);
     CHECK(s.measures().leaderships == 0);
     CHECK(s.in_flight("Election").size() == 4);
-    CHECK(s.whole(1, "memory.round") == 2500 + 1);  // each takes four hops of a millisecond
+    CHECK(s.whole(1, "memory.round") == 2500 + 1);  // each round takes four hops of 1 ms
 }
 
-TEST_CASE("itai_rodeh: a ring larger than believed may have several leaders, a smaller one none",
-          "[itai_rodeh][fault]") {
+TEST_CASE(
+    "itai_rodeh: too small a ring_size may elect several leaders, and too large a one elects none",
+    "[itai_rodeh][fault]") {
     std::int64_t several = 0;
     for (std::int64_t seed = 0; seed < seeds(300); ++seed) {
         Story s("itai_rodeh", 6, Dict{{"ring_size", 3}}, seeded(seed), false);
@@ -129,7 +133,7 @@ TEST_CASE("itai_rodeh: a ring larger than believed may have several leaders, a s
 }
 
 TEST_CASE("itai_rodeh: a node's number decides nothing", "[itai_rodeh]") {
-    // The same words, the same messages: what they do and keep differs in the successor only.
+    // Given the same random numbers and messages, two nodes differ only in their successor.
     for (std::uint64_t key = 1; key <= 50; ++key) {
         ItaiRodehNode a = node_of(1, {}, key);
         ItaiRodehNode b = node_of(4, {{{3, 5, 4, 1, 2}, {}}, 0, 0}, key);
@@ -153,7 +157,7 @@ TEST_CASE("itai_rodeh: a node's number decides nothing", "[itai_rodeh]") {
     }
 }
 
-TEST_CASE("itai_rodeh: nodes, seeds and lives draw apart; the same seed draws the same",
+TEST_CASE("itai_rodeh: random ids differ by node, seed and restart, and repeat for the same seed",
           "[itai_rodeh]") {
     const Value many = Dict{{"ids", 1'000'000'000}};
     const auto id_of = [&](std::int64_t seed, NodeId node, bool second_life) {
@@ -172,7 +176,7 @@ TEST_CASE("itai_rodeh: nodes, seeds and lives draw apart; the same seed draws th
     CHECK(id_of(1, 1, false) != id_of(1, 1, true));
 }
 
-TEST_CASE("itai_rodeh: greater ids are passed on, smaller ones stopped, equal ones marked",
+TEST_CASE("itai_rodeh: greater ids are forwarded, smaller ones discarded and equal ones marked",
           "[itai_rodeh]") {
     ItaiRodehNode node = node_of(2, {{}, 1000, 0});
     const std::int64_t own = drawn(1, 1000);
@@ -181,7 +185,8 @@ TEST_CASE("itai_rodeh: greater ids are passed on, smaller ones stopped, equal on
         node.receive(1, Election{1, own + 1, 2, true});
         CHECK(node.sent<Election>().at(0) == std::pair{NodeId{3}, Election{1, own + 1, 3, true}});
         CHECK(node.state.memory.part == RingPart::passive);
-        node.receive(1, Election{1, own - 1, 4, false});  // it only passes on from now
+        // a passive node forwards even smaller ids
+        node.receive(1, Election{1, own - 1, 4, false});
         CHECK(node.sent<Election>().at(0) == std::pair{NodeId{3}, Election{1, own - 1, 5, false}});
     }
     SECTION("smaller") {
@@ -204,7 +209,7 @@ TEST_CASE("itai_rodeh: greater ids are passed on, smaller ones stopped, equal on
         const std::int64_t again = drawn(2, 1000);
         CHECK(node.sent<Election>().at(0) == std::pair{NodeId{3}, Election{2, again, 1, true}});
         CHECK(again != own);
-        node.receive(1, Election{1, 1000, 3, true});  // of the round before
+        node.receive(1, Election{1, 1000, 3, true});  // an id from the previous round is discarded
         CHECK(node.effects.sends().empty());
     }
     SECTION("its own, unmarked: it leads") {
@@ -220,11 +225,12 @@ TEST_CASE("itai_rodeh: greater ids are passed on, smaller ones stopped, equal on
     SECTION("the announcement tells where the leader is") {
         node.receive(1, Elected{3});
         CHECK(node.sent<Elected>().at(0) == std::pair{NodeId{3}, Elected{4}});
-        CHECK(node.view() == View{Role::follower, 4, 0});  // 4 -> 5 -> 1 -> 2
+        // node 4 is three hops back: 4 -> 5 -> 1 -> 2
+        CHECK(node.view() == View{Role::follower, 4, 0});
     }
 }
 
-TEST_CASE("itai_rodeh: places on the ring are counted back along the order", "[itai_rodeh]") {
+TEST_CASE("itai_rodeh: hops are counted along the configured order", "[itai_rodeh]") {
     const ItaiRodehOptions options{{{3, 1, 5, 2, 4}, {}}, 0, 0};
     CHECK(options.before(5, 0, 5) == 5);
     CHECK(options.before(5, 2, 5) == 3);
@@ -235,7 +241,7 @@ TEST_CASE("itai_rodeh: places on the ring are counted back along the order", "[i
     CHECK(ItaiRodehOptions{}.hops_between(3, 2, 5) == 4);
 }
 
-TEST_CASE("itai_rodeh: nodes that know the leader from the start send nothing", "[itai_rodeh]") {
+TEST_CASE("itai_rodeh: with an initial leader, the nodes send nothing", "[itai_rodeh]") {
     Story s("itai_rodeh", 4, Dict{}, Dict{{"network", network(1)}, {"initial_leader", 2}});
     s.until(100);
     CHECK(s.all_follow(2));

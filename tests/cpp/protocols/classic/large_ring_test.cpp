@@ -1,4 +1,4 @@
-// Rings of very many nodes: the arrangement by seed, and a whole election.
+// Tests of very large rings, which cover the shuffled order and a whole election.
 #include <algorithm>
 #include <cstdint>
 #include <map>
@@ -21,19 +21,20 @@ IdRingOptions shuffled_ring(NodeId nodes, std::int64_t seed) {
     return options;
 }
 
-/// An id travels to the next greater one clockwise, the greatest all the way round: the sum of
-/// these distances, each id looked at twice.
+/// Returns the number of ELECTION messages for an order. Each id travels clockwise to the next
+/// greater id, and the greatest circles the whole ring. A stack sums these distances in linear
+/// time.
 std::int64_t messages_by_order(const Ids& clockwise) {
     const std::size_t n = clockwise.size();
     auto sum = static_cast<std::int64_t>(n);
-    std::vector<std::size_t> under_way;  // positions whose ids met no greater one yet; ids descend
+    std::vector<std::size_t> in_flight;  // the positions of ids that have met no greater id yet
     for (std::size_t at = 0; at < 2 * n; ++at) {
-        while (!under_way.empty() && clockwise[under_way.back()] < clockwise[at % n]) {
-            sum += static_cast<std::int64_t>(at - under_way.back());
-            under_way.pop_back();
+        while (!in_flight.empty() && clockwise[in_flight.back()] < clockwise[at % n]) {
+            sum += static_cast<std::int64_t>(at - in_flight.back());
+            in_flight.pop_back();
         }
         if (at < n) {
-            under_way.push_back(at);
+            in_flight.push_back(at);
         }
     }
     return sum;
@@ -41,7 +42,8 @@ std::int64_t messages_by_order(const Ids& clockwise) {
 
 }  // namespace
 
-TEST_CASE("id_ring: a seed's order holds every node once, the same for ever", "[rings][options]") {
+TEST_CASE("id_ring: a shuffled order contains every node once, and is fixed by its seed",
+          "[rings][options]") {
     Ids order = shuffled_ring(1000, 3).clockwise();
     CHECK(order != ascending(1000));
     CHECK(order != shuffled_ring(1000, 4).clockwise());
@@ -51,7 +53,7 @@ TEST_CASE("id_ring: a seed's order holds every node once, the same for ever", "[
     CHECK(shuffled_ring(1, 1).clockwise() == Ids{1});
 }
 
-TEST_CASE("id_ring: over all seeds each order comes as often as another", "[rings][options]") {
+TEST_CASE("id_ring: all shuffled orders are equally likely", "[rings][options]") {
     std::map<Ids, int> times;
     const int seeds = 6000;
     for (int seed = 1; seed <= seeds; ++seed) {
@@ -62,10 +64,10 @@ TEST_CASE("id_ring: over all seeds each order comes as often as another", "[ring
     for (const auto& [order, count] : times) {
         chi_squared += (count - seeds / 6.0) * (count - seeds / 6.0) / (seeds / 6.0);
     }
-    CHECK(chi_squared < 20.5);  // 5 degrees of freedom: exceeded once in a thousand
+    CHECK(chi_squared < 20.5);  // with 5 degrees of freedom, p = 0.001
 }
 
-TEST_CASE("id_ring: tables say what looking through the lists says", "[rings][options]") {
+TEST_CASE("id_ring: the lookup tables agree with a linear search", "[rings][options]") {
     TwoWayRingOptions slow;
     slow.order = {3, 1, 5, 2, 4};
     slow.initiators = {2, 5};
@@ -86,7 +88,7 @@ TEST_CASE("id_ring: tables say what looking through the lists says", "[rings][op
     CHECK_FALSE(fast.initiates(1));
 }
 
-TEST_CASE("id_ring: an order is given or drawn, not both", "[rings][options][errors]") {
+TEST_CASE("id_ring: `order` and `shuffle` cannot be combined", "[rings][options][errors]") {
     const auto make = [](const Value& options) { return Story("chang_roberts", 3, options); };
     CHECK_THROWS_WITH(make(Dict{{"order", List{1, 3, 2}}, {"shuffle", 1}}),
                       contains("shuffle=1: must be 0 when `order` is given"));
@@ -94,7 +96,7 @@ TEST_CASE("id_ring: an order is given or drawn, not both", "[rings][options][err
     CHECK(make(Dict{{"shuffle", 5}})->options().find("order")->to_json() == "[]");
 }
 
-TEST_CASE("chang_roberts: a large ring in random order takes exactly the messages of its order",
+TEST_CASE("chang_roberts: a large shuffled ring sends exactly the messages that its order predicts",
           "[chang_roberts][cost][scale]") {
     const auto n = static_cast<NodeId>(seeds(100'000));
     const std::int64_t seed = GENERATE(1, 2);
@@ -106,7 +108,8 @@ TEST_CASE("chang_roberts: a large ring in random order takes exactly the message
     CHECK(s.sent("Election") == expected);
     CHECK(s.delivered("Election") == expected);
     CHECK(s.sent("Elected") == 1);
-    double mean = 0;  // n H_n; the spread over all orders is about 0.6 n
+    // The mean is n * H_n, and the standard deviation over all orders is about 0.6 n.
+    double mean = 0;
     for (NodeId k = 1; k <= n; ++k) {
         mean += static_cast<double>(n) / k;
     }
@@ -117,7 +120,8 @@ TEST_CASE("chang_roberts: a large ring in random order takes exactly the message
     CHECK(s.violations() == 0);
 }
 
-TEST_CASE("chang_roberts: a large ring keeps no trace and no history", "[chang_roberts][errors]") {
+TEST_CASE("chang_roberts: a ring of more than 10000 nodes cannot record a trace",
+          "[chang_roberts][errors]") {
     CHECK_THROWS_WITH(Story("chang_roberts", 10'001, Dict{}, Dict{}, true),
                       contains("record=True: must be False with more than 10000 nodes"));
     CHECK(Story("chang_roberts", 10'001, Dict{}, Dict{}, false)->members() == 10'001);

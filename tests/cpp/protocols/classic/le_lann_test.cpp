@@ -23,7 +23,7 @@ std::vector<NodeId> ascending(NodeId count) {
     return ids;
 }
 
-/// A whole election: nothing is in flight at its end.
+/// Runs an election until no message is in flight.
 Story elected(const std::vector<NodeId>& order, const std::vector<NodeId>& initiators = {},
               const Value& config = Dict{{"network", network(1)}}) {
     Story s("le_lann", static_cast<NodeId>(order.size()),
@@ -43,7 +43,7 @@ void all_agree_for_n_squared(const Story& s, NodeId n) {
 
 }  // namespace
 
-TEST_CASE("le_lann: exactly n^2 messages in every order, and the greatest id leads",
+TEST_CASE("le_lann: every order takes exactly n^2 messages, and the greatest id leads",
           "[le_lann][cost]") {
     const NodeId n = GENERATE(2u, 3u, 4u, 5u, 6u);
     auto order = ascending(n);
@@ -53,7 +53,7 @@ TEST_CASE("le_lann: exactly n^2 messages in every order, and the greatest id lea
     } while (std::ranges::next_permutation(order).found);
 }
 
-TEST_CASE("le_lann: exactly n^2 messages whoever begins", "[le_lann][cost]") {
+TEST_CASE("le_lann: every set of initiators takes exactly n^2 messages", "[le_lann][cost]") {
     for (NodeId n = 2; n <= 4; ++n) {
         auto order = ascending(n);
         do {
@@ -71,7 +71,7 @@ TEST_CASE("le_lann: exactly n^2 messages whoever begins", "[le_lann][cost]") {
     }
 }
 
-TEST_CASE("le_lann: messages may overtake one another and take any time", "[le_lann][fault]") {
+TEST_CASE("le_lann: the election tolerates any delay and reordering", "[le_lann][fault]") {
     for (std::int64_t seed = 0; seed < seeds(600); ++seed) {
         const auto n = static_cast<NodeId>(2 + seed % 9);
         auto order = ascending(n);
@@ -88,7 +88,7 @@ TEST_CASE("le_lann: messages may overtake one another and take any time", "[le_l
     }
 }
 
-TEST_CASE("le_lann: a copy of a message is a message more, and no id is counted twice",
+TEST_CASE("le_lann: duplicates cost extra messages, but no id is counted twice",
           "[le_lann][fault]") {
     for (std::int64_t seed = 0; seed < seeds(200); ++seed) {
         CAPTURE(seed);
@@ -107,10 +107,10 @@ TEST_CASE("le_lann: a ring of one leads without a message", "[le_lann]") {
     CHECK(s.sent("Election") == 0);
 }
 
-TEST_CASE("le_lann: a lost id leaves those undecided that it did not reach, and misleads nobody",
+TEST_CASE("le_lann: a lost id leaves the nodes behind it undecided, but misleads none",
           "[le_lann][fault]") {
     const NodeId n = 5;
-    // The links 1 -> 2 -> ... -> 5 -> 1 carry n messages each; any one of them is lost.
+    // Each of the n links carries n messages. The loop drops each of them in a run of its own.
     for (std::int64_t lost = 0; lost < n * n; ++lost) {
         Story s("le_lann", n, Dict{}, Dict{{"network", network(1)}}, false);
         s.until(0.5);
@@ -139,7 +139,8 @@ TEST_CASE("le_lann: a lost id leaves those undecided that it did not reach, and 
     }
 }
 
-TEST_CASE("le_lann: a node that an id reaches first sends its own before it", "[le_lann]") {
+TEST_CASE("le_lann: a node that is woken by an id sends its own id before it forwards that one",
+          "[le_lann]") {
     LeLannNode node(2, 3, {{3, 1, 2}, {1}});
     node.start();
     CHECK(node.sent<LeLann::Election>().empty());
@@ -157,7 +158,8 @@ TEST_CASE("le_lann: a node that an id reaches first sends its own before it", "[
     CHECK(node.view() == View{Role::follower, 3, 0});
 }
 
-TEST_CASE("le_lann: a node that comes back asks again, and nobody answers", "[le_lann][fault]") {
+TEST_CASE("le_lann: a restarted node sends its id again, but never learns the leader",
+          "[le_lann][fault]") {
     Story s = elected({1, 2, 3});
     s.crash(2);
     s.restart(2);
@@ -168,7 +170,8 @@ TEST_CASE("le_lann: a node that comes back asks again, and nobody answers", "[le
     CHECK(s.leader() == 3);
 }
 
-TEST_CASE("le_lann: an order must be a permutation, initiators nodes", "[le_lann][errors]") {
+TEST_CASE("le_lann: `order` must be a permutation, and `initiators` must be distinct nodes",
+          "[le_lann][errors]") {
     const auto check = [](const Value& options) {
         return find_protocol("le_lann").check_options(options, 3);
     };
@@ -187,7 +190,7 @@ TEST_CASE("le_lann: an order must be a permutation, initiators nodes", "[le_lann
     CHECK_NOTHROW(check(Dict{{"order", List{2, 3, 1}}, {"initiators", List{3}}}));
 }
 
-TEST_CASE("le_lann: a node that knows the leader from the start passes an id on and adds none",
+TEST_CASE("le_lann: with an initial leader, a node forwards an id without sending its own",
           "[le_lann]") {
     Story s("le_lann", 4, Dict{}, Dict{{"network", network(1)}, {"initial_leader", 4}});
     s.until(100);

@@ -22,8 +22,9 @@ std::int64_t cost(const char* name, const Ids& order, const Ids& initiators = {}
         .sent("Election");
 }
 
-/// Phases of two active ids or more as Dolev, Klawe and Rodeh count them, taken by all at once:
-/// an id goes on that is greater than the one before it and the one behind it.
+/// Returns the number of phases with at least two active ids, by simulating Dolev, Klawe and
+/// Rodeh's algorithm synchronously. An id survives if it is greater than both of its active
+/// neighbours.
 std::int64_t phases(Ids active) {
     std::int64_t count = 0;
     for (; active.size() > 1; ++count) {
@@ -38,7 +39,8 @@ std::int64_t phases(Ids active) {
     return count;
 }
 
-/// Phases of the improved variant, the last one included, taken by all at once.
+/// Returns the improved variant's number of phases, including the last, by simulating it
+/// synchronously.
 std::int64_t improved_phases(Ids active) {
     std::int64_t count = 1;
     for (; active.size() > 1; ++count) {
@@ -54,7 +56,7 @@ std::int64_t improved_phases(Ids active) {
     return count;
 }
 
-/// The greatest p with Fibonacci(p + 1) <= n.
+/// Returns the greatest p with Fibonacci(p + 1) <= n.
 std::int64_t fibonacci_phases(std::int64_t n) {
     std::int64_t p = 1, here = 1, next = 2;  // Fibonacci(2), Fibonacci(3)
     while (next <= n) {
@@ -76,7 +78,7 @@ PetersonNode node_of(const char* name, NodeId self, NodeId members) {
 
 }  // namespace
 
-TEST_CASE("peterson: Dolev, Klawe and Rodeh's costs exactly 2n a phase and n, in every order",
+TEST_CASE("peterson: Dolev, Klawe and Rodeh's variant sends exactly 2n messages a phase, plus n",
           "[peterson][cost]") {
     const NodeId most = seeds(40) > 20 ? 7 : 5;
     for (NodeId n = 2; n <= most; ++n) {
@@ -87,11 +89,11 @@ TEST_CASE("peterson: Dolev, Klawe and Rodeh's costs exactly 2n a phase and n, in
             greatest = std::max(greatest, messages);
         });
         CAPTURE(n);
-        CHECK(greatest == 2 * n * floor_lg(n) + n);  // the bound is reached
+        CHECK(greatest == 2 * n * floor_lg(n) + n);  // some order reaches the bound
     }
 }
 
-TEST_CASE("peterson: Peterson's costs at most as much, and at least a phase less, in every order",
+TEST_CASE("peterson: Peterson's variant costs at most as much, and saves at most about one phase",
           "[peterson][cost]") {
     const NodeId most = seeds(40) > 20 ? 7 : 5;
     for (NodeId n = 2; n <= most; ++n) {
@@ -103,7 +105,7 @@ TEST_CASE("peterson: Peterson's costs at most as much, and at least a phase less
     }
 }
 
-TEST_CASE("peterson: the improved one costs exactly n a phase, of as many as Fibonacci allows",
+TEST_CASE("peterson: the improved variant sends n messages a phase, within the Fibonacci bound",
           "[peterson][cost]") {
     const NodeId most = seeds(40) > 20 ? 8 : 5;
     for (NodeId n = 2; n <= most; ++n) {
@@ -117,7 +119,7 @@ TEST_CASE("peterson: the improved one costs exactly n a phase, of as many as Fib
         if (n <= 7) {
             each_order(n, one);
             CAPTURE(n);
-            CHECK(greatest == n * fibonacci_phases(n));  // as many phases as that are needed
+            CHECK(greatest == n * fibonacci_phases(n));  // some order reaches the bound
         } else {
             for (std::int64_t seed = 0; seed < seeds(400); ++seed) {
                 one(shuffled(n, seed));
@@ -130,7 +132,8 @@ TEST_CASE("peterson: the improved one costs exactly n a phase, of as many as Fib
     CHECK(fibonacci_phases(8) == 5);
 }
 
-TEST_CASE("peterson: the greatest id wins in every variant, whoever begins", "[peterson][cost]") {
+TEST_CASE("peterson: the greatest id wins in every variant, for any initiators",
+          "[peterson][cost]") {
     const std::string name = GENERATE("peterson", "peterson_improved", "dolev_klawe_rodeh");
     CAPTURE(name);
     CHECK(cost(name.c_str(), {1}) == 0);
@@ -149,7 +152,7 @@ TEST_CASE("peterson: the greatest id wins in every variant, whoever begins", "[p
     }
 }
 
-TEST_CASE("peterson: with any delay on links that keep the order, the same leader and the bounds",
+TEST_CASE("peterson: on FIFO links, delays change neither the leader nor the bounds",
           "[peterson][fault]") {
     const std::string name = GENERATE("peterson", "peterson_improved", "dolev_klawe_rodeh");
     for (std::int64_t seed = 0; seed < seeds(1000); ++seed) {
@@ -167,11 +170,10 @@ TEST_CASE("peterson: with any delay on links that keep the order, the same leade
     }
 }
 
-TEST_CASE("peterson: where messages overtake one another, a wrong node leads",
-          "[peterson][fault]") {
+TEST_CASE("peterson: reordered messages can elect the wrong node", "[peterson][fault]") {
     const std::string name = GENERATE("peterson", "peterson_improved", "dolev_klawe_rodeh");
     std::int64_t right = 0, wrong = 0, endless = 0;
-    for (std::int64_t seed = 0; seed < 500; ++seed) {  // few go wrong
+    for (std::int64_t seed = 0; seed < 500; ++seed) {  // many seeds, because few runs go wrong
         const auto n = static_cast<NodeId>(2 + seed % 8);
         Story s("peterson", n, ring(shuffled(n, seed), {}, variant(name.c_str())),
                 any_delay(seed, false), false);
@@ -184,11 +186,11 @@ TEST_CASE("peterson: where messages overtake one another, a wrong node leads",
     CHECK(right > 0);
     CHECK(wrong > 0);
     if (name == "peterson") {
-        CHECK(endless == 0);  // at the latest an id ends at its owner
+        CHECK(endless == 0);  // every id stops at its owner at the latest
     }
 }
 
-TEST_CASE("peterson: a node tells the greater id, Dolev, Klawe and Rodeh's its neighbour's",
+TEST_CASE("peterson: the second message is the greater id, or in Dolev's variant the neighbour's",
           "[peterson]") {
     PetersonNode greater = node_of("peterson", 3, 5);
     PetersonNode neighbours = node_of("dolev_klawe_rodeh", 3, 5);
@@ -230,7 +232,7 @@ TEST_CASE("peterson: a node takes its neighbour's id if that is a local maximum,
     }
 }
 
-TEST_CASE("peterson: the improved one keeps greater ids in odd phases and takes them in even ones",
+TEST_CASE("peterson: the improved variant keeps the greater id in odd phases and adopts it in even",
           "[peterson]") {
     PetersonNode node = node_of("peterson_improved", 3, 6);
     node.start();
@@ -253,13 +255,14 @@ TEST_CASE("peterson: the improved one keeps greater ids in odd phases and takes 
     }
 }
 
-TEST_CASE("peterson: an own id that is back proves it, but in Dolev, Klawe and Rodeh's the last's",
-          "[peterson]") {
+TEST_CASE(
+    "peterson: an id wins on returning to its owner, or in Dolev's variant to the last active node",
+    "[peterson]") {
     SECTION("also while passive") {
         PetersonNode node = node_of("peterson", 5, 5);
         node.start();
         node.receive(4, Election{1});
-        node.receive(4, Election{1});  // gives up: node 1 stands for its id now
+        node.receive(4, Election{1});  // the node gives up, and node 1 now competes with id 5
         CHECK(node.state.memory.part == RingPart::passive);
         node.receive(4, Election{5});
         CHECK(node.sent<Elected>().at(0) == std::pair{NodeId{1}, Elected{5}});
@@ -272,7 +275,7 @@ TEST_CASE("peterson: an own id that is back proves it, but in Dolev, Klawe and R
     SECTION("whoever is the last announces it, and another may lead") {
         PetersonNode node = node_of("dolev_klawe_rodeh", 2, 5);
         node.start();
-        node.receive(1, Election{2});  // in the place of its own: it still has id 2 itself
+        node.receive(1, Election{2});  // its temporary id, which is still its own, returns
         CHECK(node.sent<Elected>().size() == 1);
         PetersonNode other = node_of("dolev_klawe_rodeh", 1, 5);
         other.start();
@@ -304,8 +307,7 @@ TEST_CASE("peterson: an unknown variant is refused", "[peterson][errors]") {
                       contains("order=[1]"));
 }
 
-TEST_CASE("peterson: who knows a leader and did not announce it passes a new one's name on",
-          "[peterson]") {
+TEST_CASE("peterson: a follower forwards the announcement of a new leader", "[peterson]") {
     PetersonNode node = node_of("peterson", 3, 5);
     node.initial_leader = 2;
     node.start();
@@ -314,7 +316,7 @@ TEST_CASE("peterson: who knows a leader and did not announce it passes a new one
     CHECK(node.view() == View{Role::follower, 5, 0});
 }
 
-TEST_CASE("peterson: nodes that know the leader from the start send nothing", "[peterson]") {
+TEST_CASE("peterson: with an initial leader, the nodes send nothing", "[peterson]") {
     Story s("peterson", 4, Dict{}, Dict{{"network", network(1)}, {"initial_leader", 2}});
     s.until(100);
     CHECK(s.all_follow(2));
@@ -322,7 +324,7 @@ TEST_CASE("peterson: nodes that know the leader from the start send nothing", "[
     s.crash(1);
     s.restart(1);
     s.for_ms(100);
-    CHECK(s.role(1) == Role::candidate);  // node 2 leads, and stops its id
+    CHECK(s.role(1) == Role::candidate);  // the leader, node 2, discards node 1's id
     CHECK(s.in_flight().empty());
     CHECK(s.leader() == 2);
 }

@@ -33,7 +33,7 @@ TEST_CASE("ring: worked example, A -> B -> C -> A: C fails, A starts: the list i
     s.crash(3);
     s.fire(1, "leader");
     s.until(12);
-    // B has added itself; it waits for C's acknowledgement in vain, and skips it.
+    // B has added itself to the list. It waits in vain for C's acknowledgement, and then skips C.
     CHECK(s.field(2, "memory.target") == Value(3));
     s.until(47);
     const auto back = s.in_flight("Election");
@@ -42,14 +42,13 @@ TEST_CASE("ring: worked example, A -> B -> C -> A: C fails, A starts: the list i
     CHECK(*back[0].fields.find("visited") == nodes({1, 2}));
     s.until(200);
     CHECK(s.all_follow(2));
-    CHECK(rounds(s) == 4);  // two live nodes, twice round
+    CHECK(rounds(s) == 4);  // two trips around the ring of two live nodes
 }
 
-TEST_CASE("ring: 2 x live messages are delivered for one initiator, whoever starts",
-          "[ring][cost]") {
+TEST_CASE("ring: any single initiator causes two deliveries per live node", "[ring][cost]") {
     const NodeId n = GENERATE(3u, 4u, 5u, 6u, 7u, 8u, 9u, 10u);
     for (NodeId initiator = 1; initiator <= n; ++initiator) {
-        for (NodeId dead = 0; dead <= n; ++dead) {  // 0: all are alive
+        for (NodeId dead = 0; dead <= n; ++dead) {  // 0 means that no node is dead
             if (dead == initiator) {
                 continue;
             }
@@ -57,7 +56,8 @@ TEST_CASE("ring: 2 x live messages are delivered for one initiator, whoever star
             if (dead != 0) {
                 s.crash(dead);
             }
-            if (initiator == n) {  // a leader has no timer for its own silence: it comes back
+            // The leader has no timer for its own silence, so a restart makes it the initiator.
+            if (initiator == n) {
                 s.crash(n);
                 s.restart(n);
             } else {
@@ -101,7 +101,8 @@ TEST_CASE("ring: no orphan message circulates forever when its initiator dies",
         s.fire(initiator, "leader");
         s.for_ms(200 * open_unit(stream.word(1)));
         s.crash(initiator);
-        // Two rounds, a skip in each, a lost list replaced after its time-out, two more rounds.
+        // Allow for two trips with one skip each, the round timeout of a lost list, and two more
+        // trips.
         s.for_ms(2 * (n * 10 + 40) + 600 + 2 * (n * 10 + 40));
         CAPTURE(seed, n, initiator);
         REQUIRE(circulating(s) == 0);
@@ -142,24 +143,25 @@ TEST_CASE("ring: a node that is alone leads itself", "[ring]") {
     CHECK(s.all_follow(1));
 }
 
-TEST_CASE("ring: large rings elect with a third of their nodes dead, without a storm",
+TEST_CASE("ring: large rings elect a leader with a third of their nodes dead, at bounded cost",
           "[ring][liveness][cost]") {
     const NodeId n = GENERATE(20u, 50u, 100u);
-    // A round of the largest takes longer than 200 ms, and who leads is told within one only.
+    // A trip around the largest ring takes more than 200 ms, and the winner learns its victory only
+    // within one trip.
     const double leader_timeout = n == 100 ? 4000 : 200;
     Story s("ring", n, Dict{{"leader_timeout_ms", leader_timeout}}, Dict{{"seed", 5}}, false);
     s.until(3000);
     const std::int64_t all = n;
     CAPTURE(n);
     REQUIRE(s.all_follow(n));
-    CHECK(rounds(s) == 2 * all * all);  // everybody is an initiator at a cold start
+    CHECK(rounds(s) == 2 * all * all);  // at a cold start, every node is an initiator
     CHECK(s.sent("Ack") == 2 * all * all);
     for (NodeId node = 2; node <= n / 3; ++node) {
         s.crash(node);
     }
     s.crash(n);
     const NodeId live = n - n / 3, dead = n / 3;
-    // The bound of the documentation, as no election is under way.
+    // The documented bound applies, because no election is running.
     REQUIRE(s.until_agreement(leader_timeout + 10 + 2 * (live * 10 + dead * 40)));
     s.for_ms(10'000);
     REQUIRE(s.all_follow(n - 1));
@@ -167,7 +169,8 @@ TEST_CASE("ring: large rings elect with a third of their nodes dead, without a s
     CHECK(rounds(s) <= 2 * all * all + 2 * std::int64_t{live} * live + 4 * all * live);
 }
 
-TEST_CASE("ring: skips dead successors, and tries the next one again later", "[ring]") {
+TEST_CASE("ring: a node skips a dead successor, and tries it again with the next message",
+          "[ring]") {
     RingNode node(2, 5);
     node.initial_leader = 5;
     node.start();
@@ -183,12 +186,14 @@ TEST_CASE("ring: skips dead successors, and tries the next one again later", "[r
     node.receive(1, Ring::Election{IdList{4, 5, 1}, 8});
     CHECK(node.sent<Ring::Ack>().size() == 1);
     REQUIRE(node.sent<Ring::Election>().size() == 1);
-    CHECK(node.sent<Ring::Election>()[0].first == 3);  // it may be back
+    // node 3 is tried again, because it may be back
+    CHECK(node.sent<Ring::Election>()[0].first == 3);
     CHECK(node.sent<Ring::Election>()[0].second.visited == IdList{4, 5, 1, 2});
 }
 
-TEST_CASE("ring: heartbeats count if they are the leader's or a higher node's, in no election",
-          "[ring]") {
+TEST_CASE(
+    "ring: outside an election, heartbeats count if they come from the leader or a higher node",
+    "[ring]") {
     RingNode node(2, 5);
     node.initial_leader = 4;
     node.start();
@@ -205,8 +210,9 @@ TEST_CASE("ring: heartbeats count if they are the leader's or a higher node's, i
     CHECK(node.view().role == Role::candidate);
 }
 
-TEST_CASE("ring: a leader that a list reaches is silent, and waits for each acknowledgement",
-          "[ring]") {
+TEST_CASE(
+    "ring: a leader that receives a list stops its heartbeats, and awaits each acknowledgement",
+    "[ring]") {
     RingNode node(5, 5);
     node.initial_leader = 5;
     node.start();
@@ -225,7 +231,8 @@ TEST_CASE("ring: the list of an initiator that died is finished without it", "[r
     RingNode node(1, 5);
     node.initial_leader = 5;
     node.start();
-    node.receive(4, Ring::Election{IdList{5, 1, 2, 3, 4}, 7});  // node 5 was skipped: it is gone
+    // The list returns to node 1, so its initiator, node 5, was skipped and is dead.
+    node.receive(4, Ring::Election{IdList{5, 1, 2, 3, 4}, 7});
     REQUIRE(node.sent<Ring::Coordinator>().size() == 1);
     CHECK(node.sent<Ring::Coordinator>()[0].second.leader == 4);
     CHECK(node.sent<Ring::Election>().empty());
@@ -233,13 +240,14 @@ TEST_CASE("ring: the list of an initiator that died is finished without it", "[r
 
     RingNode initiator(5, 5);
     initiator.start();
-    initiator.receive(4, Ring::Election{IdList{5, 1, 2, 3, 4}, 7});  // its own list is back
+    // the initiator's own list returns
+    initiator.receive(4, Ring::Election{IdList{5, 1, 2, 3, 4}, 7});
     REQUIRE(initiator.sent<Ring::Coordinator>().size() == 1);
     CHECK(initiator.sent<Ring::Coordinator>()[0].second.leader == 5);
     CHECK(initiator.view().leads());
 }
 
-TEST_CASE("ring: an announcement that has been all round ends there", "[ring]") {
+TEST_CASE("ring: an announcement stops after it has circled the ring", "[ring]") {
     RingNode node(2, 3);
     node.start();
     node.receive(1, Ring::Coordinator{3, IdList{1}, 5});

@@ -23,7 +23,7 @@ PaxosNode member(NodeId self, NodeId count = 3, MultiPaxosOptions options = {}) 
     return node;
 }
 
-/// Node 1 of three leads ballot (1, 1).
+/// Returns node 1 of three as the leader of ballot (1, 1).
 PaxosNode leader() {
     PaxosNode node = member(1);
     node.expire(P::Timer::patience);
@@ -44,7 +44,7 @@ Value propose(NodeId node, std::int64_t value) {
     return Dict{{"action", "command"}, {"node", node}, {"command", "Propose"}, {"fields", fields}};
 }
 
-/// What a node holds in its slots; none: a no-op.
+/// Returns the values in a node's slots, with null for a no-op.
 Value values(const Story& s, NodeId node) {
     List list;
     const Value accepted = s.field(node, "disk.accepted");
@@ -56,7 +56,7 @@ Value values(const Story& s, NodeId node) {
 
 constexpr double delay = 10;  // the default link's largest one-way delay [ms]
 
-/// docs/protocols/multi_paxos.md, "How long after a crash".
+/// The bounds are derived in docs/protocols/multi_paxos.md, "How long after a crash".
 double longest_patience(const leader_crash::Crash& crash, bool ranked) {
     return ranked ? 150 + 30.0 * (leader_crash::highest_live(crash.story) - 1) : 300;
 }
@@ -71,8 +71,9 @@ double bound(const leader_crash::Crash& crash, bool ranked) {
 
 // --- election ------------------------------------------------------------------------------------
 
-TEST_CASE("multi_paxos: a promise is for the highest ballot, durable, and reports every slot",
-          "[multi_paxos][safety]") {
+TEST_CASE(
+    "multi_paxos: an acceptor promises only the highest ballot, persists it and reports every slot",
+    "[multi_paxos][safety]") {
     PaxosNode node = member(1);
     node.receive(2, P::Accept{{1, 2}, 2, 22});  // slot 1 is still unknown
     CHECK(only(node, 2, P::AcceptReply{{1, 2}, 2}));
@@ -83,14 +84,14 @@ TEST_CASE("multi_paxos: a promise is for the highest ballot, durable, and report
     CHECK(only(node, 3, P::Promise{{2, 3}, held}));
     CHECK(node.effects.persists());
     CHECK(node.sets(P::Timer::patience));
-    CHECK(node.view() == View{Role::follower, no_node, 2003});  // nobody leads that ballot yet
-    node.receive(3, P::Prepare{{2, 3}});                        // its answer was lost
+    CHECK(node.view() == View{Role::follower, no_node, 2003});  // that ballot has no leader yet
+    node.receive(3, P::Prepare{{2, 3}});  // a retry, as if the promise had been lost
     CHECK(only(node, 3, P::Promise{{2, 3}, held}));
     CHECK_FALSE(node.effects.persists());
     CHECK_FALSE(node.sets(P::Timer::patience));
     node.receive(2, P::Prepare{{2, 2}});
     CHECK(only(node, 2, P::Nack{{2, 2}, {2, 3}}));
-    CHECK_FALSE(node.sets(P::Timer::patience));  // a refused candidate keeps nobody quiet
+    CHECK_FALSE(node.sets(P::Timer::patience));  // a refused Prepare does not reset the timeout
     node.receive(2, P::Accept{{1, 2}, 1, 11});
     CHECK(only(node, 2, P::Nack{{1, 2}, {2, 3}}));
     node.receive(2, P::Heartbeat{{1, 2}, 2, 0});
@@ -113,12 +114,13 @@ TEST_CASE(
     node.receive(2, P::Promise{{1, 4}, {}});
     CHECK(node.view().role == Role::candidate);
     node.expire(P::Timer::patience);
-    node.receive(3, P::Promise{{1, 4}, {}});  // of the old ballot
+    node.receive(3, P::Promise{{1, 4}, {}});  // a promise for the old ballot
     node.receive(2, P::Promise{{2, 4}, {}});
     CHECK(node.view().role == Role::candidate);
     node.receive(1, P::Promise{{2, 4}, {}});
     CHECK(node.view() == View{Role::leader, 4, 2004});
-    CHECK(only(node, no_node, P::Heartbeat{{2, 4}, 0, 0}));  // at once
+    // the first heartbeat is sent immediately
+    CHECK(only(node, no_node, P::Heartbeat{{2, 4}, 0, 0}));
     CHECK(node.sets(P::Timer::heartbeat));
     CHECK(node.cancels(P::Timer::patience));
 }
@@ -133,16 +135,18 @@ TEST_CASE("multi_paxos: a new leader proposes again what phase 1 found, and no-o
     node.receive(2, P::Promise{ballot, {{}, {}, {{1, 5}, 35}, {{1, 5}, 45}}});
     const auto accepts = node.sent<P::Accept>();
     REQUIRE(accepts.size() == 4);
-    CHECK(accepts[0].second == P::Accept{ballot, 1, 21});  // its own acceptor's was higher
+    CHECK(accepts[0].second == P::Accept{ballot, 1, 21});  // its own acceptor had the higher ballot
     CHECK(accepts[1].second == P::Accept{ballot, 2, std::nullopt});
-    CHECK(accepts[2].second == P::Accept{ballot, 3, 22});  // the higher ballot of the two
+    // the higher of the two reported ballots wins
+    CHECK(accepts[2].second == P::Accept{ballot, 3, 22});
     CHECK(accepts[3].second == P::Accept{ballot, 4, 45});
     CHECK(node.effects.persists());
     CHECK(node.sent<P::Heartbeat>()[0].second == P::Heartbeat{ballot, 4, 0});
 }
 
-TEST_CASE("multi_paxos: candidates and leaders give way to a higher ballot, and go above it next",
-          "[multi_paxos][safety]") {
+TEST_CASE(
+    "multi_paxos: candidates and leaders yield to a higher ballot, and next run with a higher one",
+    "[multi_paxos][safety]") {
     PaxosNode node = leader();
     const int how = GENERATE(0, 1, 2, 3);
     if (how == 0) {
@@ -158,12 +162,12 @@ TEST_CASE("multi_paxos: candidates and leaders give way to a higher ballot, and 
         node.receive(2, P::Nack{{1, 1}, {5, 3}});
         CHECK(node.view() == View{Role::follower, no_node, 1001});
         node.receive(2, P::Nack{{1, 1}, {5, 3}});
-        CHECK_FALSE(node.sets(P::Timer::patience));  // it gave way already
+        CHECK_FALSE(node.sets(P::Timer::patience));  // the node has already stepped down
     }
     const Ballot known = how == 0 ? Ballot{1, 3} : Ballot{5, 3};
     node.expire(P::Timer::patience);
     CHECK(only(node, no_node, P::Prepare{{known.round + 1, 1}}));
-    node.receive(2, P::Nack{{1, 1}, {1, 2}});  // about an old ballot of its own
+    node.receive(2, P::Nack{{1, 1}, {1, 2}});  // a Nack for one of its old ballots is ignored
     CHECK(node.view().role == Role::candidate);
     node.receive(3, P::Prepare{{9, 3}});
     CHECK(node.view() == View{Role::follower, no_node, 9003});
@@ -209,8 +213,8 @@ TEST_CASE("multi_paxos: a slot is chosen by a majority under the leader's ballot
     node.receive(2, P::AcceptReply{{1, 1}, 1});
     node.receive(4, P::AcceptReply{{1, 1}, 2});
     node.receive(5, P::AcceptReply{{1, 1}, 2});
-    node.receive(3, P::AcceptReply{{0, 1}, 1});  // under an earlier ballot
-    CHECK(node.state.memory.chosen == 0);        // slot 2 is chosen, and waits for slot 1
+    node.receive(3, P::AcceptReply{{0, 1}, 1});  // a reply for an earlier ballot
+    CHECK(node.state.memory.chosen == 0);        // slot 2 has a majority, but slot 1 does not yet
     node.receive(3, P::AcceptReply{{1, 1}, 1});
     CHECK(node.state.memory.chosen == 2);
     node.expire(P::Timer::heartbeat);
@@ -218,13 +222,13 @@ TEST_CASE("multi_paxos: a slot is chosen by a majority under the leader's ballot
 }
 
 TEST_CASE(
-    "multi_paxos: a follower knows as chosen what it holds of the leader's ballot, and asks for "
-    "the rest",
+    "multi_paxos: a follower learns only slots of the leader's ballot, and asks for missing ones",
     "[multi_paxos][safety]") {
     PaxosNode node = member(2);
     node.receive(1, P::Accept{{1, 1}, 1, 7});
     node.receive(1, P::Accept{{1, 1}, 2, 8});
-    node.receive(3, P::Heartbeat{{2, 3}, 3, 2});  // it holds these slots of an older ballot
+    // the node holds slots 1 and 2 only from an older ballot
+    node.receive(3, P::Heartbeat{{2, 3}, 3, 2});
     CHECK(only(node, 3, P::Missing{{2, 3}, 0}));
     CHECK(node.state.memory.chosen == 0);
     node.receive(3, P::Accept{{2, 3}, 1, 7});
@@ -264,7 +268,7 @@ TEST_CASE("multi_paxos: a chosen value outlives its leader, and a gap becomes a 
     s.act(propose(1, 72));
     for (const PendingEvent& accept : s.in_flight("Accept")) {
         if (*accept.fields.find("slot") == Value(1)) {
-            s.touch("drop", accept.message);  // nobody else hears of slot 1
+            s.touch("drop", accept.message);  // no other node learns of slot 1
         }
     }
     s.until(25);
@@ -283,7 +287,7 @@ TEST_CASE("multi_paxos: a chosen value outlives its leader, and a gap becomes a 
     CHECK(s.violations() == 0);
 }
 
-TEST_CASE("multi_paxos: one value per slot and one order, whatever is lost",
+TEST_CASE("multi_paxos: every slot has one value despite loss, crashes and partitions",
           "[multi_paxos][safety][fault]") {
     std::int64_t max_chosen = 0;
     for (std::int64_t seed = 0; seed < seeds(150); ++seed) {
@@ -343,7 +347,7 @@ TEST_CASE("multi_paxos: an acceptor that loses its disk lets a slot have two val
     }
 }
 
-TEST_CASE("multi_paxos: 'one value per slot' reads what acceptors ever accepted",
+TEST_CASE("multi_paxos: 'one value per slot' checks every proposal that acceptors ever accepted",
           "[multi_paxos][safety][properties]") {
     const auto holds = [](const std::vector<State<P>>& states) {
         const std::vector<View> views(states.size());
@@ -363,7 +367,8 @@ TEST_CASE("multi_paxos: 'one value per slot' reads what acceptors ever accepted"
     CHECK(holds({node({one}), node({other}), node({other})}));
     CHECK(holds({node({one}), node({one, again}), node({again})}));
     CHECK_FALSE(holds({node({one}), node({one, other}), node({other})}));
-    CHECK_FALSE(holds({node({one, other}), node({one, other}), node({})}));  // nobody holds 71 now
+    // A violation, although every acceptor has since replaced the value 71.
+    CHECK_FALSE(holds({node({one, other}), node({one, other}), node({})}));
     std::vector<State<P>> known{node({one}), node({other}), node({other})};
     known[0].memory.chosen = 1;
     CHECK_FALSE(holds(known));
@@ -371,7 +376,7 @@ TEST_CASE("multi_paxos: 'one value per slot' reads what acceptors ever accepted"
 
 // --- clusters ------------------------------------------------------------------------------------
 
-TEST_CASE("multi_paxos: a clean election costs 2(n-1) messages and n-1 heartbeats, whoever stands",
+TEST_CASE("multi_paxos: an uncontested election costs 2(n-1) messages and n-1 heartbeats",
           "[multi_paxos][cost]") {
     const NodeId n = GENERATE(2u, 3u, 4u, 5u, 6u, 7u, 8u, 9u);
     for (NodeId candidate = 1; candidate <= n; ++candidate) {
@@ -392,8 +397,9 @@ TEST_CASE("multi_paxos: a clean election costs 2(n-1) messages and n-1 heartbeat
     }
 }
 
-TEST_CASE("multi_paxos: of two that stand at once the higher ballot wins, without another round",
-          "[multi_paxos][liveness]") {
+TEST_CASE(
+    "multi_paxos: of two simultaneous candidates, the higher ballot wins without another round",
+    "[multi_paxos][liveness]") {
     for (std::int64_t seed = 0; seed < seeds(300); ++seed) {
         Story s("multi_paxos", 5, Dict{{"failure_timeout_ms", List{5000, 9000}}},
                 Dict{{"seed", seed}}, false);
@@ -408,7 +414,7 @@ TEST_CASE("multi_paxos: of two that stand at once the higher ballot wins, withou
     }
 }
 
-TEST_CASE("multi_paxos: with ranked patience the lowest live node leads, in the time it says",
+TEST_CASE("multi_paxos: with ranked patience, the lowest live node leads at the predicted time",
           "[multi_paxos][liveness]") {
     Story s("multi_paxos", 5, Dict{{"patience", "ranked"}}, Dict{{"network", network(10)}});
     s.until(150 + 2 * 10);
@@ -424,14 +430,14 @@ TEST_CASE("multi_paxos: with ranked patience the lowest live node leads, in the 
     CHECK(s.measures().candidacies == 2);
 }
 
-TEST_CASE("multi_paxos: a minority elects nobody, and the old leader gives way when it hears",
+TEST_CASE("multi_paxos: a minority elects nobody, and the old leader steps down after the heal",
           "[multi_paxos][safety][partition]") {
     for (std::int64_t seed = 0; seed < seeds(100); ++seed) {
         Story s("multi_paxos", 5, Dict{}, Dict{{"seed", seed}, {"initial_leader", 1}}, false);
         CAPTURE(seed);
         s.partition(groups({{1, 2}, {3, 4, 5}}));
         s.until(2000);
-        REQUIRE(s.role(1) == Role::leader);  // it hears of nothing
+        REQUIRE(s.role(1) == Role::leader);  // the old leader never hears of the new ballot
         REQUIRE(s.role(2) == Role::follower);
         REQUIRE(s->monitor().acting_leaders() == 2);
         s.act("heal");
@@ -468,7 +474,7 @@ TEST_CASE("multi_paxos: two nodes have no leader after a crash, and say why", "[
     CHECK(s->why_no_leader() == "no leader is possible: 1 node is up, and a quorum of 2 needs 2");
 }
 
-TEST_CASE("multi_paxos: options that make no sense are refused by name", "[multi_paxos][errors]") {
+TEST_CASE("multi_paxos: invalid options are refused by name", "[multi_paxos][errors]") {
     const auto check = [](const Value& options) {
         return find_protocol("multi_paxos").check_options(options, 3);
     };

@@ -22,7 +22,7 @@ PaxosNode member(NodeId self, NodeId count = 3, PaxosOptions options = {}) {
     return node;
 }
 
-/// The only message of the last input, and of this kind.
+/// Returns whether the last input sent exactly this one message.
 template <class Kind>
 bool only(PaxosNode& node, NodeId to, const Kind& message) {
     const auto sent = node.sent<Kind>();
@@ -55,17 +55,17 @@ TEST_CASE("paxos: an acceptor promises the highest ballot and refuses those belo
     CHECK(only(node, 2, Paxos::Promise{{2, 2}, {}}));
     node.receive(3, Paxos::Prepare{{1, 3}});
     CHECK(only(node, 3, Paxos::Nack{{1, 3}, {2, 2}}));
-    node.receive(3, Paxos::Prepare{{2, 3}});  // the same round: the node's number decides
+    node.receive(3, Paxos::Prepare{{2, 3}});  // in the same round, the higher node id wins
     CHECK(only(node, 3, Paxos::Promise{{2, 3}, {}}));
     node.receive(2, Paxos::Prepare{{2, 2}});
     CHECK(only(node, 2, Paxos::Nack{{2, 2}, {2, 3}}));
     CHECK(node.state.disk.promised == Ballot{2, 3});
 }
 
-TEST_CASE("paxos: an acceptor accepts what it has not promised to refuse, and reports the highest",
+TEST_CASE("paxos: an acceptor accepts any ballot not below its promise, and reports the highest",
           "[paxos][safety][2.2]") {
     PaxosNode node = member(1);
-    node.receive(2, Paxos::Accept{{{1, 2}, 20}});  // without any promise
+    node.receive(2, Paxos::Accept{{{1, 2}, 20}});  // accepted although no Prepare came first
     CHECK(only(node, 2, Paxos::Accepted{{{1, 2}, 20}}));
     node.receive(3, Paxos::Prepare{{5, 3}});
     CHECK(only(node, 3, Paxos::Promise{{5, 3}, {{1, 2}, 20}}));
@@ -74,7 +74,8 @@ TEST_CASE("paxos: an acceptor accepts what it has not promised to refuse, and re
     CHECK(node.state.disk.accepted == Proposal{{1, 2}, 20});
     node.receive(3, Paxos::Accept{{{5, 3}, 50}});
     CHECK(only(node, 3, Paxos::Accepted{{{5, 3}, 50}}));
-    node.receive(2, Paxos::Accept{{{6, 2}, 60}});  // higher than promised: also a promise
+    // accepting a higher ballot also raises the promise
+    node.receive(2, Paxos::Accept{{{6, 2}, 60}});
     CHECK(node.state.disk.promised == Ballot{6, 2});
     node.receive(3, Paxos::Prepare{{7, 3}});
     CHECK(only(node, 3, Paxos::Promise{{7, 3}, {{6, 2}, 60}}));
@@ -87,8 +88,8 @@ TEST_CASE("paxos: promises and acceptances are durable before they are answered"
     node.receive(2, Paxos::Prepare{{1, 2}});
     CHECK(node.effects.persists());
     node.receive(2, Paxos::Prepare{{1, 2}});
-    CHECK(only(node, 2, Paxos::Promise{{1, 2}, {}}));  // its answer was lost
-    CHECK_FALSE(node.effects.persists());              // it is durable already
+    CHECK(only(node, 2, Paxos::Promise{{1, 2}, {}}));  // a repeated Prepare gets the same answer
+    CHECK_FALSE(node.effects.persists());              // the promise is already on the disk
     node.receive(2, Paxos::Accept{{{1, 2}, 9}});
     CHECK(node.effects.persists());
     node.receive(2, Paxos::Accept{{{1, 2}, 9}});
@@ -101,7 +102,7 @@ TEST_CASE("paxos: promises and acceptances are durable before they are answered"
     node.receive(3, Paxos::Prepare{{2, 3}});
     CHECK(only(node, 3, Paxos::Promise{{2, 3}, {{1, 2}, 9}}));
     node.expire(Paxos::Timer::propose);
-    CHECK(node.effects.persists());  // its own promise to itself
+    CHECK(node.effects.persists());  // a proposer persists its promise to itself
 }
 
 // --- the proposer (2.2) --------------------------------------------------------------------------
@@ -119,30 +120,30 @@ TEST_CASE("paxos: a proposer needs a quorum of promises in its ballot, a duplica
     node.expire(Paxos::Timer::round);
     CHECK(only(node, no_node, Paxos::Prepare{{2, 1}}));
     node.receive(2, Paxos::Promise{{2, 1}, {}});
-    node.receive(3, Paxos::Promise{{1, 1}, {}});  // of the old ballot
+    node.receive(3, Paxos::Promise{{1, 1}, {}});  // a promise for the old ballot
     CHECK(node.state.memory.phase == Phase::preparing);
     node.receive(4, Paxos::Promise{{2, 1}, {}});
-    CHECK(only(node, no_node, Paxos::Accept{{{2, 1}, 1}}));  // its own number is its value
+    CHECK(only(node, no_node, Paxos::Accept{{{2, 1}, 1}}));  // a node proposes its own id
     CHECK(node.state.disk.accepted == Proposal{{2, 1}, 1});
     CHECK(node.effects.persists());
     node.receive(5, Paxos::Promise{{2, 1}, {}});
     CHECK(node.effects.sends().empty());
 }
 
-TEST_CASE(
-    "paxos: a proposer is bound by the highest proposal accepted, its own acceptor's included",
-    "[paxos][safety][2.2]") {
+TEST_CASE("paxos: a proposer adopts the highest accepted proposal, including its own acceptor's",
+          "[paxos][safety][2.2]") {
     const bool own_is_highest = GENERATE(true, false);
     PaxosNode node = member(1, 5);
     node.receive(5, Paxos::Accept{{{own_is_highest ? 7 : 2, 5}, 50}});
     node.expire(Paxos::Timer::propose);
     const Ballot ballot{own_is_highest ? 8 : 3, 1};
     node.receive(2, Paxos::Promise{ballot, {{6, 2}, 20}});
-    node.receive(3, Paxos::Promise{ballot, {{4, 3}, 30}});  // came later, and is lower
+    // this promise comes later but reports a lower ballot
+    node.receive(3, Paxos::Promise{ballot, {{4, 3}, 30}});
     CHECK(only(node, no_node, Paxos::Accept{{ballot, own_is_highest ? 50 : 20}}));
 }
 
-TEST_CASE("paxos: a proposer gives way to a higher ballot, and the next is higher still",
+TEST_CASE("paxos: a proposer yields to a higher ballot, and retries with a still higher one",
           "[paxos][liveness][2.4]") {
     PaxosNode node = member(1);
     node.expire(Paxos::Timer::propose);
@@ -152,19 +153,19 @@ TEST_CASE("paxos: a proposer gives way to a higher ballot, and the next is highe
     CHECK(node.sets(Paxos::Timer::backoff));
     CHECK(node.cancels(Paxos::Timer::round));
     CHECK(node.effects.sends().empty());
-    node.receive(2, Paxos::Promise{{1, 1}, {}});  // too late
+    node.receive(2, Paxos::Promise{{1, 1}, {}});  // this promise comes too late
     CHECK(node.effects.sends().empty());
     node.expire(Paxos::Timer::backoff);
     CHECK(only(node, no_node, Paxos::Prepare{{7, 1}}));
-    node.receive(2, Paxos::Nack{{1, 1}, {6, 3}});  // about the ballot that it gave up
+    node.receive(2, Paxos::Nack{{1, 1}, {6, 3}});  // a Nack for the abandoned ballot is ignored
     CHECK(node.state.memory.phase == Phase::preparing);
-    node.receive(3, Paxos::Prepare{{8, 3}});  // heard as an acceptor
+    node.receive(3, Paxos::Prepare{{8, 3}});  // its own acceptor sees a higher ballot
     CHECK(only(node, 3, Paxos::Promise{{8, 3}, {}}));
     CHECK(node.state.memory.phase == Phase::backing_off);
     node.expire(Paxos::Timer::backoff);
     node.receive(2, Paxos::Promise{{9, 1}, {}});
     CHECK(node.state.memory.phase == Phase::accepting);
-    node.receive(3, Paxos::Accept{{{10, 3}, 3}});  // in its second phase as well
+    node.receive(3, Paxos::Accept{{{10, 3}, 3}});  // a proposer also yields in phase 2
     CHECK(node.state.memory.phase == Phase::backing_off);
 }
 
@@ -219,10 +220,10 @@ TEST_CASE("paxos: a value is learned from a quorum that accepted it under one ba
     node.receive(1, Paxos::Accepted{{{1, 1}, 7}});
     node.receive(1, Paxos::Accepted{{{1, 1}, 7}});
     node.receive(2, Paxos::Accepted{{{1, 1}, 7}});
-    node.receive(3, Paxos::Accepted{{{2, 1}, 7}});  // the same value, another ballot
+    node.receive(3, Paxos::Accepted{{{2, 1}, 7}});  // the same value in another ballot
     node.receive(3, Paxos::Accepted{{{2, 1}, 7}});
     node.receive(5, Paxos::Accepted{{{2, 1}, 7}});
-    node.receive(4, Paxos::Accepted{{{1, 1}, 7}});  // of the lower ballot: no longer counted
+    node.receive(4, Paxos::Accepted{{{1, 1}, 7}});  // the lower ballot is no longer counted
     CHECK_FALSE(node.state.disk.chosen.made());
     node.receive(4, Paxos::Accepted{{{2, 1}, 7}});
     CHECK(node.state.disk.chosen == Proposal{{2, 1}, 7});
@@ -230,7 +231,7 @@ TEST_CASE("paxos: a value is learned from a quorum that accepted it under one ba
     CHECK(node.cancels(Paxos::Timer::propose));
 }
 
-TEST_CASE("paxos: who has learned answers with what was chosen, and proposes no more",
+TEST_CASE("paxos: a node that has learned the value answers with it, and stops proposing",
           "[paxos][2.3]") {
     PaxosNode node = member(3);
     node.receive(1, Paxos::Chosen{{{4, 1}, 3}});
@@ -248,9 +249,9 @@ TEST_CASE("paxos: who has learned answers with what was chosen, and proposes no 
     CHECK(node.view() == View{Role::leader, 3, 4001});
 }
 
-// --- what it costs -------------------------------------------------------------------------------
+// --- cost ----------------------------------------------------------------------------------------
 
-TEST_CASE("paxos: one proposer and n acceptors: exactly 4(n-1) messages, and what telling costs",
+TEST_CASE("paxos: one proposer needs exactly 4(n-1) messages, plus those that inform the learners",
           "[paxos][cost]") {
     const NodeId n = GENERATE(2u, 3u, 4u, 5u, 6u, 7u, 8u, 9u);
     for (NodeId proposer = 1; proposer <= n; ++proposer) {
@@ -283,8 +284,7 @@ TEST_CASE("paxos: one proposer and n acceptors: exactly 4(n-1) messages, and wha
 }
 
 TEST_CASE(
-    "paxos: a lone proposer knows after four delays, the others after five, or four if all "
-    "acceptances go to all",
+    "paxos: a lone proposer learns after four delays, and the others after five (broadcast: four)",
     "[paxos][cost]") {
     for (const bool broadcast : {false, true}) {
         Story s("paxos", 5, merged(alone, Dict{{"learning", broadcast ? "broadcast" : "told"}}),
@@ -312,7 +312,8 @@ TEST_CASE("paxos: a cluster of one chooses by itself", "[paxos]") {
 
 namespace {
 
-/// Two proposers of three nodes, the second 5 ms behind, all delays 10 ms.
+/// Returns a cluster with two proposers, of which the second starts 5 ms later. All delays are 10
+/// ms.
 Story duel(const Value& backoff_ms, std::int64_t seed = 1, NodeId n = 3) {
     return Story("paxos", n,
                  Dict{{"proposers", nodes({1, 2})},
@@ -327,8 +328,10 @@ Story duel(const Value& backoff_ms, std::int64_t seed = 1, NodeId n = 3) {
 
 TEST_CASE("paxos: with equal delays and no back-off, duelling proposers never finish",
           "[paxos][liveness][2.4]") {
-    // Each hears of the other's ballot one delay later, and overtakes it before its second phase.
-    const double backoff = GENERATE(0.0, 5.0, 9.999);  // also with one that is always the same
+    // Each proposer hears of the other's ballot after one delay, and preempts it before its phase
+    // 2.
+    // a fixed back-off below one delay does not help
+    const double backoff = GENERATE(0.0, 5.0, 9.999);
     const NodeId n = GENERATE(2u, 3u, 5u, 9u);
     CAPTURE(backoff, n);
     Story s = duel(backoff, 1, n);
@@ -343,8 +346,7 @@ TEST_CASE("paxos: with equal delays and no back-off, duelling proposers never fi
     CHECK(s.violations() == 0);
 }
 
-TEST_CASE("paxos: a back-off longer than one delay ends the duel, the same or random",
-          "[paxos][liveness][2.4]") {
+TEST_CASE("paxos: a fixed back-off longer than one delay ends the duel", "[paxos][liveness][2.4]") {
     Story fixed = duel(10.001);
     CHECK(fixed.until_agreement(100));
     CHECK(fixed.leader() == 2);
@@ -353,8 +355,9 @@ TEST_CASE("paxos: a back-off longer than one delay ends the duel, the same or ra
 
 TEST_CASE("paxos: with random back-off each round ends the duel with the chance 1 - d/B",
           "[paxos][liveness][2.4]") {
-    // Overtaken, a proposer waits U(0, B). If it waits more than a delay d, the other's Accept is
-    // at node 3 before its Prepare. So round r is passed with probability (d/B)^r: here (1/4)^r.
+    // A preempted proposer waits U(0, B). If it waits longer than one delay d, the other's Accept
+    // reaches node 3 before its own Prepare. So the duel outlasts round r with probability (d/B)^r,
+    // here (1/4)^r.
     const std::int64_t count = seeds(4000);
     std::vector<std::int64_t> passed(4);
     for (std::int64_t seed = 0; seed < count; ++seed) {
@@ -376,7 +379,7 @@ TEST_CASE("paxos: with random back-off each round ends the duel with the chance 
     }
 }
 
-TEST_CASE("paxos: all propose, with random times and back-off: all agree, whatever is lost",
+TEST_CASE("paxos: with random start times and back-off, all proposers agree despite faults",
           "[paxos][liveness][fault]") {
     const auto plan = [](const char* kind, int every_ms) {
         return Dict{{"action", "plan"},
@@ -402,19 +405,20 @@ TEST_CASE("paxos: all propose, with random times and back-off: all agree, whatev
         s.for_ms(500);
         REQUIRE(s.violations() == 0);
         for (NodeId node = 1; node <= n; ++node) {
-            // A crash may have undone what a disk was still writing: that node learns it again.
+            // A crash may undo an unfinished disk write, so a node may have to learn the value
+            // again.
             REQUIRE((s.believes(node) == leader || s.believes(node) == no_node));
         }
     }
 }
 
-// --- one value -----------------------------------------------------------------------------------
+// --- only one value is chosen --------------------------------------------------------------------
 
 TEST_CASE("paxos: a later proposer finds the chosen value although nobody learned it",
           "[paxos][safety][2.2]") {
     Story s("paxos", 3, merged(alone, Dict{{"proposers", nodes({1, 3})}, {"stagger_ms", 1000}}),
             Dict{{"network", network(10)}});
-    s.until(35);  // all have accepted node 1
+    s.until(35);  // all acceptors have accepted node 1's proposal
     s.crash(1);
     CHECK(s.in_flight("Accepted").size() == 2);
     s.until(2000);
@@ -447,14 +451,14 @@ TEST_CASE("paxos: an acceptor that loses its disk lets two values be chosen",
     Story s("paxos", 3, merged(alone, Dict{{"proposers", nodes({1, 3})}, {"stagger_ms", 1000}}),
             Dict{{"network", network(10)}});
     s.partition(groups({{1, 2}, {3}}));
-    s.until(45);  // nodes 1 and 2 have chosen 1, and node 2 has not been told
+    s.until(45);  // nodes 1 and 2 have accepted 1, but node 2 has not learned it
     REQUIRE(s.believes(1) == 1);
     REQUIRE(s.believes(2) == no_node);
     const bool loses_disk = GENERATE(true, false);
     s.crash(2);
     s.act(Dict{{"action", "restart"}, {"node", 2}, {"lose_disk", loses_disk}});
     s.act("heal");
-    s.partition(groups({{1}, {2, 3}}));  // what was on its way to node 2 is lost
+    s.partition(groups({{1}, {2, 3}}));  // the messages in flight to node 2 are lost
     s.until(2000);
     if (!loses_disk) {
         CHECK(s.believes(3) == 1);
@@ -470,11 +474,12 @@ TEST_CASE("paxos: an acceptor that loses its disk lets two values be chosen",
 
 // --- quorums -------------------------------------------------------------------------------------
 
-TEST_CASE("paxos: only the quorums of different phases need to meet", "[paxos][safety][quorum]") {
+TEST_CASE("paxos: only the quorums of different phases need to intersect",
+          "[paxos][safety][quorum]") {
     const Dict flexible{{"prepare_quorum", Dict{{"at_least", 4}}},
                         {"accept_quorum", Dict{{"at_least", 2}}}};
     Story s("paxos", 5, merged(alone, flexible), Dict{{"network", network(10)}});
-    s.until(25);  // all have promised; then three fail
+    s.until(25);  // all nodes have promised, and then three crash
     s.crash(3);
     s.crash(4);
     s.crash(5);
@@ -486,7 +491,7 @@ TEST_CASE("paxos: only the quorums of different phases need to meet", "[paxos][s
     none.crash(4);
     none.crash(5);
     none.until(5000);
-    CHECK(none.leader() == no_node);  // three promises are no quorum of four
+    CHECK(none.leader() == no_node);  // three promises are short of the quorum of four
 
     for (std::int64_t seed = 0; seed < seeds(200); ++seed) {
         Story many("paxos", 5, flexible,
@@ -497,7 +502,7 @@ TEST_CASE("paxos: only the quorums of different phases need to meet", "[paxos][s
     }
 }
 
-TEST_CASE("paxos: quorums that do not meet let two values be chosen, if they say unsafe",
+TEST_CASE("paxos: disjoint quorums need 'unsafe', and let two values be chosen",
           "[paxos][safety][quorum]") {
     const auto options = [](bool unsafe) {
         return Dict{{"propose_after_ms", 0},
@@ -517,11 +522,11 @@ TEST_CASE("paxos: quorums that do not meet let two values be chosen, if they say
     CHECK(broken(s) == std::vector<std::string>{"one_value_chosen"});
 }
 
-// --- what is watched -----------------------------------------------------------------------------
+// --- properties ----------------------------------------------------------------------------------
 
 namespace {
 
-/// Whether a property of Paxos holds in this state of three nodes.
+/// Returns whether the named property of Paxos holds for these node states.
 bool holds(const std::string& name, const std::vector<State<Paxos>>& states,
            const PaxosOptions& options = {}) {
     const std::vector<View> views(states.size());
@@ -545,7 +550,7 @@ State<Paxos> acceptor_of(std::vector<Proposal> history) {
 
 }  // namespace
 
-TEST_CASE("paxos: 'only one value is ever chosen' reads what acceptors ever accepted",
+TEST_CASE("paxos: 'one value chosen' checks every proposal that acceptors ever accepted",
           "[paxos][safety][properties]") {
     const Proposal one{{1, 1}, 1}, two{{2, 2}, 2}, again{{2, 2}, 1};
     const auto states = [](std::vector<Proposal> a, std::vector<Proposal> b,
@@ -557,7 +562,7 @@ TEST_CASE("paxos: 'only one value is ever chosen' reads what acceptors ever acce
     CHECK(holds("one_value_chosen", states({one}, {two}, {})));
     CHECK(holds("one_value_chosen", states({one}, {two}, {two})));
     CHECK(holds("one_value_chosen", states({one}, {one, again}, {again})));
-    // 1 was chosen by nodes 1 and 2; then node 2 accepted what it should not.
+    // Nodes 1 and 2 chose the value 1, and then nodes 2 and 3 wrongly accepted the value 2.
     CHECK_FALSE(holds("one_value_chosen", states({one}, {one, two}, {two})));
     auto learned = states({}, {}, {});
     learned[0].disk.chosen = one;
@@ -574,7 +579,7 @@ TEST_CASE("paxos: 'only one value is ever chosen' reads what acceptors ever acce
     CHECK(holds("one_value_chosen", states({one}, {one, two}, {two}), all_of_three));
 }
 
-TEST_CASE("paxos: a value that is no node is agreed on, and nobody leads", "[paxos]") {
+TEST_CASE("paxos: with `values`, the nodes agree on a value and nobody leads", "[paxos]") {
     Story s("paxos", 3, merged(alone, Dict{{"values", List{70, 71, 72}}}),
             Dict{{"network", network(10)}});
     s.until(1000);
@@ -586,7 +591,7 @@ TEST_CASE("paxos: a value that is no node is agreed on, and nobody leads", "[pax
     CHECK(s.violations() == 0);
 }
 
-TEST_CASE("paxos: a node that is known to lead from the start was chosen before", "[paxos]") {
+TEST_CASE("paxos: an initial leader counts as the chosen value, and is never replaced", "[paxos]") {
     Story s("paxos", 5, Dict{}, Dict{{"initial_leader", 3}});
     s.until(1000);
     CHECK(s.all_follow(3));
@@ -595,12 +600,12 @@ TEST_CASE("paxos: a node that is known to lead from the start was chosen before"
     CHECK(s.violations() == 0);
     s.crash(3);
     s.for_ms(5000);
-    CHECK(s.leader() == no_node);  // it chooses once
+    CHECK(s.leader() == no_node);  // single-decree Paxos chooses only once
     s.restart(3);
     CHECK(s.all_follow(3));
 }
 
-TEST_CASE("paxos: options that make no sense are refused by name", "[paxos][errors]") {
+TEST_CASE("paxos: invalid options are refused by name", "[paxos][errors]") {
     const auto check = [](const Value& options) {
         return find_protocol("paxos").check_options(options, 3);
     };

@@ -24,7 +24,7 @@ Replica member(NodeId self, NodeId count = 3, ViewstampedOptions options = {}) {
     return node;
 }
 
-/// A replica that has begun to change to this view.
+/// Returns a replica that has begun to change to the given view.
 Replica changing(NodeId self, NodeId count, Epoch view, ViewstampedOptions options = {}) {
     Replica node = member(self, count, options);
     node.receive(self == 1 ? 2 : 1, V::StartViewChange{view});
@@ -57,7 +57,7 @@ const Value patient = Dict{{"primary_timeout_ms", 1e5}, {"view_change_timeout_ms
 
 constexpr double delay = 10;  // the default link's largest one-way delay [ms]
 
-/// The most live nodes in a row, round the views, of whom none is up.
+/// Returns the longest run of consecutive dead nodes in the round-robin order of primaries.
 NodeId longest_gap(const Story& s) {
     NodeId longest = 0, gap = 0;
     for (NodeId i = 0; i < 2 * s->members(); ++i) {
@@ -67,8 +67,9 @@ NodeId longest_gap(const Story& s) {
     return longest;
 }
 
-/// docs/protocols/viewstamped.md, "How long after a crash": the dead in a row before a live primary
-/// cost a time-out each; that of the crashed primary is the silence.
+/// The bound is derived in docs/protocols/viewstamped.md, "How long after a crash". Each dead node
+/// before the next live primary costs one view-change timeout, except that the crashed primary
+/// costs the primary timeout.
 double bound(const leader_crash::Crash& crash) {
     const double silence = 200, view_change = 100;
     const double dead = longest_gap(crash.story);
@@ -80,7 +81,7 @@ double bound(const leader_crash::Crash& crash) {
 
 // --- normal operation (4.1) ----------------------------------------------------------------------
 
-TEST_CASE("viewstamped: all know the first primary; the next one is the next node, round robin",
+TEST_CASE("viewstamped: node 1 is the first primary, and later views rotate round-robin",
           "[viewstamped][4.1]") {
     CHECK(member(1).view() == View{Role::leader, 1, 1});
     CHECK(member(3).view() == View{Role::follower, 1, 1});
@@ -103,16 +104,16 @@ TEST_CASE("viewstamped: an operation is committed when a majority holds it, in o
     primary.command(V::Request{72});
     primary.receive(2, V::PrepareOk{1, 1});
     primary.receive(2, V::PrepareOk{1, 1});
-    primary.receive(3, V::PrepareOk{0, 1});  // of an earlier view
+    primary.receive(3, V::PrepareOk{0, 1});  // a reply from an earlier view
     CHECK(primary.state.memory.committed == 0);
-    primary.receive(3, V::PrepareOk{1, 2});  // and so operation 1
+    primary.receive(3, V::PrepareOk{1, 2});  // this also acknowledges operation 1
     CHECK(primary.state.memory.committed == 1);
     primary.receive(2, V::PrepareOk{1, 2});
     CHECK(primary.state.memory.committed == 2);
     primary.expire(V::Timer::heartbeat);
     CHECK(only(primary, no_node, V::Commit{1, 2}));
     primary.command(V::Request{73});
-    primary.expire(V::Timer::heartbeat);  // not committed: sent again
+    primary.expire(V::Timer::heartbeat);  // the uncommitted operation is resent
     CHECK(only(primary, no_node, V::Prepare{1, 3, 73, 2}));
 }
 
@@ -137,7 +138,7 @@ TEST_CASE("viewstamped: a backup takes operations in order and asks for what it 
     CHECK(backup.state.memory.log == Operations{71, 72, 73});
     CHECK(backup.state.memory.committed == 2);
     CHECK(only(backup, 1, V::PrepareOk{1, 3}));
-    backup.receive(1, V::NewState{1, {71, 72}, 2});  // came late
+    backup.receive(1, V::NewState{1, {71, 72}, 2});  // an older, shorter state is ignored
     CHECK(backup.state.memory.log == Operations{71, 72, 73});
     backup.command(V::Request{9});
     CHECK(backup.effects.sends().empty());
@@ -145,7 +146,7 @@ TEST_CASE("viewstamped: a backup takes operations in order and asks for what it 
 
 // --- the view change (4.2) -----------------------------------------------------------------------
 
-TEST_CASE("viewstamped: silence of the primary, or word of a later view, begins a view change",
+TEST_CASE("viewstamped: a silent primary or a message of a later view starts a view change",
           "[viewstamped][4.2]") {
     const int how = GENERATE(0, 1, 2);
     Replica node = member(3, 5);
@@ -160,14 +161,14 @@ TEST_CASE("viewstamped: silence of the primary, or word of a later view, begins 
     CHECK(node.view() == View{Role::candidate, no_node, 2});
     CHECK(node.cancels(V::Timer::silence));
     CHECK(node.sets(V::Timer::view_change));
-    node.expire(V::Timer::view_change);  // its primary does not come: the next
+    node.expire(V::Timer::view_change);  // view 2 does not start in time, so the node tries view 3
     CHECK(only(node, no_node, V::StartViewChange{3}));
     node.receive(1, V::StartViewChange{2});
     CHECK(node.effects.sends().empty());
     CHECK(node.view().epoch == 3);
 }
 
-TEST_CASE("viewstamped: a report goes to the next primary when a majority changes, and once",
+TEST_CASE("viewstamped: a node sends DoViewChange once, when a majority is changing the view",
           "[viewstamped][safety][4.2]") {
     Replica node = member(3, 5);
     node.receive(1, V::Prepare{1, 1, 71, 0});
@@ -175,22 +176,22 @@ TEST_CASE("viewstamped: a report goes to the next primary when a majority change
     node.expire(V::Timer::silence);
     node.receive(4, V::StartViewChange{2});
     node.receive(4, V::StartViewChange{2});
-    CHECK(node.effects.sends().empty());  // f = 2 others are needed
+    CHECK(node.effects.sends().empty());  // it needs StartViewChange from f = 2 other nodes
     node.receive(5, V::StartViewChange{2});
     CHECK(only(node, 2, V::DoViewChange{2, {71}, 1, 1}));
     node.receive(2, V::StartViewChange{2});
     CHECK(node.effects.sends().empty());
-    node.receive(1, V::Prepare{1, 2, 72, 1});  // nobody goes on in the old view
+    node.receive(1, V::Prepare{1, 2, 72, 1});  // a Prepare of the old view is ignored
     CHECK(node.effects.sends().empty());
     CHECK(node.state.memory.log == Operations{71});
     node.expire(V::Timer::view_change);
     node.receive(4, V::StartViewChange{3});
     node.receive(5, V::StartViewChange{3});
     CHECK(node.view().epoch == 3);
-    CHECK(node.state.memory.last_normal == 1);  // view 2 never was normal here
+    CHECK(node.state.memory.last_normal == 1);  // the node was never normal in view 2
 }
 
-TEST_CASE("viewstamped: the new primary takes the log of the latest normal view, the longest of it",
+TEST_CASE("viewstamped: the new primary takes the longest log of the latest normal view",
           "[viewstamped][safety][4.2]") {
     Replica node = changing(4, 5, 4);
     node.receive(1, V::DoViewChange{4, {1, 2, 3, 4}, 1, 4});
@@ -199,7 +200,8 @@ TEST_CASE("viewstamped: the new primary takes the log of the latest normal view,
                  V::DoViewChange{4, longest_first ? Operations{1, 2, 5} : Operations{1, 2}, 3, 1});
     node.receive(3,
                  V::DoViewChange{4, longest_first ? Operations{1, 2} : Operations{1, 2, 5}, 3, 2});
-    CHECK(node.state.memory.status == Status::view_change);  // its own report is missing
+    // its own DoViewChange is still missing
+    CHECK(node.state.memory.status == Status::view_change);
     node.receive(2, V::StartViewChange{4});
     const auto started = node.sent<V::StartView>();
     REQUIRE(started.size() == 1);
@@ -208,26 +210,28 @@ TEST_CASE("viewstamped: the new primary takes the log of the latest normal view,
     CHECK(node.view() == View{Role::leader, 4, 4});
     CHECK(node.sets(V::Timer::heartbeat));
     CHECK(node.cancels(V::Timer::view_change));
-    node.receive(5, V::DoViewChange{4, {1, 2, 3, 4, 5, 6}, 3, 6});  // came late
+    // this arrives after the view has started
+    node.receive(5, V::DoViewChange{4, {1, 2, 3, 4, 5, 6}, 3, 6});
     CHECK(node.effects.sends().empty());
     CHECK(node.state.memory.log == Operations{1, 2, 5});
 }
 
-TEST_CASE("viewstamped: a view needs reports of a majority, duplicates count once",
+TEST_CASE("viewstamped: a new view needs DoViewChange from a majority, and duplicates count once",
           "[viewstamped][safety][4.2]") {
     Replica node = changing(2, 5, 2);
     node.receive(3, V::StartViewChange{2});
-    CHECK(node.state.memory.found.senders.size() == 1);  // its own
+    CHECK(node.state.memory.found.senders.size() == 1);  // only its own DoViewChange so far
     node.receive(3, V::DoViewChange{2, {}, 1, 0});
     node.receive(3, V::DoViewChange{2, {}, 1, 0});
-    node.receive(4, V::DoViewChange{1, {}, 1, 0});  // of an old view
+    node.receive(4, V::DoViewChange{1, {}, 1, 0});  // a message of an old view
     CHECK(node.view().role == Role::candidate);
     node.receive(4, V::DoViewChange{2, {}, 1, 0});
     CHECK(node.view().leads());
 }
 
-TEST_CASE("viewstamped: a backup takes the log of the new view and answers for what is open",
-          "[viewstamped][safety][4.2]") {
+TEST_CASE(
+    "viewstamped: a backup adopts the new view's log, and acknowledges uncommitted operations",
+    "[viewstamped][safety][4.2]") {
     Replica node = member(3);
     node.receive(1, V::Prepare{1, 1, 71, 0});
     node.receive(1, V::Prepare{1, 2, 72, 0});
@@ -237,16 +241,16 @@ TEST_CASE("viewstamped: a backup takes the log of the new view and answers for w
     CHECK(node.state.memory.log == Operations{71});
     CHECK(only(node, 2, V::PrepareOk{2, 1}));
     CHECK(node.sets(V::Timer::silence));
-    node.receive(2, V::StartView{2, {}, 0});  // a copy
+    node.receive(2, V::StartView{2, {}, 0});  // a second StartView is ignored
     CHECK(node.state.memory.log == Operations{71});
     node.receive(1, V::StartView{1, {5}, 0});
     CHECK(node.view().epoch == 2);
-    node.receive(1, V::Commit{1, 0});  // the old primary keeps nobody quiet
+    node.receive(1, V::Commit{1, 0});  // the old primary does not reset the timeout
     CHECK_FALSE(node.sets(V::Timer::silence));
 }
 
 TEST_CASE(
-    "viewstamped: who missed the start of a view asks, and keeps its log until it has the new",
+    "viewstamped: a node that missed StartView requests the state, and keeps its log until then",
     "[viewstamped][safety][5.2]") {
     Replica node = member(1);  // the old primary
     node.command(V::Request{71});
@@ -312,7 +316,7 @@ TEST_CASE("viewstamped: a committed operation outlives its primary", "[viewstamp
 
 // --- recovery (4.3) ------------------------------------------------------------------------------
 
-TEST_CASE("viewstamped: a recovering node takes part in nothing, and asks with a new nonce",
+TEST_CASE("viewstamped: a recovering node ignores other messages, and sends a new nonce",
           "[viewstamped][safety][4.3]") {
     Replica node = member(2, 5);
     node.restart();
@@ -349,16 +353,16 @@ TEST_CASE("viewstamped: only normal nodes answer a recovery, and only the primar
 }
 
 TEST_CASE(
-    "viewstamped: recovery needs answers of this nonce, enough of them, and the latest primary's",
+    "viewstamped: recovery needs enough responses with its nonce, including the latest primary's",
     "[viewstamped][safety][4.3]") {
     Replica node(4, 5);
     node.restart();
     node.receive(1, V::RecoveryResponse{1, 1, {71}, 1});
-    node.receive(2, V::RecoveryResponse{1, 0, {}, 0});  // of an earlier recovery
+    node.receive(2, V::RecoveryResponse{1, 0, {}, 0});  // a response to an earlier recovery
     node.receive(3, V::RecoveryResponse{1, 1, {}, 0});
     node.receive(3, V::RecoveryResponse{1, 1, {}, 0});
-    CHECK(node.state.memory.status == Status::recovering);  // two of three
-    node.receive(5, V::RecoveryResponse{2, 1, {}, 0});      // there is a later view
+    CHECK(node.state.memory.status == Status::recovering);  // two of the three responses needed
+    node.receive(5, V::RecoveryResponse{2, 1, {}, 0});      // this response reveals a later view
     CHECK(node.state.memory.status == Status::recovering);
     node.receive(2, V::RecoveryResponse{2, 1, {71, 72}, 1});
     CHECK(node.view() == View{Role::follower, 2, 2});
@@ -369,18 +373,19 @@ TEST_CASE(
     CHECK(only(node, 2, V::PrepareOk{2, 2}));
 }
 
-TEST_CASE("viewstamped: with itself, as many answers as it needs meet every majority",
+TEST_CASE("viewstamped: the responses that recovery needs intersect every majority",
           "[viewstamped][safety][4.3]") {
     for (NodeId n = 2; n <= 12; ++n) {
         const std::size_t q = quorum_size(n), a = V::answers_needed(n);
-        CHECK(a + (q - 1) == n);  // of n - 1 others: a + (q - 1) > n - 1
+        // two sets of a and q - 1 among the n - 1 other nodes must intersect
+        CHECK(a + (q - 1) == n);
         if (n % 2 == 1) {
             CHECK(a == q);  // f + 1 of 2f + 1
         }
     }
 }
 
-TEST_CASE("viewstamped: a node that was down comes back with everything, one after another",
+TEST_CASE("viewstamped: nodes that crash one after another each recover the whole log",
           "[viewstamped][fault][4.3]") {
     for (std::int64_t seed = 0; seed < seeds(100); ++seed) {
         const auto n = static_cast<NodeId>(3 + seed % 5);
@@ -405,7 +410,7 @@ TEST_CASE("viewstamped: a node that was down comes back with everything, one aft
     }
 }
 
-TEST_CASE("viewstamped: when more than a minority forgets at once, the state is lost for good",
+TEST_CASE("viewstamped: if a majority loses its memory at once, the state is lost for good",
           "[viewstamped][fault][4.3]") {
     Story s("viewstamped", 3, Dict{}, Dict{{"network", network(10)}});
     s.until(100);
@@ -421,17 +426,17 @@ TEST_CASE("viewstamped: when more than a minority forgets at once, the state is 
 
 namespace {
 
-/// Michael et al. 2017, appendix B.1: messages of a view change that were sent before a crash
-/// arrive after the recovery. Returns the cluster at the end.
+/// Plays the counterexample of Michael et al. 2017, appendix B.1, in which view-change messages
+/// from before a crash arrive after the recovery. Returns the cluster at the end.
 Story late_view_change(bool durable_view) {
     Story s("viewstamped", 3, Dict{{"durable_view", durable_view}}, Dict{{"network", network(1)}});
     const auto recover = [&](NodeId node) {
         s.crash(node);
         s.restart(node);
         s.for_ms(1000);
-        REQUIRE(s->monitor().agreed());  // the others were all normal, or came to be
+        REQUIRE(s->monitor().agreed());  // all nodes are in normal status again
     };
-    const auto hold = [&](const char* kind) {  // what a node has just sent is under way for long
+    const auto hold = [&](const char* kind) {  // Delays the in-flight messages of one kind by 5 s.
         for (const PendingEvent& message : s.in_flight(kind)) {
             s.act(Dict{{"action", "delay"}, {"message", message.message}, {"by_ms", 5000}});
         }
@@ -476,7 +481,7 @@ Story late_view_change(bool durable_view) {
 
 }  // namespace
 
-TEST_CASE("viewstamped: a slow message of a view change undoes what was committed, as 4.3 has it",
+TEST_CASE("viewstamped: with the recovery of 4.3, a delayed view-change message undoes a commit",
           "[viewstamped][safety][fault][4.3]") {
     const Story s = late_view_change(false);
     CHECK(s.role(1) == Role::leader);
@@ -509,11 +514,12 @@ TEST_CASE("viewstamped: with a durable view nobody recovers into a view that it 
     node.receive(2, V::RecoveryResponse{2, 1, {}, 0});
     CHECK(node.view() == View{Role::follower, 2, 2});
     Replica other = member(1, 5, options);
-    other.receive(3, V::Recovery{1, 2});  // goes there itself, and answers when it is done
+    // The receiver changes to view 2 first, and responds only afterwards.
+    other.receive(3, V::Recovery{1, 2});
     CHECK(only(other, no_node, V::StartViewChange{2}));
 }
 
-TEST_CASE("viewstamped: what is committed stays, whatever is lost",
+TEST_CASE("viewstamped: committed operations survive loss, crashes and partitions",
           "[viewstamped][safety][fault]") {
     std::int64_t most = 0;
     for (std::int64_t seed = 0; seed < seeds(150); ++seed) {
@@ -547,7 +553,7 @@ TEST_CASE("viewstamped: what is committed stays, whatever is lost",
     CHECK(most >= 20);
 }
 
-TEST_CASE("viewstamped: its properties see a lost operation and a changed one",
+TEST_CASE("viewstamped: the properties detect a lost operation and a changed one",
           "[viewstamped][safety][properties]") {
     const auto holds = [](std::size_t which, const std::vector<State<V>>& states) {
         std::vector<View> views;
@@ -572,12 +578,13 @@ TEST_CASE("viewstamped: its properties see a lost operation and a changed one",
     CHECK_FALSE(holds(safety, {node(1, {7, 8}, 2), node(1, {7}, 1), node(2, {7, 9}, 2)}));
     CHECK(holds(completeness, {node(1, {7, 8}, 1), node(2, {7, 9}, 1), node(1, {7}, 1)}));
     CHECK_FALSE(holds(completeness, {node(1, {7, 8}, 2), node(2, {7, 9}, 1), node(1, {7}, 1)}));
-    CHECK(holds(completeness, {node(1, {7}, 1), node(2, {7, 9}, 2), node(2, {7, 9}, 2)}));  // stale
+    // The stale primary of view 1 need not hold an operation committed in view 2.
+    CHECK(holds(completeness, {node(1, {7}, 1), node(2, {7, 9}, 2), node(2, {7, 9}, 2)}));
 }
 
 // --- clusters ------------------------------------------------------------------------------------
 
-TEST_CASE("viewstamped: a minority starts no view, and the old primary follows when it hears",
+TEST_CASE("viewstamped: a minority starts no view, and the old primary follows after the heal",
           "[viewstamped][safety][partition]") {
     for (std::int64_t seed = 0; seed < seeds(100); ++seed) {
         Story s("viewstamped", 5, Dict{}, Dict{{"seed", seed}}, false);
@@ -609,7 +616,7 @@ TEST_CASE("viewstamped: two nodes have no leader after a crash, and say why", "[
     CHECK(s->why_no_leader() == "no leader is possible: 1 node is up, and a quorum of 2 needs 2");
 }
 
-TEST_CASE("viewstamped: options that make no sense are refused by name", "[viewstamped][errors]") {
+TEST_CASE("viewstamped: invalid options are refused by name", "[viewstamped][errors]") {
     const auto check = [](const Value& options) {
         return find_protocol("viewstamped").check_options(options, 3);
     };

@@ -15,7 +15,7 @@
 using namespace story;
 using Node = Machine<Zab>;
 using Peer = Zab::Peer;
-using Told = Zab::Notification;
+using Notification = Zab::Notification;
 using leader_crash::Crash, leader_crash::Moment;
 
 namespace {
@@ -32,7 +32,7 @@ Node looking(NodeId self, NodeId members = 5) {
     return node;
 }
 
-// How long the last input armed a timer for; none: -1.
+// Returns the duration for which the last input set a timer, or -1 if it did not set it.
 double armed_ms(const Node& node, Zab::Timer timer) {
     double span = -1;
     for (const auto& change : node.effects.timers()) {
@@ -43,22 +43,22 @@ double armed_ms(const Node& node, Zab::Timer timer) {
     return span;
 }
 
-// Node 3 of 5, voted for by nodes 1 and 2, waits for its followers.
+// Returns node 3 of 5, which nodes 1 and 2 have voted for and which now waits for its followers.
 Node chosen() {
     Node node = looking(3);
-    node.receive(1, Told{vote_for(3), 1, Peer::looking});
-    node.receive(2, Told{vote_for(3), 1, Peer::looking});
+    node.receive(1, Notification{vote_for(3), 1, Peer::looking});
+    node.receive(2, Notification{vote_for(3), 1, Peer::looking});
     node.expire(Zab::Timer::finalize);
     REQUIRE(node.state.memory.peer == Peer::leading);
     return node;
 }
 
-// Node 1 of 5 follows node 3, which has not answered yet.
+// Returns node 1 of 5, which follows node 3 but has had no answer from it yet.
 Node following(Epoch accepted = 0) {
     Node node = looking(1);
     node.state.disk.accepted_epoch = accepted;
-    node.receive(3, Told{vote_for(3), 1, Peer::looking});
-    node.receive(2, Told{vote_for(3), 1, Peer::looking});
+    node.receive(3, Notification{vote_for(3), 1, Peer::looking});
+    node.receive(2, Notification{vote_for(3), 1, Peer::looking});
     node.expire(Zab::Timer::finalize);
     REQUIRE(node.state.memory.peer == Peer::following);
     return node;
@@ -80,7 +80,8 @@ TEST_CASE("zab: votes are ordered by peer epoch, then zxid, then server", "[zab]
     CHECK_FALSE(better({9, {1, 5}, 2}, {9, {1, 5}, 2}));
 }
 
-TEST_CASE("zab: with all looking and connected, the maximum triple wins", "[zab][fle][liveness]") {
+TEST_CASE("zab: if all nodes are looking and connected, the best vote wins",
+          "[zab][fle][liveness]") {
     for (std::int64_t seed = 0; seed < seeds(400); ++seed) {
         const RandomStream stream{mix64(static_cast<std::uint64_t>(seed) + 5)};
         std::uint64_t draw = 0;
@@ -101,7 +102,8 @@ TEST_CASE("zab: with all looking and connected, the maximum triple wins", "[zab]
         CAPTURE(seed, n, best.leader);
         REQUIRE(s.until_agreement(2000));
         REQUIRE(s.leader() == best.leader);
-        for (NodeId node = 1; node <= n; ++node) {  // and all have its history and its new epoch
+        // All nodes have the winner's history and its new epoch.
+        for (NodeId node = 1; node <= n; ++node) {
             REQUIRE(s.whole(node, "disk.last_zxid.epoch") == best.zxid.epoch);
             REQUIRE(s.whole(node, "disk.last_zxid.counter") == best.zxid.counter);
             REQUIRE(s.whole(node, "disk.current_epoch") == s.epoch(s.leader()));
@@ -143,97 +145,101 @@ TEST_CASE("zab: in any order of arrival the notifications stay between the two c
     }
 }
 
-TEST_CASE("zab: a better vote is taken over and told, a worse one is only counted", "[zab][fle]") {
+TEST_CASE("zab: a better vote is adopted and broadcast, and a worse one is only counted",
+          "[zab][fle]") {
     Node node = looking(2);
-    node.receive(4, Told{vote_for(4), 1, Peer::looking});
-    REQUIRE(node.sent<Told>().size() == 1);
-    CHECK(node.sent<Told>()[0].first == no_node);
-    CHECK(node.sent<Told>()[0].second.vote.leader == 4);
-    node.receive(3, Told{vote_for(3), 1, Peer::looking});
-    CHECK(node.sent<Told>().empty());
+    node.receive(4, Notification{vote_for(4), 1, Peer::looking});
+    REQUIRE(node.sent<Notification>().size() == 1);
+    CHECK(node.sent<Notification>()[0].first == no_node);
+    CHECK(node.sent<Notification>()[0].second.vote.leader == 4);
+    node.receive(3, Notification{vote_for(3), 1, Peer::looking});
+    CHECK(node.sent<Notification>().empty());
     CHECK(node.state.memory.proposal.leader == 4);
     CHECK(node.state.memory.votes.size() == 3);
 }
 
-TEST_CASE("zab: a later round is joined with votes forgotten, an earlier one is told of this",
+TEST_CASE("zab: a node joins a later round with no votes, and corrects a vote of an earlier round",
           "[zab][fle]") {
     Node node = looking(3);
-    node.receive(4, Told{vote_for(4), 1, Peer::looking});
-    node.receive(1, Told{vote_for(1), 5, Peer::looking});  // its vote is worse than node 3's own
+    node.receive(4, Notification{vote_for(4), 1, Peer::looking});
+    node.receive(
+        1, Notification{vote_for(1), 5, Peer::looking});  // its vote is worse than node 3's own
     CHECK(node.state.memory.round == 5);
     CHECK(node.state.memory.proposal.leader == 3);
     CHECK(node.state.memory.votes.size() == 2);
-    REQUIRE(node.sent<Told>().size() == 1);
-    CHECK(node.sent<Told>()[0].second.round == 5);
-    node.receive(4, Told{vote_for(4), 4, Peer::looking});
+    REQUIRE(node.sent<Notification>().size() == 1);
+    CHECK(node.sent<Notification>()[0].second.round == 5);
+    node.receive(4, Notification{vote_for(4), 4, Peer::looking});
     CHECK(node.state.memory.proposal.leader == 3);
-    REQUIRE(node.sent<Told>().size() == 1);
-    CHECK(node.sent<Told>()[0].first == 4);
-    node.receive(2, Told{vote_for(4), 6, Peer::looking});
+    REQUIRE(node.sent<Notification>().size() == 1);
+    CHECK(node.sent<Notification>()[0].first == 4);
+    node.receive(2, Notification{vote_for(4), 6, Peer::looking});
     CHECK(node.state.memory.proposal.leader == 4);
 }
 
-TEST_CASE("zab: a quorum is final after an unchallenged wait; a late vote in it breaks it",
+TEST_CASE("zab: a quorum is final after the finalize wait, unless a better vote arrives",
           "[zab][fle]") {
     Node node = looking(1);
-    node.receive(3, Told{vote_for(3), 1, Peer::looking});
-    CHECK_FALSE(node.sets(Zab::Timer::finalize));  // two of five
-    node.receive(2, Told{vote_for(3), 1, Peer::looking});
+    node.receive(3, Notification{vote_for(3), 1, Peer::looking});
+    CHECK_FALSE(node.sets(Zab::Timer::finalize));  // two of five votes are no quorum
+    node.receive(2, Notification{vote_for(3), 1, Peer::looking});
     CHECK(armed_ms(node, Zab::Timer::finalize) == 40);
     CHECK(armed_ms(node, Zab::Timer::notification) == -1);
-    node.receive(2, Told{vote_for(3), 1, Peer::looking});
-    CHECK(armed_ms(node, Zab::Timer::finalize) == 40);  // read and dropped; the wait starts anew
-    node.receive(5, Told{vote_for(5), 1, Peer::looking});
+    node.receive(2, Notification{vote_for(3), 1, Peer::looking});
+    // a vote that is no better restarts the wait
+    CHECK(armed_ms(node, Zab::Timer::finalize) == 40);
+    node.receive(5, Notification{vote_for(5), 1, Peer::looking});
     CHECK(node.cancels(Zab::Timer::finalize));
     CHECK(node.state.memory.proposal.leader == 5);
     CHECK(node.view().role == Role::candidate);
-    node.receive(2, Told{vote_for(5), 1, Peer::looking});
+    node.receive(2, Notification{vote_for(5), 1, Peer::looking});
     node.expire(Zab::Timer::finalize);
     REQUIRE(node.sent<Zab::FollowerInfo>().size() == 1);
     CHECK(node.sent<Zab::FollowerInfo>()[0].first == 5);
 }
 
-TEST_CASE("zab: an unheard vote is repeated at intervals that double up to a limit",
+TEST_CASE("zab: an unanswered vote is resent at intervals that double up to a limit",
           "[zab][fle][liveness]") {
     Node node = looking(2);
     CHECK(armed_ms(node, Zab::Timer::notification) == 40);
     for (const double next : {80.0, 160.0, 320.0, 400.0, 400.0}) {
         node.expire(Zab::Timer::notification);
-        CHECK(node.sent<Told>().size() == 1);
+        CHECK(node.sent<Notification>().size() == 1);
         CHECK(armed_ms(node, Zab::Timer::notification) == next);
     }
-    node.receive(1, Told{vote_for(1), 1, Peer::looking});
-    CHECK(node.effects.timers().empty());  // at the limit, a vote does not postpone the repetition
+    node.receive(1, Notification{vote_for(1), 1, Peer::looking});
+    CHECK(node.effects.timers().empty());  // after a resend, a vote no longer postpones the timer
 }
 
-TEST_CASE("zab: only a new vote postpones a repetition, and only the first",
+TEST_CASE("zab: only a new vote postpones a resend, and only the first resend",
           "[zab][fle][liveness]") {
     Node node = looking(3);
-    node.receive(1, Told{vote_for(1), 1, Peer::looking});
+    node.receive(1, Notification{vote_for(1), 1, Peer::looking});
     CHECK(armed_ms(node, Zab::Timer::notification) == 40);
-    node.receive(1, Told{vote_for(1), 1, Peer::looking});
+    node.receive(1, Notification{vote_for(1), 1, Peer::looking});
     CHECK(node.effects.timers().empty());
     node.expire(Zab::Timer::notification);
-    node.receive(2, Told{vote_for(2), 1, Peer::looking});
+    node.receive(2, Notification{vote_for(2), 1, Peer::looking});
     CHECK(node.effects.timers().empty());
 }
 
 TEST_CASE("zab: an older vote of a sender does not replace its newer one", "[zab][fle]") {
     Node node = looking(5);
-    node.receive(1, Told{vote_for(5), 1, Peer::looking});
-    node.receive(1, Told{vote_for(1), 1, Peer::looking});  // overtaken on its way
-    node.receive(2, Told{vote_for(5), 1, Peer::looking});
+    node.receive(1, Notification{vote_for(5), 1, Peer::looking});
+    // an older vote that arrives out of order
+    node.receive(1, Notification{vote_for(1), 1, Peer::looking});
+    node.receive(2, Notification{vote_for(5), 1, Peer::looking});
     CHECK(node.sets(Zab::Timer::finalize));
 }
 
-TEST_CASE("zab: who has a leader tells who looks; nobody else is answered", "[zab][fle]") {
+TEST_CASE("zab: a node that has a leader answers only looking nodes", "[zab][fle]") {
     Node node = following();
-    node.receive(4, Told{vote_for(4, 9, 9), 7, Peer::looking});
-    REQUIRE(node.sent<Told>().size() == 1);
-    CHECK(node.sent<Told>()[0].first == 4);
-    CHECK(node.sent<Told>()[0].second == Told{vote_for(3), 1, Peer::following});
-    node.receive(4, Told{vote_for(3), 1, Peer::following});
-    CHECK(node.sent<Told>().empty());
+    node.receive(4, Notification{vote_for(4, 9, 9), 7, Peer::looking});
+    REQUIRE(node.sent<Notification>().size() == 1);
+    CHECK(node.sent<Notification>()[0].first == 4);
+    CHECK(node.sent<Notification>()[0].second == Notification{vote_for(3), 1, Peer::following});
+    node.receive(4, Notification{vote_for(3), 1, Peer::following});
+    CHECK(node.sent<Notification>().empty());
 }
 
 TEST_CASE("zab: a late joiner follows a quorum, if the leader itself says that it leads",
@@ -242,12 +248,12 @@ TEST_CASE("zab: a late joiner follows a quorum, if the leader itself says that i
     CAPTURE(same_round);
     const Epoch round = same_round ? 1 : 4;
     Node node = looking(5);
-    // Members that came by different rounds and zxids: leader and epoch say enough.
-    node.receive(1, Told{{2, {1, 3}, 2}, round, Peer::following});
-    node.receive(3, Told{{2, {1, 4}, 2}, round, Peer::following});
-    node.receive(4, Told{{2, {1, 4}, 2}, round, Peer::following});
+    // These members decided with different zxids, but they agree on the leader and the epoch.
+    node.receive(1, Notification{{2, {1, 3}, 2}, round, Peer::following});
+    node.receive(3, Notification{{2, {1, 4}, 2}, round, Peer::following});
+    node.receive(4, Notification{{2, {1, 4}, 2}, round, Peer::following});
     CHECK(node.state.memory.peer == Peer::looking);  // a quorum, but node 2 may be dead
-    node.receive(2, Told{{2, {1, 3}, 2}, round, Peer::leading});
+    node.receive(2, Notification{{2, {1, 3}, 2}, round, Peer::leading});
     CHECK(node.state.memory.peer == Peer::following);
     CHECK(node.state.memory.decided.leader == 2);
     CHECK(node.state.memory.round == round);
@@ -255,29 +261,30 @@ TEST_CASE("zab: a late joiner follows a quorum, if the leader itself says that i
 
 TEST_CASE("zab: two of five that follow a leader are no reason to join it", "[zab][fle][safety]") {
     Node node = looking(5);
-    node.receive(1, Told{{2, {}, 2}, 4, Peer::following});
-    node.receive(2, Told{{2, {}, 2}, 4, Peer::leading});
-    node.receive(3, Told{{2, {}, 1}, 4, Peer::following});  // of another epoch
+    node.receive(1, Notification{{2, {}, 2}, 4, Peer::following});
+    node.receive(2, Notification{{2, {}, 2}, 4, Peer::leading});
+    node.receive(3,
+                 Notification{{2, {}, 1}, 4, Peer::following});  // this node reports another epoch
     CHECK(node.state.memory.peer == Peer::looking);
 }
 
-TEST_CASE("zab: who is said to lead by nodes of another round does not believe it", "[zab][fle]") {
+TEST_CASE("zab: a node does not lead just because votes of another round say so", "[zab][fle]") {
     Node node = looking(2);
     for (const NodeId other : {1, 3, 4}) {
-        node.receive(other, Told{{2, {}, 1}, 3, Peer::following});
+        node.receive(other, Notification{{2, {}, 1}, 3, Peer::following});
     }
     CHECK(node.state.memory.peer == Peer::looking);
 }
 
 // --- discovery and synchronisation ---
 
-TEST_CASE("zab: the new epoch is above all that a quorum has accepted, and on the disk first",
+TEST_CASE("zab: the new epoch exceeds a quorum's accepted epochs, and is persisted first",
           "[zab][discovery][safety]") {
     Node node = chosen();
     node.receive(1, Zab::FollowerInfo{4});
     CHECK(node.sent<Zab::LeaderInfo>().empty());
     CHECK_FALSE(node.effects.persists());
-    node.receive(1, Zab::FollowerInfo{4});  // the same one again is no second follower
+    node.receive(1, Zab::FollowerInfo{4});  // a duplicate counts once
     CHECK(node.sent<Zab::LeaderInfo>().empty());
     node.receive(2, Zab::FollowerInfo{2});
     CHECK(node.effects.persists());
@@ -285,12 +292,12 @@ TEST_CASE("zab: the new epoch is above all that a quorum has accepted, and on th
     REQUIRE(node.sent<Zab::LeaderInfo>().size() == 2);
     CHECK(node.sent<Zab::LeaderInfo>()[0].second.epoch == 5);
     CHECK(node.view() == View{Role::candidate, no_node, 5});
-    node.receive(4, Zab::FollowerInfo{9});  // too late to matter: the epoch is chosen
+    node.receive(4, Zab::FollowerInfo{9});  // too late, because the epoch is already chosen
     REQUIRE(node.sent<Zab::LeaderInfo>().size() == 1);
     CHECK(node.sent<Zab::LeaderInfo>()[0].second.epoch == 5);
 }
 
-TEST_CASE("zab: a follower accepts each epoch once, written down before it is answered",
+TEST_CASE("zab: a follower accepts each epoch once, and persists it before it answers",
           "[zab][discovery][safety]") {
     Node node = following(2);
     node.receive(3, Zab::LeaderInfo{3});
@@ -321,23 +328,25 @@ TEST_CASE("zab: a leader needs a quorum that accepts, and then one that has its 
     node.receive(2, Zab::FollowerInfo{0});
     node.receive(4, Zab::FollowerInfo{0});
     node.receive(1, Zab::AckEpoch{1, true, 0, {}});
-    node.receive(2, Zab::AckEpoch{1, false, 0, {}});  // accepted from somebody else: does not count
+    // Node 2 had already accepted this epoch from another leader, so it does not count.
+    node.receive(2, Zab::AckEpoch{1, false, 0, {}});
     CHECK(node.sent<Zab::NewLeader>().empty());
     CHECK(node.state.disk.current_epoch == 0);
-    node.receive(1, Zab::AckEpoch{1, true, 0, {}});  // twice is once
+    node.receive(1, Zab::AckEpoch{1, true, 0, {}});  // a duplicate counts once
     CHECK(node.sent<Zab::NewLeader>().empty());
     node.receive(4, Zab::AckEpoch{1, true, 0, {}});
-    CHECK(node.sent<Zab::NewLeader>().size() == 3);  // also to who could not count
+    // node 2 gets it too, although it did not count
+    CHECK(node.sent<Zab::NewLeader>().size() == 3);
     CHECK(node.state.disk.current_epoch == 1);
     CHECK(node.effects.persists());
     node.receive(1, Zab::Ack{1});
     CHECK_FALSE(node.view().leads());
-    node.receive(2, Zab::Ack{0});  // of another epoch
+    node.receive(2, Zab::Ack{0});  // an ACK for another epoch
     CHECK_FALSE(node.view().leads());
     node.receive(2, Zab::Ack{1});
     CHECK(node.view() == View{Role::leader, 3, 1});
     CHECK(node.sent<Zab::UpToDate>().size() == 2);
-    node.receive(5, Zab::FollowerInfo{0});  // a late one takes the same steps
+    node.receive(5, Zab::FollowerInfo{0});  // a late follower goes through the same steps
     CHECK(node.sent<Zab::LeaderInfo>().size() == 1);
     node.receive(5, Zab::AckEpoch{1, true, 0, {}});
     CHECK(node.sent<Zab::NewLeader>().size() == 1);
@@ -345,7 +354,7 @@ TEST_CASE("zab: a leader needs a quorum that accepts, and then one that has its 
     CHECK(node.sent<Zab::UpToDate>().size() == 1);
 }
 
-TEST_CASE("zab: a follower whose history goes further is not led, and not cut",
+TEST_CASE("zab: a follower with a newer history is disconnected rather than truncated",
           "[zab][discovery][safety]") {
     const Zab::AckEpoch ahead =
         GENERATE(Zab::AckEpoch{1, true, 1, {}}, Zab::AckEpoch{1, true, 0, {0, 1}});
@@ -358,11 +367,11 @@ TEST_CASE("zab: a follower whose history goes further is not led, and not cut",
     CHECK(node.sent<Zab::NewLeader>().empty());
 }
 
-TEST_CASE(
-    "zab: a follower has history and epoch on the disk before its ACK, and begins at UPTODATE",
-    "[zab][synchronisation][safety]") {
+TEST_CASE("zab: a follower persists history and epoch before its ACK, and follows at UPTODATE",
+          "[zab][synchronisation][safety]") {
     Node node = following();
-    node.receive(3, Zab::NewLeader{1, {0, 7}});  // before it has accepted the epoch
+    // ignored, because it has not accepted the epoch yet
+    node.receive(3, Zab::NewLeader{1, {0, 7}});
     CHECK(node.sent<Zab::Ack>().empty());
     node.receive(3, Zab::LeaderInfo{1});
     node.receive(3, Zab::NewLeader{1, {0, 7}});
@@ -377,7 +386,7 @@ TEST_CASE(
     node.receive(3, Zab::Ping{1});
     CHECK(node.sent<Zab::Ping>().size() == 1);
     CHECK(armed_ms(node, Zab::Timer::read) == 200);
-    node.receive(4, Zab::Ping{1});  // somebody else's leader finds no connection here
+    node.receive(4, Zab::Ping{1});  // node 4 is not its leader, and so gets Closed
     CHECK(node.sent<Zab::Closed>().size() == 1);
     CHECK(node.view().leader == 3);
     node.expire(Zab::Timer::read);
@@ -385,7 +394,7 @@ TEST_CASE(
     CHECK(node.sent<Zab::Closed>().size() == 1);
 }
 
-TEST_CASE("zab: a follower that is refused tries again, and then looks again", "[zab][discovery]") {
+TEST_CASE("zab: a refused follower retries, and then starts a new election", "[zab][discovery]") {
     Node node = following();
     for (int refusal = 1; refusal < 5; ++refusal) {
         node.receive(3, Zab::Closed{});
@@ -481,14 +490,14 @@ TEST_CASE("zab: a proposal is resent until it is acknowledged, and a quorum comm
 
 // --- whole clusters ---
 
-TEST_CASE("zab: a node that comes late follows the ensemble that is there", "[zab][liveness]") {
+TEST_CASE("zab: a late node follows the existing leader", "[zab][liveness]") {
     for (std::int64_t seed = 0; seed < seeds(100); ++seed) {
         Story s("zab", 5, Dict{}, Dict{{"seed", seed}, {"initial_leader", 2}}, false);
         CAPTURE(seed);
         s.until(100 + static_cast<double>(seed % 40));
         s.crash(5);
         s.for_ms(500);
-        s.restart(5);  // the highest: it would win an election
+        s.restart(5);  // node 5 would win an election, as the highest id
         REQUIRE(s.until_agreement(200));
         REQUIRE(s.leader() == 2);
         REQUIRE(s.epoch(5) == 1);
@@ -501,7 +510,7 @@ TEST_CASE("zab: a leader without a quorum of followers steps down, and the other
     Story s = zab(5, Dict{}, Dict{{"initial_leader", 5}});
     s.until(100.5);
     s.partition(groups({{1, 2, 3}, {4, 5}}));
-    // At most S + 2 ticks after the last answer came in.
+    // The leader steps down at most sync_limit + 2 ticks after the last answer arrived.
     s.until(100.5 + d + 7 * 40);
     CHECK(s.role(5) != Role::leader);
     s.until(2000);
@@ -516,7 +525,7 @@ TEST_CASE("zab: a leader without a quorum of followers steps down, and the other
     CHECK(s.violations() == 0);
 }
 
-TEST_CASE("zab: a leader that restarts at once closes its old connections, and all elect anew",
+TEST_CASE("zab: a quickly restarted leader closes its old connections, which starts an election",
           "[zab][liveness]") {
     std::int64_t soon = 0;
     for (std::int64_t seed = 0; seed < seeds(100); ++seed) {
@@ -526,15 +535,15 @@ TEST_CASE("zab: a leader that restarts at once closes its old connections, and a
         s.for_ms(50 + static_cast<double>(seed));
         s.crash(5);
         s.restart(5);
-        // In its first round it may overtake its own news, hear from who followed it in that round
-        // that it leads, and wait init_limit ticks for followers that look again.
+        // The restarted node's vote may overtake its Closed. Its old followers then tell it that it
+        // leads in this round, and it waits init_limit ticks for followers that are looking again.
         s.for_ms(200);
         soon += s->monitor().agreed() ? 1 : 0;
         REQUIRE(s.until_agreement(1000));
         REQUIRE(s.epoch(s.leader()) >= 2);
         REQUIRE(s.violations() == 0);
     }
-    CHECK(soon >= seeds(100) * 8 / 10);  // sooner than a silence would show
+    CHECK(soon >= seeds(100) * 8 / 10);  // faster than a timeout would allow
 }
 
 TEST_CASE("zab: no faults of links and nodes make two leaders of one epoch",
@@ -554,7 +563,7 @@ TEST_CASE("zab: no faults of links and nodes make two leaders of one epoch",
     }
 }
 
-TEST_CASE("zab: lost messages delay a leader, and no more", "[zab][liveness][fault]") {
+TEST_CASE("zab: lost messages only delay the election of a leader", "[zab][liveness][fault]") {
     for (std::int64_t seed = 0; seed < seeds(100); ++seed) {
         const auto n = static_cast<NodeId>(3 + seed % 5);
         Story s("zab", n, Dict{},
@@ -569,8 +578,10 @@ TEST_CASE("zab: lost messages delay a leader, and no more", "[zab][liveness][fau
     }
 }
 
-// A known limit of ZooKeeper: acceptance is one-way, and a leader's epoch does not move.
-TEST_CASE("zab: who accepted an epoch above the leader's cannot join it", "[zab][discovery]") {
+// This is a known limit of ZooKeeper. A node cannot go back to a lower epoch, and a leader never
+// changes its epoch.
+TEST_CASE("zab: a node that accepted a higher epoch than the leader's cannot join it",
+          "[zab][discovery]") {
     Story s = zab(3);
     for (std::int64_t attempt = 1; attempt <= 2; ++attempt) {
         while (s.whole(3, "disk.accepted_epoch") < attempt) {
@@ -593,7 +604,7 @@ TEST_CASE("zab: who accepted an epoch above the leader's cannot join it", "[zab]
     CHECK(s.leader() == 2);
     CHECK(s.believes(3) == no_node);
     CHECK(s.epoch(3) == 2);
-    s.crash(2);  // the next epoch is above all
+    s.crash(2);  // the next leader's epoch exceeds all accepted ones
     REQUIRE(s.until_agreement(3000));
     CHECK(s.epoch(s.leader()) == 3);
 }
@@ -623,7 +634,7 @@ TEST_CASE("zab: a cluster of one leads itself", "[zab][liveness]") {
     CHECK(s.sent("Notification") == 0);
 }
 
-TEST_CASE("zab: options that make no sense are refused by name", "[zab][errors]") {
+TEST_CASE("zab: invalid options are refused by name", "[zab][errors]") {
     const auto check = [](const Value& options) {
         return find_protocol("zab").check_options(options, 3);
     };
@@ -646,7 +657,7 @@ TEST_CASE("zab: options that make no sense are refused by name", "[zab][errors]"
 // The bounds are derived in docs/protocols/zab.md, "How long after a crash".
 TEST_CASE("zab: 3 to 9 nodes find a new leader whenever the old one dies",
           "[zab][liveness][safety][acceptance]") {
-    const double election = 2 * 40 + 40 + 40 + 9 * d;  // 2m + F + R + 9 delays
+    const double election = 2 * 40 + 40 + 40 + 9 * d;  // 2m + F + R + 9 delays in the docs
     leader_crash::survives(
         {.protocol = "zab",
          .bound_ms =
@@ -655,7 +666,7 @@ TEST_CASE("zab: 3 to 9 nodes find a new leader whenever the old one dies",
                  return crash.moment == Moment::any ? silence + election
                                                     : silence + election + 400 + 400 + election;
              },
-         .alive = 0.65,  // the longest way that two nodes have is shorter among many
+         .alive = 0.65,  // with many nodes, elections stay further below the bound
          .seeds = 2000},
         GENERATE(3u, 4u, 5u, 6u, 7u, 8u, 9u));
 }

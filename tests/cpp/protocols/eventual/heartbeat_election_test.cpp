@@ -28,7 +28,7 @@ NodeId lowest_live(const Story& s) {
 
 }  // namespace
 
-TEST_CASE("heartbeat_election: the lowest trusted node leads, each as its own detector says",
+TEST_CASE("heartbeat_election: each node follows the lowest node that its own detector trusts",
           "[heartbeat_election]") {
     HeartbeatNode node(3, 4);
     node.start();
@@ -71,7 +71,8 @@ TEST_CASE("heartbeat_election: n(n-1) messages in each interval, numbered by the
 
 TEST_CASE("heartbeat_election: NFD-S detects a crash within delta + eta, and no sooner than due",
           "[heartbeat_election][nfd]") {
-    // eta 50, delta 150. The last heartbeat leaves at 500; number 11 is due at 550 + 150.
+    // With eta = 50 and delta = 150, the last heartbeat leaves at 500 ms, so number 11 is due at
+    // 550 + 150 ms.
     Story s("heartbeat_election", 3, detector("nfd_s"), Dict{{"network", network(7)}});
     s.until(500.001);
     s.crash(1);
@@ -84,8 +85,9 @@ TEST_CASE("heartbeat_election: NFD-S detects a crash within delta + eta, and no 
     CHECK(late.now_ms() == 700);
 }
 
-TEST_CASE("heartbeat_election: with a fixed time-out, the last heartbeat's delay counts on top",
-          "[heartbeat_election][fixed]") {
+TEST_CASE(
+    "heartbeat_election: the fixed detector fires one timeout after the last heartbeat arrived",
+    "[heartbeat_election][fixed]") {
     Story s("heartbeat_election", 3, detector("fixed"), Dict{{"network", network(7)}});
     s.until(500.001);
     s.crash(1);
@@ -93,7 +95,7 @@ TEST_CASE("heartbeat_election: with a fixed time-out, the last heartbeat's delay
     CHECK(s.now_ms() == 500 + 7 + 200);
 }
 
-TEST_CASE("heartbeat_election: with NFD-E, the expected arrival and the margin",
+TEST_CASE("heartbeat_election: NFD-E detects a crash at the expected arrival plus the margin",
           "[heartbeat_election][nfd]") {
     Story s("heartbeat_election", 3, detector("nfd_e"), Dict{{"network", network(7)}});
     s.until(500.001);
@@ -102,14 +104,14 @@ TEST_CASE("heartbeat_election: with NFD-E, the expected arrival and the margin",
     CHECK(s.now_ms() == 550 + 7 + 150);
 }
 
-TEST_CASE("heartbeat_election: with phi, constant gaps leave the guess and the minimum deviation",
+TEST_CASE("heartbeat_election: with constant gaps, phi's timeout uses the minimum deviation",
           "[heartbeat_election][phi]") {
     Story s("heartbeat_election", 3, Dict{{"detector", "phi"}, {"phi_window", 4}},
             Dict{{"network", network(7)}});
     s.until(500.001);
     s.crash(1);
     CHECK(s.until_agreement(1000));
-    // z of phi = 8 is 5.612001244 (mpmath): 507 + 50 + 10 z.
+    // phi = 8 corresponds to z = 5.612001244 (from mpmath), so detection is at 507 + 50 + 10 z ms.
     CHECK(s.now_ms() > 507 + 50 + 56.12001243);
     CHECK(s.now_ms() < 507 + 50 + 56.12001345);  // rounded up to a nanosecond
 }
@@ -123,11 +125,11 @@ TEST_CASE("heartbeat_election: NFD-S needs clocks that agree, the others do not"
     s.until(3000);
     CAPTURE(name);
     CHECK(s->monitor().acting_leaders() == (name == "nfd_s" ? 2 : 1));
-    // Its heartbeats go on arriving, and do not end the suspicion.
+    // With NFD-S, node 1's heartbeats keep arriving, but never end the suspicion.
     CHECK((s.measures().leaderships == 2) == (name == "nfd_s"));
 }
 
-TEST_CASE("heartbeat_election: a leader known from the start leads until its betters are heard",
+TEST_CASE("heartbeat_election: an initial leader leads until better nodes send heartbeats",
           "[heartbeat_election]") {
     for (const NodeId n : {2u, 4u}) {
         Story s("heartbeat_election", n, Dict{}, Dict{{"initial_leader", n}});
@@ -160,14 +162,14 @@ TEST_CASE("heartbeat_election: a minority that pauses has no leader",
     node.start();
     node.expire(Timer::suspect, 1);
     node.expire(Timer::suspect, 2);
-    CHECK(node.view() == View{Role::leader, 3, 0});  // three of five
+    CHECK(node.view() == View{Role::leader, 3, 0});  // it still trusts three of five nodes
     node.expire(Timer::suspect, 4);
     CHECK(node.view() == View{Role::follower, no_node, 0});
     node.receive(4, Heartbeat{1});
     CHECK(node.view().leads());
 }
 
-TEST_CASE("heartbeat_election: a restarted node trusts everybody for a first while",
+TEST_CASE("heartbeat_election: a restarted node trusts every node until its first timeout",
           "[heartbeat_election][fault]") {
     Story s("heartbeat_election", 3);
     s.until(100);

@@ -18,7 +18,7 @@ std::int64_t sent_by(const Value& by_node, NodeId node) {
 
 }  // namespace
 
-TEST_CASE("omega: settled, exactly n-1 messages in each interval, all from the leader",
+TEST_CASE("omega: once stable, only the leader sends, exactly n-1 messages per interval",
           "[omega][cost]") {
     const NodeId n = GENERATE(2u, 3u, 5u, 9u);
     Story s("omega", n, Dict{}, Dict{{"seed", 5}});
@@ -37,8 +37,7 @@ TEST_CASE("omega: settled, exactly n-1 messages in each interval, all from the l
     CHECK(sent_by(later, 1) - sent_by(by_node, 1) == 40 * (std::int64_t{n} - 1));
 }
 
-TEST_CASE("omega: the least accused leads, the lowest among equals, of those heard of late",
-          "[omega]") {
+TEST_CASE("omega: the least accused active node leads, and the lowest id breaks ties", "[omega]") {
     OmegaNode node(3, 5);
     node.start();
     CHECK(node.view() == View{Role::leader, 3, 0});
@@ -50,11 +49,11 @@ TEST_CASE("omega: the least accused leads, the lowest among equals, of those hea
     CHECK(node.cancels(Timer::alive));
     node.receive(1, Omega::Alive{1, 0});
     CHECK(node.view().leader == 2);
-    node.receive(2, Omega::Alive{2, 0});  // accused since: node 3 and 4 were not
+    node.receive(2, Omega::Alive{2, 0});  // node 2 now has more accusations than node 3
     CHECK(node.view() == View{Role::leader, 3, 0});
 }
 
-TEST_CASE("omega: who is late is accused, and gets more time", "[omega]") {
+TEST_CASE("omega: a late node is accused, and its timeout grows", "[omega]") {
     OmegaNode node(3, 5);
     node.start();
     node.receive(2, Omega::Alive{0, 7});
@@ -84,7 +83,7 @@ TEST_CASE("omega: an accusation counts in the present phase only", "[omega]") {
     node.receive(3, Omega::Accusation{0});
     CHECK(node.state.disk.accusations == 1);
     CHECK(node.effects.persists());
-    node.receive(1, Omega::Alive{0, 0});  // stops on its own: phase 1
+    node.receive(1, Omega::Alive{0, 0});  // the node steps down voluntarily and enters phase 1
     node.receive(3, Omega::Accusation{0});
     CHECK(node.state.disk.accusations == 1);
     node.receive(3, Omega::Accusation{1});
@@ -96,14 +95,16 @@ TEST_CASE("omega: a count of accusations that is too low is corrected, and not b
     OmegaNode node(3, 5);
     node.start();
     node.receive(2, Omega::Alive{4, 0});
-    node.receive(2, Omega::Alive{0, 0});  // sent before, or by a node that lost its disk
+    node.receive(2, Omega::Alive{0, 0});  // a stale message, or one from a node that lost its disk
     REQUIRE(node.sent<Omega::Reminder>().size() == 1);
     CHECK(node.sent<Omega::Reminder>()[0].second.accusations == 4);
     CHECK(node.view().leads());
 }
 
-TEST_CASE("omega: silence after stopping is not held against a node", "[omega][stability]") {
-    // Every start has all nodes come forward and all but one stop; none is accused for it.
+TEST_CASE("omega: a node that steps down voluntarily is not blamed for its silence",
+          "[omega][stability]") {
+    // At the start, every node claims to lead, and all but one step down. No accusation for that
+    // counts.
     for (std::int64_t seed = 0; seed < seeds(200); ++seed) {
         Story s("omega", 6, Dict{}, Dict{{"seed", seed}}, false);
         s.until(1000);
@@ -136,7 +137,7 @@ TEST_CASE("omega: one timely source is enough", "[omega][liveness]") {
         s.until(4'000'000);
         CAPTURE(seed);
         REQUIRE(s.violations() == 0);
-        // Whoever it is, it is one, and it stays.
+        // Any node may be the leader, but all must agree on it and it must not change.
         const NodeId leader = s.leader();
         REQUIRE(s.all_follow(leader));
         const auto changes = s.measures().leaderships;
@@ -157,7 +158,7 @@ TEST_CASE("omega: a node that comes back does not take the lead back", "[omega][
     CHECK(s.all_follow(2));
     s.crash(2);
     s.for_ms(500);
-    CHECK(s.all_follow(3));  // never accused
+    CHECK(s.all_follow(3));  // node 3 was never accused, unlike node 1
 }
 
 TEST_CASE("omega: a node that lost its disk is reminded, so that there is one leader again",
@@ -177,10 +178,10 @@ TEST_CASE("omega: a node that lost its disk is reminded, so that there is one le
     CHECK(s.sent("Reminder") > 0);
     CHECK(s->monitor().acting_leaders() == 1);
     CHECK(s.all_follow(2));
-    CHECK(s.violations() == 1);  // a count that shrank: disks must not be lost
+    CHECK(s.violations() == 1);  // the lost disk made an accusation count decrease
 }
 
-TEST_CASE("omega: a leader known from the start keeps the lead", "[omega]") {
+TEST_CASE("omega: an initial leader keeps the lead", "[omega]") {
     Story s("omega", 5, Dict{}, Dict{{"initial_leader", 3}});
     s.until(1);
     CHECK(s.all_follow(3));
@@ -199,8 +200,8 @@ TEST_CASE("omega: bad options are refused by name", "[omega][errors]") {
                       contains("timeout_increment_ms=0") && contains("above 0"));
 }
 
-// T + 2 delays, T the time-out and an increment for each time that it ran out; derived in
-// docs/protocols/omega.md.
+// The bound is T + 2 delays, where T is the timeout plus one increment for each expiry. It is
+// derived in docs/protocols/omega.md.
 TEST_CASE("leader crash: Omega of 2 to 9 finds a new leader whenever the old one dies",
           "[omega][liveness][acceptance]") {
     leader_crash::survives(

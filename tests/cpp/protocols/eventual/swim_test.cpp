@@ -29,7 +29,7 @@ NodeId lowest_live(const Story& s) {
     return lowest;
 }
 
-/// A node whose first period began; node 1 of `n` unless told otherwise.
+/// Returns node `self` of `n`, just after it has sent its first probe.
 SwimNode probing(NodeId self, NodeId n, SwimOptions options = {}) {
     SwimNode node(self, n, options);
     node.start();
@@ -44,7 +44,8 @@ NodeId target_of(SwimNode& node) {
 
 }  // namespace
 
-TEST_CASE("swim: what overrides what", "[swim][4.2]") {
+TEST_CASE("swim: an update overrides the known status by incarnation, and then by severity",
+          "[swim][4.2]") {
     const auto news = [](Status status, std::int64_t incarnation) {
         return Update{2, status, incarnation};
     };
@@ -63,7 +64,7 @@ TEST_CASE("swim: what overrides what", "[swim][4.2]") {
     }
 }
 
-TEST_CASE("swim: without faults two messages for each node in each period", "[swim][cost]") {
+TEST_CASE("swim: without faults, each node causes two messages per period", "[swim][cost]") {
     const NodeId n = GENERATE(2u, 3u, 6u, 12u);
     Story s("swim", n, Dict{}, Dict{{"network", network(5)}});
     s.until(200);  // every node has begun its first period
@@ -106,7 +107,7 @@ TEST_CASE("swim: seeds give different orders", "[swim]") {
     CHECK(orders.size() >= 6);
 }
 
-TEST_CASE("swim: a silent target is asked for through k others, then suspected, then dead",
+TEST_CASE("swim: a silent target is probed through k proxies, then suspected, then declared dead",
           "[swim][3.1]") {
     SwimNode node = probing(1, 7);
     const NodeId target = target_of(node);
@@ -128,7 +129,7 @@ TEST_CASE("swim: a silent target is asked for through k others, then suspected, 
     CHECK(node.state.memory.members[target - 1].status == Status::dead);
 }
 
-TEST_CASE("swim: an answer through a proxy is as good", "[swim][3.1]") {
+TEST_CASE("swim: an ACK through a proxy counts like a direct one", "[swim][3.1]") {
     SwimNode origin = probing(1, 4);
     const NodeId target = target_of(origin);
     origin.expire(Timer::ack);
@@ -154,7 +155,7 @@ TEST_CASE("swim: an answer through a proxy is as good", "[swim][3.1]") {
     CHECK(origin.state.memory.members[target - 1].status == Status::alive);
 }
 
-TEST_CASE("swim: an answer to an earlier probe is no answer", "[swim][3.1]") {
+TEST_CASE("swim: an ACK for an earlier probe is ignored", "[swim][3.1]") {
     SwimNode node = probing(1, 2);
     const std::int64_t first = node.state.memory.probe;
     node.receive(2, Swim::Ack{1, 2, first, {}});
@@ -164,7 +165,7 @@ TEST_CASE("swim: an answer to an earlier probe is no answer", "[swim][3.1]") {
     CHECK(node.state.memory.members[1].status == Status::suspect);
 }
 
-TEST_CASE("swim: an answer to a probe of an earlier life of the node is no answer", "[swim][3.1]") {
+TEST_CASE("swim: an ACK for a probe from before a restart is ignored", "[swim][3.1]") {
     SwimNode node = probing(1, 2);
     const std::int64_t earlier = node.state.memory.probe;
     node.restart();
@@ -185,10 +186,12 @@ TEST_CASE("swim: a suspect refutes with a higher incarnation, and only the owner
     REQUIRE(ack.size() == 1);
     const Update refuted{2, Status::alive, 1};
     CHECK(std::count(ack[0].second.updates.begin(), ack[0].second.updates.end(), refuted) == 1);
-    node.receive(1, Swim::Ping{1, 2, {{2, Status::suspect, 0}}});  // old news
+    // this suspicion is already refuted
+    node.receive(1, Swim::Ping{1, 2, {{2, Status::suspect, 0}}});
     CHECK(node.state.disk.incarnation == 1);
     const std::vector<Update> told = node.sent<Swim::Ack>().at(0).second.updates;
-    CHECK(std::count(told.begin(), told.end(), Update{2, Status::alive, 1}) == 1);  // told again
+    // The node repeats its refutation.
+    CHECK(std::count(told.begin(), told.end(), Update{2, Status::alive, 1}) == 1);
     node.receive(1, Swim::Ping{1, 3, {{2, Status::dead, 4}}});
     CHECK(node.state.disk.incarnation == 5);
 
@@ -201,21 +204,20 @@ TEST_CASE("swim: a suspect refutes with a higher incarnation, and only the owner
     CHECK(other.state.memory.members[1] == Swim::Member{Status::alive, 1});
 }
 
-TEST_CASE("swim: who is thought suspect or dead is told so in every message to it", "[swim]") {
+TEST_CASE("swim: every message to a suspected or dead node tells it that status", "[swim]") {
     SwimNode node(1, 3);
     node.start();
     node.receive(3, Swim::Ping{3, 1, {{2, Status::dead, 6}}});
-    for (int times = 0; times < 50; ++times) {  // long after the gossip of it has ended
+    for (int times = 0; times < 50; ++times) {  // this outlasts the gossip about node 2
         node.receive(2, Swim::Ping{2, times, {}});
         const auto ack = node.sent<Swim::Ack>();
         REQUIRE(ack.size() == 1);
-        REQUIRE(ack[0].second.updates.size() == 1);  // once
+        REQUIRE(ack[0].second.updates.size() == 1);  // the update is not included twice
         CHECK(ack[0].second.updates[0] == Update{2, Status::dead, 6});
     }
 }
 
-TEST_CASE("swim: each update is told lambda ceil(log2(n + 1)) times, the least told first",
-          "[swim][4.1]") {
+TEST_CASE("swim: each update is gossiped lambda ceil(log2(n + 1)) times", "[swim][4.1]") {
     struct Case {
         NodeId n;
         std::uint32_t times;
@@ -239,7 +241,7 @@ TEST_CASE("swim: each update is told lambda ceil(log2(n + 1)) times, the least t
     CHECK(told == c.times);
 }
 
-TEST_CASE("swim: what was told least often goes first", "[swim][4.1]") {
+TEST_CASE("swim: the update that was sent least often goes first", "[swim][4.1]") {
     SwimOptions options;
     options.updates_per_message = 1;
     SwimNode node(1, 6, options);
@@ -251,11 +253,11 @@ TEST_CASE("swim: what was told least often goes first", "[swim][4.1]") {
     const Update first{3, Status::suspect, 1}, second{4, Status::suspect, 1};
     CHECK(told({first}) == std::vector{first});
     CHECK(told({}) == std::vector{first});
-    CHECK(told({second}) == std::vector{second});  // twice against never
+    CHECK(told({second}) == std::vector{second});  // `first` was sent twice, and `second` never
     CHECK(told({}) == std::vector{second});
 }
 
-TEST_CASE("swim: news of a member replaces what was still to be told of it", "[swim]") {
+TEST_CASE("swim: a new update replaces the queued update about the same member", "[swim]") {
     SwimNode node(1, 4);
     node.start();
     node.receive(2, Swim::Ping{2, 0, {{3, Status::suspect, 0}}});
@@ -264,7 +266,7 @@ TEST_CASE("swim: news of a member replaces what was still to be told of it", "[s
     CHECK(node.state.memory.rumours[0].update == Update{3, Status::alive, 1});
 }
 
-TEST_CASE("swim: with lost messages proxies and suspicion save nodes that live",
+TEST_CASE("swim: under message loss, proxies and suspicion prevent false deaths",
           "[swim][stability]") {
     const auto deaths = [](int proxies, double suspicion_ms) {
         std::int64_t changes = 0;
@@ -310,8 +312,9 @@ TEST_CASE("swim: views agree again after a partition, and a restarted node comes
 
 TEST_CASE("swim: a crash is first noticed after e / (e - 1) periods or less, on average",
           "[swim][cost]") {
-    // Random targets: the chance that nobody of m live members probes it in a period is
-    // (1 - 1/m)^m. A random order is no worse. Counted from the crash to the end of the period.
+    // With random targets, the chance that none of m live members probes the dead node in a period
+    // is (1 - 1/m)^m. A shuffled order is no worse. Time is counted from the crash to the end of
+    // the period.
     const NodeId n = 12;
     double total = 0;
     const std::int64_t count = seeds(400);
@@ -328,12 +331,13 @@ TEST_CASE("swim: a crash is first noticed after e / (e - 1) periods or less, on 
     }
     const double periods = total / static_cast<double>(count);
     CAPTURE(periods);
-    // The probe is 1/(m+1) of a period away on average at the least, and its own period follows.
+    // Detection takes more than one period, because the probe comes after the crash and then waits
+    // a whole period.
     CHECK(periods > 1.0);
     CHECK(periods < (seeds(400) == 400 ? 1.0 : 2.0) + std::exp(1.0) / (std::exp(1.0) - 1));
 }
 
-TEST_CASE("swim: a leader known from the start leads until lower members come forward", "[swim]") {
+TEST_CASE("swim: an initial leader leads until lower members refute their death", "[swim]") {
     Story s("swim", 5, Dict{}, Dict{{"initial_leader", 4}});
     s.until(1);
     CHECK(s.all_follow(4));
@@ -354,7 +358,8 @@ TEST_CASE("swim: bad options are refused by name", "[swim][errors]") {
     refused("suspicion_timeout_ms", -1, "suspicion_timeout_ms");
 }
 
-// 2 (n - 1) periods and the suspicion time-out: derived in docs/protocols/swim.md.
+// The bound is 2 (n - 1) periods plus the suspicion timeout. It is derived in
+// docs/protocols/swim.md.
 TEST_CASE("leader crash: SWIM of 2 to 9 finds a new leader whenever the old one dies",
           "[swim][liveness][acceptance]") {
     const NodeId nodes = GENERATE(2u, 3u, 4u, 5u, 6u, 7u, 8u, 9u);

@@ -35,7 +35,7 @@ Value command(NodeId node, const char* name) {
     return Dict{{"action", "command"}, {"node", node}, {"command", name}};
 }
 
-// Sessions without polls and of 10 s, as a reader would make them up.
+// Returns options for 10 s sessions whose expiry both sides notice immediately, without polling.
 Value plain(const Value& more = Dict{}) {
     return merged(Dict{{"session_ttl_ms", 10'000}, {"deadline_poll_ms", 0}, {"server_poll_ms", 0}},
                   more);
@@ -45,7 +45,7 @@ Value plain(const Value& more = Dict{}) {
 
 // --- the service --------------------------------------------------------------------------------
 
-TEST_CASE("etcd_recipe: a key's revisions are those of the store as it was written",
+TEST_CASE("etcd_recipe: a key records the store's revisions at its creation and last write",
           "[etcd_recipe][lease]") {
     kv::Store store;
     CHECK(store.revision == 1);
@@ -55,14 +55,14 @@ TEST_CASE("etcd_recipe: a key's revisions are those of the store as it was writt
     CHECK(again.succeeded);
     CHECK(*store.find("a") == kv::KeyValue{"a", 11, 2, 4, 2, kv::no_lease});
     CHECK(*store.find("b") == kv::KeyValue{"b", 20, 3, 3, 1, kv::no_lease});
-    // Deleted and made anew: a new create revision, and a first version.
+    // A key that is deleted and created again gets a new create revision and version 1.
     CHECK(store.commit(erase("a", 2)).revision == 5);
     CHECK(store.find("a") == nullptr);
     store.commit(put("a", 12));
     CHECK(*store.find("a") == kv::KeyValue{"a", 12, 6, 6, 1, kv::no_lease});
 }
 
-TEST_CASE("etcd_recipe: a transaction whose comparison fails gets, and writes nothing",
+TEST_CASE("etcd_recipe: a transaction whose comparison fails reads the key and writes nothing",
           "[etcd_recipe][lease]") {
     kv::Store store;
     store.commit(put("a", 10));
@@ -87,7 +87,7 @@ TEST_CASE("etcd_recipe: a range is by prefix, in the order of creation", "[etcd_
     store.commit(put("leader", 7));
     store.commit(put("leades/", 8));
     store.commit(put("leader/5", 3));
-    store.commit(put("leader/9", 4, kv::no_lease, 2));  // written again: not younger by that
+    store.commit(put("leader/9", 4, kv::no_lease, 2));  // a second put keeps the create revision
     using kv::Order;
     CHECK(values(store.range({1, "leader/", Order::first_created, 0, 0})) ==
           std::vector<std::int64_t>{4, 2, 3});
@@ -98,10 +98,11 @@ TEST_CASE("etcd_recipe: a range is by prefix, in the order of creation", "[etcd_
     CHECK(store.range({1, "leader/", Order::last_created, 1, 1}).empty());
 }
 
-TEST_CASE("etcd_recipe: a lease takes its keys with it, in one revision", "[etcd_recipe][lease]") {
+TEST_CASE("etcd_recipe: revoking a lease deletes its keys in one revision",
+          "[etcd_recipe][lease]") {
     kv::Store store;
     const kv::LeaseId a = store.grant(seconds(1)), b = store.grant(seconds(1));
-    CHECK(store.revision == 1);  // a grant is no write of a key
+    CHECK(store.revision == 1);  // granting a lease does not advance the revision
     store.commit(put("x", 1, a));
     store.commit(put("y", 2, b));
     store.commit(put("z", 3, a));
@@ -112,14 +113,15 @@ TEST_CASE("etcd_recipe: a lease takes its keys with it, in one revision", "[etcd
     CHECK(store.events("", true, 5).size() == 2);
     CHECK_FALSE(store.revoke(a));
     CHECK(store.revision == 5);
-    const kv::TxnReply late = store.commit(put("x", 1, a));  // etcd: requested lease not found
+    // etcd's error "requested lease not found"
+    const kv::TxnReply late = store.commit(put("x", 1, a));
     CHECK(late.lease_not_found);
     CHECK_FALSE(late.succeeded);
     CHECK(store.revision == 5);
-    CHECK(store.grant(seconds(1)) == 3);  // no number twice
+    CHECK(store.grant(seconds(1)) == 3);  // lease ids are never reused
 }
 
-TEST_CASE("etcd_recipe: a watch tells what happened from its revision on, also before it was made",
+TEST_CASE("etcd_recipe: a watch reports all events from its start revision, including past ones",
           "[etcd_recipe][lease]") {
     EtcdNode service(4, 3);
     service.self = 4;
@@ -135,22 +137,23 @@ TEST_CASE("etcd_recipe: a watch tells what happened from its revision on, also b
         }
         return events;
     };
-    using Told = std::vector<std::pair<bool, kv::Revision>>;
+    using Events = std::vector<std::pair<bool, kv::Revision>>;
     std::int64_t request = 0;
     const auto commits = [&](kv::Txn txn) {
         txn.request = ++request;
         service.receive(1, txn);
     };
-    commits(put("a", 1));    // 2
-    commits(erase("a", 2));  // 3
-    commits(put("a", 2));    // 4
+    commits(put("a", 1));    // revision 2
+    commits(erase("a", 2));  // revision 3
+    commits(put("a", 2));    // revision 4
     service.receive(2, kv::WatchCreate{1, 9, "a", false, 3});
-    CHECK(told(2) == Told{{true, 3}, {false, 4}});
-    commits(put("b", 1));  // 5
+    CHECK(told(2) == Events{{true, 3}, {false, 4}});
+    commits(put("b", 1));  // revision 5
     CHECK(told(2).empty());
     commits(erase("a", 4));
-    CHECK(told(2) == Told{{true, 6}});
-    service.receive(2, kv::WatchCreate{2, 9, "a", false, 3});  // the same once more: made anew
+    CHECK(told(2) == Events{{true, 6}});
+    // creating the same watch again replaces it
+    service.receive(2, kv::WatchCreate{2, 9, "a", false, 3});
     CHECK(told(2).size() == 3);
     CHECK(service.state.memory.service.watches.size() == 1);
     service.receive(2, kv::WatchCancel{9});
@@ -178,7 +181,7 @@ TEST_CASE("etcd_recipe: a watch that starts before the history is refused as com
     CHECK(std::get<kv::WatchReply>(effects.sends()[0].message).events.size() == 128);
 }
 
-TEST_CASE("etcd_recipe: a lease that is over is not renewed, also before the look that deletes it",
+TEST_CASE("etcd_recipe: an expired lease cannot be renewed, even before the poll that deletes it",
           "[etcd_recipe][lease][safety]") {
     EtcdNode service(3, 2);
     service.start();
@@ -197,14 +200,14 @@ TEST_CASE("etcd_recipe: a lease that is over is not renewed, also before the loo
     CHECK(renewed(Instant{17'899'999'999}) == seconds(9));
     const Instant over{26'899'999'999};
     CHECK(renewed(over) == Duration{});
-    CHECK(service.state.disk.store.leases.size() == 1);  // looked at next at 27 s
+    CHECK(service.state.disk.store.leases.size() == 1);  // the poll that deletes it comes at 27 s
     service.clock = Instant{} + seconds(27);
     service.expire(EtcdRecipe::Timer::expiry);
     CHECK(service.state.disk.store.leases.empty());
     CHECK(renewed(service.clock) == Duration{});
 }
 
-TEST_CASE("etcd_recipe: what the network copies or lets overtake, a connection drops",
+TEST_CASE("etcd_recipe: the service drops duplicated and overtaken requests",
           "[etcd_recipe][lease]") {
     EtcdNode service(4, 3);
     service.start();
@@ -218,10 +221,11 @@ TEST_CASE("etcd_recipe: what the network copies or lets overtake, a connection d
     service.receive(1, late);
     CHECK(service.effects.sends().empty());
     CHECK(service.state.disk.store.revision == 1);
-    service.receive(2, late);  // another's
+    service.receive(2, late);  // another client has its own request numbers
     CHECK(service.sent<kv::TxnReply>().size() == 1);
     CHECK(service.effects.persists());
-    service.receive(1, kv::Range{3, "", kv::Order::first_created, 0, 0});  // reading does no harm
+    // an old read is still answered
+    service.receive(1, kv::Range{3, "", kv::Order::first_created, 0, 0});
     CHECK(service.sent<kv::RangeReply>().size() == 1);
     service.receive(1, kv::WatchCreate{7, 9, "a", false, 3});
     service.receive(1, kv::WatchCreate{6, 9, "b", false, 3});
@@ -229,7 +233,7 @@ TEST_CASE("etcd_recipe: what the network copies or lets overtake, a connection d
     CHECK(service.state.memory.service.watches[0].key == "a");
 }
 
-TEST_CASE("etcd_recipe: polls are multiples of the interval, not before", "[etcd_recipe][lease]") {
+TEST_CASE("etcd_recipe: a time is rounded up to the next poll", "[etcd_recipe][lease]") {
     const Instant first{7};
     const auto poll = [&](std::int64_t at) {
         return kv::poll_at_or_after(first, nanoseconds(10), Instant{at}).ns;
@@ -249,7 +253,7 @@ TEST_CASE("etcd_recipe: keys are named by their lease in hexadecimal", "[etcd_re
     CHECK(EtcdRecipe::key_of(0x694d) == "leader/694d");
 }
 
-TEST_CASE("etcd_recipe: the line is the order of the create revisions, whoever asks when",
+TEST_CASE("etcd_recipe: members lead in the order of their create revisions",
           "[etcd_recipe][lease]") {
     // Each death or resignation makes the next in line leader: first come, first served.
     Story s("etcd_recipe", 5, plain(), Dict{{"seed", 5}, {"one_leader_at_a_time", true}});
@@ -277,10 +281,8 @@ TEST_CASE("etcd_recipe: the line is the order of the create revisions, whoever a
     CHECK(s.violations() == 0);
 }
 
-TEST_CASE(
-    "etcd_recipe: only the answer to its last request, or word of the key before its own, takes a "
-    "member on",
-    "[etcd_recipe][lease][safety]") {
+TEST_CASE("etcd_recipe: a member ignores stale replies and events about other keys",
+          "[etcd_recipe][lease][safety]") {
     EtcdOptions options;
     options.count_from = CountFrom::sending;
     EtcdNode node(1, 3, options);
@@ -295,7 +297,8 @@ TEST_CASE(
     CHECK(m.step == EtcdRecipe::Step::looking);
     node.receive(4, kv::RangeReply{m.campaign, 8, {{"leader/3", 2, 5, 5, 1, 3}}});
     REQUIRE(node.sent<kv::WatchCreate>().size() == 1);
-    CHECK(node.sent<kv::WatchCreate>()[0].second.start_revision <= 9);  // the next to be written
+    // revision 9 is the next to be written
+    CHECK(node.sent<kv::WatchCreate>()[0].second.start_revision <= 9);
     for (const char* key : {"leader/2", "leader/3"}) {
         CHECK(m.step == EtcdRecipe::Step::waiting);
         node.receive(4, kv::WatchReply{1, key, false, {{true, {key, 2, 0, 9, 0, 0}}}});
@@ -304,7 +307,8 @@ TEST_CASE(
 
     node.clock = Instant{} + seconds(30);
     node.receive(4, kv::LeaseKeepAliveReply{9, Instant{} + seconds(29), seconds(60)});
-    node.receive(4, kv::LeaseKeepAliveReply{9, Instant{} + seconds(20), seconds(60)});  // overtaken
+    // An older reply that arrives out of order does not shorten the session.
+    node.receive(4, kv::LeaseKeepAliveReply{9, Instant{} + seconds(20), seconds(60)});
     CHECK(m.deadline == Instant{} + seconds(89));
 }
 
@@ -329,7 +333,8 @@ TEST_CASE("etcd_recipe: a reply to a request from before a restart is ignored",
     CHECK(node.state.memory.member.step == EtcdRecipe::Step::granting);
 }
 
-TEST_CASE("etcd_recipe: a death wakes the next in line alone", "[etcd_recipe][lease][cost]") {
+TEST_CASE("etcd_recipe: a leader's death wakes only the next in line",
+          "[etcd_recipe][lease][cost]") {
     const NodeId n = GENERATE(3u, 5u, 9u);
     Story s("etcd_recipe", n, plain(), Dict{{"network", network(5)}, {"initial_leader", 1}});
     s.until(500);
@@ -343,14 +348,12 @@ TEST_CASE("etcd_recipe: a death wakes the next in line alone", "[etcd_recipe][le
     CHECK(waiting == 1);
     s.until(10'300);
     REQUIRE(s.leader() != no_node);
-    // One of the candidates looks whether it is its turn; and all that observe look who leads.
+    // One candidate reads whether it is next, and each of the n - 1 observers reads who leads.
     CHECK(s.sent("Range") - before == 1 + (n - 1));
 }
 
-TEST_CASE(
-    "etcd_recipe: a key in the middle of the line may go; who waited for it waits for the one "
-    "before",
-    "[etcd_recipe][lease]") {
+TEST_CASE("etcd_recipe: if a key in the middle is deleted, its successor watches the key before it",
+          "[etcd_recipe][lease]") {
     Story s("etcd_recipe", 3, plain(), Dict{{"network", network(5)}, {"initial_leader", 1}});
     s.until(500);
     const NodeId second = s.field(2, "memory.member.waits_for") == Value("leader/1") ? 2 : 3;
@@ -364,7 +367,7 @@ TEST_CASE(
     s.for_ms(100);
     s.act(command(1, "Resign"));
     s.for_ms(100);
-    CHECK(s.all_follow(third));  // who campaigned again stands behind
+    CHECK(s.all_follow(third));  // the member that campaigned again is last in line
 }
 
 TEST_CASE("etcd_recipe: closing a session hands over at once", "[etcd_recipe][lease]") {
@@ -372,7 +375,7 @@ TEST_CASE("etcd_recipe: closing a session hands over at once", "[etcd_recipe][le
             Dict{{"network", network(5)}, {"initial_leader", 1}, {"one_leader_at_a_time", true}});
     s.until(500);
     s.act(command(1, "Close"));
-    s.for_ms(30);  // revoked, told, looked
+    s.for_ms(30);  // enough for the revocation, the watch event and a read
     CHECK(s.leader() != 1);
     CHECK(s.leader() != no_node);
     CHECK(s.violations() == 0);
@@ -406,7 +409,7 @@ TEST_CASE("etcd_recipe: a lost answer to the grant leaves a lease without keys, 
     CHECK(s.all_follow(2));
 }
 
-TEST_CASE("etcd_recipe: a lost event is told again when the watch is made again",
+TEST_CASE("etcd_recipe: a lost event is resent when the watch is re-registered",
           "[etcd_recipe][lease][fault]") {
     Story s("etcd_recipe", 2, plain(), Dict{{"network", network(5)}, {"initial_leader", 2}});
     s.until(500);
@@ -435,7 +438,8 @@ TEST_CASE("etcd_recipe: proclaiming puts the key again, and finds out when it is
     s.pause(1);
     s.until(11'000);
     REQUIRE(s.role(2) == Role::leader);
-    s.act(Dict{{"action", "clock"}, {"node", 1}, {"offset_ms", -20'000}});  // it would not notice
+    // The clock is set back so that the node cannot notice the expiry by itself.
+    s.act(Dict{{"action", "clock"}, {"node", 1}, {"offset_ms", -20'000}});
     s.resume(1);
     s.act(command(1, "Proclaim"));
     s.for_ms(11);
@@ -445,12 +449,13 @@ TEST_CASE("etcd_recipe: proclaiming puts the key again, and finds out when it is
 // --- sessions -----------------------------------------------------------------------------------
 
 TEST_CASE(
-    "etcd_recipe: keep-alives leave each third of the TTL after an answer, and until answered",
+    "etcd_recipe: a keep-alive is sent TTL / 3 after a reply, and repeated until it is answered",
     "[etcd_recipe][lease][cost]") {
     Story s("etcd_recipe", 1, Dict{}, Dict{{"network", network(5)}, {"initial_leader", 1}});
     s.until(19'999);
-    CHECK(s.sent("LeaseKeepAlive") == 1);  // at once
-    // Answered at 10 ms: due at 20.010 s, and looked for at 20.5 s.
+    CHECK(s.sent("LeaseKeepAlive") == 1);  // the first keep-alive is sent immediately
+    // The reply came at 10 ms, so the next keep-alive is due at 20.010 s and sent at the poll of
+    // 20.5 s.
     s.until(20'499);
     CHECK(s.sent("LeaseKeepAlive") == 1);
     s.cut(nodes({2}), nodes({1}), false);
@@ -460,27 +465,25 @@ TEST_CASE(
     CHECK(s.sent("LeaseKeepAlive") == 6);
 }
 
-TEST_CASE("etcd_recipe: a session ends at the first look after a TTL without an answer",
+TEST_CASE("etcd_recipe: a session ends at the first poll after a TTL without a reply",
           "[etcd_recipe][lease][safety]") {
     const bool sending = GENERATE(false, true);
     Story s("etcd_recipe", 1, Dict{{"count_from", sending ? "sending" : "receiving"}},
             Dict{{"network", network(5)}, {"initial_leader", 1}});
     s.until(30'000);  // the second keep-alive left at 20.5 s and was answered at 20.51 s
     s.cut(nodes({1}), nodes({2}), true);
-    // 80.5 or 80.51 s; seen at 81 s.
+    // The deadline is 80.5 or 80.51 s, and the poll at 81 s notices it.
     s.until(80'999.999'999);
     CHECK(s.role(1) == Role::leader);
     s.until(81'000);
     CHECK(s.role(1) == Role::follower);
-    CHECK(s.sent("LeaseGrant") == 1);  // it tries a new session at once
+    CHECK(s.sent("LeaseGrant") == 1);  // it immediately requests a new session
 }
 
-TEST_CASE(
-    "etcd_recipe: with perfect clocks two lead for the poll and the delay that a session lasts "
-    "beyond its lease",
-    "[etcd_recipe][lease][safety]") {
-    // The service's polls and the client's fall together. The last keep-alive arrives at 20.505 s:
-    // the lease is over at 80.505 and found so at 81; the client's deadline is 80.51, seen at 81.
+TEST_CASE("etcd_recipe: with perfect clocks, two nodes lead while a session outlasts its lease",
+          "[etcd_recipe][lease][safety]") {
+    // The service and the client poll at the same times. The last keep-alive arrives at 20.505 s,
+    // so the lease expires at 80.505 s and the client's deadline is 80.51 s. Both notice at 81 s.
     const auto two_lead = [](const Value& options, std::int64_t* stopped, std::int64_t* acts) {
         Story s(
             "etcd_recipe", 2, options,
@@ -488,24 +491,28 @@ TEST_CASE(
         s.until(30'000);
         s.cut(nodes({1}), nodes({3}), true);
         *stopped = s.due_ns(1, "deadline");
-        *acts = s.due_ns(3, "expiry") + ms(15).ns;  // told, looks, is answered
+        // three delays: the event, the read and its reply
+        *acts = s.due_ns(3, "expiry") + ms(15).ns;
         s.until(100'000);
         CHECK(s.role(2) == Role::leader);
         CHECK((s.violations() > 0) == (s.measures().split_brain.ns > 0));
         return s.measures().split_brain.ns;
     };
     std::int64_t stopped = 0, acts = 0;
-    // As etcd ships, and these polls: the service is told last, and nothing happens.
+    // With etcd's defaults and aligned polls, the old leader stops before the new one starts.
     CHECK(two_lead(Dict{}, &stopped, &acts) == 0);
     CHECK(stopped == seconds(81).ns);
     CHECK(acts == seconds(81).ns + ms(15).ns);
-    // A service that looks more often, as one whose polls fall otherwise does: half a second.
+    // If the service notices earlier, as it does when its polls are not aligned, the overlap is
+    // half a second.
     CHECK(two_lead(Dict{{"server_poll_ms", 0}}, &stopped, &acts) == ms(480).ns);
     CHECK(acts == ms(80'505 + 15).ns);
-    // Without polls, the answer's delay against three more: none.
+    // Without polls there is no overlap, because the old leader is late by one delay and the new
+    // one needs three.
     CHECK(two_lead(Dict{{"server_poll_ms", 0}, {"deadline_poll_ms", 0}}, &stopped, &acts) == 0);
     CHECK(stopped == ms(80'510).ns);
-    // Counting from the sending does not help against the polls; both together do.
+    // Counting from the sending does not help while the client polls. The two changes together
+    // remove the overlap.
     CHECK(two_lead(Dict{{"server_poll_ms", 0}, {"count_from", "sending"}}, &stopped, &acts) ==
           ms(480).ns);
     CHECK(two_lead(Dict{{"server_poll_ms", 0}, {"deadline_poll_ms", 0}, {"count_from", "sending"}},
@@ -515,8 +522,8 @@ TEST_CASE(
 
 TEST_CASE("etcd_recipe: a candidate whose own key has gone wins, and finds out later",
           "[etcd_recipe][lease][safety]") {
-    // waitDeletes looks at earlier keys only. What node 2 sends is lost for a while, and its lease
-    // runs out; its slow clock has not told it when the leader resigns.
+    // waitDeletes checks only earlier keys. Node 2's messages are lost for a while, so its lease
+    // expires. Its clock is slow, so it has not noticed that when the leader resigns.
     Story s(
         "etcd_recipe", 3, plain(),
         Dict{{"network", network(5)},
@@ -533,14 +540,14 @@ TEST_CASE("etcd_recipe: a candidate whose own key has gone wins, and finds out l
     s.act("heal");
     s.act(command(1, "Resign"));
     s.for_ms(26);
-    CHECK(s.role(2) == Role::leader);  // and so does node 3, whose key is the first
+    CHECK(s.role(2) == Role::leader);  // node 3 leads too, because its key is the oldest
     CHECK(s.role(3) == Role::leader);
     s.for_ms(1'000);
-    CHECK(s.role(2) == Role::follower);  // it has heard that its lease is over
+    CHECK(s.role(2) == Role::follower);  // node 2 has learned that its lease has expired
     CHECK(s.all_follow(3));
 }
 
-TEST_CASE("etcd_recipe: after a crash of the service all leases begin anew",
+TEST_CASE("etcd_recipe: after a crash of the service, all leases get their full TTL again",
           "[etcd_recipe][lease][fault]") {
     Story s("etcd_recipe", 3, plain(),
             Dict{{"network", network(5)}, {"one_leader_at_a_time", true}});
@@ -554,8 +561,9 @@ TEST_CASE("etcd_recipe: after a crash of the service all leases begin anew",
     s.crash(leader);
     const double back = s.now_ms();
     REQUIRE(s.until_leader(20'000));
-    CHECK(s.now_ms() - back > 11'000);                // a TTL and promote_extend_ms
-    CHECK(s.now_ms() - back <= 11'000 + 2'000 + 20);  // at the latest when the watch is made again
+    CHECK(s.now_ms() - back > 11'000);  // one TTL plus promote_extend_ms
+    // at the latest when the watch is re-registered
+    CHECK(s.now_ms() - back <= 11'000 + 2'000 + 20);
     CHECK(s.epoch(s.leader()) > revision);
     CHECK(s.violations() == 0);
 }
@@ -573,8 +581,7 @@ TEST_CASE("etcd_recipe: bad options are refused", "[etcd_recipe][lease][format]"
 }
 
 TEST_CASE(
-    "etcd_recipe: with sessions counted from the sending and looked at at once, loss, copies, cuts "
-    "and crashes make no two leaders",
+    "etcd_recipe: with sessions counted from sending and no polls, no fault makes two leaders",
     "[etcd_recipe][lease][safety][fault]") {
     std::int64_t leaderships = 0;
     for (std::int64_t seed = 0; seed < seeds(150); ++seed) {
@@ -613,7 +620,7 @@ TEST_CASE(
         }
         REQUIRE(s.violations() == 0);
         leaderships += s.measures().leaderships;
-        // And it is not stuck.
+        // After all faults are repaired, the cluster must elect a leader again.
         s.act("heal");
         for (NodeId node = 1; node <= 5; ++node) {
             s.restart(node);
@@ -631,7 +638,7 @@ TEST_CASE(
 
 TEST_CASE("etcd_recipe: whenever the leader crashes, 2 to 9 members have a new one in time",
           "[etcd_recipe][lease][liveness][acceptance]") {
-    // TTL + server_poll + 4 d; docs/protocols/etcd_recipe.md.
+    // The bound is TTL + server_poll + 4 delays. It is derived in docs/protocols/etcd_recipe.md.
     leader_crash::survives(
         {.protocol = "etcd_recipe",
          .bound_ms = [](const leader_crash::Crash&) { return 60'000 + 500 + 4 * 10; },

@@ -19,8 +19,8 @@ namespace {
 
 constexpr std::int64_t million = 1'000'000;
 
-// A clock that runs ppm fast: what it shows after a span of true time, and the first moment at
-// which it shows so much.
+// For a clock that runs `ppm` fast, `shows` converts true time to local time. `first_shows` returns
+// the first true time at which the clock reads `local`.
 std::int64_t shows(std::int64_t ns, std::int64_t ppm) {
     return ns / million * (million + ppm) + ns % million * (million + ppm) / million;
 }
@@ -33,7 +33,7 @@ Value clock_of(NodeId node, std::int64_t ppm) {
     return Dict{{"node", node}, {"config", Dict{{"clock_drift_ppm", ppm}}}};
 }
 
-struct Elector : Machine<K> {  // node 1 of two
+struct Elector : Machine<K> {  // member 1 of two; node 3 is the API server
     explicit Elector(KubernetesOptions given = {}) : Machine<K>(1, 2, given) { start(); }
     [[nodiscard]] electionlab::Context<KubernetesOptions> at(std::int64_t clock_ms) const {
         return {this->options, {1, 2, 3, no_node, Instant{} + ms(clock_ms), {}}};
@@ -75,7 +75,7 @@ Record record_of(NodeId holder, Epoch transitions, std::int64_t renewed_ms = 0) 
 
 }  // namespace
 
-TEST_CASE("kubernetes_lease: creates the record where there is none, with no transitions",
+TEST_CASE("kubernetes_lease: an elector creates a missing record, with no transitions",
           "[kubernetes_lease][lease]") {
     Elector elector;
     CHECK(elector.sent<K::Get>().size() == 1);
@@ -87,11 +87,11 @@ TEST_CASE("kubernetes_lease: creates the record where there is none, with no tra
     elector.wrote(10, true, 1);
     CHECK(elector.leads());
     CHECK(elector.view().epoch == 0);
-    CHECK(elector.updates(1).holder == 1);  // renew begins at once
+    CHECK(elector.updates(1).holder == 1);  // the first renewal starts immediately
     CHECK(elector.sets(K::Timer::deadline));
 }
 
-TEST_CASE("kubernetes_lease: an elector that loses the race waits and looks again",
+TEST_CASE("kubernetes_lease: an elector that loses the race waits and retries",
           "[kubernetes_lease][lease]") {
     Elector elector;
     elector.receives(5, K::GetReply{});
@@ -99,7 +99,8 @@ TEST_CASE("kubernetes_lease: an elector that loses the race waits and looks agai
     CHECK_FALSE(elector.leads());
     CHECK(elector.sets(K::Timer::retry));
     for (const auto& change : elector.effects.timers()) {
-        if (change.timer == static_cast<std::uint32_t>(K::Timer::retry)) {  // JitterUntil
+        // the wait of client-go's JitterUntil
+        if (change.timer == static_cast<std::uint32_t>(K::Timer::retry)) {
             CHECK(change.spec.min == seconds(2));
             CHECK(change.spec.max == ms(4400));
         }
@@ -109,13 +110,14 @@ TEST_CASE("kubernetes_lease: an elector that loses the race waits and looks agai
 TEST_CASE("kubernetes_lease: a lease is over when the record has not changed for its duration",
           "[kubernetes_lease][lease][safety]") {
     Elector elector;
-    // The times in the record may say anything: it counts from when it saw them.
+    // The record's timestamps do not matter, because the elector counts from when it saw the record
+    // change.
     elector.got(1'000, 7, record_of(2, 3, 999'999'999));
     CHECK(elector.sent<K::Update>().empty());
     CHECK(elector.view().leader == 2);
     elector.fires(5'000, K::Timer::retry);
-    elector.got(5'005, 8, record_of(2, 3, 1'000'000'000));  // renewed
-    elector.fires(20'004, K::Timer::retry);                 // not 15 s since 5.005
+    elector.got(5'005, 8, record_of(2, 3, 1'000'000'000));  // the holder has renewed
+    elector.fires(20'004, K::Timer::retry);  // less than 15 s after the change at 5.005 s
     elector.got(20'010, 8, record_of(2, 3, 1'000'000'000));
     CHECK(elector.sent<K::Update>().empty());
     elector.fires(20'005, K::Timer::retry);
@@ -147,7 +149,8 @@ TEST_CASE(
     Record left = record_of(1, 3);
     left.process = options.stable_identity ? 0 : 1;
     elector.got(5, 7, left);
-    if (options.stable_identity) {  // it takes itself for the leader: the same token once more
+    // The new process takes itself for the leader, and reuses the token.
+    if (options.stable_identity) {
         CHECK(elector.updates(7).leader_transitions == 3);
         elector.wrote(10, true, 8);
         CHECK(elector.leads());
@@ -157,18 +160,18 @@ TEST_CASE(
     }
 }
 
-TEST_CASE("kubernetes_lease: a leader updates without looking, and looks when that fails",
+TEST_CASE("kubernetes_lease: a leader updates without reading first, and reads if that fails",
           "[kubernetes_lease][lease]") {
     Elector elector;
     elector.receives(5, K::GetReply{});
     elector.wrote(10, true, 1);
-    elector.wrote(15, true, 2);  // the renewal
+    elector.wrote(15, true, 2);  // the first renewal succeeds
     CHECK(elector.cancels(K::Timer::deadline));
     elector.fires(2'015, K::Timer::retry);
     Record renewed = elector.updates(2);
     CHECK(renewed.renew_time == Instant{} + ms(2'015));
     CHECK(renewed.acquire_time == Instant{});
-    elector.wrote(2'020, false, 3);  // somebody has touched the record
+    elector.wrote(2'020, false, 3);  // a conflict, because the record has changed
     CHECK(elector.sent<K::Get>().size() == 1);
     elector.got(2'025, 3, record_of(1, 0, 15));
     renewed = elector.updates(3);
@@ -179,7 +182,7 @@ TEST_CASE("kubernetes_lease: a leader updates without looking, and looks when th
     CHECK(elector.cancels(K::Timer::deadline));
 }
 
-TEST_CASE("kubernetes_lease: who cancels releases its own lease, and not another's",
+TEST_CASE("kubernetes_lease: a cancelled elector releases only its own lease",
           "[kubernetes_lease][lease][safety]") {
     KubernetesOptions options;
     options.release_on_cancel = true;
@@ -191,13 +194,13 @@ TEST_CASE("kubernetes_lease: who cancels releases its own lease, and not another
     if (lost) {
         elector.got(20, 2, record_of(2, 1));
     }
-    REQUIRE(elector.leads());  // until its renew deadline, whatever it has seen
+    REQUIRE(elector.leads());  // it acts until its renew deadline, even if it saw another holder
     elector.command(K::Cancel{});
     CHECK_FALSE(elector.leads());
     CHECK(elector.sent<K::Update>().size() == (lost ? 0 : 1));
 }
 
-TEST_CASE("kubernetes_lease: answers to requests given up do not count",
+TEST_CASE("kubernetes_lease: replies to abandoned requests are ignored",
           "[kubernetes_lease][lease]") {
     Elector elector;
     elector.fires(5'000, K::Timer::request);
@@ -209,13 +212,13 @@ TEST_CASE("kubernetes_lease: answers to requests given up do not count",
     elector.fires(7'000, K::Timer::retry);
     elector.effects.clear();
     K::on_message(elector.state, elector.at(7'001), 3, K::GetReply{1, false, 0, {}},
-                  elector.effects);  // of the first try
+                  elector.effects);  // a late reply to the first attempt
     CHECK(elector.effects.sends().empty());
     elector.receives(7'002, K::GetReply{});
     CHECK(elector.sent<K::Create>().size() == 1);
 }
 
-TEST_CASE("kubernetes_lease: an answer to a request of an earlier life of the node does not count",
+TEST_CASE("kubernetes_lease: a reply to a request from before a restart is ignored",
           "[kubernetes_lease][lease][safety]") {
     Elector elector;
     elector.receives(5, K::GetReply{});
@@ -227,26 +230,25 @@ TEST_CASE("kubernetes_lease: an answer to a request of an earlier life of the no
     CHECK_FALSE(elector.leads());
 }
 
-TEST_CASE("kubernetes_lease: a tick that finds a try under way is dropped",
+TEST_CASE("kubernetes_lease: a tick is skipped while an attempt is in progress",
           "[kubernetes_lease][lease]") {
     Elector elector;
     elector.receives(5, K::GetReply{});
-    elector.wrote(10, true, 1);  // the first renewal is under way
+    elector.wrote(10, true, 1);  // the first renewal is now in flight
     elector.fires(2'010, K::Timer::retry);
     CHECK(elector.effects.sends().empty());
     CHECK(elector.sets(K::Timer::retry));
     elector.fires(5'010, K::Timer::request);
-    elector.fires(5'010, K::Timer::request);  // the look that follows it
+    elector.fires(5'010, K::Timer::request);  // the Get after the failed update times out too
     elector.fires(6'010, K::Timer::retry);
     CHECK(elector.effects.sends().size() == 1);
     elector.fires(10'010, K::Timer::deadline);
     CHECK_FALSE(elector.leads());
-    CHECK(elector.sent<K::Update>().size() == 1);  // and runs again, at once
+    CHECK(elector.sent<K::Update>().size() == 1);  // the elector immediately runs again
 }
 
-TEST_CASE(
-    "kubernetes_lease: the API server takes an update of the version that it has, and no other",
-    "[kubernetes_lease][lease][safety]") {
+TEST_CASE("kubernetes_lease: the API server accepts an update only for the current version",
+          "[kubernetes_lease][lease][safety]") {
     Machine<K> server(3, 2);
     server.start();
     const auto written = [&] {
@@ -288,10 +290,10 @@ TEST_CASE("kubernetes_lease: bad options are refused, as client-go refuses them"
 
 namespace {
 
-// Node 1 leads and is cut off after a renewal; node 2 sees that renewal as early as it can, and
-// tries to take over as early as it may.
+// The times of a worst-case takeover, in ns. Node 1 leads and is cut off after a renewal. Node 2
+// sees that renewal as early as possible, and takes over as early as it may.
 struct Takeover {
-    std::int64_t applied;  // the renewal, at the API server
+    std::int64_t applied;  // the API server applies the renewal
     std::int64_t answered;
     std::int64_t stopped;  // node 1 stops acting
     std::int64_t acts;     // node 2 begins to act
@@ -318,10 +320,10 @@ Takeover takeover(std::int64_t slow, std::int64_t fast, const Value& options = D
     found.applied = asked + delay_ns;
     found.answered = found.applied + static_cast<std::int64_t>(answer_ms * 1e6);
     s.until(static_cast<double>(asked + 1) / 1e6);
-    REQUIRE(s.due_ns(2, "retry") > 0);  // it waits
+    REQUIRE(s.due_ns(2, "retry") > 0);  // node 2 is waiting for its next attempt
     s.fire(2, "retry");
     s.until(static_cast<double>(found.applied + 2) / 1e6);
-    // The answer is on its way; nothing that node 1 sends from now on arrives.
+    // The reply is in flight. From now on, everything that node 1 sends is lost.
     s.cut(nodes({1}), nodes({3}), false);
     s.until(static_cast<double>(found.answered + 1'000'000) / 1e6);
     REQUIRE(s.role(1) == Role::leader);
@@ -346,7 +348,8 @@ Takeover takeover(std::int64_t slow, std::int64_t fast, const Value& options = D
     return found;
 }
 
-// When node 1 stops: RetryPeriod and then RenewDeadline after its last answer, on its clock.
+// Returns when node 1 stops acting, which is RetryPeriod + RenewDeadline after its last reply, by
+// its own clock.
 std::int64_t stops(const Takeover& t, std::int64_t slow, Duration retry, Duration deadline) {
     const std::int64_t round = first_shows(shows(t.answered, -slow) + retry.ns, -slow);
     return first_shows(shows(round, -slow) + deadline.ns, -slow);
@@ -355,19 +358,19 @@ std::int64_t stops(const Takeover& t, std::int64_t slow, Duration retry, Duratio
 }  // namespace
 
 TEST_CASE(
-    "kubernetes_lease: a leader acts for RetryPeriod + RenewDeadline after its last answer, and "
-    "that is what LeaseDuration must cover",
+    "kubernetes_lease: LeaseDuration must cover RetryPeriod + RenewDeadline after the last reply",
     "[kubernetes_lease][lease][drift][safety]") {
-    // Fastest clock to slowest: 1.105, 1.222, then 1.286, 1.4 and 1.5.
+    // The ratios of the fastest to the slowest clock are 1.105, 1.222, 1.286, 1.4 and 1.5.
     const auto [rho, overlaps] =
         GENERATE(std::pair{50'000, false}, std::pair{100'000, false}, std::pair{125'000, true},
                  std::pair{166'666, true}, std::pair{199'999, true});
     CAPTURE(rho);
     const Takeover t = takeover(rho, rho);
     const std::int64_t expected = stops(t, rho, seconds(2), seconds(10)) - t.acts;
-    CHECK(t.two_lead == std::max<std::int64_t>(0, expected));  // to the nanosecond
+    CHECK(t.two_lead == std::max<std::int64_t>(0, expected));  // exact to the nanosecond
     CHECK((expected > 0) == overlaps);
-    // The source's comment promises about 15 / 10 = 1.5. It is 15 / (10 + 2) = 1.25 and latency.
+    // client-go's comment claims a tolerance of about 15 / 10 = 1.5. The true limit is about 15 /
+    // (10 + 2) = 1.25.
     const double ratio = static_cast<double>(million + rho) / static_cast<double>(million - rho);
     CHECK((ratio > 1.25) == overlaps);
     CHECK(ratio < 1.5);
@@ -375,7 +378,7 @@ TEST_CASE(
 
 TEST_CASE("kubernetes_lease: a slow answer makes two leaders with perfect clocks",
           "[kubernetes_lease][lease][safety]") {
-    // An answer may take as long as its request is waited for, 5 s: more than 15 - 10 - 2.
+    // A reply may take up to the request timeout of 5 s, which exceeds the margin of 15 - 10 - 2 s.
     CHECK(takeover(0, 0).two_lead == 0);
     CHECK(takeover(0, 0, Dict{}, 3'000).two_lead == 0);
     const Takeover t = takeover(0, 0, Dict{}, 4'900);
@@ -384,31 +387,30 @@ TEST_CASE("kubernetes_lease: a slow answer makes two leaders with perfect clocks
     CHECK(t.two_lead == ms(1'900).ns - 5 * delay_ns - 1);
 }
 
-TEST_CASE("kubernetes_lease: what the configuration is checked for is not enough",
+TEST_CASE("kubernetes_lease: client-go's check of the configuration does not prevent two leaders",
           "[kubernetes_lease][lease][safety]") {
-    // LeaseDuration > RenewDeadline is asked for; RenewDeadline + RetryPeriod is what is needed.
+    // client-go requires only LeaseDuration > RenewDeadline, but it must exceed RenewDeadline +
+    // RetryPeriod.
     const Takeover t = takeover(0, 0, Dict{{"renew_deadline_ms", 14'900}});
     CHECK(t.two_lead == ms(1'900).ns + delay_ns - 1 - 5 * delay_ns);
-    // And the record holds whole seconds: of 15.999 it says 15.
+    // The record holds whole seconds, so a duration of 15.999 s is stored as 15 s.
     CHECK(takeover(0, 0, Dict{{"lease_duration_ms", 15'999}, {"renew_deadline_ms", 14'900}})
               .two_lead == t.two_lead);
 }
 
-TEST_CASE(
-    "kubernetes_lease: a renewal tried twice writes the same bytes twice, and one lost answer "
-    "makes "
-    "two leaders with perfect clocks",
-    "[kubernetes_lease][lease][safety]") {
+TEST_CASE("kubernetes_lease: a retry writes the same bytes, so one lost reply makes two leaders",
+          "[kubernetes_lease][lease][safety]") {
     Story s("kubernetes_lease", 2, Dict{},
             Dict{{"network", network(5)}, {"initial_leader", 1}, {"one_leader_at_a_time", true}});
     s.until(2'000.000'001);
-    s.fire(2, "retry");  // it sees the renewal of 2 s at 2.01
+    s.fire(2, "retry");  // node 2 sees the renewal of 2 s at 2.01 s
     s.cut(nodes({3}), nodes({1}), false);
     s.until(6'000);
     s.act("heal");
     s.until(6'999);
     CHECK(s.whole(3, "disk.resource_version") == 2);
-    // At 7 s the request of 2 s is given up; the try looks, and writes what it wanted to write.
+    // At 7 s, the request of 2 s times out. The same attempt reads the record and writes its old
+    // timestamp again.
     s.until(7'021);
     CHECK(s.whole(3, "disk.resource_version") == 3);
     CHECK(s.field(3, "disk.record.renew_time") == Value(2'000.0));
@@ -451,7 +453,8 @@ TEST_CASE("kubernetes_lease: within the true bound nothing makes two leaders",
     std::int64_t leaderships = 0;
     for (std::int64_t seed = 0; seed < seeds(200); ++seed) {
         List clocks;
-        for (NodeId node = 1; node <= 4; ++node) {  // 18 / 1.1 > (12 + 3 * 0.3 + 1) / 0.9
+        // Safe, because 18 / 1.1 > (12 + 3 * 0.3 + 1) / 0.9.
+        for (NodeId node = 1; node <= 4; ++node) {
             clocks.push_back(Dict{{"node", node},
                                   {"config", Dict{{"clock_drift_ppm", List{-100'000, 100'000}}}}});
         }
@@ -495,11 +498,10 @@ TEST_CASE("kubernetes_lease: within the true bound nothing makes two leaders",
     CHECK(leaderships > seeds(200));
 }
 
-// --- what else goes wrong -----------------------------------------------------------------------
+// --- other failures -----------------------------------------------------------------------------
 
 TEST_CASE(
-    "kubernetes_lease: a leader that wakes late finds the other's record and acts on for its "
-    "whole RenewDeadline",
+    "kubernetes_lease: a resumed leader sees the new holder, but acts until its RenewDeadline",
     "[kubernetes_lease][lease][fault]") {
     Story s("kubernetes_lease", 2, Dict{},
             Dict{{"network", network(5)}, {"initial_leader", 1}, {"one_leader_at_a_time", true}});
@@ -509,22 +511,22 @@ TEST_CASE(
     REQUIRE(s.role(2) == Role::leader);
     s.resume(1);
     s.for_ms(100);
-    CHECK(s.field(1, "memory.observed.holder") == Value(2));  // it knows
+    CHECK(s.field(1, "memory.observed.holder") == Value(2));  // node 1 has seen the new holder
     CHECK(s.role(1) == Role::leader);
     s.for_ms(9'899);
     CHECK(s.role(1) == Role::leader);
     s.for_ms(2);
     CHECK(s.role(1) == Role::follower);
     CHECK(s.measures().split_brain == seconds(10));
-    CHECK(s.epoch(2) == 1);  // the transitions tell them apart, for a resource that checks them
+    CHECK(s.epoch(2) == 1);  // a resource could fence by the count of transitions
 }
 
-TEST_CASE("kubernetes_lease: whoever deletes the lease makes two leaders and the same token twice",
+TEST_CASE("kubernetes_lease: deleting the lease makes two leaders with the same token",
           "[kubernetes_lease][lease][fault]") {
     Story s("kubernetes_lease", 2, Dict{}, Dict{{"network", network(5)}, {"initial_leader", 1}});
     s.until(2'100);
     s.act(Dict{{"action", "command"}, {"node", 3}, {"command", "DeleteLease"}});
-    s.fire(2, "retry");  // it happens to look first
+    s.fire(2, "retry");  // node 2 happens to read before node 1
     s.for_ms(100);
     CHECK(s.role(1) == Role::leader);
     CHECK(s.role(2) == Role::leader);
@@ -544,7 +546,7 @@ TEST_CASE("kubernetes_lease: with ReleaseOnCancel the next leader need not wait 
     s.until(30'500);
     s.act(Dict{{"action", "command"}, {"node", 1}, {"command", "Cancel"}});
     CHECK(s.role(1) == Role::follower);
-    CHECK(s.until_leader(4'400 + 25) == release);  // one wait, and two requests
+    CHECK(s.until_leader(4'400 + 25) == release);  // one jittered wait and two requests
     REQUIRE(s.until_leader(15'000));
     CHECK(s.leader() != 1);
     CHECK(s.epoch(s.leader()) == 1);
@@ -556,16 +558,13 @@ TEST_CASE("kubernetes_lease: with ReleaseOnCancel the next leader need not wait 
     CHECK(s.violations() == 0);
 }
 
-TEST_CASE(
-    "kubernetes_lease: with ReleaseOnCancel a leader that misses its deadline acts until the "
-    "release "
-    "is answered",
-    "[kubernetes_lease][lease][safety]") {
+TEST_CASE("kubernetes_lease: with ReleaseOnCancel, a leader acts until its release is answered",
+          "[kubernetes_lease][lease][safety]") {
     Story s("kubernetes_lease", 2, Dict{{"release_on_cancel", true}},
             Dict{{"network", network(5)}, {"initial_leader", 1}, {"one_leader_at_a_time", true}});
     s.until(3'000);
     s.cut(nodes({1}), nodes({3}), true);
-    s.until(4'100);  // its round began at 4.01 s
+    s.until(4'100);  // its renewal began at 4.01 s
     const std::int64_t deadline = s.due_ns(1, "deadline");
     s.until(static_cast<double>(deadline) / 1e6 - 0.1);
     s.act("heal");
@@ -590,7 +589,7 @@ TEST_CASE(
 TEST_CASE("kubernetes_lease: a leader costs two messages a RetryPeriod",
           "[kubernetes_lease][lease][cost]") {
     Story s("kubernetes_lease", 1, Dict{}, Dict{{"network", network(5)}, {"initial_leader", 1}});
-    s.until(20'100);  // one round: 2 s and two delays
+    s.until(20'100);  // each renewal takes 2 s plus two delays
     CHECK(s.sent("Update") == 10);
     CHECK(s.sent("WriteReply") == 10);
     CHECK(s.sent("Get") == 0);
@@ -600,8 +599,8 @@ TEST_CASE("kubernetes_lease: a leader costs two messages a RetryPeriod",
 
 TEST_CASE("kubernetes_lease: whenever the leader crashes, 2 to 9 electors have a new one in time",
           "[kubernetes_lease][lease][liveness][acceptance]") {
-    // LeaseDuration + 3 W + 12 d, with W = RetryPeriod (1 + JitterFactor);
-    // docs/protocols/kubernetes_lease.md.
+    // The bound is LeaseDuration + 3 W + 12 delays, with W = RetryPeriod (1 + JitterFactor). It is
+    // derived in docs/protocols/kubernetes_lease.md.
     leader_crash::survives(
         {.protocol = "kubernetes_lease",
          .config = Dict{{"one_leader_at_a_time", true}},

@@ -20,8 +20,8 @@ namespace {
 
 constexpr std::int64_t million = 1'000'000;
 
-// A clock that runs ppm fast: what it shows after a span of true time, and the first moment at
-// which it shows so much.
+// For a clock that runs `ppm` fast, `shows` converts true time to local time. `first_shows` returns
+// the first true time at which the clock reads `local`.
 std::int64_t shows(std::int64_t ns, std::int64_t ppm) {
     return ns / million * (million + ppm) + ns % million * (million + ppm) / million;
 }
@@ -34,7 +34,7 @@ Value clock_of(NodeId node, std::int64_t ppm) {
     return Dict{{"node", node}, {"config", Dict{{"clock_drift_ppm", ppm}}}};
 }
 
-struct Manager : LeaseNode {  // of two members
+struct Manager : LeaseNode {  // node 3, the manager of two members
     explicit Manager(LeaseOptions given = {}) : LeaseNode(3, 2, given) { start(); }
     [[nodiscard]] electionlab::Context<LeaseOptions> at(std::int64_t clock_ms) const {
         return {this->options, {3, 2, 3, no_node, Instant{} + ms(clock_ms), {}}};
@@ -54,7 +54,7 @@ struct Manager : LeaseNode {  // of two members
     }
 };
 
-struct Member : LeaseNode {  // node 1 of two
+struct Member : LeaseNode {  // member 1 of two; node 3 is the manager
     explicit Member(LeaseOptions given = {}) : LeaseNode(1, 2, given) {}
     [[nodiscard]] electionlab::Context<LeaseOptions> at(std::int64_t clock_ms) const {
         return {this->options, {1, 2, 3, no_node, Instant{} + ms(clock_ms), {}}};
@@ -65,7 +65,8 @@ struct Member : LeaseNode {  // node 1 of two
                           effects);
     }
     [[nodiscard]] bool leads() const { return Lease::view(state, at(0)).leads(); }
-    // How long the expiry timer was set by the last input; -1: it was not.
+    // Returns the duration for which the last input set the expiry timer, or -1 if it did not set
+    // it.
     [[nodiscard]] std::int64_t expires_in_ns() const {
         std::int64_t span = -1;
         for (const auto& change : effects.timers()) {
@@ -85,7 +86,7 @@ LeaseOptions exact_clocks() {
 
 }  // namespace
 
-TEST_CASE("lease: a holder believes in D (1 - rho) / (1 + rho) of a term D", "[lease]") {
+TEST_CASE("lease: a holder relies on D (1 - rho) / (1 + rho) of a lease of length D", "[lease]") {
     LeaseOptions options;
     options.lease_ttl = seconds(10);
     const auto held = [&](std::int64_t ppm) {
@@ -95,29 +96,30 @@ TEST_CASE("lease: a holder believes in D (1 - rho) / (1 + rho) of a term D", "[l
     CHECK(held(0) == 10'000'000'000);
     CHECK(held(1000) == 9'980'019'980);  // 10 s * 999 / 1001, rounded down
     CHECK(held(200'000) == 6'666'666'666);
-    options.lease_ttl = longest_duration;  // and nothing overflows
+    options.lease_ttl = longest_duration;  // even the longest lease does not overflow
     CHECK(held(499'999) == 333'334'222'222'814);
 }
 
-TEST_CASE("lease: the manager lends to the first who asks, and to nobody else", "[lease][safety]") {
+TEST_CASE("lease: the manager grants the lease only to the first node that asks",
+          "[lease][safety]") {
     Manager manager;
     const Answer first = manager.ask(1, 10, Instant{} + ms(3));
     CHECK(first == Answer{Instant{} + ms(3), 1, 1});
-    CHECK(manager.effects.persists());  // before the answer leaves
+    CHECK(manager.effects.persists());  // the grant is persisted before it is answered
     CHECK(manager.ask(2, 20) == Answer{{}, 1, 1});
     CHECK_FALSE(manager.effects.persists());
-    CHECK_FALSE(manager.sets(Lease::Timer::expiry));  // asking in vain makes no lease longer
-    // A renewal: the same number, and a new term.
+    CHECK_FALSE(manager.sets(Lease::Timer::expiry));  // a refused request does not extend the lease
+    // A renewal keeps the fencing number and extends the lease.
     CHECK(manager.ask(1, 60) == Answer{{}, 1, 1});
     CHECK(manager.sets(Lease::Timer::expiry));
     CHECK_FALSE(manager.effects.persists());
     CHECK(manager.state.memory.until == Instant{} + ms(210));
-    // Not before the term is over; and at that very instant it is.
+    // Another node gets the lease exactly when it expires, and not before.
     CHECK(manager.ask(2, 209).holder == 1);
     CHECK(manager.ask(2, 210) == Answer{{}, 2, 2});
 }
 
-TEST_CASE("lease: who lets its lease run out gets a new number, who renews does not", "[lease]") {
+TEST_CASE("lease: a lease granted after an expiry gets a new number", "[lease]") {
     Manager manager;
     manager.ask(1, 0);
     manager.expire(Lease::Timer::expiry);
@@ -125,22 +127,23 @@ TEST_CASE("lease: who lets its lease run out gets a new number, who renews does 
     CHECK(manager.ask(1, 200).token == 2);
 }
 
-TEST_CASE("lease: with durable grants the manager knows after a crash whose lease it was",
+TEST_CASE("lease: with durable grants, the manager remembers the holder after a crash",
           "[lease][fault]") {
     Manager manager;
     manager.ask(1, 0);
     manager.crash_and_restart(100);
     CHECK(manager.sets(Lease::Timer::expiry));
-    CHECK(manager.ask(2, 249) == Answer{{}, 1, 1});  // renewed at 99, for all it knows
-    CHECK(manager.ask(1, 249) == Answer{{}, 1, 1});  // and may be renewed
+    // the holder may have renewed just before the crash
+    CHECK(manager.ask(2, 249) == Answer{{}, 1, 1});
+    CHECK(manager.ask(1, 249) == Answer{{}, 1, 1});  // the old holder can still renew
     CHECK(manager.ask(2, 398).holder == 1);
     CHECK(manager.ask(2, 399) == Answer{{}, 2, 2});
     manager.expire(Lease::Timer::expiry);
     manager.crash_and_restart(600);
-    CHECK(manager.ask(1, 601) == Answer{{}, 1, 3});  // it was nobody's
+    CHECK(manager.ask(1, 601) == Answer{{}, 1, 3});  // the lease was free at the crash
 }
 
-TEST_CASE("lease: without durable grants it waits for the longest term, and keeps its numbers",
+TEST_CASE("lease: without durable grants, a restarted manager waits one TTL and keeps its numbers",
           "[lease][fault]") {
     LeaseOptions options;
     options.durable_grants = false;
@@ -152,7 +155,7 @@ TEST_CASE("lease: without durable grants it waits for the longest term, and keep
     CHECK(manager.ask(2, 250) == Answer{{}, 2, 2});
 }
 
-TEST_CASE("lease: only the number that was lent last can be given back", "[lease]") {
+TEST_CASE("lease: only the latest lease can be released", "[lease]") {
     Manager manager;
     manager.ask(1, 0);
     manager.receive(2, Lease::Release{1});
@@ -160,21 +163,22 @@ TEST_CASE("lease: only the number that was lent last can be given back", "[lease
     manager.receive(1, Lease::Release{1});
     CHECK(manager.view().leader == no_node);
     CHECK(manager.ask(2, 1).token == 2);
-    manager.receive(1, Lease::Release{1});  // a copy
+    manager.receive(1, Lease::Release{1});  // a duplicate is ignored
     CHECK(manager.view().leader == 2);
     CHECK(manager.ask(2, 1).token == 2);
     manager.receive(2, Lease::Release{2});
     CHECK(manager.ask(1, 2).token == 3);
-    manager.receive(1, Lease::Release{1});  // a copy that comes when its sender leads anew
+    manager.receive(1, Lease::Release{1});  // a late duplicate does not release node 1's new lease
     CHECK(manager.view().leader == 1);
     CHECK(manager.ask(1, 3).token == 3);
 }
 
-TEST_CASE("lease: what is renewed after it was given back is not given back", "[lease][safety]") {
+TEST_CASE("lease: a Release is ignored if the holder has renewed since", "[lease][safety]") {
     const auto by_its_clock = [](std::int64_t at_ms) { return Instant{} + ms(at_ms); };
     Manager manager;
     manager.ask(1, 0, by_its_clock(10));
-    manager.ask(1, 50, by_its_clock(60));  // after a crash, in which it forgot that it had resigned
+    // The holder released at 55 ms, crashed, forgot the release, and asks again.
+    manager.ask(1, 50, by_its_clock(60));
     manager.receive(1, Lease::Release{1, by_its_clock(55)});
     CHECK(manager.view().leader == 1);
     manager.receive(1, Lease::Release{1, by_its_clock(70)});
@@ -187,7 +191,7 @@ TEST_CASE("lease: a holder counts from the sending of its request", "[lease][saf
     CHECK(member.leads());
     CHECK(member.expires_in_ns() == ms(120).ns);  // 10 + 150 - 40
     CHECK(member.sets(Lease::Timer::ask));
-    // The wrong way, for showing.
+    // For comparison, the unsafe variant counts from the answer's arrival.
     LeaseOptions wrong = exact_clocks();
     wrong.count_from = CountFrom::receiving;
     Member other(wrong);
@@ -195,7 +199,7 @@ TEST_CASE("lease: a holder counts from the sending of its request", "[lease][saf
     CHECK(other.expires_in_ns() == ms(150).ns);
 }
 
-TEST_CASE("lease: an answer that took longer than the term makes nobody leader",
+TEST_CASE("lease: an answer that takes longer than the lease makes nobody leader",
           "[lease][safety]") {
     Member member(exact_clocks());
     member.answered(160, 10, 1, 1);
@@ -204,15 +208,16 @@ TEST_CASE("lease: an answer that took longer than the term makes nobody leader",
     CHECK(member.leads());
 }
 
-TEST_CASE("lease: copies and late answers neither shorten nor stretch a lease", "[lease][safety]") {
+TEST_CASE("lease: duplicated and late answers neither shorten nor extend a lease",
+          "[lease][safety]") {
     Member member(exact_clocks());
     member.answered(20, 10, 1, 3);
     member.answered(70, 60, 1, 3);
     CHECK(member.expires_in_ns() == ms(140).ns);
-    CHECK_FALSE(member.sets(Lease::Timer::ask));  // nor do they make it ask more often
-    member.answered(90, 10, 1, 3);                // a copy of the first
+    CHECK_FALSE(member.sets(Lease::Timer::ask));  // a renewal does not restart the ask timer
+    member.answered(90, 10, 1, 3);                // a duplicate of the first answer
     CHECK(member.expires_in_ns() == ms(120).ns);
-    member.answered(95, 61, 2, 2);  // overtaken: of the lease before
+    member.answered(95, 61, 2, 2);  // a late answer about the previous lease
     CHECK(member.leads());
     member.answered(100, 80, 2, 4);
     CHECK_FALSE(member.leads());
@@ -230,7 +235,8 @@ TEST_CASE("lease: a holder that does not renew stops by itself", "[lease][safety
     CHECK(member.view().leader == no_node);
 }
 
-TEST_CASE("lease: after giving back it stops first, and late answers do not wake it", "[lease]") {
+TEST_CASE("lease: a resigning holder stops at once, and late answers do not make it leader",
+          "[lease]") {
     Member member(exact_clocks());
     member.answered(20, 10, 1, 1);
     member.effects.clear();
@@ -239,19 +245,19 @@ TEST_CASE("lease: after giving back it stops first, and late answers do not wake
     REQUIRE(member.sent<Lease::Release>().size() == 1);
     CHECK(member.sent<Lease::Release>()[0].second.token == 1);
     CHECK(member.cancels(Lease::Timer::expiry));
-    member.answered(35, 30, 1, 1);  // asked just before
+    member.answered(35, 30, 1, 1);  // an answer to a request from just before the release
     CHECK_FALSE(member.leads());
-    member.answered(35, 31, 1, 1);  // the manager has not heard of it: told again
+    member.answered(35, 31, 1, 1);  // the manager missed the release, so it is sent again
     CHECK_FALSE(member.leads());
     CHECK(member.sent<Lease::Release>().size() == 1);
     member.answered(35, 31, 1, 2);
     CHECK(member.leads());
     member.command(Lease::Resign{});
-    member.command(Lease::Resign{});  // has none
+    member.command(Lease::Resign{});  // there is no lease left to release
     CHECK(member.effects.sends().empty());
 }
 
-TEST_CASE("lease: what it asked before a crash is not answered to it after", "[lease][fault]") {
+TEST_CASE("lease: an answer to a request from before a crash is ignored", "[lease][fault]") {
     Member member(exact_clocks());
     member.effects.clear();
     Lease::on_restart(member.state, member.at(50), member.effects);
@@ -281,13 +287,14 @@ TEST_CASE("lease: bad options are refused", "[lease][format]") {
 
 namespace {
 
-// The holder's clock is slow, the manager's fast. After its second request the holder is cut off;
-// node 2 asks such that it is heard at the very moment at which the lease ends.
+// The times of a worst-case handover, in true ns. The holder's clock is slow and the manager's is
+// fast. The holder is cut off after its second request, and node 2's request arrives exactly when
+// the lease expires.
 struct Overlap {
-    std::int64_t asked;     // true time: the holder's last request leaves
-    std::int64_t granted;   // the manager lends to node 2
-    std::int64_t stopped;   // the holder stops
-    std::int64_t two_lead;  // for so long both act
+    std::int64_t asked;     // the holder sends its last request
+    std::int64_t granted;   // the manager grants the lease to node 2
+    std::int64_t stopped;   // the old holder stops acting
+    std::int64_t two_lead;  // how long both act as leader
     std::int64_t violations;
 };
 
@@ -325,21 +332,23 @@ Overlap overlap(std::int64_t rho, std::int64_t believed_rho, std::int64_t ttl_ms
 
 }  // namespace
 
-TEST_CASE("lease: holding the whole term D overlaps by 2 rho D / (1 - rho^2) less the delay",
+TEST_CASE("lease: relying on the whole lease D overlaps by 2 rho D / (1 - rho^2) less the delay",
           "[lease][drift][fault]") {
     const std::int64_t rho = GENERATE(100, 1'000, 10'000, 123'456);
     const std::int64_t ttl_ms = GENERATE(10'000, 777'777);
     constexpr std::int64_t delay = 500'000;
     CAPTURE(rho, ttl_ms);
     const Overlap o = overlap(rho, 0, ttl_ms, 0.5);
-    // To the nanosecond: each clock shows whole nanoseconds, and no timer expires early by it.
+    // The times are exact, because clocks count whole nanoseconds and no timer fires early by its
+    // own clock.
     const std::int64_t term = ms(ttl_ms).ns;
     const std::int64_t stopped = first_shows(shows(o.asked, -rho) + term, -rho);
     const std::int64_t granted = first_shows(shows(o.asked + delay, rho) + term, rho);
     CHECK(o.stopped == stopped);
     CHECK(o.granted == granted);
     CHECK(o.two_lead == std::max<std::int64_t>(0, stopped - (granted + delay)));
-    // And that is the formula; the new leader's answer takes one delay more.
+    // The overlap matches the formula. The new leader acts one delay later, when its answer
+    // arrives.
     const auto r = static_cast<long double>(rho) / million;
     const long double formula = 2 * r * static_cast<long double>(term) / (1 - r * r) - delay;
     CHECK(std::abs(static_cast<long double>(o.stopped - o.granted) - formula) <= 2);
@@ -361,23 +370,24 @@ TEST_CASE("lease: holding D (1 - rho) / (1 + rho) never overlaps, and is tight b
     CHECK(o.granted == first_shows(shows(o.asked + delay, rho) + term, rho));
     CHECK(o.two_lead == 0);
     CHECK(o.violations == 0);
-    // The holder stops one delay before the next grant; the clocks' nanoseconds account for the
-    // rest.
+    // The holder stops one delay before the next grant, apart from rounding to nanoseconds.
     CHECK(std::abs(o.granted - o.stopped - delay) <= 4);
 }
 
-TEST_CASE("lease: one part per million less than rho believed in is too much", "[lease][drift]") {
-    // D so long that what a part per million makes, 2e-6 D, exceeds both delays.
+TEST_CASE("lease: underestimating rho by one part per million makes two leaders",
+          "[lease][drift]") {
+    // The lease D is so long that the error of one part per million, 2e-6 D, exceeds both delays.
     CHECK(overlap(1'000, 1'000, 100'000'000, 0.001).two_lead == 0);
     const Overlap o = overlap(1'000, 999, 100'000'000, 0.001);
     CHECK(o.two_lead > 190'000'000);
     CHECK(o.two_lead < 210'000'000);
 }
 
-TEST_CASE("lease: counting from the receiving of a slow answer overlaps even with perfect clocks",
+TEST_CASE("lease: counting from the receipt of a slow answer overlaps even with perfect clocks",
           "[lease][safety]") {
-    // Asked at 140, granted at 145 until 295, answered at 225: believed in until 290, or 375. The
-    // next leader is granted its lease at 295 and hears of it at 300.
+    // The holder asks at 140 ms, the manager grants from 145 to 295 ms, and the answer arrives at
+    // 225 ms. The holder acts until 290 ms if it counts from sending, or else until 375 ms. The
+    // next leader acts from 300 ms.
     const auto two_lead = [](const char* from) {
         Story s(
             "lease", 2,
@@ -421,18 +431,18 @@ TEST_CASE("lease: a renewed lease lasts, with one number and two messages a rene
     CHECK(s.measures().leader_changes == 0);
 }
 
-TEST_CASE("lease: giving back makes the next leader without a wait", "[lease]") {
+TEST_CASE("lease: after a release, the next leader need not wait for the expiry", "[lease]") {
     Story s("lease", 3, Dict{}, Dict{{"network", network(5)}, {"initial_leader", 2}});
     s.until(500);
     s.act(Dict{{"action", "command"}, {"node", 2}, {"command", "Resign"}});
     CHECK(s.role(2) == Role::follower);
-    REQUIRE(s.until_leader(60 + 10));  // a retry interval and two delays, and no term
+    REQUIRE(s.until_leader(60 + 10));  // one retry interval and two delays, without any TTL
     CHECK(s.leader() != 2);
     REQUIRE(s.until_agreement(200));
     CHECK(s.epoch(s.leader()) == 2);
 }
 
-TEST_CASE("lease: the manager down, nobody leads after a term; back, somebody does, newly numbered",
+TEST_CASE("lease: nobody leads while the manager is down, and a leader returns when it restarts",
           "[lease][fault]") {
     const bool durable = GENERATE(true, false);
     Story s("lease", 3, Dict{{"durable_grants", durable}},
@@ -453,9 +463,10 @@ TEST_CASE("lease: the manager down, nobody leads after a term; back, somebody do
     CHECK(s.violations() == 0);
 }
 
-TEST_CASE("lease: a manager whose disk is lost is not believed", "[lease][fault]") {
+TEST_CASE("lease: members ignore the lower numbers of a manager that lost its disk",
+          "[lease][fault]") {
     Story s("lease", 3, Dict{}, Dict{{"network", network(5)}, {"one_leader_at_a_time", true}});
-    for (int i = 0; i < 3; ++i) {  // some numbers are used up
+    for (int i = 0; i < 3; ++i) {  // use up some fencing numbers
         REQUIRE(s.until_agreement(1000));
         s.act(Dict{{"action", "command"}, {"node", s.leader()}, {"command", "Resign"}});
     }
@@ -472,7 +483,7 @@ TEST_CASE("lease: a manager whose disk is lost is not believed", "[lease][fault]
     }
 }
 
-TEST_CASE("lease: loss, copies, reordering, crashes, cuts and drift never make two leaders",
+TEST_CASE("lease: loss, duplicates, reordering, crashes, cuts and drift never make two leaders",
           "[lease][safety][fault]") {
     std::int64_t grants = 0;
     for (std::int64_t seed = 0; seed < seeds(400); ++seed) {
@@ -523,10 +534,10 @@ TEST_CASE("lease: loss, copies, reordering, crashes, cuts and drift never make t
         REQUIRE(s.measures().split_brain.ns == 0);
         grants += s.measures().leaderships;
     }
-    CHECK(grants > 3 * seeds(400));  // and there was something to see
+    CHECK(grants > 3 * seeds(400));  // the faults did cause many changes of leader
 }
 
-TEST_CASE("lease: a holder that sleeps through the end of its lease wakes as a second leader",
+TEST_CASE("lease: a holder that is paused past the end of its lease resumes as a second leader",
           "[lease][fault]") {
     Story s("lease", 3, Dict{},
             Dict{{"network", network(5)}, {"initial_leader", 1}, {"one_leader_at_a_time", true}});
@@ -537,8 +548,8 @@ TEST_CASE("lease: a holder that sleeps through the end of its lease wakes as a s
     REQUIRE(s.leader() != 1);
     REQUIRE(s.violations() == 0);
     s.resume(1);
-    CHECK(s.violations() == 1);  // it acts, if only until it looks at its clock
-    CHECK(s.epoch(1) == 1);      // and its number says that it is late
+    CHECK(s.violations() == 1);  // the old holder acts until its expiry timer fires
+    CHECK(s.epoch(1) == 1);      // its fencing number reveals that it is stale
     s.for_ms(100);
     CHECK(s.epoch(s.leader()) == 2);
     CHECK(s.role(1) == Role::follower);
@@ -548,7 +559,7 @@ TEST_CASE("lease: a holder that sleeps through the end of its lease wakes as a s
 
 TEST_CASE("lease: whenever the leader crashes, 2 to 9 members have a new one in time",
           "[lease][liveness][acceptance]") {
-    // TTL + retry + 3 d; derived in docs/protocols/lease.md.
+    // The bound is TTL + retry interval + 3 delays. It is derived in docs/protocols/lease.md.
     leader_crash::survives(
         {.protocol = "lease",
          .config = Dict{{"one_leader_at_a_time", true}},

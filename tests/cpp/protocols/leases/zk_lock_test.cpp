@@ -15,7 +15,7 @@ using namespace electionlab::coordination;
 
 namespace {
 
-// --- one member, answered by hand ----------------------------------------------------------------
+// --- one member, with the test playing the service -----------------------------------------------
 
 ZkLockOptions flavoured(LockFlavour flavour) {
     ZkLockOptions options;
@@ -71,7 +71,7 @@ Member kafka_controller() {
     return m;
 }
 
-// A member that holds the lock under czxid 30 and reads that node `last` was the last active.
+// Returns a member that holds the lock with czxid 30, and has just read `last` from the breadcrumb.
 Member holder(const std::string& last, Unfenced unfenced = Unfenced::goes_on) {
     ZkLockOptions options = flavoured(LockFlavour::yarn);
     options.unfenced = unfenced;
@@ -102,13 +102,14 @@ TEST_CASE("zk_lock: kafka's controller makes the lock and raises the epoch in on
     CHECK_FALSE(m.view().leads());
     m.answer(Code::ok);
     CHECK(m.view() == View{Role::leader, 2, 5});
-    CHECK(m.asked<GetData>().watch);  // of its own znode
+    CHECK(m.asked<GetData>().watch);  // the leader watches its own lock znode
     m.answer(Code::ok, "2 5", stat(30, 0, 7));
     CHECK(m.view().leads());
     CHECK(m.silent());
 }
 
-TEST_CASE("zk_lock: who loses the race reads who won, and watches", "[zk_lock]") {
+TEST_CASE("zk_lock: a node that loses the race reads the winner and watches the lock",
+          "[zk_lock]") {
     const Code lost = GENERATE(Code::node_exists, Code::bad_version);
     Member m(flavoured(LockFlavour::kafka));
     m.answer(Code::no_node);
@@ -122,11 +123,11 @@ TEST_CASE("zk_lock: who loses the race reads who won, and watches", "[zk_lock]")
     m.event(EventType::deleted, controller);
     CHECK(m.view() == View{Role::candidate, no_node, 0});
     CHECK(m.asked<GetData>().path == controller);
-    m.answer(Code::ok, "1 6", stat(40, 0, 9));  // another was faster even so
+    m.answer(Code::ok, "1 6", stat(40, 0, 9));  // another node has already taken the lock
     CHECK(m.view() == View{Role::follower, 1, 6});
 }
 
-TEST_CASE("zk_lock: a lost reply to the create is known by the znode's owner",
+TEST_CASE("zk_lock: after a lost reply, a node recognises its lock by the owning session",
           "[zk_lock][safety]") {
     Member m(flavoured(LockFlavour::kafka));
     m.answer(Code::no_node);
@@ -137,7 +138,8 @@ TEST_CASE("zk_lock: a lost reply to the create is known by the znode's owner",
     CHECK(m.view() == View{Role::leader, 2, 5});
 
     Member other(flavoured(LockFlavour::kafka));
-    other.answer(Code::ok, "2 5", stat(30, 0, 6));  // its own name, but an earlier life's session
+    // The lock names this node, but belongs to an earlier session.
+    other.answer(Code::ok, "2 5", stat(30, 0, 6));
     CHECK(other.view() == View{Role::follower, no_node, 5});
 }
 
@@ -169,24 +171,24 @@ TEST_CASE("zk_lock: yarn's holder writes the breadcrumb before it acts", "[zk_lo
     CHECK_FALSE(first.asked<Create>().ephemeral);
     CHECK_FALSE(first.view().leads());
     first.answer(Code::ok, "", stat(31, 0, 0));
-    CHECK(first.view() == View{Role::leader, 2, 30});  // the lock's czxid
+    CHECK(first.view() == View{Role::leader, 2, 30});  // the epoch is the lock's czxid
 
-    Member again = holder("2");  // its own: nobody to fence
+    Member again = holder("2");  // the breadcrumb names this node, so there is nobody to fence
     CHECK(again.asked<SetData>().version == 2);
     CHECK(again.sent<ZkLock::Fence>().empty());
-    again.answer(Code::bad_version);  // another has written: the lock is lost
+    again.answer(Code::bad_version);  // another node wrote the breadcrumb, so the lock is lost
     CHECK_FALSE(again.view().leads());
     CHECK(again.asked<GetData>().path == active);
 }
 
-TEST_CASE("zk_lock: yarn's holder fences the last active first", "[zk_lock][safety]") {
+TEST_CASE("zk_lock: yarn's holder first fences the previous leader", "[zk_lock][safety]") {
     Member m = holder("3");
     REQUIRE(m.sent<ZkLock::Fence>().size() == 1);
     CHECK(m.sent<ZkLock::Fence>()[0].first == 3);
     CHECK(m.asked<ZkLock::Fence>().epoch == 30);
     CHECK(m.sets(ZkLock::Timer::fence));
-    m.receive(1, ZkLock::Fenced{30});  // not the one
-    m.receive(3, ZkLock::Fenced{29});  // of an earlier fencing
+    m.receive(1, ZkLock::Fenced{30});  // an answer from the wrong node
+    m.receive(3, ZkLock::Fenced{29});  // an answer to an earlier Fence
     CHECK(m.silent());
     m.receive(3, ZkLock::Fenced{30});
     CHECK(m.asked<SetData>().data == "2");
@@ -196,8 +198,9 @@ TEST_CASE("zk_lock: yarn's holder fences the last active first", "[zk_lock][safe
     CHECK(m.view().leads());
 }
 
-TEST_CASE("zk_lock: without an answer the holder goes on, or gives up and stays out",
-          "[zk_lock][safety]") {
+TEST_CASE(
+    "zk_lock: if Fence is not answered, the holder proceeds or releases the lock, as configured",
+    "[zk_lock][safety]") {
     Member bold = holder("3", Unfenced::goes_on);
     bold.expire(ZkLock::Timer::fence);
     CHECK(bold.asked<SetData>().path == crumb);
@@ -213,31 +216,31 @@ TEST_CASE("zk_lock: without an answer the holder goes on, or gives up and stays 
 }
 
 TEST_CASE(
-    "zk_lock: who is fenced stops, then answers; a later epoch is not fenced by an earlier one",
+    "zk_lock: a fenced leader stops and then answers, but ignores a Fence of an earlier epoch",
     "[zk_lock][safety]") {
     Member m = holder("");
     m.answer(Code::ok, "", stat(31, 0, 0));
     REQUIRE(m.view().leads());
-    m.receive(3, ZkLock::Fence{29});  // overtaken by its own election
+    m.receive(3, ZkLock::Fence{29});  // a stale Fence from before this node's election
     CHECK(m.view().leads());
     CHECK(m.silent());
     m.receive(3, ZkLock::Fence{40});
     CHECK_FALSE(m.view().leads());
     CHECK(m.asked<ZkLock::Fenced>().epoch == 40);
-    m.receive(3, ZkLock::Fence{41});  // it does not act anyway
+    m.receive(3, ZkLock::Fence{41});  // a node that is not acting answers at once
     CHECK(m.asked<ZkLock::Fenced>().epoch == 41);
 }
 
-TEST_CASE("zk_lock: who resigns removes its breadcrumb, and only its own, then the lock",
+TEST_CASE("zk_lock: a resigning leader deletes its own breadcrumb, and then releases the lock",
           "[zk_lock]") {
     Member m = holder("3");
     m.receive(3, ZkLock::Fenced{30});
     m.answer(Code::ok, "", stat(9, 3, 0));
-    m.answer(Code::ok, "2", stat(30, 0, 7));  // reads its lock, for the watch
+    m.answer(Code::ok, "2", stat(30, 0, 7));  // the reply to the read that sets its watch
     m.command(ZkLock::Resign{});
     CHECK_FALSE(m.view().leads());
     CHECK(m.asked<Delete>().path == crumb);
-    CHECK(m.asked<Delete>().version == 3);  // as it wrote it
+    CHECK(m.asked<Delete>().version == 3);  // the version that this node wrote
     m.answer(Code::ok);
     m.asked<CloseSession>();
 
@@ -258,7 +261,7 @@ const Dict kafka{{"flavour", "kafka"}}, yarn{{"flavour", "yarn"}};
 
 }  // namespace
 
-TEST_CASE("zk_lock: a leader's death wakes all that are left", "[zk_lock][cost]") {
+TEST_CASE("zk_lock: a leader's death wakes all remaining nodes", "[zk_lock][cost]") {
     const NodeId n = GENERATE(2u, 3u, 4u, 5u, 6u, 7u, 8u, 9u);
     for (const bool is_yarn : {false, true}) {
         CAPTURE(n, is_yarn);
@@ -273,8 +276,9 @@ TEST_CASE("zk_lock: a leader's death wakes all that are left", "[zk_lock][cost]"
             const std::int64_t left = n - dead;
             REQUIRE(s.leader() != no_node);
             CHECK(s.delivered("WatchEvent") - events == left);
-            // kafka: each reads the lock and the epoch, races, and reads the lock again; yarn: each
-            // reads, races and reads, and the winner reads and writes the breadcrumb.
+            // In kafka, each node reads the lock and the epoch, tries to create the lock, and reads
+            // it again. In yarn, each node reads, creates and reads, and the winner also reads and
+            // writes the breadcrumb.
             CHECK(s.sent("Reply") - replies == (is_yarn ? 3 * left + 2 : 4 * left));
             CHECK(s.sent("Fence") - fences == (is_yarn ? 1 : 0));
         }
@@ -298,10 +302,10 @@ TEST_CASE("zk_lock: an epoch has one controller, and epochs go up by one", "[zk_
     }
 }
 
-TEST_CASE("zk_lock: the race is no queue: who came first does not lead first",
+TEST_CASE("zk_lock: the race for the lock does not favour the node that came first",
           "[zk_lock][fairness]") {
-    // Of 200 races between two that were woken together, either wins many; in the recipe the order
-    // of arrival decides all of them.
+    // In 200 races between two nodes that are woken together, each wins many. In zk_recipe, the
+    // order of arrival would decide them all.
     std::int64_t lower = 0;
     const std::int64_t runs = seeds(200);
     for (std::int64_t seed = 0; seed < runs; ++seed) {
@@ -316,14 +320,15 @@ TEST_CASE("zk_lock: the race is no queue: who came first does not lead first",
     CHECK((runs < 200 || (lower > 60 && lower < 140)));
 }
 
-TEST_CASE("zk_lock: a clean quit is not fenced, a crash is", "[zk_lock][safety]") {
+TEST_CASE("zk_lock: a leader that resigns is not fenced, but one that crashes is",
+          "[zk_lock][safety]") {
     Story quit("zk_lock", 3, yarn, steady);
     quit.until(400);
     quit.act(Dict{{"action", "command"}, {"node", 1}, {"command", "Resign"}});
     REQUIRE(quit.until_agreement(20 * d + 1000 + 10 * d));
     CHECK(quit.leader() != 1);
     CHECK(quit.sent("Fence") == 0);
-    CHECK(quit.measures().no_leader.ns < ms(150).ns);  // no time-out is waited for
+    CHECK(quit.measures().no_leader.ns < ms(150).ns);  // the failover waits for no timeout
 
     Story crash("zk_lock", 3, yarn, steady);
     crash.until(400);
@@ -333,10 +338,8 @@ TEST_CASE("zk_lock: a clean quit is not fenced, a crash is", "[zk_lock][safety]"
     CHECK(crash.sent("Fenced") == 0);
 }
 
-TEST_CASE(
-    "zk_lock: an old leader that is cut off from the service only: kafka's goes on, yarn's is "
-    "fenced",
-    "[zk_lock][safety][fault]") {
+TEST_CASE("zk_lock: a leader cut off from the service keeps acting in kafka, but is fenced in yarn",
+          "[zk_lock][safety][fault]") {
     const auto run = [](const Value& options) {
         Story s("zk_lock", 4, options, merged(steady, Dict{{"one_leader_at_a_time", true}}));
         s.until(400);
@@ -358,13 +361,13 @@ TEST_CASE(
     CHECK(fenced.leader() > 1);
 }
 
-TEST_CASE("zk_lock: an old active that cannot be fenced: two, or none",
+TEST_CASE("zk_lock: an unreachable old leader means either two leaders or no new one",
           "[zk_lock][safety][fault]") {
     const auto run = [](const char* unfenced) {
         Story s("zk_lock", 4, merged(yarn, Dict{{"unfenced", unfenced}}),
                 merged(steady, Dict{{"one_leader_at_a_time", true}}));
         s.until(400);
-        s.cut(List{1}, List{2, 3, 4, 5}, true);  // from everybody
+        s.cut(List{1}, List{2, 3, 4, 5}, true);  // cut node 1 off from all other nodes
         s.for_ms(3000);
         return s;
     };
@@ -373,7 +376,7 @@ TEST_CASE("zk_lock: an old active that cannot be fenced: two, or none",
     CHECK(two.leader() > 1);
     CHECK(two.violations() == 1);
     Story one = run("gives_up");
-    CHECK(one.leader() == 1);  // it acts on, and nobody else may
+    CHECK(one.leader() == 1);  // the old leader keeps acting, and no other node starts
     CHECK(one.violations() == 0);
     CHECK(one.sent("Fence") > 3);
     one.act("heal");
@@ -381,8 +384,7 @@ TEST_CASE("zk_lock: an old active that cannot be fenced: two, or none",
     CHECK(one.violations() == 0);
 }
 
-TEST_CASE("zk_lock: giving up instead of going on keeps one leader through any pause",
-          "[zk_lock][safety][fault]") {
+TEST_CASE("zk_lock: with 'gives_up', no pause makes two leaders", "[zk_lock][safety][fault]") {
     std::int64_t changes = 0, bold = 0;
     for (std::int64_t seed = 0; seed < seeds(100); ++seed) {
         const auto run = [&](const char* unfenced) {
@@ -446,7 +448,7 @@ TEST_CASE("zk_lock: one leader per epoch, whatever the network does", "[zk_lock]
     CHECK(changes >= seeds(60) / 2);
 }
 
-TEST_CASE("zk_lock: options that make no sense are refused by name", "[zk_lock][errors]") {
+TEST_CASE("zk_lock: invalid options are refused by name", "[zk_lock][errors]") {
     const auto check = [](const Value& options) {
         return find_protocol("zk_lock").check_options(options, 3);
     };
@@ -457,7 +459,7 @@ TEST_CASE("zk_lock: options that make no sense are refused by name", "[zk_lock][
     CHECK_THROWS_WITH(check(Dict{{"unfenced", true}}), contains("unfenced"));
 }
 
-// docs/protocols/zk_lock.md, "How long after a crash".
+// The bounds are derived in docs/protocols/zk_lock.md, "How long after a crash".
 TEST_CASE("leader crash: the lock znode with 2 to 9 finds a new leader within its bound",
           "[zk_lock][liveness][safety][acceptance]") {
     leader_crash::Promise promise{.protocol = "zk_lock"};

@@ -17,7 +17,7 @@ namespace {
 
 using Strings = std::vector<std::string>;
 
-// --- one member, answered by hand ----------------------------------------------------------------
+// --- one member, with the test playing the service -----------------------------------------------
 
 struct Member : Machine<ZkRecipe> {
     explicit Member(ZkRecipeOptions given = {}) : Machine(2, 3, std::move(given)) {
@@ -46,7 +46,7 @@ struct Member : Machine<ZkRecipe> {
         receive(4, r);
     }
     void listed(Strings names) {
-        std::sort(names.begin(), names.end());  // as the service does
+        std::sort(names.begin(), names.end());  // the service sorts its listings too
         Reply r = reply();
         r.children = std::move(names);
         receive(4, r);
@@ -71,19 +71,21 @@ TEST_CASE("zk_recipe: a member makes a sequential ephemeral znode with its guid,
     CHECK(create.ephemeral);
     CHECK(create.sequential);
     m.created(own);
-    CHECK_FALSE(m.asked<GetChildren>().watch);  // a watch on all children would be a herd
+    // a watch on all children would cause the herd effect
+    CHECK_FALSE(m.asked<GetChildren>().watch);
 }
 
-TEST_CASE("zk_recipe: the smallest number leads, whatever the names before it",
+TEST_CASE("zk_recipe: the smallest sequence number leads, whatever the name's prefix",
           "[zk_recipe][safety]") {
     Member m;
     m.created(own);
     m.listed({"1.1.1-n_0000000009", "10.1.1-n_0000000007", own, "3.9.9-n_0000000006"});
-    CHECK(m.view() == View{Role::leader, 2, 6});  // the number, and 1
+    CHECK(m.view() == View{Role::leader, 2, 6});  // the epoch is the sequence number plus 1
     CHECK(m.silent());
 }
 
-TEST_CASE("zk_recipe: others watch the predecessor, or all the leader", "[zk_recipe]") {
+TEST_CASE("zk_recipe: a waiting member watches its predecessor or the leader, as configured",
+          "[zk_recipe]") {
     const Strings queue{"1.1.1-n_0000000003", "10.1.1-n_0000000001", own, "3.1.1-n_0000000006"};
     Member m;
     m.created(own);
@@ -95,7 +97,7 @@ TEST_CASE("zk_recipe: others watch the predecessor, or all the leader", "[zk_rec
     CHECK(m.silent());
     m.expire(ZkRecipe::Timer::look);
     m.listed(queue);
-    CHECK(m.silent());  // the watch is set
+    CHECK(m.silent());  // no second exists(), because the watch is already set
 
     ZkRecipeOptions options;
     options.watch = WatchedZnode::leader;
@@ -111,17 +113,18 @@ TEST_CASE("zk_recipe: exists() that finds nothing goes back to listing", "[zk_re
     m.listed({"1.1.1-n_0000000003", own});
     m.receive(4, m.reply(Code::no_node));
     m.asked<GetChildren>();
-    CHECK_FALSE(m.view().leads());  // it looks first
+    CHECK_FALSE(m.view().leads());  // it must see the listing before it leads
     m.listed({own});
     CHECK(m.view().leads());
 }
 
-TEST_CASE("zk_recipe: who is woken looks whether it is the smallest now", "[zk_recipe][safety]") {
+TEST_CASE("zk_recipe: a woken member lists the znodes to see whether its own is the smallest",
+          "[zk_recipe][safety]") {
     Member m;
     m.created(own);
     m.listed({"1.1.1-n_0000000003", "3.1.1-n_0000000001", own});
     m.receive(4, m.reply());
-    m.deleted("1.1.1-n_0000000003");  // its predecessor, not the leader
+    m.deleted("1.1.1-n_0000000003");  // its predecessor is deleted, but the leader is not
     CHECK(m.view() == View{Role::follower, 3, 2});
     m.listed({"3.1.1-n_0000000001", own});
     CHECK_FALSE(m.view().leads());
@@ -137,14 +140,15 @@ TEST_CASE("zk_recipe: who is woken looks whether it is the smallest now", "[zk_r
 TEST_CASE("zk_recipe: a create whose reply is lost is found again by its guid",
           "[zk_recipe][safety]") {
     Member m;
-    m.expire(ZkRecipe::Timer::silence);  // no reply: disconnected
+    m.expire(ZkRecipe::Timer::silence);  // no reply arrives, so the client disconnects
     CHECK(m.asked<Connect>().session == 7);
     m.receive(4, Connected{7, 1, 2});
-    m.asked<GetChildren>();                                        // before it makes another
-    m.listed({"2.0.9-n_0000000001", "2.1.10-n_0000000002", own});  // of other lives and sessions
+    m.asked<GetChildren>();  // it lists the znodes before it creates another
+    // The first two znodes have this node's id, but other guids.
+    m.listed({"2.0.9-n_0000000001", "2.1.10-n_0000000002", own});
     CHECK(m.state.memory.own == own);
     CHECK(m.asked<Exists>().path == "/election/2.1.10-n_0000000002");
-    CHECK(m.view().leader == no_node);  // not itself: that one was an earlier life's
+    CHECK(m.view().leader == no_node);  // the smallest znode is from its earlier start
 
     Member lost;
     lost.expire(ZkRecipe::Timer::silence);
@@ -158,10 +162,10 @@ TEST_CASE("zk_recipe: a create whose reply is lost is found again by its guid",
     careless.expire(ZkRecipe::Timer::silence);
     careless.receive(4, Connected{7, 1, 2});
     careless.listed({own});
-    careless.asked<Create>();  // a second one
+    careless.asked<Create>();  // without the guid, it creates a second znode
 }
 
-TEST_CASE("zk_recipe: a leader that is disconnected stops acting, if it is told to",
+TEST_CASE("zk_recipe: with step_down_on_disconnect, a disconnected leader stops acting",
           "[zk_recipe][safety]") {
     for (const bool steps_down : {true, false}) {
         ZkRecipeOptions options;
@@ -173,9 +177,10 @@ TEST_CASE("zk_recipe: a leader that is disconnected stops acting, if it is told 
         CAPTURE(steps_down);
         CHECK(m.view().leads() == !steps_down);
         m.receive(4, Connected{7, 1, 2});
-        CHECK(m.view().leads() == !steps_down);  // it has to look first
+        CHECK(m.view().leads() == !steps_down);  // it must list the znodes before it leads again
         m.listed({own});
-        CHECK(m.view() == View{Role::leader, 2, 6});  // the same znode, the same number
+        // it leads again with the same znode and epoch
+        CHECK(m.view() == View{Role::leader, 2, 6});
         m.expire(ZkRecipe::Timer::silence);
         m.receive(4, Expired{7});
         CHECK_FALSE(m.view().leads());
@@ -185,7 +190,7 @@ TEST_CASE("zk_recipe: a leader that is disconnected stops acting, if it is told 
     }
 }
 
-TEST_CASE("zk_recipe: a start after a crash is a new life with a new session",
+TEST_CASE("zk_recipe: a restarted member opens a new session with a new guid",
           "[zk_recipe][fault]") {
     Member m;
     m.created(own);
@@ -198,7 +203,7 @@ TEST_CASE("zk_recipe: a start after a crash is a new life with a new session",
     CHECK(m.asked<Create>().path == "/election/2.2.1-n_");
 }
 
-TEST_CASE("zk_recipe: who resigns stops acting before its znode goes, and joins at the end",
+TEST_CASE("zk_recipe: a resigning leader stops before its znode is deleted, and rejoins at the end",
           "[zk_recipe]") {
     Member m;
     m.created(own);
@@ -212,7 +217,7 @@ TEST_CASE("zk_recipe: who resigns stops acting before its znode goes, and joins 
     Member busy;
     busy.created(own);
     busy.command(ZkRecipe::Resign{});
-    busy.listed({own});  // asked for before it resigned
+    busy.listed({own});  // the reply to a listing from before the resignation
     CHECK_FALSE(busy.view().leads());
     CHECK(busy.asked<Delete>().path == "/election/" + own);
 }
@@ -250,7 +255,7 @@ const Dict steady{{"network", network(d)}, {"initial_leader", 1}};
 
 }  // namespace
 
-TEST_CASE("zk_recipe: a leader's death wakes exactly one, in the herd exactly n-1",
+TEST_CASE("zk_recipe: a leader's death wakes one member, or all n-1 if they watch the leader",
           "[zk_recipe][cost]") {
     const NodeId n = GENERATE(2u, 3u, 4u, 5u, 6u, 7u, 8u, 9u);
     CAPTURE(n);
@@ -259,14 +264,14 @@ TEST_CASE("zk_recipe: a leader's death wakes exactly one, in the herd exactly n-
         s.until(400);
         REQUIRE(s.leader() == 1);
         REQUIRE(s.sent("GetChildren") == 0);
-        for (NodeId dead = 1; dead < n; ++dead) {  // again and again, to the last
+        for (NodeId dead = 1; dead < n; ++dead) {  // crash each leader in turn
             const auto events = s.delivered("WatchEvent"), lists = s.sent("GetChildren"),
                        exists = s.sent("Exists"), replies = s.sent("Reply");
             s.crash(dead);
-            const auto before = woken(s);  // of those that are up
+            const auto before = woken(s);  // the total over the live nodes
             s.for_ms(timeout + tick + d + 10 * d);
             CAPTURE(herd, dead);
-            const std::int64_t left = n - dead;  // nodes that are up
+            const std::int64_t left = n - dead;  // the number of live nodes
             const std::int64_t wakes = herd ? left : 1;
             REQUIRE(s.leader() == dead + 1);
             CHECK(s.delivered("WatchEvent") - events == wakes);
@@ -279,7 +284,7 @@ TEST_CASE("zk_recipe: a leader's death wakes exactly one, in the herd exactly n-
     }
 }
 
-TEST_CASE("zk_recipe: the death of one in the middle wakes one, and elects nobody",
+TEST_CASE("zk_recipe: the death of a waiting member wakes one member, and changes no leader",
           "[zk_recipe][cost]") {
     Story s("zk_recipe", 5, quiet("predecessor"), steady);
     s.until(400);
@@ -293,11 +298,11 @@ TEST_CASE("zk_recipe: the death of one in the middle wakes one, and elects nobod
     CHECK(s.leader() == 2);
     s.crash(2);
     s.for_ms(600);
-    CHECK(s.leader() == 4);  // it watches 2 now
+    CHECK(s.leader() == 4);  // node 4 watched node 2 after node 3 had died
     CHECK(s.delivered("WatchEvent") == 3);
 }
 
-TEST_CASE("zk_recipe: first come, first served: they lead in the order of their creates",
+TEST_CASE("zk_recipe: members lead in the order in which they created their znodes",
           "[zk_recipe][fairness]") {
     for (std::int64_t seed = 0; seed < seeds(200); ++seed) {
         const auto n = static_cast<NodeId>(2 + seed % 8);
@@ -305,7 +310,7 @@ TEST_CASE("zk_recipe: first come, first served: they lead in the order of their 
         CAPTURE(n, seed);
         REQUIRE(s.until_agreement(1000));
         s.for_ms(50);
-        std::vector<std::pair<std::string, NodeId>> created;  // ten digits and the node
+        std::vector<std::pair<std::string, NodeId>> created;  // each node with its sequence number
         for (NodeId node = 1; node <= n; ++node) {
             const Value name = s.field(node, "memory.own");
             created.emplace_back(
@@ -331,14 +336,14 @@ TEST_CASE("zk_recipe: first come, first served: they lead in the order of their 
     }
 }
 
-TEST_CASE("zk_recipe: a lost reply leaves no orphan; without the guid one leads in vain",
+TEST_CASE("zk_recipe: a lost reply leaves an orphan znode only without the guid",
           "[zk_recipe][safety]") {
     const auto run = [](bool protect) {
         Story s("zk_recipe", 2, Dict{{"protected_create", protect}}, Dict{{"network", network(d)}});
         s.until(35);
         for (const PendingEvent& reply : s.in_flight("Reply")) {
             if (reply.node == 1) {
-                s.touch("drop", reply.message);  // of node 1's create, the first
+                s.touch("drop", reply.message);  // drop the reply to node 1's first create
             }
         }
         s.for_ms(1000);
@@ -350,7 +355,8 @@ TEST_CASE("zk_recipe: a lost reply leaves no orphan; without the guid one leads 
     CHECK(safe.violations() == 0);
     const Story orphaned = run(false);
     CHECK(queue_length(orphaned) == 3);
-    CHECK(orphaned.leader() == no_node);  // the smallest znode is nobody's, and its session lives
+    // The smallest znode is an orphan, and it stays because its session is alive.
+    CHECK(orphaned.leader() == no_node);
     REQUIRE(orphaned.violations() == 1);
     CHECK(orphaned->monitor().violations()[0].invariant == "one_znode_per_session");
 }
@@ -366,29 +372,29 @@ TEST_CASE("zk_recipe: no majority is needed, the last of nine leads", "[zk_recip
     CHECK(s->why_no_leader().empty());
 }
 
-TEST_CASE("zk_recipe: without the service nobody is elected, and with it the order stands",
+TEST_CASE("zk_recipe: nobody leads while the service is down, and the queue survives its restart",
           "[zk_recipe][fault]") {
     Story s("zk_recipe", 3, Dict{}, steady);
     s.until(400);
     s.crash(service(s));
     s.for_ms(200 + 2 * d);
-    CHECK(s.leader() == no_node);  // disconnected: it stops
+    CHECK(s.leader() == no_node);  // the disconnected leader has stopped
     s.for_ms(3000);
     CHECK(s.leader() == no_node);
     s.crash(1);
     s.for_ms(3000);
     CHECK(s.leader() == no_node);
     s.restart(service(s));
-    s.for_ms(300);  // sessions have their whole time-out again, a dead node's too
+    s.for_ms(300);  // every session gets its full timeout again, even a dead node's
     CHECK(s.leader() == no_node);
     REQUIRE(s.until_agreement(300));
     CHECK(s.leader() == 2);
     CHECK(s.epoch(2) == 2);
-    CHECK(s.whole(2, "memory.client.session") == 4);  // the session it always had
+    CHECK(s.whole(2, "memory.client.session") == 4);  // node 2 has kept its original session
     CHECK(s.violations() == 0);
 }
 
-TEST_CASE("zk_recipe: a leader that is cut off from the service and goes on is one of two",
+TEST_CASE("zk_recipe: a leader that keeps acting when cut off from the service causes split brain",
           "[zk_recipe][safety][fault]") {
     for (const bool steps_down : {true, false}) {
         Story s("zk_recipe", 5, Dict{{"step_down_on_disconnect", steps_down}},
@@ -403,20 +409,19 @@ TEST_CASE("zk_recipe: a leader that is cut off from the service and goes on is o
         CHECK(s.violations() == (steps_down ? 0u : 1u));
         CHECK(s.epoch(2) > 1);  // fencing would tell them apart
         s.act("heal");
-        REQUIRE(s.until_agreement(200));  // it learns of its expiry as it comes back
+        REQUIRE(s.until_agreement(200));  // node 1 learns of its expiry when it reconnects
         CHECK(s.leader() == 2);
     }
 }
 
 TEST_CASE(
-    "zk_recipe: who steps down does so before the others elect if answers take less than a "
-    "third of the time-out",
+    "zk_recipe: a disconnected leader stops in time if replies take under a third of the timeout",
     "[zk_recipe][safety][fault]") {
-    // It counts 200 ms from the last answer, the service at least 300 from the ping: 100 are left
-    // for the way back. A longer one is not even taken, unless the one before was late as well: the
-    // 200 ms from that would be over.
+    // The leader counts 200 ms from the last reply, and the service at least 300 ms from the ping,
+    // which leaves 100 ms for the reply. A slower reply counts only if the previous one was late
+    // too, because otherwise the client has already disconnected.
     struct Case {
-        double before, last;  // the way back of the pings of 200 and 300 ms
+        double before, last;  // the delays of the replies to the pings at 200 and 300 ms
         bool two_act;
     };
     const Case c =
@@ -444,7 +449,7 @@ TEST_CASE(
     }
 }
 
-TEST_CASE("zk_recipe: a paused leader wakes into another's time, and only then stops",
+TEST_CASE("zk_recipe: a paused leader resumes as a second leader, and only then stops",
           "[zk_recipe][safety][fault]") {
     Story s("zk_recipe", 3, Dict{}, merged(steady, Dict{{"one_leader_at_a_time", true}}));
     s.until(400);
@@ -452,13 +457,14 @@ TEST_CASE("zk_recipe: a paused leader wakes into another's time, and only then s
     s.for_ms(1000);
     REQUIRE(s.leader() == 2);
     s.resume(1);
-    CHECK(s.violations() == 1);  // at the very instant of its waking
+    CHECK(s.violations() == 1);  // two leaders act at the instant of the resume
     REQUIRE(s.until_agreement(200));
     CHECK(s.leader() == 2);
-    CHECK(s.measures().split_brain.ns == 0);  // its timer runs out before anything else happens
+    CHECK(s.measures().split_brain.ns == 0);  // its overdue timer stops it at that same instant
 }
 
-TEST_CASE("zk_recipe: the service's disk is what all rests on", "[zk_recipe][safety][fault]") {
+TEST_CASE("zk_recipe: if the service loses its disk, two leaders share an epoch",
+          "[zk_recipe][safety][fault]") {
     Story s("zk_recipe", 3, Dict{{"step_down_on_disconnect", false}}, steady);
     s.until(400);
     s.crash(service(s));
@@ -466,7 +472,8 @@ TEST_CASE("zk_recipe: the service's disk is what all rests on", "[zk_recipe][saf
     s.crash(2);
     s.restart(2);
     s.for_ms(500);
-    CHECK(s.role(1) == Role::leader);  // refused by a service that knows less than it
+    // The service refuses node 1, which has seen a later zxid, so node 1 never learns of the loss.
+    CHECK(s.role(1) == Role::leader);
     CHECK(s.role(2) == Role::leader);
     CHECK(s.epoch(1) == s.epoch(2));
     Strings broken;
@@ -506,7 +513,7 @@ TEST_CASE("zk_recipe: one leader per number and no orphan, whatever the network 
     CHECK(changes > seeds(60));
 }
 
-TEST_CASE("zk_recipe: without looking around everybody still leads in turn",
+TEST_CASE("zk_recipe: without periodic listings, the members still lead in turn",
           "[zk_recipe][liveness]") {
     for (std::int64_t seed = 0; seed < seeds(100); ++seed) {
         Story s("zk_recipe", 6, quiet(seed % 2 == 0 ? "predecessor" : "leader"),
@@ -522,7 +529,7 @@ TEST_CASE("zk_recipe: without looking around everybody still leads in turn",
     }
 }
 
-TEST_CASE("zk_recipe: options that make no sense are refused by name", "[zk_recipe][errors]") {
+TEST_CASE("zk_recipe: invalid options are refused by name", "[zk_recipe][errors]") {
     const auto check = [](const Value& options) {
         return find_protocol("zk_recipe").check_options(options, 3);
     };
@@ -535,9 +542,10 @@ TEST_CASE("zk_recipe: options that make no sense are refused by name", "[zk_reci
     CHECK_THROWS_WITH(check(Dict{{"look_interval_ms", -1}}), contains("look_interval_ms=-1"));
 }
 
-// docs/protocols/zk_recipe.md, "How long after a crash": the service misses the last word up to a
-// delay after the crash, ends the session within T + tick, and the others know within a look and
-// its round trip, or the woken one leads within 6 delays.
+// The bound is derived in docs/protocols/zk_recipe.md, "How long after a crash". The service gets
+// the last message up to one delay after the crash, and expires the session within its timeout plus
+// a tick. The successor then leads within 6 delays, and the others learn that with their next
+// listing.
 TEST_CASE("leader crash: ZooKeeper's recipe with 2 to 9 finds a new leader within its bound",
           "[zk_recipe][liveness][safety][acceptance]") {
     leader_crash::Promise promise{.protocol = "zk_recipe"};
