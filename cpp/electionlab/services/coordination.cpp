@@ -407,7 +407,7 @@ template <class RequestType>
 void Service::on(NodeId client, const RequestType& m) {
     Connection* c = connection_of(client, m.call);
     if (c == nullptr || m.call.xid != c->taken + 1) {
-        // the connection is stale, the request is a duplicate, or an earlier one is missing
+        // The connection is stale, the request is a duplicate, or an earlier one is missing.
         return;
     }
     c->taken = m.call.xid;

@@ -96,9 +96,9 @@ TEST_CASE("coordination: a sequential name ends in ten digits that count the par
     CHECK(b.create(1, "/a/plain").path == "/a/plain");  // a plain create advances the counter too
     CHECK(b.create(1, "/a/x-", true, true).path == "/a/x-0000000002");
     CHECK(b.ask(1, Delete{{}, "/a/x-0000000002", any_version}).code == Code::ok);
-    // a deleted number is not reused
+    // A deleted number is not reused.
     CHECK(b.create(1, "/a/y-", true, true).path == "/a/y-0000000003");
-    // each parent has its own counter
+    // Each parent has its own counter.
     CHECK(b.create(1, "/z-", false, true).path == "/z-0000000001");
     CHECK(b.ask(1, GetChildren{{}, "/a", false}).children ==
           Strings{"plain", "x-0000000000", "y-0000000003"});
@@ -328,7 +328,7 @@ TEST_CASE(
     }
     CHECK(b.db.find("/a/e") != nullptr);
     b.ping(1);
-    // the connection is lost, but the session is not
+    // The connection is lost, but the session is not.
     CHECK(b.sent<ConnectionClosed>().size() == 1);
     CHECK(b.connect(1, session) == session);
     CHECK(b.exists(1, "/a/e").stat->ephemeral_owner == session);
@@ -374,7 +374,7 @@ TEST_CASE("coordination: restored watches fire for the changes that they missed"
     b.create(2, "/c");
     CHECK(b.events() == Strings{"1 created /c"});
     b.ask(2, SetData{{}, "/", "x", any_version});
-    // the watches on /c and / were restored without firing
+    // The watches on /c and / were restored without firing.
     CHECK(b.events() == Strings{"1 data_changed /"});
 }
 

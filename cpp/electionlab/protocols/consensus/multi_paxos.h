@@ -153,7 +153,7 @@ struct MultiPaxos {
     /// The acceptor's state, which it persists before it sends an answer.
     struct Disk {
         Ballot promised;
-        /// the accepted proposal of each slot, starting with slot 1
+        /// The accepted proposal of each slot, starting with slot 1.
         std::vector<Accepted> accepted;
         // Only the safety checks read the remaining fields.
         std::vector<Vote> history;          ///< every proposal ever accepted, ordered by slot

@@ -72,7 +72,7 @@ struct Viewstamped {
         Epoch view = 0;
         std::int64_t number = 0;
         std::int64_t operation = 0;
-        /// how many operations are committed (the paper's commit-number)
+        /// How many operations are committed (the paper's commit-number).
         std::int64_t committed = 0;
         EL_FIELDS(Prepare, view, number, operation, committed)
     };

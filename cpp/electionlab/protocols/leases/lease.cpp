@@ -158,7 +158,7 @@ void Lease::on_command(State& s, const Context& ctx, const Command&, Effects& ef
 // The manager grants a free lease to the first node that asks, and renews the holder's lease. It
 // counts the lease from now, which is later than the holder's own start at sending the request.
 void Lease::on(State& s, const Context& ctx, NodeId from, const Ask& m, Effects& effects) {
-    // the lease may expire at this very instant, before its timer
+    // The lease may expire at this very instant, before its timer.
     if (ctx.clock >= s.memory.until) {
         set_free(s, ctx, effects);
     }

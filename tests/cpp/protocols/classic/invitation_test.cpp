@@ -158,7 +158,7 @@ TEST_CASE("invitation: the highest coordinator merges at once, and lower ones wa
     for (const NodeId other : {1, 2, 3}) {
         group.receive(other, I::Answer{group.state.memory.call, other == 1});
     }
-    // it invites node 1 as a coordinator, and its three members
+    // It invites node 1 as a coordinator, and its three members.
     CHECK(group.sent<I::Invite>().size() == 1 + 3);
 
     Node one = alone(1, 4);

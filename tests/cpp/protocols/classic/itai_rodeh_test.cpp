@@ -68,7 +68,7 @@ TEST_CASE("itai_rodeh: two nodes need 3 + 4(r-1) messages for r rounds, and 3 + 
         total += static_cast<double>(s.sent("Election"));
     }
     const auto k = static_cast<double>(ids), n = static_cast<double>(trials);
-    // the standard error, since rounds - 1 is geometric
+    // The standard error, since rounds - 1 is geometric.
     const double error = 4 * std::sqrt(k / ((k - 1) * (k - 1)) / n);
     CAPTURE(ids, total / n);
     CHECK(std::abs(total / n - (3 + 4 / (k - 1))) < 5 * error);
@@ -185,7 +185,7 @@ TEST_CASE("itai_rodeh: greater ids are forwarded, smaller ones discarded and equ
         node.receive(1, Election{1, own + 1, 2, true});
         CHECK(node.sent<Election>().at(0) == std::pair{NodeId{3}, Election{1, own + 1, 3, true}});
         CHECK(node.state.memory.part == RingPart::passive);
-        // a passive node forwards even smaller ids
+        // A passive node forwards even smaller ids.
         node.receive(1, Election{1, own - 1, 4, false});
         CHECK(node.sent<Election>().at(0) == std::pair{NodeId{3}, Election{1, own - 1, 5, false}});
     }
@@ -225,7 +225,7 @@ TEST_CASE("itai_rodeh: greater ids are forwarded, smaller ones discarded and equ
     SECTION("the announcement tells where the leader is") {
         node.receive(1, Elected{3});
         CHECK(node.sent<Elected>().at(0) == std::pair{NodeId{3}, Elected{4}});
-        // node 4 is three hops back: 4 -> 5 -> 1 -> 2
+        // Node 4 is three hops back: 4 -> 5 -> 1 -> 2.
         CHECK(node.view() == View{Role::follower, 4, 0});
     }
 }

@@ -186,7 +186,7 @@ TEST_CASE("ring: a node skips a dead successor, and tries it again with the next
     node.receive(1, Ring::Election{IdList{4, 5, 1}, 8});
     CHECK(node.sent<Ring::Ack>().size() == 1);
     REQUIRE(node.sent<Ring::Election>().size() == 1);
-    // node 3 is tried again, because it may be back
+    // Node 3 is tried again, because it may be back.
     CHECK(node.sent<Ring::Election>()[0].first == 3);
     CHECK(node.sent<Ring::Election>()[0].second.visited == IdList{4, 5, 1, 2});
 }
@@ -240,7 +240,7 @@ TEST_CASE("ring: the list of an initiator that died is finished without it", "[r
 
     RingNode initiator(5, 5);
     initiator.start();
-    // the initiator's own list returns
+    // The initiator's own list returns.
     initiator.receive(4, Ring::Election{IdList{5, 1, 2, 3, 4}, 7});
     REQUIRE(initiator.sent<Ring::Coordinator>().size() == 1);
     CHECK(initiator.sent<Ring::Coordinator>()[0].second.leader == 5);

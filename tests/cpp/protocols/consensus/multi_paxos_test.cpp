@@ -119,7 +119,7 @@ TEST_CASE(
     CHECK(node.view().role == Role::candidate);
     node.receive(1, P::Promise{{2, 4}, {}});
     CHECK(node.view() == View{Role::leader, 4, 2004});
-    // the first heartbeat is sent immediately
+    // The first heartbeat is sent immediately.
     CHECK(only(node, no_node, P::Heartbeat{{2, 4}, 0, 0}));
     CHECK(node.sets(P::Timer::heartbeat));
     CHECK(node.cancels(P::Timer::patience));
@@ -137,7 +137,7 @@ TEST_CASE("multi_paxos: a new leader proposes again what phase 1 found, and no-o
     REQUIRE(accepts.size() == 4);
     CHECK(accepts[0].second == P::Accept{ballot, 1, 21});  // its own acceptor had the higher ballot
     CHECK(accepts[1].second == P::Accept{ballot, 2, std::nullopt});
-    // the higher of the two reported ballots wins
+    // The higher of the two reported ballots wins.
     CHECK(accepts[2].second == P::Accept{ballot, 3, 22});
     CHECK(accepts[3].second == P::Accept{ballot, 4, 45});
     CHECK(node.effects.persists());
@@ -227,7 +227,7 @@ TEST_CASE(
     PaxosNode node = member(2);
     node.receive(1, P::Accept{{1, 1}, 1, 7});
     node.receive(1, P::Accept{{1, 1}, 2, 8});
-    // the node holds slots 1 and 2 only from an older ballot
+    // The node holds slots 1 and 2 only from an older ballot.
     node.receive(3, P::Heartbeat{{2, 3}, 3, 2});
     CHECK(only(node, 3, P::Missing{{2, 3}, 0}));
     CHECK(node.state.memory.chosen == 0);

@@ -74,7 +74,7 @@ TEST_CASE("paxos: an acceptor accepts any ballot not below its promise, and repo
     CHECK(node.state.disk.accepted == Proposal{{1, 2}, 20});
     node.receive(3, Paxos::Accept{{{5, 3}, 50}});
     CHECK(only(node, 3, Paxos::Accepted{{{5, 3}, 50}}));
-    // accepting a higher ballot also raises the promise
+    // Accepting a higher ballot also raises the promise.
     node.receive(2, Paxos::Accept{{{6, 2}, 60}});
     CHECK(node.state.disk.promised == Ballot{6, 2});
     node.receive(3, Paxos::Prepare{{7, 3}});
@@ -138,7 +138,7 @@ TEST_CASE("paxos: a proposer adopts the highest accepted proposal, including its
     node.expire(Paxos::Timer::propose);
     const Ballot ballot{own_is_highest ? 8 : 3, 1};
     node.receive(2, Paxos::Promise{ballot, {{6, 2}, 20}});
-    // this promise comes later but reports a lower ballot
+    // This promise comes later but reports a lower ballot.
     node.receive(3, Paxos::Promise{ballot, {{4, 3}, 30}});
     CHECK(only(node, no_node, Paxos::Accept{{ballot, own_is_highest ? 50 : 20}}));
 }

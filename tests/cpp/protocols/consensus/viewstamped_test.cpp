@@ -200,7 +200,7 @@ TEST_CASE("viewstamped: the new primary takes the longest log of the latest norm
                  V::DoViewChange{4, longest_first ? Operations{1, 2, 5} : Operations{1, 2}, 3, 1});
     node.receive(3,
                  V::DoViewChange{4, longest_first ? Operations{1, 2} : Operations{1, 2, 5}, 3, 2});
-    // its own DoViewChange is still missing
+    // Its own DoViewChange is still missing.
     CHECK(node.state.memory.status == Status::view_change);
     node.receive(2, V::StartViewChange{4});
     const auto started = node.sent<V::StartView>();
@@ -210,7 +210,7 @@ TEST_CASE("viewstamped: the new primary takes the longest log of the latest norm
     CHECK(node.view() == View{Role::leader, 4, 4});
     CHECK(node.sets(V::Timer::heartbeat));
     CHECK(node.cancels(V::Timer::view_change));
-    // this arrives after the view has started
+    // This arrives after the view has started.
     node.receive(5, V::DoViewChange{4, {1, 2, 3, 4, 5, 6}, 3, 6});
     CHECK(node.effects.sends().empty());
     CHECK(node.state.memory.log == Operations{1, 2, 5});
@@ -377,7 +377,7 @@ TEST_CASE("viewstamped: the responses that recovery needs intersect every majori
           "[viewstamped][safety][4.3]") {
     for (NodeId n = 2; n <= 12; ++n) {
         const std::size_t q = quorum_size(n), a = V::answers_needed(n);
-        // two sets of a and q - 1 among the n - 1 other nodes must intersect
+        // Two sets of a and q - 1 among the n - 1 other nodes must intersect.
         CHECK(a + (q - 1) == n);
         if (n % 2 == 1) {
             CHECK(a == q);  // f + 1 of 2f + 1

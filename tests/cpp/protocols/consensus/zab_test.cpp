@@ -186,7 +186,7 @@ TEST_CASE("zab: a quorum is final after the finalize wait, unless a better vote 
     CHECK(armed_ms(node, Zab::Timer::finalize) == 40);
     CHECK(armed_ms(node, Zab::Timer::notification) == -1);
     node.receive(2, Notification{vote_for(3), 1, Peer::looking});
-    // a vote that is no better restarts the wait
+    // A vote that is no better restarts the wait.
     CHECK(armed_ms(node, Zab::Timer::finalize) == 40);
     node.receive(5, Notification{vote_for(5), 1, Peer::looking});
     CHECK(node.cancels(Zab::Timer::finalize));
@@ -226,7 +226,7 @@ TEST_CASE("zab: only a new vote postpones a resend, and only the first resend",
 TEST_CASE("zab: an older vote of a sender does not replace its newer one", "[zab][fle]") {
     Node node = looking(5);
     node.receive(1, Notification{vote_for(5), 1, Peer::looking});
-    // an older vote that arrives out of order
+    // An older vote that arrives out of order.
     node.receive(1, Notification{vote_for(1), 1, Peer::looking});
     node.receive(2, Notification{vote_for(5), 1, Peer::looking});
     CHECK(node.sets(Zab::Timer::finalize));
@@ -335,7 +335,7 @@ TEST_CASE("zab: a leader needs a quorum that accepts, and then one that has its 
     node.receive(1, Zab::AckEpoch{1, true, 0, {}});  // a duplicate counts once
     CHECK(node.sent<Zab::NewLeader>().empty());
     node.receive(4, Zab::AckEpoch{1, true, 0, {}});
-    // node 2 gets it too, although it did not count
+    // Node 2 gets it too, although it did not count.
     CHECK(node.sent<Zab::NewLeader>().size() == 3);
     CHECK(node.state.disk.current_epoch == 1);
     CHECK(node.effects.persists());
@@ -370,7 +370,7 @@ TEST_CASE("zab: a follower with a newer history is disconnected rather than trun
 TEST_CASE("zab: a follower persists history and epoch before its ACK, and follows at UPTODATE",
           "[zab][synchronisation][safety]") {
     Node node = following();
-    // ignored, because it has not accepted the epoch yet
+    // Ignored, because it has not accepted the epoch yet.
     node.receive(3, Zab::NewLeader{1, {0, 7}});
     CHECK(node.sent<Zab::Ack>().empty());
     node.receive(3, Zab::LeaderInfo{1});

@@ -186,7 +186,7 @@ TEST_CASE("swim: a suspect refutes with a higher incarnation, and only the owner
     REQUIRE(ack.size() == 1);
     const Update refuted{2, Status::alive, 1};
     CHECK(std::count(ack[0].second.updates.begin(), ack[0].second.updates.end(), refuted) == 1);
-    // this suspicion is already refuted
+    // This suspicion is already refuted.
     node.receive(1, Swim::Ping{1, 2, {{2, Status::suspect, 0}}});
     CHECK(node.state.disk.incarnation == 1);
     const std::vector<Update> told = node.sent<Swim::Ack>().at(0).second.updates;

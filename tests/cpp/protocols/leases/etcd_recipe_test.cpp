@@ -152,7 +152,7 @@ TEST_CASE("etcd_recipe: a watch reports all events from its start revision, incl
     CHECK(told(2).empty());
     commits(erase("a", 4));
     CHECK(told(2) == Events{{true, 6}});
-    // creating the same watch again replaces it
+    // Creating the same watch again replaces it.
     service.receive(2, kv::WatchCreate{2, 9, "a", false, 3});
     CHECK(told(2).size() == 3);
     CHECK(service.state.memory.service.watches.size() == 1);
@@ -224,7 +224,7 @@ TEST_CASE("etcd_recipe: the service drops duplicated and overtaken requests",
     service.receive(2, late);  // another client has its own request numbers
     CHECK(service.sent<kv::TxnReply>().size() == 1);
     CHECK(service.effects.persists());
-    // an old read is still answered
+    // An old read is still answered.
     service.receive(1, kv::Range{3, "", kv::Order::first_created, 0, 0});
     CHECK(service.sent<kv::RangeReply>().size() == 1);
     service.receive(1, kv::WatchCreate{7, 9, "a", false, 3});
@@ -297,7 +297,7 @@ TEST_CASE("etcd_recipe: a member ignores stale replies and events about other ke
     CHECK(m.step == EtcdRecipe::Step::looking);
     node.receive(4, kv::RangeReply{m.campaign, 8, {{"leader/3", 2, 5, 5, 1, 3}}});
     REQUIRE(node.sent<kv::WatchCreate>().size() == 1);
-    // revision 9 is the next to be written
+    // Revision 9 is the next to be written.
     CHECK(node.sent<kv::WatchCreate>()[0].second.start_revision <= 9);
     for (const char* key : {"leader/2", "leader/3"}) {
         CHECK(m.step == EtcdRecipe::Step::waiting);
@@ -491,7 +491,7 @@ TEST_CASE("etcd_recipe: with perfect clocks, two nodes lead while a session outl
         s.until(30'000);
         s.cut(nodes({1}), nodes({3}), true);
         *stopped = s.due_ns(1, "deadline");
-        // three delays: the event, the read and its reply
+        // Three delays: the event, the read and its reply.
         *acts = s.due_ns(3, "expiry") + ms(15).ns;
         s.until(100'000);
         CHECK(s.role(2) == Role::leader);

@@ -99,7 +99,7 @@ TEST_CASE("kubernetes_lease: an elector that loses the race waits and retries",
     CHECK_FALSE(elector.leads());
     CHECK(elector.sets(K::Timer::retry));
     for (const auto& change : elector.effects.timers()) {
-        // the wait of client-go's JitterUntil
+        // The wait of client-go's JitterUntil.
         if (change.timer == static_cast<std::uint32_t>(K::Timer::retry)) {
             CHECK(change.spec.min == seconds(2));
             CHECK(change.spec.max == ms(4400));

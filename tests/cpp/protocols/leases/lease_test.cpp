@@ -133,7 +133,7 @@ TEST_CASE("lease: with durable grants, the manager remembers the holder after a 
     manager.ask(1, 0);
     manager.crash_and_restart(100);
     CHECK(manager.sets(Lease::Timer::expiry));
-    // the holder may have renewed just before the crash
+    // The holder may have renewed just before the crash.
     CHECK(manager.ask(2, 249) == Answer{{}, 1, 1});
     CHECK(manager.ask(1, 249) == Answer{{}, 1, 1});  // the old holder can still renew
     CHECK(manager.ask(2, 398).holder == 1);

@@ -71,7 +71,7 @@ TEST_CASE("zk_recipe: a member makes a sequential ephemeral znode with its guid,
     CHECK(create.ephemeral);
     CHECK(create.sequential);
     m.created(own);
-    // a watch on all children would cause the herd effect
+    // A watch on all children would cause the herd effect.
     CHECK_FALSE(m.asked<GetChildren>().watch);
 }
 
@@ -179,7 +179,7 @@ TEST_CASE("zk_recipe: with step_down_on_disconnect, a disconnected leader stops 
         m.receive(4, Connected{7, 1, 2});
         CHECK(m.view().leads() == !steps_down);  // it must list the znodes before it leads again
         m.listed({own});
-        // it leads again with the same znode and epoch
+        // It leads again with the same znode and epoch.
         CHECK(m.view() == View{Role::leader, 2, 6});
         m.expire(ZkRecipe::Timer::silence);
         m.receive(4, Expired{7});
