@@ -31,7 +31,7 @@ struct Bare {
     static View view(const State<Bare>& s, int) { return s.memory.view; }
 };
 static_assert(check_fields<Bare::Entry>());
-using BarePromises = LogPromises<Bare>;
+using BarePromises = LogInvariants<Bare>;
 
 /// Whether `leader_append_only` holds after a faulty handler has emptied the node's log.
 template <class P>

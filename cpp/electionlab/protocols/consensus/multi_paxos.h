@@ -200,7 +200,7 @@ struct MultiPaxos {
     static std::vector<Property<MultiPaxos>> properties();
 
     // --- access to the log for the log invariants ---
-    using Logs = LogPromises<MultiPaxos>;
+    using Logs = LogInvariants<MultiPaxos>;
     static LogView<Entry, Ballot> log(const State& s) {
         return {s.disk.entries, s.disk.promised, s.memory.chosen};
     }

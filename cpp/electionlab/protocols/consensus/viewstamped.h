@@ -201,7 +201,7 @@ struct Viewstamped {
     static std::vector<Property<Viewstamped>> properties();
 
     // --- access to the log for the log invariants ---
-    using Logs = LogPromises<Viewstamped>;
+    using Logs = LogInvariants<Viewstamped>;
     static LogView<std::int64_t> log(const State& s) {
         return {s.memory.log, s.memory.view, s.memory.committed};
     }

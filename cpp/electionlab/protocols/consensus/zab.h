@@ -368,7 +368,7 @@ struct Zab {
     static std::vector<Property<Zab>> properties();
 
     // --- access to the log for the log invariants ---
-    using Logs = LogPromises<Zab>;
+    using Logs = LogInvariants<Zab>;
     static LogView<Transaction> log(const State& s) {
         return {s.disk.history, s.disk.current_epoch, s.memory.committed};
     }

@@ -48,32 +48,30 @@ void RaftOptions::validate(NodeId nodes) const {
                         std::to_string(logs[i].term) + " at node " + std::to_string(i + 1));
         }
     }
-    if (const Duration limit = variants.backoff_limit, most = election_timeout.max;
-        limit.ns != 0 && (limit < most || limit.ns / 1024 > most.ns)) {
+    if (const Duration limit = extensions.backoff_limit, max = election_timeout.max;
+        limit.ns != 0 && (limit < max || limit.ns / 1024 > max.ns)) {
         invalid("backoff_limit_ms", show(limit.to_ms()),
                 "must be 0, or 1 to 1024 times the maximum of election_timeout_ms");
     }
-    variants.validate(nodes, election_timeout.min);
+    extensions.validate(nodes, election_timeout.min);
     const bool quantised = timeout_policy == TimeoutPolicy::quantised ||
                            timeout_policy == TimeoutPolicy::quantised_per_term;
-    if (variants.stickiness_by_ticks && (!quantised || election_timeout.min < tick * 2)) {
+    if (extensions.stickiness_by_ticks && (!quantised || election_timeout.min < tick * 2)) {
         invalid("stickiness_by_ticks", "True",
                 "needs timeout_policy='quantised' or 'quantised_per_term', and an "
                 "election_timeout_ms of at least two ticks");
     }
 }
 
-bool RaftOptions::up_to_date(const LogEnd& candidate, const LogEnd& own) const {
-    if (has(RaftMutation::no_log_check)) {
-        return true;
-    }
-    if (has(RaftMutation::length_only_log_check)) {
-        return candidate.index >= own.index;
-    }
-    if (has(RaftMutation::longer_and_later_log_check)) {
-        return candidate.index >= own.index && candidate.term >= own.term;
-    }
-    return at_least_as_up_to_date(candidate, own);
+template <std::size_t MaxNodes>
+void Raft<MaxNodes>::on_command(State& s, const Context& ctx, const Command& command,
+                                Effects& effects) {
+    std::visit([&](const auto& c) { RaftExtensions<Raft>::on(s, ctx, c, effects); }, command);
+}
+
+template <std::size_t MaxNodes>
+WriteRules Raft<MaxNodes>::write_rules(const Options& options) {
+    return RaftVendorRules<Raft>::write_rules(options.extensions);
 }
 
 template <std::size_t MaxNodes>
@@ -96,14 +94,14 @@ auto Raft<MaxNodes>::initial_disk(const Options& options, NodeId node) -> Disk {
     if (node <= options.logs.size()) {
         disk.last_log = options.logs[node - 1];
     }
-    disk.current_term = options.first_term(node);
+    disk.current_term = options.initial_term(node);
     return disk;
 }
 
-// Who leads from the start is one that could have been elected.
+// Rejects an `initial_leader` that could not have won an election.
 template <std::size_t MaxNodes>
-static void check_first_leader(const RaftOptions& options, NodeId leader) {
-    if (!options.variants.may_campaign(leader)) {
+static void check_initial_leader(const RaftOptions& options, NodeId leader) {
+    if (!options.extensions.may_campaign(leader)) {
         invalid("initial_leader", std::to_string(leader),
                 "must be a node that may run for election: not in non_voters or witnesses, and not "
                 "of priority 0");
@@ -114,12 +112,13 @@ static void check_first_leader(const RaftOptions& options, NodeId leader) {
     NodeSet<MaxNodes> voters;
     const auto members = static_cast<NodeId>(options.logs.size());
     for (NodeId node = 1; node <= members; ++node) {
-        if (options.variants.may_vote(node) &&
-            options.up_to_date(options.logs[leader - 1], options.logs[node - 1])) {
+        if (options.extensions.may_vote(node) &&
+            Raft<MaxNodes>::Election::accepts_log(options, options.logs[leader - 1],
+                                                  options.logs[node - 1])) {
             voters.insert(node);
         }
     }
-    if (!options.variants.is_quorum(voters, members)) {
+    if (!options.extensions.is_quorum(voters, members)) {
         invalid(
             "initial_leader", std::to_string(leader),
             "must be a node that a quorum would vote for, but most other nodes have newer logs");
@@ -131,12 +130,12 @@ auto Raft<MaxNodes>::warm_disk(const Options& options, NodeId node, NodeId leade
     Disk disk = initial_disk(options, node);
     const std::size_t given = std::max(options.terms.size(), options.logs.size());
     for (NodeId other = 1; other <= given; ++other) {
-        disk.current_term = std::max(disk.current_term, options.first_term(other));
+        disk.current_term = std::max(disk.current_term, options.initial_term(other));
     }
     ++disk.current_term;
     disk.voted_for = leader;
     if (node == leader) {
-        check_first_leader<MaxNodes>(options, leader);
+        check_initial_leader<MaxNodes>(options, leader);
     }
     return disk;
 }
@@ -145,30 +144,31 @@ template <std::size_t MaxNodes>
 std::string Raft<MaxNodes>::why_no_leader(const Options& options, std::span<const View> views) {
     NodeSet<MaxNodes> voters;
     std::size_t live = 0;
-    bool somebody = false;
+    bool has_candidate = false;
     for (NodeId node = 1; node <= views.size(); ++node) {
         const Role role = views[node - 1].role;
         if (role != Role::down && role != Role::paused) {
             ++live;
-            somebody = somebody || options.variants.may_campaign(node);
-            if (options.variants.may_vote(node)) {
+            has_candidate = has_candidate || options.extensions.may_campaign(node);
+            if (options.extensions.may_vote(node)) {
                 voters.insert(node);
             }
         }
     }
     const auto members = static_cast<NodeId>(views.size());
     const std::string up = std::to_string(live) + (live == 1 ? " node is up" : " nodes are up");
-    if (!options.variants.is_quorum(voters, members)) {
-        const NodeId all = options.variants.voters(members);
+    if (!options.extensions.is_quorum(voters, members)) {
+        const NodeId all = options.extensions.voters(members);
         return "no leader is possible: " + up +
-               (options.variants.quorum.kind != Quorum::Kind::majority
+               (options.extensions.quorum.kind != Quorum::Kind::majority
                     ? ", which is not a quorum"
                     : (all < members ? ", " + std::to_string(voters.size()) + " with a vote" : "") +
                           ", and a quorum of " + std::to_string(all) + " needs " +
                           std::to_string(quorum_size(all)));
     }
-    return somebody ? ""
-                    : "no leader is possible: " + up + ", and none of them may run for election";
+    return has_candidate
+               ? ""
+               : "no leader is possible: " + up + ", and none of them may run for election";
 }
 
 template <std::size_t MaxNodes>
@@ -193,7 +193,8 @@ template struct RaftElection<Raft<10240>>;
 template struct Raft<64>;
 template struct Raft<10240>;
 
-// Most runs are Raft's, and most of their time is this: one function for all that a message can do.
+// Most simulations run Raft, and they spend most of their time in these two handlers. So EL_FLAT
+// inlines everything that they call, apart from the EL_COLD functions.
 template <>
 EL_FLAT View ProtocolOf<Raft<64>>::on_message(void* state, const ContextBase& context, NodeId from,
                                               const void* message, EffectBuffer& effects) const {

@@ -1,18 +1,19 @@
-// Raft leader election: randomised timeouts, one vote per term, a majority decides.
+// Raft's leader election: its options, messages and state. The rules are in election_rules.h.
+// Timeouts are random, each node has one vote per term, and a majority elects the leader.
 //
 // Source:      D. Ongaro and J. Ousterhout, "In Search of an Understandable Consensus Algorithm",
 //              USENIX ATC 2014: Figure 2, sections 5.1, 5.2 and 5.4.1.
-// Modelled:    Terms, three roles, votes made durable before they are answered, heartbeats (empty
-//              AppendEntries), the up-to-date rule by last term and then index, retried requests.
-//              Features beyond Figure 2 (PreVote, CheckQuorum, leases, ...) are off by default and
-//              live in raft_variants.h and raft_variants_rules.h. The rest is in raft_rules.h.
-// Left out:    Log replication (a log is just a fixed last term and index) and membership changes.
-//              raft_log.h adds them to this same election.
-// Deviations:  None known. Retries (5.1) are off by default: a candidate then just times out.
-// Assumptions: Crash faults, a disk that keeps what was written; safety needs no timing at all,
-//              liveness needs broadcast time << election timeout << time between failures (5.6).
-// Cost:        n-1 vote requests and n-1 answers per attempt; the number of attempts is unbounded.
-// Weaknesses:  A node that cannot hear the leader disrupts it with rising terms (see pre_vote).
+// Modelled:    Terms, the three roles, votes that are written before the reply, heartbeats (empty
+//              AppendEntries), the comparison of logs, and retries of vote requests. Features
+//              beyond Figure 2, such as PreVote and leases, are in extensions.h and off by default.
+// Left out:    Log replication and membership changes. Here a log is just a fixed last term and
+//              index. raft_log.h adds both features to this same election.
+// Deviations:  None are known. Retries (5.1) are off by default, so a candidate just times out.
+// Assumptions: Nodes fail by crashing, and disks keep their data. Safety does not depend on timing.
+//              Liveness needs broadcast time << election timeout << time between failures (5.6).
+// Cost:        n-1 vote requests and n-1 replies per attempt; the number of attempts is unbounded.
+// Weaknesses:  A node that cannot hear the leader keeps raising its term, which forces the leader
+//              to step down. The option `pre_vote` prevents this.
 // Scenarios:   tests/scenarios/raft/
 #pragma once
 
@@ -28,44 +29,25 @@
 #include "electionlab/node/mutations.h"
 #include "electionlab/node/protocol.h"
 #include "electionlab/protocols/raft/extensions.h"
+#include "electionlab/protocols/raft/mutations.h"
 
 namespace electionlab {
 
 using Term = Epoch;
 
-/// The end of a node's log: all that an election looks at (5.4.1).
+/// The term and index of a log's last entry. An election needs nothing else from the log (5.4.1).
 struct LogEnd {
-    Term term = 0;           ///< term of the last entry
-    std::int64_t index = 0;  ///< its index; 0: the log is empty
+    Term term = 0;           ///< The term of the last entry.
+    std::int64_t index = 0;  ///< The index of the last entry, or 0 if the log is empty.
 
     EL_FIELDS(LogEnd, term, index)
 };
 
-/// Whether a log that ends in `a` is at least as up-to-date as one that ends in `b`: the later
-/// last term wins; in the same term the longer log (5.4.1).
+/// Whether a log that ends in `a` is at least as up-to-date as one that ends in `b` (5.4.1). The
+/// log with the higher last term is newer. If the terms are equal, the longer log is newer.
 constexpr bool at_least_as_up_to_date(const LogEnd& a, const LogEnd& b) {
     return a.term != b.term ? a.term > b.term : a.index >= b.index;
 }
-
-/// Documented bugs, for the museum; see docs/teaching/museum.md.
-enum class RaftMutation : std::uint8_t {
-    double_vote,                 ///< a voter does not look whom it voted for
-    vote_not_persisted,          ///< the disk has the term, and not the vote in it
-    candidacy_not_persisted,     ///< who stands writes neither its new term nor its own vote
-    vote_cleared_by_leader,      ///< who hears the leader of its term forgets its vote
-    vote_cleared_on_step_down,   ///< who gives way to a leader of its own term forgets its vote
-    no_log_check,                ///< a voter does not compare logs
-    length_only_log_check,       ///< a voter compares the lengths of the logs alone
-    longer_and_later_log_check,  ///< a log must not be behind in length nor in its last term
-    answers_counted,             ///< a candidate counts granted votes, whoever sent them
-    stale_grants_counted,        ///< a candidate counts votes of its earlier terms
-    two_term_variables,          ///< heartbeats are compared with the term of the last leader
-    removed_server_campaigns,    ///< a non-voter runs for election nevertheless
-    prevote_ignores_lower_term,  ///< PreVote's messages of older terms are passed over in silence
-    precandidate_keeps_leader,   ///< who asks for PreVotes takes its leader for alive once more
-    transfer_keeps_lease,        ///< a leader that hands over keeps its lease
-    prevote_without_log_check,   ///< a node grants a PreVote without comparing logs
-};
 
 struct RaftOptions {
     DurationRange election_timeout{ms(150), ms(300)};
@@ -75,7 +57,7 @@ struct RaftOptions {
     Duration retry_interval{};
     std::vector<LogEnd> logs;
     std::vector<Term> terms;
-    RaftVariants variants;
+    RaftExtensionOptions extensions;
     Mutations<RaftMutation> mutations;
 
     static constexpr std::array live{"pre_vote", "priority_takeover"};
@@ -102,45 +84,43 @@ struct RaftOptions {
         option("terms", self.terms,
                "Each node's initial term, starting with node 1. It must be at least the last term "
                "in the node's log, which is also the default.");
-        RaftVariants::describe(self.variants, option);
+        RaftExtensionOptions::describe(self.extensions, option);
         option("mutations", self.mutations,
                "Names of the bugs to inject; see docs/teaching/museum.md.");
     }
-    /// Throws `InvalidArgument` naming the option.
+    /// Throws `InvalidArgument` with the name of the first invalid option.
     void validate(NodeId nodes) const;
-    void prepare(NodeId) { variants.prepare(); }
+    void prepare(NodeId) { extensions.prepare(); }
     [[nodiscard]] std::vector<std::string> warnings() const {
         return late_heartbeats(heartbeat_interval, "election_timeout_ms", election_timeout);
     }
 
-    /// The term on a node's disk at first: no log goes beyond it.
-    [[nodiscard]] Term first_term(NodeId node) const {
+    /// A node's term at the start of a run. By default, it is the last term in the node's log.
+    [[nodiscard]] Term initial_term(NodeId node) const {
         if (node <= terms.size()) {
             return terms[node - 1];
         }
         return node <= logs.size() ? logs[node - 1].term : 0;
     }
     [[nodiscard]] bool has(RaftMutation mutation) const { return mutations.has(mutation); }
-    /// Whether a candidate's log may win the vote of a node with that log (5.4.1).
-    [[nodiscard]] bool up_to_date(const LogEnd& candidate, const LogEnd& own) const;
     [[nodiscard]] TimerSpec election_timer() const {
         return {election_timeout.min, election_timeout.max, timeout_policy, tick};
     }
-    /// `election_timer` in two parts, for `stickiness_by_ticks`: to the tick before the minimum,
-    /// and from there.
-    [[nodiscard]] TimerSpec minimum_timer() const {
-        const Duration most = tick * (election_timeout.min.ns / tick.ns - 1);
-        return {most, most, timeout_policy, tick};
+    /// `stickiness_by_ticks` splits the election timer into two parts. This first part ends one
+    /// tick before the minimum election timeout, and `remaining_timer` covers the rest.
+    [[nodiscard]] TimerSpec timer_before_minimum() const {
+        const Duration wait = tick * (election_timeout.min.ns / tick.ns - 1);
+        return {wait, wait, timeout_policy, tick};
     }
-    [[nodiscard]] TimerSpec rest_timer() const {
+    [[nodiscard]] TimerSpec remaining_timer() const {
         const std::int64_t extra =
             election_timeout.max.ns / tick.ns - election_timeout.min.ns / tick.ns;
         return {tick, tick * (extra + 1), timeout_policy, tick};
     }
-    /// A leader's, for `check_quorum` and for `TransferLeadership`.
+    /// The leader's timeout for CheckQuorum and for a leadership transfer.
     [[nodiscard]] TimerSpec quorum_timer() const {
-        return TimerSpec::fixed(variants.quorum_timeout.ns > 0 ? variants.quorum_timeout
-                                                               : election_timeout.min);
+        return TimerSpec::fixed(extensions.quorum_timeout.ns > 0 ? extensions.quorum_timeout
+                                                                 : election_timeout.min);
     }
 };
 
@@ -148,50 +128,53 @@ enum class RaftTimer : std::uint8_t { election, heartbeat, retry, transfer };
 
 /// The messages and commands of the election.
 struct RaftMessages {
-    // --- messages (Figure 2) ---
+    // --- Messages (Figure 2) ---
     struct VoteRequest {
-        Term term = 0;    ///< the candidate's term
-        LogEnd last_log;  ///< end of the candidate's log
+        Term term = 0;    ///< The candidate's term.
+        LogEnd last_log;  ///< The last entry of the candidate's log.
         EL_FIELDS(VoteRequest, term, last_log)
     };
     struct VoteReply {
-        Term term = 0;  ///< the voter's term, for the candidate to update itself
+        Term term = 0;  ///< The voter's term, from which the candidate updates its own.
         bool granted = false;
         EL_FIELDS(VoteReply, term, granted)
     };
     struct Heartbeat {
-        Term term = 0;  ///< the leader's term
+        Term term = 0;  ///< The leader's term.
         EL_FIELDS(Heartbeat, term)
     };
     struct HeartbeatReply {
-        Term term = 0;  ///< the follower's term, for a stale leader to step down
+        Term term = 0;  ///< The follower's term, which makes a stale leader step down.
         EL_FIELDS(HeartbeatReply, term)
     };
 
-    // --- messages of the variants ---
+    // --- Messages of the extensions ---
     struct PreVoteRequest {
-        Term next_term = 0;  ///< the term in which the sender would stand; nobody adopts it
+        /// The term that the sender wants to run in. The receiver does not adopt it.
+        Term next_term = 0;
         LogEnd last_log;
         EL_FIELDS(PreVoteRequest, next_term, last_log)
     };
     struct PreVoteReply {
-        Term term = 0;       ///< the voter's term, for the sender to update itself
-        Term next_term = 0;  ///< what was asked
+        Term term = 0;       ///< The voter's term, from which the pre-candidate updates its own.
+        Term next_term = 0;  ///< The `next_term` of the request that this reply answers.
         bool granted = false;
         EL_FIELDS(PreVoteReply, term, next_term, granted)
     };
-    /// Leadership transfer (thesis, 3.10): the receiver must run for election at once.
+    /// Tells the target of a leadership transfer to run for election immediately (thesis, 3.10).
     struct TimeoutNow {
         Term term = 0;
         EL_FIELDS(TimeoutNow, term)
     };
-    /// A vote request of a node that its leader told to run: it may disrupt (4.2.3).
+    /// The vote request of a leadership transfer. Voters handle it even if they still hear from a
+    /// leader (thesis, 4.2.3).
     struct TransferVoteRequest {
         Term term = 0;
         LogEnd last_log;
         EL_FIELDS(TransferVoteRequest, term, last_log)
     };
-    /// A heartbeat whose answer tells which one it answers, for leases and confirmed reads (6.4).
+    /// A numbered heartbeat. The reply repeats the number, so the leader knows which heartbeat was
+    /// acknowledged. Leases and confirmed reads need this (thesis, 6.4).
     struct RoundHeartbeat {
         Term term = 0;
         std::int64_t round = 0;
@@ -203,13 +186,15 @@ struct RaftMessages {
         EL_FIELDS(RoundHeartbeatReply, term, round)
     };
 
-    // --- what a client asks of the leader ---
-    /// Once a hand-over has begun, another target replaces the first, but gets no more time.
+    // --- Commands that a client sends to the leader ---
+    /// Asks the leader to hand over to the node `to`. If a transfer is in progress, the new target
+    /// replaces the old one, but the timeout does not restart.
     struct TransferLeadership {
         NodeId to = no_node;
         EL_FIELDS(TransferLeadership, to)
     };
-    /// The leader stays; a target that was told already may run nevertheless.
+    /// Cancels a leadership transfer. If the target was already sent TimeoutNow, it may still run
+    /// for election.
     struct CancelTransfer {
         EL_FIELDS(CancelTransfer)
     };
@@ -218,8 +203,12 @@ struct RaftMessages {
     };
 };
 
-/// The rules of the election, as a part of the protocol P. They ask P about its log and its
-/// members; the end of `Raft` below lists the questions.
+template <class P>
+struct RaftExtensions;
+
+/// The rules of the election, which election_rules.h defines and explains. They are a part of the
+/// protocol P, and ask P about its log and its members. The end of `Raft` lists what P must
+/// provide.
 template <class P>
 struct RaftElection : RaftMessages {
     using State = typename P::State;
@@ -227,139 +216,63 @@ struct RaftElection : RaftMessages {
     using Message = typename P::Message;
     using Effects = typename P::Effects;
     using Timer = RaftTimer;
+    using Extensions = RaftExtensions<P>;
+    using Bug = RaftBugs<P>;
 
-    static void on_start(State& s, const Context& ctx, Effects& effects);
-    static void on_restart(State& s, const Context& ctx, Effects& effects);
-    static void on_timer(State& s, const Context& ctx, Timer timer, Effects& effects);
-    static void on_message(State& s, const Context& ctx, NodeId from, const Message& message,
-                           Effects& effects);
-    /// Whether the message is an answer that can no longer have an effect.
-    static bool is_stale(const State& s, const Context& ctx, const Message& message);
-    static constexpr std::array<Invariant<P>, 3> invariants();
-
+    // --- RequestVote and AppendEntries RPCs ---
     static void on(State& s, const Context& ctx, NodeId from, const VoteRequest& m,
                    Effects& effects);
-    static void on(State& s, const Context& ctx, NodeId from, const VoteReply& m, Effects& effects);
+    static bool grants_vote(State& s, const Context& ctx, NodeId from, const VoteRequest& m,
+                            Effects& effects);
+    static bool accepts_log(const RaftOptions& options, const LogEnd& candidate, const LogEnd& own);
     static void on(State& s, const Context& ctx, NodeId from, const Heartbeat& m, Effects& effects);
+    EL_HOT static bool accepts_leader(State& s, const Context& ctx, NodeId from, const Heartbeat& m,
+                                      Effects& effects);
+
+    // --- Rules for all servers ---
+    static void on_message(State& s, const Context& ctx, NodeId from, const Message& message,
+                           Effects& effects);
+    static void adopt_term(State& s, const Context& ctx, Term term, Effects& effects);
+
+    // --- Rules for followers ---
+    static void on_start(State& s, const Context& ctx, Effects& effects);
+    static void on_restart(State& s, const Context& ctx, Effects& effects);
+    EL_HOT static void follow(State& s, const Context& ctx, NodeId leader, Effects& effects);
+    EL_HOT static void await_leader(const State& s, const Context& ctx, Effects& effects);
+    EL_HOT static bool has_election_timer(const State& s, const Context& ctx);
+    EL_HOT static void on_election_timeout(State& s, const Context& ctx, Effects& effects);
+
+    // --- Rules for candidates ---
+    /// `by_transfer` is true if the leader has asked this node to take over (thesis, 3.10).
+    static void become_candidate(State& s, const Context& ctx, Effects& effects,
+                                 bool by_transfer = false);
+    static void count_own_vote(State& s, const Context& ctx);
+    static void request_votes(const State& s, const Context& ctx, bool is_retry, Effects& effects);
+    static void on(State& s, const Context& ctx, NodeId from, const VoteReply& m, Effects& effects);
+
+    // --- Rules for leaders ---
+    static void become_leader(State& s, const Context& ctx, Effects& effects);
+    static void send_heartbeats(State& s, const Context& ctx, Effects& effects);
     static void on(State& s, const Context& ctx, NodeId from, const HeartbeatReply& m,
                    Effects& effects);
 
-    /// Follows the sender of a heartbeat, unless its term is stale.
-    EL_HOT static bool accepts_leader(State& s, const Context& ctx, NodeId from, const Heartbeat& m,
-                                      Effects& effects);
-    static bool grants_vote(State& s, const Context& ctx, NodeId from, const VoteRequest& m,
-                            Effects& effects);
-    /// `told`: by its leader, which hands over (thesis, 3.10).
-    static void become_candidate(State& s, const Context& ctx, Effects& effects, bool told = false);
-    static void become_leader(State& s, const Context& ctx, Effects& effects);
-    static void adopt_term(State& s, const Context& ctx, Term term, Effects& effects);
-    static void send_heartbeats(State& s, const Context& ctx, Effects& effects);
-    static void repeat_vote_requests(State& s, const Context& ctx, Effects& effects);
-    /// The election timeout begins, at a node that has one.
-    EL_HOT static void await_leader(const State& s, const Context& ctx, Effects& effects) {
-        if (ctx.options.variants.plain && times_out(s, ctx)) {
-            effects.set_timer(Timer::election, ctx.options.election_timer());
-        } else if (times_out(s, ctx)) {
-            effects.set_timer(Timer::election, grown_timer(s, ctx));
-        }
-    }
-    EL_HOT static void end_heartbeats(const Context& ctx, Effects& effects) {
-        if (!ctx.options.variants.failure_detector) {  // which shares the timer
-            effects.cancel_timer(Timer::heartbeat);
-        }
-    }
-    /// With priorities, even a node that may not run has a timeout. Its target priority must fall,
-    /// or it would vote for nobody.
-    EL_HOT static bool times_out(const State& s, const Context& ctx) {
-        return P::may_campaign(s, ctx, ctx.self) ||
-               (!ctx.options.variants.priorities.empty() && P::gives_votes(ctx)) ||
-               ctx.options.has(RaftMutation::removed_server_campaigns);
-    }
-    /// Nobody is asked again.
-    EL_HOT static void end_retries(const Context& ctx, Effects& effects) {
-        if (ctx.options.retry_interval.ns > 0) {
-            effects.cancel_timer(Timer::retry);
-        }
-    }
-    /// A leader of this term is heard. (Here because it is inlined at every heartbeat.)
-    EL_HOT static void follow(State& s, const Context& ctx, NodeId leader, Effects& effects) {
-        if (s.memory.role != Role::follower) {  // a candidate gives way to the winner of its term
-            end_heartbeats(ctx, effects);
-            end_retries(ctx, effects);
-            on_step_down(s, effects);
-        }
-        s.memory.role = Role::follower;
-        s.memory.leader = leader;
-        s.memory.more.timeouts = 0;
-        await_leader(s, ctx, effects);
-        if (ctx.options.variants.tracks_leader()) {
-            heard_leader(s, ctx, effects);
-        }
-    }
-
-    // --- the variants: raft_variants_rules.h; cold, so that `on_message` is not blown up ---
-    EL_COLD static void on(State& s, const Context& ctx, NodeId from, const PreVoteRequest& m,
-                           Effects& effects);
-    EL_COLD static void on(State& s, const Context& ctx, NodeId from, const PreVoteReply& m,
-                           Effects& effects);
-    EL_COLD static void on(State& s, const Context& ctx, NodeId from, const TimeoutNow& m,
-                           Effects& effects);
-    EL_COLD static void on(State& s, const Context& ctx, NodeId from, const TransferVoteRequest& m,
-                           Effects& effects);
-    EL_COLD static void on(State& s, const Context& ctx, NodeId from, const RoundHeartbeat& m,
-                           Effects& effects);
-    EL_COLD static void on(State& s, const Context& ctx, NodeId from, const RoundHeartbeatReply& m,
-                           Effects& effects);
-    static void on(State& s, const Context& ctx, const TransferLeadership& asked, Effects& effects);
-    static void on(State& s, const Context& ctx, const CancelTransfer& asked, Effects& effects);
-    static void end_transfer(State& s, Effects& effects);
-    static void on(State& s, const Context& ctx, const Read& asked, Effects& effects);
-
-    /// Whether this node would vote for that one at all, whatever term and log.
-    EL_HOT static bool accepts(const State& s, const Context& ctx, NodeId candidate,
-                               Effects& effects) {
-        return ctx.options.variants.all_alike() || accepts_unequal(s, ctx, candidate, effects);
-    }
-    EL_COLD static bool accepts_unequal(const State& s, const Context& ctx, NodeId candidate,
-                                        Effects& effects);
-    EL_COLD static bool hears_leader(const State& s, const Context& ctx);
-    EL_COLD static void heard_leader(State& s, const Context& ctx, Effects& effects);
-    EL_COLD static void minimum_is_near(State& s, const Context& ctx, Effects& effects);
-    /// For `stickiness_by_ticks`: who knows no leader withholds nothing.
-    static void forget_leader(State& s, const Context& ctx) {
-        if (ctx.options.variants.stickiness_by_ticks) {
-            s.memory.more.withholds = false;
-            s.memory.more.withholds_until = {};
-        }
-    }
-    EL_COLD static bool withholds_vote(const State& s, const Context& ctx, Term term);
-    EL_COLD static void heard_follower(State& s, const Context& ctx, NodeId from);
-    EL_COLD static void heard_reply(State& s, const Context& ctx, NodeId from, Term term, Effects&);
-    EL_COLD static bool waits_for_better(State& s, const Context& ctx, Effects& effects);
-    static std::int64_t target_priority(const State& s, const Context& ctx);
-    EL_COLD static void start_pre_vote(State& s, const Context& ctx, Effects& effects);
-    EL_COLD static void stop_asking(State& s, Effects& effects);
-    static void ask_voters(const State& s, const Context& ctx, bool all, Effects& effects);
-    EL_COLD static void on_become_leader(State& s, const Context& ctx, Effects& effects);
-    EL_COLD static void on_step_down(State& s, Effects& effects);
+    // --- Timers and helpers ---
+    static void on_timer(State& s, const Context& ctx, Timer timer, Effects& effects);
+    EL_HOT static void stop_heartbeats(const Context& ctx, Effects& effects);
+    EL_HOT static void stop_retries(const Context& ctx, Effects& effects);
+    template <class Request>
+    static void send_to_voters(const State& s, const Context& ctx, const Request& request,
+                               bool is_retry, Effects& effects);
     static void step_down(State& s, const Context& ctx, Effects& effects);
-    EL_COLD static void review_office(State& s, const Context& ctx, Effects& effects);
-    static void confirm(State& s, const Context& ctx, Effects& effects);
-    EL_COLD static void send_round(State& s, const Context& ctx, Effects& effects);
-    static void close_round(State& s, const Context& ctx, Effects& effects);
+    static void start_with_leader(State& s, const Context& ctx, Effects& effects);
 
-    // --- what real systems have added: raft_systems_rules.h ---
-    EL_COLD static void count_timeout(State& s, const Context& ctx);
-    EL_COLD static TimerSpec grown_timer(const State& s, const Context& ctx);
-    static void yield_to_better(State& s, const Context& ctx, NodeId follower, Effects& effects);
-    static void start_detector(const Context& ctx, Effects& effects);
-    EL_COLD static void show_alive(State& s, const Context& ctx, Effects& effects);
-    static void heard_process(State& s, const Context& ctx, NodeId from, Effects& effects);
-    static void doubt_leader(State& s, const Context& ctx, NodeId candidate);
-    static WriteRules write_rules(const RaftVariants& variants);
+    /// Whether the message is a reply that can no longer have an effect on its receiver.
+    static bool is_stale(const State& s, const Context& ctx, const Message& message);
+    static constexpr std::array<Invariant<P>, 3> invariants();
 };
 
-/// The election alone, for clusters of up to `MaxNodes` nodes (it only sizes the set of votes).
+/// Raft's election without a replicated log. `MaxNodes` is the largest cluster that it supports,
+/// and only determines the size of the sets of nodes.
 template <std::size_t MaxNodes = 64>
 struct Raft : RaftMessages {
     using Options = RaftOptions;
@@ -369,36 +282,38 @@ struct Raft : RaftMessages {
                                  RoundHeartbeatReply>;
     using Command = std::variant<TransferLeadership, CancelTransfer, Read>;
 
-    // --- state (Figure 2) ---
-    /// Persistent state: written to the disk before any message that depends on it leaves.
+    // --- State (Figure 2) ---
+    /// The persistent state. A node writes it to the disk before it sends a message that depends on
+    /// it.
     struct Disk {
         Term current_term = 0;
-        NodeId voted_for = no_node;  ///< the candidate that got this node's vote in current_term
+        NodeId voted_for = no_node;  ///< The candidate that got this node's vote in `current_term`.
         LogEnd last_log;
         EL_FIELDS(Disk, current_term, voted_for, last_log)
     };
-    /// Volatile state: gone after a crash.
+    /// The volatile state, which a crash erases.
     struct Memory {
         Role role = Role::follower;
         NodeId leader = no_node;
-        NodeSet<MaxNodes> votes;  ///< candidate: who granted its vote in current_term
-        /// Candidate: who answered at all, for retries. Leader with check_quorum: who answered
-        /// since it last looked.
+        NodeSet<MaxNodes> votes;  ///< At a candidate, the nodes that voted for it in this term.
+        /// At a candidate, the nodes that have replied and so need no retry. At a leader with
+        /// CheckQuorum, the nodes that have replied since the last check.
         NodeSet<MaxNodes> answered;
-        RaftVariantMemory<MaxNodes> more;  ///< of the variants
+        RaftExtensionMemory<MaxNodes> more;
         EL_FIELDS(Memory, role, leader, votes, answered, more)
     };
     using State = electionlab::State<Raft>;
     using Context = electionlab::Context<Options>;
     using Effects = electionlab::Effects<Message>;
 
-    /// A leader has no election timeout; with check_quorum its election timer is the quorum timeout
-    /// (as in etcd).
+    /// A leader has no election timeout. With CheckQuorum, it uses the election timer for the
+    /// quorum timeout, as etcd does.
     using Timer = RaftTimer;
 
-    // --- inputs ---
+    // --- Inputs ---
     static Disk initial_disk(const Options& options, NodeId node);
-    /// The leader's term is the first that nobody has seen before; all have voted for it.
+    /// A node's disk in a run with an `initial_leader`. Every node has voted for that leader, in a
+    /// term one above the highest initial term.
     static Disk warm_disk(const Options& options, NodeId node, NodeId leader);
     static void on_start(State& s, const Context& ctx, Effects& effects) {
         Election::on_start(s, ctx, effects);
@@ -413,69 +328,73 @@ struct Raft : RaftMessages {
                            Effects& effects) {
         Election::on_message(s, ctx, from, message, effects);
     }
-    static void on_command(State& s, const Context& ctx, const Command& command, Effects& effects) {
-        std::visit([&](const auto& asked) { Election::on(s, ctx, asked, effects); }, command);
-    }
+    static void on_command(State& s, const Context& ctx, const Command& command, Effects& effects);
 
     static View view(const State& s, const Context&) {
         return {s.memory.role, s.memory.leader, s.disk.current_term};
     }
     static About about();
-    static WriteRules write_rules(const Options& options) {
-        return Election::write_rules(options.variants);
-    }
-    /// Terms, but for those of logs, which are given and stay.
+    static WriteRules write_rules(const Options& options);
+    /// Tells the checker which fields hold terms that it may renumber. The terms in logs are
+    /// excluded, because the options fix them.
     static constexpr bool is_epoch(std::string_view of, std::string_view field) {
         return of != "LogEnd" &&
                (field == "current_term" || field == "term" || field == "next_term");
     }
     static constexpr std::array<Invariant<Raft>, 3> invariants();
 
-    /// Nodes differ by their names only, unless they were given different parts.
+    /// Whether the checker may treat the nodes as interchangeable. It may not if the options give
+    /// them different roles, logs, terms or weights.
     static bool symmetric(const Options& options) {
-        return options.variants.all_alike() && options.logs.empty() && options.terms.empty() &&
-               !options.has(RaftMutation::answers_counted) &&
-               (options.variants.quorum.kind == Quorum::Kind::majority ||
-                options.variants.quorum.kind == Quorum::Kind::at_least);
+        return options.extensions.nodes_are_equal() && options.logs.empty() &&
+               options.terms.empty() && !options.has(RaftMutation::answers_counted) &&
+               (options.extensions.quorum.kind == Quorum::Kind::majority ||
+                options.extensions.quorum.kind == Quorum::Kind::at_least);
     }
     static bool is_stale(const State& s, const Context& ctx, const Message& message) {
         return Election::is_stale(s, ctx, message);
     }
 
-    /// Why these live nodes can elect nobody; empty when they can.
+    /// Explains why the live nodes cannot elect a leader. Returns an empty string if they can.
     static std::string why_no_leader(const Options& options, std::span<const View> views);
 
-    // --- what the election asks; here, logs and members never change ---
+    // --- The interface that `RaftElection` uses. In `Raft`, logs and members never change. ---
     static const LogEnd& last_log(const State& s) { return s.disk.last_log; }
     static bool is_quorum(const State&, const Context& ctx, const NodeSet<MaxNodes>& nodes) {
-        return ctx.options.variants.is_quorum(nodes, ctx.members);
+        return ctx.options.extensions.is_quorum(nodes, ctx.members);
     }
-    /// The 5 in "has 2 of 5 votes".
-    static NodeId electorate(const State&, const Context& ctx) { return ctx.members; }
-    static bool all_vote(const Context& ctx) { return ctx.options.variants.non_voters.empty(); }
-    /// Whether that node's vote counts.
+    /// The number of voters, such as the 5 in the note "has 2 of 5 votes".
+    static NodeId voter_count(const State&, const Context& ctx) { return ctx.members; }
+    static bool all_are_voters(const Context& ctx) {
+        return ctx.options.extensions.non_voters.empty();
+    }
+    /// Whether the vote of `node` counts towards a quorum.
     static bool may_vote(const State&, const Context& ctx, NodeId node) {
-        return ctx.options.variants.may_vote(node);
+        return ctx.options.extensions.may_vote(node);
     }
-    /// Whether this node votes when it is asked to.
-    static bool gives_votes(const Context& ctx) { return ctx.options.variants.may_vote(ctx.self); }
+    /// Whether this node may grant a vote when a candidate asks for it.
+    static bool can_grant_votes(const Context& ctx) {
+        return ctx.options.extensions.may_vote(ctx.self);
+    }
     EL_HOT static bool may_campaign(const State&, const Context& ctx, NodeId node) {
-        return ctx.options.variants.all_alike() || ctx.options.variants.may_campaign(node);
+        return ctx.options.extensions.nodes_are_equal() ||
+               ctx.options.extensions.may_campaign(node);
     }
-    /// Whether the leader knows all that is committed.
+    /// Whether the leader may serve reads, which requires that it knows all committed entries.
     static bool may_read(const State&, const Context&) { return true; }
-    /// The answer to a heartbeat, and whether one of the current term can still matter.
+    /// `FollowerReply` is the reply to a heartbeat. `needs_replies` says whether such a reply can
+    /// have any effect if it is from the current term.
     using FollowerReply = HeartbeatReply;
     static bool needs_replies(const State&, const Context& ctx) {
-        return ctx.options.variants.uses_replies();
+        return ctx.options.extensions.uses_replies();
     }
-    /// Whether a follower's log is complete enough for a handover.
+    /// Whether a follower's log is complete enough for it to take over the leadership.
     static bool has_caught_up(const State& s, const Context& ctx, NodeId follower);
-    /// The messages that `heartbeats_wait_for_disk` refers to.
+    /// The kinds of message that the option `heartbeats_wait_for_disk` applies to.
     static std::uint64_t heartbeat_kinds();
     /// Called just before a new leader's first heartbeat.
     static void on_elected(State&, const Context&, Effects&) {}
-    /// Called when a leader gives way, before its term and role change.
+    /// Called when a leader steps down, before its term and role change.
     static void on_deposed(State&, Effects&) {}
     static void broadcast(const State&, const Context&, const auto& heartbeat, Effects& effects) {
         effects.broadcast(heartbeat);

@@ -1,5 +1,12 @@
-// The rules of Raft's election, as in Figure 2 of the paper. raft.h declares them and names the
-// sources. They serve both the election alone (raft.cpp) and the whole protocol (raft_log.cpp).
+// The rules of Raft's election, in the order of Figure 2 of the paper: the RequestVote RPC, the
+// AppendEntries RPC, and the rules for all servers, followers, candidates and leaders. Numbers such
+// as (5.2) are sections of the paper. The state and the messages are declared in election.h.
+//
+// To read plain Raft, skip two kinds of call. With the default options they change nothing.
+//   Extensions::...  PreVote, CheckQuorum, leases and others; see extension_rules.h.
+//   Bug::...         A planted bug that is off unless `mutations` names it; see mutations.h.
+//
+// P is `Raft` for the election alone, or `RaftLog` for the whole protocol.
 #pragma once
 
 #include <array>
@@ -7,173 +14,64 @@
 
 #include "electionlab/protocols/raft/election.h"
 #include "electionlab/protocols/raft/extension_rules.h"
-#include "electionlab/protocols/raft/vendor_rules.h"
 
 namespace electionlab {
 
-// Servers start as followers (5.2). A warm start is the state in which everybody has just handled
-// the first heartbeat of a leader.
-template <class P>
-void RaftElection<P>::on_start(State& s, const Context& ctx, Effects& effects) {
-    start_detector(ctx, effects);
-    if (ctx.initial_leader != no_node) {
-        s.memory.leader = ctx.initial_leader;
-        effects.persist();
-    }
-    if (ctx.initial_leader == ctx.self) {
-        s.memory.role = Role::leader;
-        effects.set_timer(Timer::heartbeat, TimerSpec::fixed(ctx.options.heartbeat_interval));
-        on_become_leader(s, ctx, effects);
-    } else {
-        await_leader(s, ctx, effects);
-        if (ctx.initial_leader != no_node && ctx.options.variants.tracks_leader()) {
-            heard_leader(s, ctx, effects);
-        }
-    }
-}
+// --- RequestVote RPC -----------------------------------------------------------------------------
 
-template <class P>
-void RaftElection<P>::on_restart(State& s, const Context& ctx, Effects& effects) {
-    start_detector(ctx, effects);
-    if (ctx.options.has(RaftMutation::vote_not_persisted)) {
-        s.disk.voted_for = no_node;
-    }
-    await_leader(s, ctx, effects);
-    if (ctx.options.variants.reads == ReadPolicy::lease) {
-        heard_leader(s, ctx, effects);  // perhaps it did, just before the crash: a lease may hold
-    }
-}
-
-template <class P>
-void RaftElection<P>::on_timer(State& s, const Context& ctx, Timer timer, Effects& effects) {
-    switch (timer) {
-        case Timer::election:
-            if (s.memory.role == Role::leader) {
-                return review_office(s, ctx, effects);
-            }
-            if (s.memory.more.withholds_until == Instant::never()) {
-                return minimum_is_near(s, ctx, effects);
-            }
-            if (!ctx.options.variants.priorities.empty() && waits_for_better(s, ctx, effects)) {
-                return;
-            }
-            if (ctx.options.variants.backoff_limit.ns > 0) {
-                count_timeout(s, ctx);
-            }
-            if (ctx.options.variants.pre_vote) {
-                return start_pre_vote(s, ctx, effects);
-            }
-            effects.note("has not heard from a leader in time, so it runs for election");
-            return become_candidate(s, ctx, effects);
-        case Timer::heartbeat:
-            if (ctx.options.variants.failure_detector) {
-                return show_alive(s, ctx, effects);
-            }
-            return send_heartbeats(s, ctx, effects);
-        case Timer::retry:
-            return repeat_vote_requests(s, ctx, effects);
-        case Timer::transfer:
-            effects.note("aborts the handover to node {} because it is taking too long",
-                         s.memory.more.transfer_to);
-            return end_transfer(s, effects);
-    }
-}
-
-// All servers (Figure 2): a message with a newer term makes the receiver a follower of that term.
-template <class P>
-void RaftElection<P>::on_message(State& s, const Context& ctx, NodeId from, const Message& message,
-                                 Effects& effects) {
-    const auto receive = [&]<class Kind>(const Kind& m) {
-        if constexpr (std::same_as<Kind, VoteRequest>) {  // thesis, 4.2.3
-            if (ctx.options.variants.withholds_votes() && withholds_vote(s, ctx, m.term)) {
-                effects.note("ignores the request from node {} because there is still a leader",
-                             from);
-                return doubt_leader(s, ctx, from);
-            }
-        }
-        if constexpr (requires { m.term; }) {
-            bool newer = m.term > s.disk.current_term;
-            if constexpr (std::same_as<Kind, PreVoteReply>) {
-                newer = newer && !m.granted;  // a node that says yes wants it to run
-            }
-            if (newer) {
-                adopt_term(s, ctx, m.term, effects);
-            }
-        }
-        if constexpr (requires { P::on(s, ctx, from, m, effects); }) {
-            P::on(s, ctx, from, m, effects);  // a message about the log
-        } else {
-            on(s, ctx, from, m, effects);
-        }
-    };
-    std::visit(receive, message);
-}
-
-// RequestVote, receiver (Figure 2, 5.2, 5.4.1).
+// The receiver of a vote request replies with its own term and its decision (5.2).
 template <class P>
 void RaftElection<P>::on(State& s, const Context& ctx, NodeId from, const VoteRequest& m,
                          Effects& effects) {
-    const bool granted = accepts(s, ctx, from, effects) && grants_vote(s, ctx, from, m, effects);
+    const bool granted =
+        Extensions::allow_vote(s, ctx, from, effects) && grants_vote(s, ctx, from, m, effects);
     effects.send(from, VoteReply{s.disk.current_term, granted});
 }
 
 template <class P>
 bool RaftElection<P>::grants_vote(State& s, const Context& ctx, NodeId from, const VoteRequest& m,
                                   Effects& effects) {
+    // 1. Refuse the vote if the candidate's term is stale (5.1).
     if (m.term < s.disk.current_term) {
         effects.note("refuses because the request's term {} is older than its own term {}", m.term,
                      s.disk.current_term);
-    } else if (s.disk.voted_for != no_node && s.disk.voted_for != from &&
-               !ctx.options.has(RaftMutation::double_vote)) {
+        return false;
+    }
+    // 2. Grant the vote only if no other candidate got it in this term (5.2), and only if the
+    // candidate's log is at least as up-to-date as this node's log (5.4.1).
+    if (s.disk.voted_for != no_node && s.disk.voted_for != from && !Bug::double_vote(ctx)) {
         effects.note("refuses because its vote in term {} went to node {}", m.term,
                      s.disk.voted_for);
-    } else if (!ctx.options.up_to_date(m.last_log, P::last_log(s))) {
+        return false;
+    }
+    if (!accepts_log(ctx.options, m.last_log, P::last_log(s))) {
         effects.note("refuses because the candidate's log is behind its own");
-    } else {
-        if (s.disk.voted_for != from) {
-            s.disk.voted_for = from;
-            effects.persist();  // the vote is on the disk before the answer leaves
-        }
-        // Only a granted vote starts the timer anew; a refusal must not delay a better candidate.
-        await_leader(s, ctx, effects);
-        if (s.memory.more.polling) {
-            stop_asking(s, effects);
-        }
-        effects.note("grants its vote in term {} to node {}", m.term, from);
-        return true;
+        return false;
     }
-    return false;
+    if (s.disk.voted_for != from) {
+        s.disk.voted_for = from;
+        effects.persist();  // The vote must be on the disk before the reply is sent.
+    }
+    // Only a granted vote restarts the election timer. If a refusal did, a candidate with a stale
+    // log could keep the other nodes from running for election.
+    await_leader(s, ctx, effects);
+    Extensions::cancel_pre_vote(s, effects);
+    effects.note("grants its vote in term {} to node {}", m.term, from);
+    return true;
 }
 
-// RequestVote, answer at the candidate (5.2).
+// The election restriction (5.4.1): a voter rejects a candidate whose log is behind its own.
 template <class P>
-void RaftElection<P>::on(State& s, const Context& ctx, NodeId from, const VoteReply& m,
-                         Effects& effects) {
-    const bool of_this_term =
-        m.term == s.disk.current_term || ctx.options.has(RaftMutation::stale_grants_counted);
-    if (s.memory.role != Role::candidate || !of_this_term) {
-        effects.note("ignores an answer that comes too late to matter");
-        return;
-    }
-    s.memory.answered.insert(from);
-    if (!m.granted) {
-        return;
-    }
-    if (ctx.options.has(RaftMutation::answers_counted)) {
-        // A mere count: any node stands for one more vote.
-        while (s.memory.votes.contains(from) && s.memory.votes.size() < ctx.members) {
-            from = from % ctx.members + 1;
-        }
-    }
-    s.memory.votes.insert(from);  // a set: a duplicated answer counts once
-    effects.note("has {} of {} votes", static_cast<std::int64_t>(s.memory.votes.size()),
-                 P::electorate(s, ctx));
-    if (P::is_quorum(s, ctx, s.memory.votes)) {
-        become_leader(s, ctx, effects);
-    }
+bool RaftElection<P>::accepts_log(const RaftOptions& options, const LogEnd& candidate,
+                                  const LogEnd& own) {
+    const bool up_to_date = at_least_as_up_to_date(candidate, own);
+    return Bug::wrong_log_check(options, candidate, own).value_or(up_to_date);
 }
 
-// AppendEntries without entries, receiver (5.2).
+// --- AppendEntries RPC ---------------------------------------------------------------------------
+
+// A heartbeat is an AppendEntries without entries (5.2), so only step 1 of the receiver applies.
+// Steps 2 to 5 are in replication_rules.h.
 template <class P>
 void RaftElection<P>::on(State& s, const Context& ctx, NodeId from, const Heartbeat& m,
                          Effects& effects) {
@@ -184,123 +82,308 @@ void RaftElection<P>::on(State& s, const Context& ctx, NodeId from, const Heartb
 template <class P>
 bool RaftElection<P>::accepts_leader(State& s, const Context& ctx, NodeId from, const Heartbeat& m,
                                      Effects& effects) {
-    if (m.term < s.disk.current_term && s.memory.leader == no_node &&
-        ctx.options.has(RaftMutation::two_term_variables)) {
-        effects.note("goes back to term {} because it has not followed a leader in a newer term",
-                     m.term);
-        s.disk.current_term = m.term;
-        s.disk.voted_for = from;
-    }
-    if (m.term < s.disk.current_term) {
+    // 1. Reject the leader if its term is stale (5.1). Otherwise follow it.
+    if (m.term < s.disk.current_term && !Bug::two_term_variables(s, ctx, from, m.term, effects)) {
         effects.note("rejects a leader with the stale term {}", m.term);
         return false;
     }
-    const bool steps_down = s.memory.role != Role::follower || s.memory.more.polling;
-    if (ctx.options.has(RaftMutation::vote_cleared_by_leader) ||
-        (steps_down && ctx.options.has(RaftMutation::vote_cleared_on_step_down))) {
-        s.disk.voted_for = no_node;
-    }
+    Bug::vote_cleared_by_leader(s, ctx);
+    Bug::vote_cleared_on_step_down(s, ctx);
     follow(s, ctx, from, effects);
     return true;
 }
 
-// A newer term in the answer has already made a stale leader step down.
-template <class P>
-void RaftElection<P>::on(State& s, const Context& ctx, NodeId from, const HeartbeatReply& m,
-                         Effects& effects) {
-    if (ctx.options.variants.uses_replies()) {
-        heard_reply(s, ctx, from, m.term, effects);
-    }
-}
+// --- Rules for all servers -----------------------------------------------------------------------
 
-// Candidates (5.2): new term, vote for oneself, new timeout, ask everybody.
+// If a request or a reply carries a newer term, the receiver adopts that term and becomes a
+// follower (5.1). Then it handles the message.
 template <class P>
-void RaftElection<P>::become_candidate(State& s, const Context& ctx, Effects& effects, bool told) {
-    ++s.disk.current_term;
-    s.disk.voted_for = ctx.self;
-    if (!ctx.options.has(RaftMutation::candidacy_not_persisted)) {
-        effects.persist();
-    }
-    s.memory.role = Role::candidate;
-    s.memory.leader = no_node;
-    s.memory.more.polling = false;
-    s.memory.more.transferred = told;
-    s.memory.votes.clear();
-    s.memory.votes.insert(ctx.self);
-    s.memory.answered.clear();
-    s.memory.answered.insert(ctx.self);
-    await_leader(s, ctx, effects);
-    forget_leader(s, ctx);
-    if (P::is_quorum(s, ctx, s.memory.votes)) {
-        return become_leader(s, ctx, effects);  // a cluster of one
-    }
-    ask_voters(s, ctx, true, effects);
-    if (ctx.options.retry_interval.ns > 0) {
-        effects.set_timer(Timer::retry, TimerSpec::fixed(ctx.options.retry_interval));
-    }
-}
-
-template <class P>
-void RaftElection<P>::become_leader(State& s, const Context& ctx, Effects& effects) {
-    s.memory.role = Role::leader;
-    s.memory.leader = ctx.self;
-    effects.cancel_timer(Timer::election);
-    end_retries(ctx, effects);
-    effects.note("leads term {}", s.disk.current_term);
-    on_become_leader(s, ctx, effects);
-    P::on_elected(s, ctx, effects);
-    send_heartbeats(s, ctx, effects);
+void RaftElection<P>::on_message(State& s, const Context& ctx, NodeId from, const Message& message,
+                                 Effects& effects) {
+    const auto receive = [&](const auto& m) {
+        if (Extensions::ignore_message(s, ctx, from, m, effects)) {
+            return;
+        }
+        if constexpr (requires { m.term; }) {
+            if (m.term > s.disk.current_term && !Extensions::is_granted_pre_vote(m)) {
+                adopt_term(s, ctx, m.term, effects);
+            }
+        }
+        if constexpr (requires { RaftElection::on(s, ctx, from, m, effects); }) {
+            on(s, ctx, from, m, effects);
+        } else if constexpr (requires { P::on(s, ctx, from, m, effects); }) {
+            P::on(s, ctx, from, m, effects);  // RaftLog handles the messages about the log.
+        } else {
+            Extensions::on(s, ctx, from, m, effects);
+        }
+    };
+    std::visit(receive, message);
 }
 
 template <class P>
 void RaftElection<P>::adopt_term(State& s, const Context& ctx, Term term, Effects& effects) {
     effects.note("adopts the newer term {}", term);
-    if (s.memory.role == Role::leader) {  // leaders have no election timer running
-        end_heartbeats(ctx, effects);
-        await_leader(s, ctx, effects);
-        on_step_down(s, effects);
+    if (s.memory.role == Role::leader) {
+        stop_heartbeats(ctx, effects);
+        await_leader(s, ctx, effects);  // A leader has no election timeout, so it needs one now.
+        Extensions::on_step_down(s, effects);
     } else if (s.memory.role == Role::candidate) {
-        end_retries(ctx, effects);
-    } else if (s.memory.more.polling) {
-        stop_asking(s, effects);
+        stop_retries(ctx, effects);
+    } else {
+        Extensions::cancel_pre_vote(s, effects);
     }
     s.disk.current_term = term;
     s.disk.voted_for = no_node;
     effects.persist();
     s.memory.role = Role::follower;
     s.memory.leader = no_node;
-    if (ctx.options.variants.stickiness_by_ticks) {
-        forget_leader(s, ctx);
-        if (!times_out(s, ctx)) {  // its timer was only counting the ticks since the last heartbeat
-            effects.cancel_timer(Timer::election);
-        }
-        await_leader(s, ctx, effects);  // etcd counts anew in each term
+    Extensions::on_new_term(s, ctx, effects);
+}
+
+// --- Rules for followers -------------------------------------------------------------------------
+
+// A server starts as a follower (5.2).
+template <class P>
+void RaftElection<P>::on_start(State& s, const Context& ctx, Effects& effects) {
+    Extensions::on_process_start(ctx, effects);
+    if (ctx.initial_leader == no_node) {
+        await_leader(s, ctx, effects);
+    } else {
+        start_with_leader(s, ctx, effects);
     }
 }
 
-// Leaders (5.2): heartbeats at once on election and then at every interval.
+// After a crash, a server is a follower again. It keeps its term, its vote and its log (Figure 2).
+template <class P>
+void RaftElection<P>::on_restart(State& s, const Context& ctx, Effects& effects) {
+    Extensions::on_process_start(ctx, effects);
+    await_leader(s, ctx, effects);
+    Bug::vote_not_persisted(s, ctx);
+    Extensions::on_restart(s, ctx, effects);
+}
+
+// A node that hears from the leader of its term restarts its election timer. If the node is a
+// candidate, it also becomes a follower (5.2).
+template <class P>
+void RaftElection<P>::follow(State& s, const Context& ctx, NodeId leader, Effects& effects) {
+    if (s.memory.role != Role::follower) {
+        stop_heartbeats(ctx, effects);
+        stop_retries(ctx, effects);
+        Extensions::on_step_down(s, effects);
+    }
+    s.memory.role = Role::follower;
+    s.memory.leader = leader;
+    Extensions::reset_backoff(s);
+    await_leader(s, ctx, effects);
+    Extensions::on_leader_contact(s, ctx, effects);
+}
+
+// Restarts the election timer with a random timeout, which makes split votes rare (5.2).
+template <class P>
+void RaftElection<P>::await_leader(const State& s, const Context& ctx, Effects& effects) {
+    if (has_election_timer(s, ctx) && !Extensions::set_timer_with_backoff(s, ctx, effects)) {
+        effects.set_timer(Timer::election, ctx.options.election_timer());
+    }
+}
+
+// In Figure 2, every node may run for election. A learner or a removed member may not, so it needs
+// no election timer.
+template <class P>
+bool RaftElection<P>::has_election_timer(const State& s, const Context& ctx) {
+    return P::may_campaign(s, ctx, ctx.self) || Extensions::need_election_timer(ctx) ||
+           Bug::removed_server_campaigns(ctx);
+}
+
+// If the election timeout elapses, a follower becomes a candidate, and a candidate starts a new
+// election (5.2).
+template <class P>
+void RaftElection<P>::on_election_timeout(State& s, const Context& ctx, Effects& effects) {
+    if (Extensions::handle_election_timeout(s, ctx, effects)) {
+        return;
+    }
+    effects.note("has not heard from a leader in time, so it runs for election");
+    become_candidate(s, ctx, effects);
+}
+
+// --- Rules for candidates ------------------------------------------------------------------------
+
+// To start an election, a node increments its term, votes for itself, restarts its election timer
+// and sends a vote request to all other servers (5.2).
+template <class P>
+void RaftElection<P>::become_candidate(State& s, const Context& ctx, Effects& effects,
+                                       bool by_transfer) {
+    ++s.disk.current_term;
+    s.disk.voted_for = ctx.self;
+    if (!Bug::candidacy_not_persisted(ctx)) {
+        effects.persist();
+    }
+    s.memory.role = Role::candidate;
+    s.memory.leader = no_node;
+    count_own_vote(s, ctx);
+    await_leader(s, ctx, effects);
+    Extensions::on_become_candidate(s, ctx, by_transfer);
+    if (P::is_quorum(s, ctx, s.memory.votes)) {
+        return become_leader(s, ctx, effects);  // The node's own vote is already a quorum.
+    }
+    request_votes(s, ctx, /*is_retry=*/false, effects);
+}
+
+template <class P>
+void RaftElection<P>::count_own_vote(State& s, const Context& ctx) {
+    s.memory.votes.clear();
+    s.memory.votes.insert(ctx.self);
+    s.memory.answered.clear();
+    s.memory.answered.insert(ctx.self);
+}
+
+// A candidate repeats its vote request until the voter replies (5.1), if retries are switched on.
+template <class P>
+void RaftElection<P>::request_votes(const State& s, const Context& ctx, bool is_retry,
+                                    Effects& effects) {
+    if (!Extensions::replace_vote_request(s, ctx, is_retry, effects)) {
+        send_to_voters(s, ctx, VoteRequest{s.disk.current_term, P::last_log(s)}, is_retry, effects);
+    }
+    if (ctx.options.retry_interval.ns > 0) {
+        effects.set_timer(Timer::retry, TimerSpec::fixed(ctx.options.retry_interval));
+    }
+}
+
+// A candidate that receives votes from a majority of the servers becomes the leader (5.2).
+template <class P>
+void RaftElection<P>::on(State& s, const Context& ctx, NodeId from, const VoteReply& m,
+                         Effects& effects) {
+    const bool is_current = m.term == s.disk.current_term || Bug::stale_grants_counted(ctx);
+    if (s.memory.role != Role::candidate || !is_current) {
+        effects.note("ignores an answer that comes too late to matter");
+        return;
+    }
+    s.memory.answered.insert(from);
+    if (!m.granted) {
+        return;
+    }
+    Bug::answers_counted(s, ctx, from);
+    s.memory.votes.insert(from);  // The votes are a set, so a duplicated reply counts once.
+    effects.note("has {} of {} votes", static_cast<std::int64_t>(s.memory.votes.size()),
+                 P::voter_count(s, ctx));
+    if (P::is_quorum(s, ctx, s.memory.votes)) {
+        become_leader(s, ctx, effects);
+    }
+}
+
+// --- Rules for leaders ---------------------------------------------------------------------------
+
+// A new leader immediately sends heartbeats to all servers, to prevent new elections (5.2).
+template <class P>
+void RaftElection<P>::become_leader(State& s, const Context& ctx, Effects& effects) {
+    s.memory.role = Role::leader;
+    s.memory.leader = ctx.self;
+    effects.cancel_timer(Timer::election);
+    stop_retries(ctx, effects);
+    effects.note("leads term {}", s.disk.current_term);
+    Extensions::on_become_leader(s, ctx, effects);
+    P::on_elected(s, ctx, effects);
+    send_heartbeats(s, ctx, effects);
+}
+
+// The leader repeats its heartbeats at every heartbeat interval (5.2).
 template <class P>
 void RaftElection<P>::send_heartbeats(State& s, const Context& ctx, Effects& effects) {
-    if (ctx.options.variants.reads == ReadPolicy::lease || s.memory.more.rounds.open != 0) {
-        send_round(s, ctx, effects);
-    } else {
+    if (!Extensions::replace_heartbeat(s, ctx, effects)) {
         P::broadcast(s, ctx, Heartbeat{s.disk.current_term}, effects);
     }
     effects.set_timer(Timer::heartbeat, TimerSpec::fixed(ctx.options.heartbeat_interval));
 }
 
-// Requests are repeated until they are answered (5.1).
+// Figure 2 needs only the term of a heartbeat's reply, and `on_message` has already handled that.
 template <class P>
-void RaftElection<P>::repeat_vote_requests(State& s, const Context& ctx, Effects& effects) {
-    ask_voters(s, ctx, false, effects);
-    effects.set_timer(Timer::retry, TimerSpec::fixed(ctx.options.retry_interval));
+void RaftElection<P>::on(State& s, const Context& ctx, NodeId from, const HeartbeatReply& m,
+                         Effects& effects) {
+    Extensions::on_heartbeat_reply(s, ctx, from, m.term, effects);
 }
 
-// Terms never decrease, and a node that runs again takes a new term.
+// --- Timers and helpers that Figure 2 leaves to the implementation -------------------------------
+
+template <class P>
+void RaftElection<P>::on_timer(State& s, const Context& ctx, Timer timer, Effects& effects) {
+    switch (timer) {
+        case Timer::election:
+            return on_election_timeout(s, ctx, effects);
+        case Timer::heartbeat:
+            if (Extensions::handle_heartbeat_timeout(s, ctx, effects)) {
+                return;
+            }
+            return send_heartbeats(s, ctx, effects);
+        case Timer::retry:
+            return request_votes(s, ctx, /*is_retry=*/true, effects);
+        case Timer::transfer:
+            return Extensions::on_transfer_timeout(s, effects);
+    }
+}
+
+template <class P>
+void RaftElection<P>::stop_heartbeats(const Context& ctx, Effects& effects) {
+    if (!Extensions::need_heartbeat_timer(ctx)) {
+        effects.cancel_timer(Timer::heartbeat);
+    }
+}
+
+template <class P>
+void RaftElection<P>::stop_retries(const Context& ctx, Effects& effects) {
+    if (ctx.options.retry_interval.ns > 0) {
+        effects.cancel_timer(Timer::retry);
+    }
+}
+
+// Sends the request to every voter that has not replied yet.
+template <class P>
+template <class Request>
+void RaftElection<P>::send_to_voters(const State& s, const Context& ctx, const Request& request,
+                                     bool is_retry, Effects& effects) {
+    if (!is_retry && P::all_are_voters(ctx)) {
+        return effects.broadcast(request);
+    }
+    for (NodeId node = 1; node <= ctx.members; ++node) {
+        if (!s.memory.answered.contains(node) && P::may_vote(s, ctx, node)) {
+            effects.send(node, request);
+        }
+    }
+}
+
+// The leader becomes a follower without changing its term. It does so when CheckQuorum fails, when
+// it resigns, and when it is removed from the voters.
+template <class P>
+void RaftElection<P>::step_down(State& s, const Context& ctx, Effects& effects) {
+    stop_heartbeats(ctx, effects);
+    Extensions::on_step_down(s, effects);
+    s.memory.role = Role::follower;
+    s.memory.leader = no_node;
+    await_leader(s, ctx, effects);
+}
+
+// With `initial_leader`, a run starts as if every node had just handled that leader's first
+// heartbeat.
+template <class P>
+void RaftElection<P>::start_with_leader(State& s, const Context& ctx, Effects& effects) {
+    s.memory.leader = ctx.initial_leader;
+    effects.persist();
+    if (ctx.initial_leader == ctx.self) {
+        s.memory.role = Role::leader;
+        effects.set_timer(Timer::heartbeat, TimerSpec::fixed(ctx.options.heartbeat_interval));
+        Extensions::on_become_leader(s, ctx, effects);
+    } else {
+        await_leader(s, ctx, effects);
+        Extensions::on_leader_contact(s, ctx, effects);
+    }
+}
+
+// --- Stale messages and invariants, for the model checker ----------------------------------------
+
+// A reply that is too late now stays too late, because terms never decrease and every new election
+// has a new term.
 template <class P>
 bool RaftElection<P>::is_stale(const State& s, const Context& ctx, const Message& message) {
     if (!ctx.options.mutations.empty()) {
-        return false;  // with some of them terms decrease, or old answers count
+        return false;  // Some planted bugs lower the term or count old replies.
     }
     const Term current = s.disk.current_term;
     if (const auto* reply = std::get_if<VoteReply>(&message)) {

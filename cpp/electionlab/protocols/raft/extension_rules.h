@@ -1,467 +1,626 @@
-// The rules of Raft's variants: the members declared in raft.h that go beyond Figure 2. Only
-// raft_rules.h includes this file. See raft_variants.h for sources and deviations.
+// The rules of Raft's extensions: PreVote, CheckQuorum, leadership transfer, reads, withheld votes
+// and priorities. extensions.h has their options, sources and deviations.
+//
+// The file starts with the hooks that the rules of Figure 2 (election_rules.h) call. A hook is
+// inlined and only tests an option. Most other functions are EL_COLD, which keeps them out of the
+// code that runs for every message.
 #pragma once
 
 #include <algorithm>
+#include <concepts>
 #include <utility>
 
 #include "electionlab/protocols/raft/election.h"
+#include "electionlab/protocols/raft/vendor_rules.h"
 
 namespace electionlab {
 
-// --- withheld votes (thesis, 4.2.3)
-// ---------------------------------------------------------------
-
 template <class P>
-bool RaftElection<P>::hears_leader(const State& s, const Context& ctx) {
-    return s.memory.role == Role::leader ||
-           (s.memory.more.withholds && ctx.clock < s.memory.more.withholds_until);
-}
+struct RaftExtensions : RaftMessages {
+    using State = typename P::State;
+    using Context = typename P::Context;
+    using Effects = typename P::Effects;
+    using Timer = RaftTimer;
+    using Election = RaftElection<P>;
+    using Vendor = RaftVendorRules<P>;
+    using Bug = RaftBugs<P>;
 
-// The node may have learned of the candidate's term from another message, such as a late reply.
-// The previous leader's lease still relies on it then.
-template <class P>
-bool RaftElection<P>::withholds_vote(const State& s, const Context& ctx, Term term) {
-    const bool is_undecided =
-        term == s.disk.current_term && s.disk.voted_for == no_node && s.memory.leader == no_node;
-    const bool guards_lease = is_undecided && ctx.options.variants.reads == ReadPolicy::lease;
-    return (term > s.disk.current_term || guards_lease) && hears_leader(s, ctx);
-}
+    // --- Hooks for messages ----------------------------------------------------------------------
 
-// A newer term does not end it: a lease may depend on the silence that was promised.
-template <class P>
-void RaftElection<P>::heard_leader(State& s, const Context& ctx, Effects& effects) {
-    s.memory.more.withholds = true;
-    s.memory.more.withholds_until = ctx.clock + ctx.options.election_timeout.min;
-    if (ctx.options.variants.stickiness_by_ticks) {
-        s.memory.more.withholds_until = Instant::never();
-        effects.set_timer(Timer::election, ctx.options.minimum_timer());
-    }
-    s.memory.more.target_priority = 0;
-    if (s.memory.more.polling) {
-        stop_asking(s, effects);
-    }
-}
-
-// Only the election timer counts the node's ticks: it tells when the one before the minimum is.
-template <class P>
-void RaftElection<P>::minimum_is_near(State& s, const Context& ctx, Effects& effects) {
-    effects.note("has not heard from its leader for an election timeout minus one tick");
-    s.memory.more.withholds_until = ctx.clock + ctx.options.tick;
-    if (times_out(s, ctx)) {
-        effects.set_timer(Timer::election, ctx.options.rest_timer());
-    }
-}
-
-template <class P>
-bool RaftElection<P>::accepts_unequal(const State& s, const Context& ctx, NodeId candidate,
+    /// Returns whether the node ignores a vote request, including its term, because the node still
+    /// has a leader (thesis, 4.2.3).
+    template <class Kind>
+    EL_HOT static bool ignore_message(State& s, const Context& ctx, NodeId from, const Kind& m,
                                       Effects& effects) {
-    const RaftVariants& variants = ctx.options.variants;
-    if (!P::gives_votes(ctx)) {
-        effects.note("refuses because it is not a voter");
-        return false;
-    }
-    if (!variants.priorities.empty() && variants.priority(candidate) < target_priority(s, ctx)) {
-        effects.note("refuses because the priority of node {} is below {}", candidate,
-                     target_priority(s, ctx));
-        return false;
-    }
-    return true;
-}
-
-// --- priorities (NuRaft)
-// --------------------------------------------------------------------------
-
-template <class P>
-std::int64_t RaftElection<P>::target_priority(const State& s, const Context& ctx) {
-    return s.memory.more.target_priority > 0 ? s.memory.more.target_priority
-                                             : ctx.options.variants.top_priority();
-}
-
-// The first timeout after a leader's silence compares with the highest priority of all; each one
-// after it with a target that is lower by a fifth, and by 10 at least.
-template <class P>
-bool RaftElection<P>::waits_for_better(State& s, const Context& ctx, Effects& effects) {
-    std::int64_t& target = s.memory.more.target_priority;
-    if (target == 0) {
-        target = ctx.options.variants.top_priority();
-    } else {
-        target = std::max<std::int64_t>(1, target - std::max<std::int64_t>(10, target / 5));
-    }
-    const std::int64_t own = ctx.options.variants.priority(ctx.self);
-    if (own >= target && P::may_campaign(s, ctx, ctx.self)) {
-        return false;
-    }
-    if (own < target) {
-        effects.note("does not run for election because its priority {} is below {}", own, target);
-    }
-    s.memory.leader = no_node;
-    await_leader(s, ctx, effects);
-    return true;
-}
-
-// --- PreVote (thesis, 9.6)
-// ------------------------------------------------------------------------
-
-template <class P>
-void RaftElection<P>::start_pre_vote(State& s, const Context& ctx, Effects& effects) {
-    effects.note("has not heard from a leader in time, so it asks who would vote for it");
-    if (s.memory.role == Role::candidate) {
-        effects.cancel_timer(Timer::retry);
-    }
-    s.memory.role = Role::follower;
-    s.memory.leader = no_node;
-    if (ctx.options.has(RaftMutation::precandidate_keeps_leader)) {
-        s.memory.more.withholds_until = ctx.clock + ctx.options.election_timeout.min;
-    }
-    forget_leader(s, ctx);
-    s.memory.more.polling = true;
-    s.memory.votes.clear();
-    s.memory.votes.insert(ctx.self);
-    s.memory.answered.clear();
-    s.memory.answered.insert(ctx.self);
-    if (P::is_quorum(s, ctx, s.memory.votes)) {
-        return become_candidate(s, ctx, effects);
-    }
-    await_leader(s, ctx, effects);
-    ask_voters(s, ctx, true, effects);
-    if (ctx.options.retry_interval.ns > 0) {
-        effects.set_timer(Timer::retry, TimerSpec::fixed(ctx.options.retry_interval));
-    }
-}
-
-template <class P>
-void RaftElection<P>::stop_asking(State& s, Effects& effects) {
-    s.memory.more.polling = false;
-    effects.cancel_timer(Timer::retry);
-}
-
-// Nothing is promised: neither term nor vote changes, and no timer starts anew.
-template <class P>
-void RaftElection<P>::on(State& s, const Context& ctx, NodeId from, const PreVoteRequest& m,
-                         Effects& effects) {
-    if (m.next_term < s.disk.current_term &&
-        ctx.options.has(RaftMutation::prevote_ignores_lower_term)) {
-        return effects.note("ignores a PreVote request for the stale term {}", m.next_term);
-    }
-    doubt_leader(s, ctx, from);
-    bool granted = false;
-    const bool voted_for_another = m.next_term == s.disk.current_term &&
-                                   s.disk.voted_for != no_node && s.disk.voted_for != from;
-    if (hears_leader(s, ctx)) {
-        effects.note("would not vote for node {} because there is still a leader", from);
-    } else if (m.next_term < s.disk.current_term || voted_for_another) {
-        effects.note("would not vote for node {} in term {}", from, m.next_term);
-    } else if (!ctx.options.up_to_date(m.last_log, P::last_log(s)) &&
-               !ctx.options.has(RaftMutation::prevote_without_log_check)) {
-        effects.note("would not vote for node {}, whose log is behind its own", from);
-    } else if (accepts(s, ctx, from, effects)) {
-        granted = true;
-        effects.note("would vote for node {} in term {}", from, m.next_term);
-    }
-    effects.send(from, PreVoteReply{s.disk.current_term, m.next_term, granted});
-}
-
-template <class P>
-void RaftElection<P>::on(State& s, const Context& ctx, NodeId from, const PreVoteReply& m,
-                         Effects& effects) {
-    if (!s.memory.more.polling || m.next_term != s.disk.current_term + 1) {
-        return;
-    }
-    if (!ctx.options.variants.pre_vote) {  // it was switched off while the node was asking
-        return stop_asking(s, effects);
-    }
-    if (m.term < s.disk.current_term && ctx.options.has(RaftMutation::prevote_ignores_lower_term)) {
-        return effects.note("ignores an answer from the stale term {}", m.term);
-    }
-    s.memory.answered.insert(from);
-    if (!m.granted) {
-        return;
-    }
-    s.memory.votes.insert(from);
-    if (P::is_quorum(s, ctx, s.memory.votes)) {
-        effects.note("learns that {} of {} would vote for it, so it runs for election",
-                     static_cast<std::int64_t>(s.memory.votes.size()), P::electorate(s, ctx));
-        become_candidate(s, ctx, effects);
-    }
-}
-
-// The request of the moment, to all voters or to those that have not answered.
-template <class P>
-void RaftElection<P>::ask_voters(const State& s, const Context& ctx, bool all, Effects& effects) {
-    const auto ask = [&](const auto& request) {
-        if (all && P::all_vote(ctx)) {
-            return effects.broadcast(request);
-        }
-        for (NodeId node = 1; node <= ctx.members; ++node) {
-            if (!s.memory.answered.contains(node) && P::may_vote(s, ctx, node)) {
-                effects.send(node, request);
+        if constexpr (std::same_as<Kind, VoteRequest>) {
+            if (ctx.options.extensions.withholds_votes() && withholds_vote(s, ctx, m.term)) {
+                effects.note("ignores the request from node {} because there is still a leader",
+                             from);
+                Vendor::forget_campaigning_leader(s, ctx, from);
+                return true;
             }
         }
-    };
-    if (s.memory.more.polling) {
+        return false;
+    }
+
+    /// A pre-candidate does not adopt the term of a granted PreVote, because that would end the
+    /// campaign that the sender has just agreed to.
+    template <class Kind>
+    EL_HOT static bool is_granted_pre_vote(const Kind& m) {
+        if constexpr (std::same_as<Kind, PreVoteReply>) {
+            return m.granted;
+        }
+        return false;
+    }
+
+    /// Returns false if this node is not a voter, or if the candidate's priority is too low.
+    EL_HOT static bool allow_vote(const State& s, const Context& ctx, NodeId candidate,
+                                  Effects& effects) {
+        return ctx.options.extensions.nodes_are_equal() ||
+               check_voter_and_priority(s, ctx, candidate, effects);
+    }
+
+    EL_HOT static void on_leader_contact(State& s, const Context& ctx, Effects& effects) {
+        if (ctx.options.extensions.tracks_leader()) {
+            record_leader_contact(s, ctx, effects);
+        }
+    }
+
+    EL_HOT static void on_heartbeat_reply(State& s, const Context& ctx, NodeId from, Term term,
+                                          Effects& effects) {
+        if (ctx.options.extensions.uses_replies()) {
+            record_reply(s, ctx, from, term, effects);
+        }
+    }
+
+    /// Sends a PreVote or transfer request in place of a `VoteRequest` if the campaign calls for
+    /// one. Returns whether it did so.
+    EL_HOT static bool replace_vote_request(const State& s, const Context& ctx, bool is_retry,
+                                            Effects& effects) {
+        if (!s.memory.more.polling && !s.memory.more.transferred) {
+            return false;
+        }
+        request_pre_votes_or_transfer_votes(s, ctx, is_retry, effects);
+        return true;
+    }
+
+    /// Sends numbered heartbeats in place of plain ones if a lease or a read depends on the
+    /// replies. Returns whether it did so.
+    EL_HOT static bool replace_heartbeat(State& s, const Context& ctx, Effects& effects) {
+        if (ctx.options.extensions.reads != ReadPolicy::lease && s.memory.more.rounds.open == 0) {
+            return false;
+        }
+        send_round(s, ctx, effects);
+        return true;
+    }
+
+    // --- Hooks for timers ------------------------------------------------------------------------
+
+    /// Returns whether an extension has handled the election timeout, in which case the node does
+    /// not start an election.
+    EL_HOT static bool handle_election_timeout(State& s, const Context& ctx, Effects& effects) {
+        const RaftExtensionOptions& options = ctx.options.extensions;
+        if (s.memory.role == Role::leader) {
+            check_quorum(s, ctx, effects);
+            return true;
+        }
+        if (s.memory.more.withholds_until == Instant::never()) {
+            on_tick_before_minimum(s, ctx, effects);
+            return true;
+        }
+        if (!options.priorities.empty() && defers_to_higher_priority(s, ctx, effects)) {
+            return true;
+        }
+        if (options.backoff_limit.ns > 0) {
+            Vendor::count_timeout(s, ctx);
+        }
+        if (options.pre_vote) {
+            start_pre_vote(s, ctx, effects);
+            return true;
+        }
+        return false;
+    }
+
+    /// Returns whether the failure detector has handled the heartbeat timer, which it shares.
+    EL_HOT static bool handle_heartbeat_timeout(State& s, const Context& ctx, Effects& effects) {
+        if (!ctx.options.extensions.failure_detector) {
+            return false;
+        }
+        Vendor::announce_alive(s, ctx, effects);
+        return true;
+    }
+
+    /// With priorities, even a voter that may not run for election needs an election timer. Its
+    /// timeouts lower its target priority, and without them it might never vote for anybody.
+    EL_HOT static bool need_election_timer(const Context& ctx) {
+        return !ctx.options.extensions.priorities.empty() && P::can_grant_votes(ctx);
+    }
+
+    /// The failure detector needs the heartbeat timer even at a node that does not lead.
+    EL_HOT static bool need_heartbeat_timer(const Context& ctx) {
+        return ctx.options.extensions.failure_detector;
+    }
+
+    /// Sets the election timer with any backoff that is due, and returns true. On the fast path
+    /// there is no backoff, so it returns false and leaves the timer to the caller.
+    EL_HOT static bool set_timer_with_backoff(const State& s, const Context& ctx,
+                                              Effects& effects) {
+        if (ctx.options.extensions.fast_path) {
+            return false;
+        }
+        effects.set_timer(Timer::election, Vendor::timer_with_backoff(s, ctx));
+        return true;
+    }
+
+    EL_HOT static void reset_backoff(State& s) { s.memory.more.timeouts = 0; }
+
+    // --- Hooks for starts and for changes of role or term ----------------------------------------
+
+    static void on_process_start(const Context& ctx, Effects& effects) {
+        Vendor::start_detector(ctx, effects);
+    }
+
+    /// The node may have acknowledged a leader's lease just before it crashed. To keep that lease
+    /// safe, it acts as if it had just heard from a leader.
+    static void on_restart(State& s, const Context& ctx, Effects& effects) {
+        if (ctx.options.extensions.reads == ReadPolicy::lease) {
+            record_leader_contact(s, ctx, effects);
+        }
+    }
+
+    /// With `stickiness_by_ticks`, a node restarts its tick count in each new term, as etcd does.
+    static void on_new_term(State& s, const Context& ctx, Effects& effects) {
+        if (ctx.options.extensions.stickiness_by_ticks) {
+            forget_leader(s, ctx);
+            // A node that never runs for election used the timer only to count ticks.
+            if (!Election::has_election_timer(s, ctx)) {
+                effects.cancel_timer(Timer::election);
+            }
+            Election::await_leader(s, ctx, effects);
+        }
+    }
+
+    EL_HOT static void on_become_candidate(State& s, const Context& ctx, bool by_transfer) {
+        s.memory.more.polling = false;
+        s.memory.more.transferred = by_transfer;
+        forget_leader(s, ctx);
+    }
+
+    EL_COLD static void on_become_leader(State& s, const Context& ctx, Effects& effects) {
+        auto& more = s.memory.more;
+        more.rounds = {};
+        more.leased = more.lease_given_up = false;
+        reset_backoff(s);
+        if (ctx.options.extensions.check_quorum) {
+            s.memory.answered.clear();
+            s.memory.answered.insert(ctx.self);
+            effects.set_timer(Timer::election, ctx.options.quorum_timer());
+        }
+    }
+
+    EL_COLD static void on_step_down(State& s, Effects& effects) {
+        auto& more = s.memory.more;
+        P::on_deposed(s, effects);
+        end_transfer(s, effects);
+        more.leased = false;
+        more.rounds = {};
+        const std::int64_t unanswered = more.reads.waiting + more.reads.queued;
+        if (unanswered > 0) {
+            effects.note("leaves {} reads unanswered because it is no longer the leader",
+                         unanswered);
+            more.reads.refused += unanswered;
+            more.reads.waiting = more.reads.queued = 0;
+        }
+    }
+
+    // --- Withheld votes, or leader stickiness (thesis, 4.2.3) ------------------------------------
+
+    /// Whether the node leads, or has heard from a leader within the minimum election timeout.
+    EL_COLD static bool has_live_leader(const State& s, const Context& ctx) {
+        return s.memory.role == Role::leader ||
+               (s.memory.more.withholds && ctx.clock < s.memory.more.withholds_until);
+    }
+
+    // Normally a node withholds its vote only from a newer term. But it may have learned the
+    // candidate's term from another message, such as a late reply. With leases it then withholds
+    // its vote in that term too, because the previous leader's lease still relies on it.
+    EL_COLD static bool withholds_vote(const State& s, const Context& ctx, Term term) {
+        const bool is_undecided = term == s.disk.current_term && s.disk.voted_for == no_node &&
+                                  s.memory.leader == no_node;
+        const bool guards_lease = is_undecided && ctx.options.extensions.reads == ReadPolicy::lease;
+        return (term > s.disk.current_term || guards_lease) && has_live_leader(s, ctx);
+    }
+
+    // The node now withholds its vote for the minimum election timeout. A newer term does not end
+    // that period, because the leader's lease may depend on it.
+    EL_COLD static void record_leader_contact(State& s, const Context& ctx, Effects& effects) {
+        s.memory.more.withholds = true;
+        s.memory.more.withholds_until = ctx.clock + ctx.options.election_timeout.min;
+        if (ctx.options.extensions.stickiness_by_ticks) {
+            s.memory.more.withholds_until = Instant::never();
+            effects.set_timer(Timer::election, ctx.options.timer_before_minimum());
+        }
+        s.memory.more.target_priority = 0;
+        cancel_pre_vote(s, effects);
+    }
+
+    // With `stickiness_by_ticks`, a node can count its ticks only with the election timer. So that
+    // timer first expires one tick before the minimum election timeout. The node then withholds its
+    // vote for one more tick, and sets the timer to the rest of the timeout.
+    EL_COLD static void on_tick_before_minimum(State& s, const Context& ctx, Effects& effects) {
+        effects.note("has not heard from its leader for an election timeout minus one tick");
+        s.memory.more.withholds_until = ctx.clock + ctx.options.tick;
+        if (Election::has_election_timer(s, ctx)) {
+            effects.set_timer(Timer::election, ctx.options.remaining_timer());
+        }
+    }
+
+    /// With `stickiness_by_ticks`, a node that knows no leader does not withhold its vote.
+    static void forget_leader(State& s, const Context& ctx) {
+        if (ctx.options.extensions.stickiness_by_ticks) {
+            stop_withholding(s);
+        }
+    }
+
+    static void stop_withholding(State& s) {
+        s.memory.more.withholds = false;
+        s.memory.more.withholds_until = {};
+    }
+
+    // --- Non-voters (thesis, 4.2.1) and priorities (NuRaft) --------------------------------------
+
+    EL_COLD static bool check_voter_and_priority(const State& s, const Context& ctx,
+                                                 NodeId candidate, Effects& effects) {
+        const RaftExtensionOptions& options = ctx.options.extensions;
+        if (!P::can_grant_votes(ctx)) {
+            effects.note("refuses because it is not a voter");
+            return false;
+        }
+        if (!options.priorities.empty() && options.priority(candidate) < target_priority(s, ctx)) {
+            effects.note("refuses because the priority of node {} is below {}", candidate,
+                         target_priority(s, ctx));
+            return false;
+        }
+        return true;
+    }
+
+    static std::int64_t target_priority(const State& s, const Context& ctx) {
+        return s.memory.more.target_priority > 0 ? s.memory.more.target_priority
+                                                 : ctx.options.extensions.top_priority();
+    }
+
+    // A node runs for election only if its own priority reaches its target priority. At the first
+    // election timeout, the target is the highest priority in the cluster. Each further timeout
+    // lowers the target by a fifth, but by at least 10.
+    EL_COLD static bool defers_to_higher_priority(State& s, const Context& ctx, Effects& effects) {
+        std::int64_t& target = s.memory.more.target_priority;
+        if (target == 0) {
+            target = ctx.options.extensions.top_priority();
+        } else {
+            target = std::max<std::int64_t>(1, target - std::max<std::int64_t>(10, target / 5));
+        }
+        const std::int64_t own = ctx.options.extensions.priority(ctx.self);
+        if (own >= target && P::may_campaign(s, ctx, ctx.self)) {
+            return false;
+        }
+        if (own < target) {
+            effects.note("does not run for election because its priority {} is below {}", own,
+                         target);
+        }
+        s.memory.leader = no_node;
+        Election::await_leader(s, ctx, effects);
+        return true;
+    }
+
+    // --- PreVote (thesis, 9.6) -------------------------------------------------------------------
+
+    // The node becomes a pre-candidate. It asks whether the others would vote for it in the next
+    // term, but does not increment its term yet.
+    EL_COLD static void start_pre_vote(State& s, const Context& ctx, Effects& effects) {
+        effects.note("has not heard from a leader in time, so it asks who would vote for it");
+        if (s.memory.role == Role::candidate) {
+            effects.cancel_timer(Timer::retry);
+        }
+        s.memory.role = Role::follower;
+        s.memory.leader = no_node;
+        Bug::precandidate_keeps_leader(s, ctx);
+        forget_leader(s, ctx);
+        s.memory.more.polling = true;
+        Election::count_own_vote(s, ctx);
+        if (P::is_quorum(s, ctx, s.memory.votes)) {
+            return Election::become_candidate(s, ctx, effects);
+        }
+        Election::await_leader(s, ctx, effects);
+        Election::request_votes(s, ctx, /*is_retry=*/false, effects);
+    }
+
+    /// Turns a pre-candidate back into an ordinary follower. Other nodes are not affected.
+    EL_HOT static void cancel_pre_vote(State& s, Effects& effects) {
+        if (s.memory.more.polling) {
+            end_pre_vote(s, effects);
+        }
+    }
+
+    EL_COLD static void end_pre_vote(State& s, Effects& effects) {
+        s.memory.more.polling = false;
+        effects.cancel_timer(Timer::retry);
+    }
+
+    EL_COLD static void request_pre_votes_or_transfer_votes(const State& s, const Context& ctx,
+                                                            bool is_retry, Effects& effects) {
+        const auto send = [&](const auto& request) {
+            Election::send_to_voters(s, ctx, request, is_retry, effects);
+        };
+        if (!s.memory.more.polling) {
+            return send(TransferVoteRequest{s.disk.current_term, P::last_log(s)});
+        }
         const PreVoteRequest request{s.disk.current_term + 1, P::last_log(s)};
         if constexpr (requires { typename P::VersionedPreVoteRequest; }) {
             if (ctx.options.version > 0) {
-                return ask(typename P::VersionedPreVoteRequest{request, ctx.options.version});
+                return send(typename P::VersionedPreVoteRequest{request, ctx.options.version});
             }
         }
-        ask(request);
-    } else if (s.memory.more.transferred) {
-        ask(TransferVoteRequest{s.disk.current_term, P::last_log(s)});
-    } else {
-        ask(VoteRequest{s.disk.current_term, P::last_log(s)});
+        send(request);
     }
-}
 
-// --- the leader in office: CheckQuorum (thesis, 6.2) and leadership transfer (3.10)
-// ---------------
+    // Granting a PreVote does not bind the node. It changes neither its term nor its vote, and it
+    // does not restart its election timer.
+    EL_COLD static void on(State& s, const Context& ctx, NodeId from, const PreVoteRequest& m,
+                           Effects& effects) {
+        if (Bug::prevote_ignores_lower_term(s, ctx, m.next_term)) {
+            return effects.note("ignores a PreVote request for the stale term {}", m.next_term);
+        }
+        Vendor::forget_campaigning_leader(s, ctx, from);
+        bool granted = false;
+        const bool voted_for_another = m.next_term == s.disk.current_term &&
+                                       s.disk.voted_for != no_node && s.disk.voted_for != from;
+        if (has_live_leader(s, ctx)) {
+            effects.note("would not vote for node {} because there is still a leader", from);
+        } else if (m.next_term < s.disk.current_term || voted_for_another) {
+            effects.note("would not vote for node {} in term {}", from, m.next_term);
+        } else if (!Election::accepts_log(ctx.options, m.last_log, P::last_log(s)) &&
+                   !Bug::prevote_without_log_check(ctx)) {
+            effects.note("would not vote for node {}, whose log is behind its own", from);
+        } else if (allow_vote(s, ctx, from, effects)) {
+            granted = true;
+            effects.note("would vote for node {} in term {}", from, m.next_term);
+        }
+        effects.send(from, PreVoteReply{s.disk.current_term, m.next_term, granted});
+    }
 
-template <class P>
-void RaftElection<P>::on_become_leader(State& s, const Context& ctx, Effects& effects) {
-    auto& more = s.memory.more;
-    more.rounds = {};
-    more.leased = more.lease_given_up = false;
-    more.timeouts = 0;
-    if (ctx.options.variants.check_quorum) {
+    // A pre-candidate starts a real election once a quorum has granted its PreVote.
+    EL_COLD static void on(State& s, const Context& ctx, NodeId from, const PreVoteReply& m,
+                           Effects& effects) {
+        if (!s.memory.more.polling || m.next_term != s.disk.current_term + 1) {
+            return;
+        }
+        if (!ctx.options.extensions.pre_vote) {  // PreVote was switched off during the campaign.
+            return end_pre_vote(s, effects);
+        }
+        if (Bug::prevote_ignores_lower_term(s, ctx, m.term)) {
+            return effects.note("ignores an answer from the stale term {}", m.term);
+        }
+        s.memory.answered.insert(from);
+        if (!m.granted) {
+            return;
+        }
+        s.memory.votes.insert(from);
+        if (P::is_quorum(s, ctx, s.memory.votes)) {
+            effects.note("learns that {} of {} would vote for it, so it runs for election",
+                         static_cast<std::int64_t>(s.memory.votes.size()), P::voter_count(s, ctx));
+            Election::become_candidate(s, ctx, effects);
+        }
+    }
+
+    // --- CheckQuorum (thesis, 6.2) ---------------------------------------------------------------
+
+    // The leader runs this at every quorum timeout. It steps down unless a quorum has replied to it
+    // since the previous check.
+    EL_COLD static void check_quorum(State& s, const Context& ctx, Effects& effects) {
+        if (!P::is_quorum(s, ctx, s.memory.answered)) {
+            effects.note("steps down because no quorum has answered within the quorum timeout");
+            return Election::step_down(s, ctx, effects);
+        }
         s.memory.answered.clear();
         s.memory.answered.insert(ctx.self);
         effects.set_timer(Timer::election, ctx.options.quorum_timer());
     }
-}
 
-template <class P>
-void RaftElection<P>::on_step_down(State& s, Effects& effects) {
-    auto& more = s.memory.more;
-    P::on_deposed(s, effects);
-    end_transfer(s, effects);
-    more.leased = false;
-    more.rounds = {};
-    const std::int64_t unanswered = more.reads.waiting + more.reads.queued;
-    if (unanswered > 0) {
-        effects.note("leaves {} reads unanswered because it is no longer the leader", unanswered);
-        more.reads.refused += unanswered;
-        more.reads.waiting = more.reads.queued = 0;
+    EL_COLD static void mark_active(State& s, const Context& ctx, NodeId follower) {
+        if (s.memory.role == Role::leader && P::may_vote(s, ctx, follower)) {
+            s.memory.answered.insert(follower);
+        }
     }
-}
 
-template <class P>
-void RaftElection<P>::heard_follower(State& s, const Context& ctx, NodeId from) {
-    if (s.memory.role == Role::leader && P::may_vote(s, ctx, from)) {
-        s.memory.answered.insert(from);
+    EL_COLD static void record_reply(State& s, const Context& ctx, NodeId from, Term term,
+                                     Effects& effects) {
+        if (term == 0 && ctx.options.extensions.failure_detector) {
+            return Vendor::on_process_alive(s, ctx, from, effects);
+        }
+        if (term != s.disk.current_term) {
+            return;
+        }
+        if (ctx.options.extensions.check_quorum) {
+            mark_active(s, ctx, from);
+        }
+        if (ctx.options.extensions.priority_takeover) {
+            Vendor::transfer_to_higher_priority(s, ctx, from, effects);
+        }
     }
-}
 
-template <class P>
-void RaftElection<P>::heard_reply(State& s, const Context& ctx, NodeId from, Term term,
-                                  Effects& effects) {
-    if (term == 0 && ctx.options.variants.failure_detector) {
-        return heard_process(s, ctx, from, effects);
-    }
-    if (term != s.disk.current_term) {
-        return;
-    }
-    if (ctx.options.variants.check_quorum) {
-        heard_follower(s, ctx, from);
-    }
-    if (ctx.options.variants.priority_takeover) {
-        yield_to_better(s, ctx, from, effects);
-    }
-}
+    // --- Leadership transfer, or handover (thesis, 3.10) -----------------------------------------
 
-// The leader becomes a follower in its own term.
-template <class P>
-void RaftElection<P>::step_down(State& s, const Context& ctx, Effects& effects) {
-    end_heartbeats(ctx, effects);
-    on_step_down(s, effects);
-    s.memory.role = Role::follower;
-    s.memory.leader = no_node;
-    await_leader(s, ctx, effects);
-}
+    static void on(State& s, const Context& ctx, const TransferLeadership& command,
+                   Effects& effects) {
+        auto& more = s.memory.more;
+        if (s.memory.role != Role::leader) {
+            return effects.note("cannot hand over because it is not the leader");
+        }
+        if (command.to == ctx.self) {  // As in etcd, this cancels a transfer in progress.
+            return on(s, ctx, CancelTransfer{}, effects);
+        }
+        if (command.to < 1 || command.to > ctx.members || !P::may_campaign(s, ctx, command.to)) {
+            return effects.note("cannot hand over to node {}", command.to);
+        }
+        if (more.transfer_to == command.to) {
+            return effects.note("is already handing over to node {}", command.to);
+        }
+        effects.note("hands over to node {}", command.to);
+        if (more.transfer_to == no_node) {
+            effects.set_timer(Timer::transfer, ctx.options.quorum_timer());
+        }
+        more.transfer_to = command.to;
+        // The leader gives up its lease for the rest of the term, because TimeoutNow may reach the
+        // target at any later time.
+        if (!Bug::transfer_keeps_lease(ctx)) {
+            more.lease_given_up = true;
+            more.leased = false;
+        }
+        P::hand_over(s, ctx, effects);
+    }
 
-// A quorum timeout is over.
-template <class P>
-void RaftElection<P>::review_office(State& s, const Context& ctx, Effects& effects) {
-    if (!P::is_quorum(s, ctx, s.memory.answered)) {
-        effects.note("steps down because no quorum has answered within the quorum timeout");
-        return step_down(s, ctx, effects);
+    static void on(State& s, const Context&, const CancelTransfer&, Effects& effects) {
+        if (s.memory.more.transfer_to == no_node) {
+            return effects.note("has no handover to cancel");
+        }
+        effects.note("cancels the handover to node {} as requested", s.memory.more.transfer_to);
+        end_transfer(s, effects);
     }
-    s.memory.answered.clear();
-    s.memory.answered.insert(ctx.self);
-    effects.set_timer(Timer::election, ctx.options.quorum_timer());
-}
 
-template <class P>
-void RaftElection<P>::on(State& s, const Context& ctx, const TransferLeadership& asked,
-                         Effects& effects) {
-    auto& more = s.memory.more;
-    if (s.memory.role != Role::leader) {
-        return effects.note("cannot hand over because it is not the leader");
+    static void on_transfer_timeout(State& s, Effects& effects) {
+        effects.note("aborts the handover to node {} because it is taking too long",
+                     s.memory.more.transfer_to);
+        end_transfer(s, effects);
     }
-    if (asked.to == ctx.self) {  // as in etcd
-        return on(s, ctx, CancelTransfer{}, effects);
-    }
-    if (asked.to < 1 || asked.to > ctx.members || !P::may_campaign(s, ctx, asked.to)) {
-        return effects.note("cannot hand over to node {}", asked.to);
-    }
-    if (more.transfer_to == asked.to) {
-        return effects.note("is already handing over to node {}", asked.to);
-    }
-    effects.note("hands over to node {}", asked.to);
-    if (more.transfer_to == no_node) {
-        effects.set_timer(Timer::transfer, ctx.options.quorum_timer());
-    }
-    more.transfer_to = asked.to;
-    if (!ctx.options.has(RaftMutation::transfer_keeps_lease)) {
-        more.lease_given_up = true;  // for all of this term: the target may be told late
-        more.leased = false;
-    }
-    P::hand_over(s, ctx, effects);
-}
 
-template <class P>
-void RaftElection<P>::on(State& s, const Context&, const CancelTransfer&, Effects& effects) {
-    if (s.memory.more.transfer_to == no_node) {
-        return effects.note("has no handover to cancel");
+    static void end_transfer(State& s, Effects& effects) {
+        if (s.memory.more.transfer_to != no_node) {
+            s.memory.more.transfer_to = no_node;
+            effects.cancel_timer(Timer::transfer);
+        }
     }
-    effects.note("cancels the handover to node {} as requested", s.memory.more.transfer_to);
-    end_transfer(s, effects);
-}
 
-template <class P>
-void RaftElection<P>::end_transfer(State& s, Effects& effects) {
-    if (s.memory.more.transfer_to != no_node) {
-        s.memory.more.transfer_to = no_node;
-        effects.cancel_timer(Timer::transfer);
+    EL_COLD static void on(State& s, const Context& ctx, NodeId from, const TimeoutNow& m,
+                           Effects& effects) {
+        if (m.term < s.disk.current_term || s.memory.role == Role::leader ||
+            !P::may_campaign(s, ctx, ctx.self)) {
+            return effects.note("does not take over from node {}", from);
+        }
+        effects.note("runs for election to take over from node {}", from);
+        cancel_pre_vote(s, effects);
+        Election::become_candidate(s, ctx, effects, /*by_transfer=*/true);
     }
-}
 
-template <class P>
-void RaftElection<P>::on(State& s, const Context& ctx, NodeId from, const TimeoutNow& m,
-                         Effects& effects) {
-    if (m.term < s.disk.current_term || s.memory.role == Role::leader ||
-        !P::may_campaign(s, ctx, ctx.self)) {
-        return effects.note("does not take over from node {}", from);
+    // The leader itself asked for this election, so voters ignore leader stickiness and priorities.
+    EL_COLD static void on(State& s, const Context& ctx, NodeId from, const TransferVoteRequest& m,
+                           Effects& effects) {
+        const bool granted =
+            P::can_grant_votes(ctx) &&
+            Election::grants_vote(s, ctx, from, VoteRequest{m.term, m.last_log}, effects);
+        effects.send(from, VoteReply{s.disk.current_term, granted});
     }
-    effects.note("runs for election to take over from node {}", from);
-    if (s.memory.more.polling) {
-        stop_asking(s, effects);
-    }
-    become_candidate(s, ctx, effects, true);
-}
 
-// Neither a leader that is heard nor a priority stands against it: the leader wants it so.
-template <class P>
-void RaftElection<P>::on(State& s, const Context& ctx, NodeId from, const TransferVoteRequest& m,
-                         Effects& effects) {
-    const bool granted =
-        P::gives_votes(ctx) && grants_vote(s, ctx, from, VoteRequest{m.term, m.last_log}, effects);
-    effects.send(from, VoteReply{s.disk.current_term, granted});
-}
+    // --- Reads and leases (thesis, 6.4 and 6.4.1) ------------------------------------------------
 
-// --- reads (thesis, 6.4 and 6.4.1)
-// ----------------------------------------------------------------
+    static void on(State& s, const Context& ctx, const Read&, Effects& effects) {
+        auto& more = s.memory.more;
+        if (s.memory.role != Role::leader || more.transfer_to != no_node) {
+            effects.note(s.memory.role == Role::leader
+                             ? "refuses the read because it is handing over"
+                             : "refuses the read because it is not the leader");
+            ++more.reads.refused;
+            return;
+        }
+        if (ctx.options.extensions.reads == ReadPolicy::unchecked && P::may_read(s, ctx)) {
+            effects.note("answers the read in term {} without checking that it still leads",
+                         s.disk.current_term);
+            ++more.reads.answered;
+        } else if (more.leased && ctx.clock < more.lease_until) {
+            effects.note("answers the read in term {} because its lease lasts another {} us",
+                         s.disk.current_term, (more.lease_until - ctx.clock).ns / 1000);
+            ++more.reads.answered;
+        } else {
+            confirm_read(s, ctx, effects);
+        }
+    }
 
-template <class P>
-void RaftElection<P>::on(State& s, const Context& ctx, const Read&, Effects& effects) {
-    auto& more = s.memory.more;
-    if (s.memory.role != Role::leader || more.transfer_to != no_node) {
-        effects.note(s.memory.role == Role::leader
-                         ? "refuses the read because it is handing over"
-                         : "refuses the read because it is not the leader");
-        ++more.reads.refused;
-        return;
-    }
-    if (ctx.options.variants.reads == ReadPolicy::unchecked && P::may_read(s, ctx)) {
-        effects.note("answers the read in term {} without checking that it still leads",
-                     s.disk.current_term);
-        ++more.reads.answered;
-    } else if (more.leased && ctx.clock < more.lease_until) {
-        effects.note("answers the read in term {} because its lease lasts another {} us",
-                     s.disk.current_term, (more.lease_until - ctx.clock).ns / 1000);
-        ++more.reads.answered;
-    } else {
-        confirm(s, ctx, effects);
-    }
-}
-
-// A round that was sent before the read was asked tells nothing about the moment of the read.
-template <class P>
-void RaftElection<P>::confirm(State& s, const Context& ctx, Effects& effects) {
-    auto& more = s.memory.more;
-    if (more.rounds.open != 0) {
-        effects.note("delays the read until the next round of heartbeats");
-        ++more.reads.queued;
-        return;
-    }
-    effects.note("delays the read until a quorum confirms that it leads");
-    ++more.reads.waiting;
-    send_round(s, ctx, effects);
-}
-
-template <class P>
-void RaftElection<P>::send_round(State& s, const Context& ctx, Effects& effects) {
-    auto& rounds = s.memory.more.rounds;
-    ++rounds.sent;
-    P::broadcast(s, ctx, RoundHeartbeat{s.disk.current_term, rounds.sent}, effects);
-    if (rounds.open == 0) {
-        rounds.open = rounds.sent;
-        rounds.opened = ctx.clock;
-        rounds.acknowledged.clear();
-        rounds.acknowledged.insert(ctx.self);
-        close_round(s, ctx, effects);  // a leader that is a quorum by itself
-    }
-}
-
-// If a quorum has acknowledged the open round, nobody else was elected before it was sent.
-template <class P>
-void RaftElection<P>::close_round(State& s, const Context& ctx, Effects& effects) {
-    auto& more = s.memory.more;
-    if (!P::is_quorum(s, ctx, more.rounds.acknowledged) || !P::may_read(s, ctx)) {
-        return;
-    }
-    more.rounds.open = 0;
-    if (ctx.options.variants.reads == ReadPolicy::lease && !more.lease_given_up) {
-        more.leased = true;
-        more.lease_until =
-            more.rounds.opened + ctx.options.variants.lease(ctx.options.election_timeout.min);
-    }
-    if (more.reads.waiting > 0) {
-        effects.note("answers the queued reads ({} in all) because a quorum has confirmed term {}",
-                     more.reads.waiting, s.disk.current_term);
-        more.reads.answered += more.reads.waiting;
-    }
-    more.reads.waiting = std::exchange(more.reads.queued, 0);
-    if (more.reads.waiting > 0) {
+    // A read needs a round of heartbeats that starts after the read arrived. An earlier round does
+    // not prove that the node still led at the time of the read.
+    static void confirm_read(State& s, const Context& ctx, Effects& effects) {
+        auto& more = s.memory.more;
+        if (more.rounds.open != 0) {
+            effects.note("delays the read until the next round of heartbeats");
+            ++more.reads.queued;
+            return;
+        }
+        effects.note("delays the read until a quorum confirms that it leads");
+        ++more.reads.waiting;
         send_round(s, ctx, effects);
     }
-}
 
-template <class P>
-void RaftElection<P>::on(State& s, const Context& ctx, NodeId from, const RoundHeartbeat& m,
-                         Effects& effects) {
-    if (m.term < s.disk.current_term) {
-        effects.note("rejects a leader with the stale term {}", m.term);
-        // The sender may lead again by now, and it numbers the rounds of each term from 1.
-        return effects.send(from, RoundHeartbeatReply{s.disk.current_term, 0});
+    EL_COLD static void send_round(State& s, const Context& ctx, Effects& effects) {
+        auto& rounds = s.memory.more.rounds;
+        ++rounds.sent;
+        P::broadcast(s, ctx, RoundHeartbeat{s.disk.current_term, rounds.sent}, effects);
+        if (rounds.open == 0) {
+            rounds.open = rounds.sent;
+            rounds.opened = ctx.clock;
+            rounds.acknowledged.clear();
+            rounds.acknowledged.insert(ctx.self);
+            close_round(s, ctx, effects);  // The leader may be a quorum by itself.
+        }
     }
-    follow(s, ctx, from, effects);
-    effects.send(from, RoundHeartbeatReply{s.disk.current_term, m.round});
-}
 
-template <class P>
-void RaftElection<P>::on(State& s, const Context& ctx, NodeId from, const RoundHeartbeatReply& m,
-                         Effects& effects) {
-    auto& rounds = s.memory.more.rounds;
-    if (s.memory.role != Role::leader || m.term != s.disk.current_term ||
-        !P::may_vote(s, ctx, from)) {
-        return;
+    // Once a quorum has acknowledged the open round of heartbeats, the leader knows that no newer
+    // leader was elected before it sent that round. So it can renew its lease and answer the reads.
+    static void close_round(State& s, const Context& ctx, Effects& effects) {
+        auto& more = s.memory.more;
+        if (!P::is_quorum(s, ctx, more.rounds.acknowledged) || !P::may_read(s, ctx)) {
+            return;
+        }
+        more.rounds.open = 0;
+        if (ctx.options.extensions.reads == ReadPolicy::lease && !more.lease_given_up) {
+            more.leased = true;
+            more.lease_until =
+                more.rounds.opened + ctx.options.extensions.lease(ctx.options.election_timeout.min);
+        }
+        if (more.reads.waiting > 0) {
+            effects.note(
+                "answers the queued reads ({} in all) because a quorum has confirmed term {}",
+                more.reads.waiting, s.disk.current_term);
+            more.reads.answered += more.reads.waiting;
+        }
+        more.reads.waiting = std::exchange(more.reads.queued, 0);
+        if (more.reads.waiting > 0) {
+            send_round(s, ctx, effects);
+        }
     }
-    heard_reply(s, ctx, from, m.term, effects);
-    if (rounds.open != 0 && m.round >= rounds.open) {
-        rounds.acknowledged.insert(from);
-        close_round(s, ctx, effects);
+
+    EL_COLD static void on(State& s, const Context& ctx, NodeId from, const RoundHeartbeat& m,
+                           Effects& effects) {
+        if (m.term < s.disk.current_term) {
+            effects.note("rejects a leader with the stale term {}", m.term);
+            // The reply carries round 0. The sender may lead a newer term by now, and it would
+            // mistake the old number for a round of that term, because each term counts from 1.
+            return effects.send(from, RoundHeartbeatReply{s.disk.current_term, 0});
+        }
+        Election::follow(s, ctx, from, effects);
+        effects.send(from, RoundHeartbeatReply{s.disk.current_term, m.round});
     }
-}
+
+    EL_COLD static void on(State& s, const Context& ctx, NodeId from, const RoundHeartbeatReply& m,
+                           Effects& effects) {
+        auto& rounds = s.memory.more.rounds;
+        if (s.memory.role != Role::leader || m.term != s.disk.current_term ||
+            !P::may_vote(s, ctx, from)) {
+            return;
+        }
+        record_reply(s, ctx, from, m.term, effects);
+        if (rounds.open != 0 && m.round >= rounds.open) {
+            rounds.acknowledged.insert(from);
+            close_round(s, ctx, effects);
+        }
+    }
+};
 
 }  // namespace electionlab

@@ -6,8 +6,8 @@
 
 namespace electionlab {
 
-void RaftVariants::check_nodes(const std::vector<NodeId>& ids, NodeId nodes,
-                               std::string_view name) {
+void RaftExtensionOptions::check_nodes(const std::vector<NodeId>& ids, NodeId nodes,
+                                       std::string_view name) {
     for (const NodeId id : ids) {
         if (id < 1 || id > nodes || std::ranges::count(ids, id) > 1) {
             invalid(std::string(name), show(to_value(ids)),
@@ -16,13 +16,13 @@ void RaftVariants::check_nodes(const std::vector<NodeId>& ids, NodeId nodes,
     }
 }
 
-void RaftVariants::validate(NodeId nodes, Duration least_timeout) const {
+void RaftExtensionOptions::validate(NodeId nodes, Duration min_timeout) const {
     const std::string all = std::to_string(nodes);
     if (clock_drift_bound_ppm < 0 || clock_drift_bound_ppm > 999'999) {
         invalid("clock_drift_bound_ppm", std::to_string(clock_drift_bound_ppm),
                 "must be from 0 to 999999");
     }
-    if (reads == ReadPolicy::lease && lease(least_timeout).ns < 1) {
+    if (reads == ReadPolicy::lease && lease(min_timeout).ns < 1) {
         invalid("clock_drift_bound_ppm", std::to_string(clock_drift_bound_ppm),
                 "is so large that the minimum of election_timeout_ms leaves no time for a lease");
     }
@@ -43,11 +43,11 @@ void RaftVariants::validate(NodeId nodes, Duration least_timeout) const {
             invalid("witnesses", show(to_value(witnesses)), "must not be among non_voters");
         }
     }
-    bool somebody = false;
+    bool has_candidate = false;
     for (NodeId node = 1; node <= nodes; ++node) {
-        somebody = somebody || may_campaign(node);
+        has_candidate = has_candidate || may_campaign(node);
     }
-    if (!somebody) {
+    if (!has_candidate) {
         const std::string_view name = !non_voters.empty()  ? "non_voters"
                                       : !witnesses.empty() ? "witnesses"
                                                            : "priorities";
@@ -73,8 +73,9 @@ void RaftVariants::validate(NodeId nodes, Duration least_timeout) const {
     }
 }
 
-// In whole nanoseconds, rounded down, and without a product that could overflow.
-Duration RaftVariants::lease(Duration timeout) const {
+// The result is rounded down to whole nanoseconds. The division is split so that no product can
+// overflow.
+Duration RaftExtensionOptions::lease(Duration timeout) const {
     constexpr std::int64_t million = 1'000'000;
     const std::int64_t slow = million - clock_drift_bound_ppm,
                        fast = million + clock_drift_bound_ppm;

@@ -1,12 +1,13 @@
-// Raft's options beyond Figure 2 of the paper, and the state that a node keeps for them.
+// The options and the state of Raft's extensions, which go beyond Figure 2 of the paper. Their
+// rules are in extension_rules.h and vendor_rules.h.
 //
 // Source:      D. Ongaro, "Consensus: Bridging Theory and Practice", PhD thesis, Stanford 2014:
 //              3.10 (leadership transfer), 4.2.1 (non-voting members), 4.2.3 (withheld votes),
 //              6.2 (a leader without a majority steps down), 6.4 and 6.4.1 (reads), 9.6 (PreVote).
 //              etcd's raft (CheckQuorum, the leader's use of its election timer), NuRaft
 //              (docs/leader_election_priority.md: target priorities), Howard, Malkhi and
-//              Spiegelman, "Flexible Paxos", OPODIS 2016 (quorums as a value).
-// Modelled:    All of these, each by itself and together; every one is off by default.
+//              Spiegelman, "Flexible Paxos", OPODIS 2016 (configurable quorums).
+// Modelled:    All of these features, alone or in any combination. Each is off by default.
 // Left out:    Bringing the target's log up to date before a transfer (logs are fixed), and the
 //              no-op entry that a leader commits before it serves reads. raft_log.h has both.
 // Clock:       Leases and withheld votes use the monotonic clock, as current implementations do.
@@ -35,12 +36,14 @@ namespace electionlab {
 
 /// How a leader makes sure that it still leads before it answers a read (thesis, 6.4).
 enum class ReadPolicy : std::uint8_t {
-    confirmed,  ///< after a round of heartbeats that a quorum acknowledged (6.4, etcd's ReadIndex)
-    lease,      ///< at once while its lease holds, else confirmed (6.4.1)
-    unchecked,  ///< at once: a leader that was replaced answers with old data
+    /// It first waits until a quorum acknowledges a round of heartbeats, like etcd's ReadIndex.
+    confirmed,
+    /// It answers immediately while its lease holds, and otherwise as with `confirmed` (6.4.1).
+    lease,
+    unchecked,  ///< It answers immediately, so a leader that has been replaced returns stale data.
 };
 
-struct RaftVariants {
+struct RaftExtensionOptions {
     bool pre_vote = false;
     bool check_quorum = false;
     Duration quorum_timeout{};
@@ -58,10 +61,10 @@ struct RaftVariants {
     bool heartbeats_wait_for_disk = true;
     bool vote_requests_wait_for_disk = true;
     bool election_timer_waits_for_disk = false;
-    /// Known to be: all nodes are alike, timeouts do not grow, and nothing depends on when a leader
-    /// was heard.
-    bool plain = false;
-    /// Known to be: no rule uses the answers to heartbeats, apart from their terms.
+    /// `prepare` sets this if all nodes are equal, timeouts have no backoff, and no rule depends on
+    /// when the leader was last heard. The handlers can then skip those checks.
+    bool fast_path = false;
+    /// `prepare` sets this if no rule uses the replies to heartbeats, apart from their terms.
     bool ignores_replies = false;
 
     template <class Self, class Visit>
@@ -116,12 +119,13 @@ struct RaftVariants {
                "Whether the election timer starts only after the node has written its vote or its "
                "new entries.");
     }
-    /// Throws `InvalidArgument` naming the option.
-    void validate(NodeId nodes, Duration least_timeout) const;
+    /// Throws `InvalidArgument` with the name of the first invalid option.
+    void validate(NodeId nodes, Duration min_timeout) const;
     static void check_nodes(const std::vector<NodeId>& ids, NodeId nodes, std::string_view name);
-    /// Finds out whether they are `plain`, which handlers ask at every event.
+    /// Computes `fast_path` and `ignores_replies` once, because the handlers test them at every
+    /// event.
     void prepare() {
-        plain = all_alike() && !tracks_leader() && backoff_limit.ns == 0;
+        fast_path = nodes_are_equal() && !tracks_leader() && backoff_limit.ns == 0;
         ignores_replies = !uses_replies();
     }
     [[nodiscard]] bool uses_replies() const {
@@ -134,12 +138,12 @@ struct RaftVariants {
     [[nodiscard]] EL_COLD bool may_vote(NodeId node) const {
         return non_voters.empty() || std::ranges::count(non_voters, node) == 0;
     }
-    /// Whether all nodes have the same part.
-    [[nodiscard]] bool all_alike() const {
-        return plain || (non_voters.empty() && witnesses.empty() && priorities.empty());
+    /// Whether every node is an ordinary voter, with no non-voters, witnesses or priorities.
+    [[nodiscard]] bool nodes_are_equal() const {
+        return fast_path || (non_voters.empty() && witnesses.empty() && priorities.empty());
     }
     [[nodiscard]] EL_COLD bool may_campaign(NodeId node) const {
-        return all_alike() || (may_vote(node) && may_lead(node));
+        return nodes_are_equal() || (may_vote(node) && may_lead(node));
     }
     /// Whether the node may run for election, provided that it is a voter.
     [[nodiscard]] bool may_lead(NodeId node) const {
@@ -148,7 +152,7 @@ struct RaftVariants {
     [[nodiscard]] std::int64_t priority(NodeId node) const {
         return priorities.empty() ? 1 : priorities[node - 1];
     }
-    /// The highest priority, where everybody's target begins.
+    /// The highest priority in the cluster, which is each node's initial target priority.
     [[nodiscard]] std::int64_t top_priority() const {
         return *std::ranges::max_element(priorities);
     }
@@ -156,52 +160,65 @@ struct RaftVariants {
     [[nodiscard]] bool is_quorum(const Set& nodes, NodeId members) const {
         return quorum.is_met(nodes, voters(members));
     }
-    /// Whether votes, and not only answers to a PreVote, are withheld.
+    /// Whether a node that hears from a leader also withholds real votes, and not only PreVotes.
     [[nodiscard]] bool withholds_votes() const {
-        return !plain && (leader_stickiness || reads == ReadPolicy::lease);
+        return !fast_path && (leader_stickiness || reads == ReadPolicy::lease);
     }
-    /// Whether anything depends on when the leader was last heard.
+    /// Whether any rule depends on when a node last heard from its leader.
     [[nodiscard]] bool tracks_leader() const {
-        return !plain && (pre_vote || withholds_votes() || !priorities.empty());
+        return !fast_path && (pre_vote || withholds_votes() || !priorities.empty());
     }
-    /// How long a leader's lease lasts on its own clock, from the sending of the round. Who
-    /// acknowledged it withholds its vote for `timeout` on its own clock. With clock rates between
-    /// 1 - r and 1 + r the lease ends first if it is timeout (1 - r) / (1 + r).
+    /// The length of a leader's lease on its own clock, counted from when it sent the round of
+    /// heartbeats. A follower that acknowledges the round withholds its vote for `timeout` on the
+    /// follower's clock. If clock rates lie between 1 - r and 1 + r, a lease of timeout * (1 - r) /
+    /// (1 + r) ends before that period does.
     [[nodiscard]] Duration lease(Duration timeout) const;
 };
 
-/// What a node keeps in memory for the variants.
+/// The volatile state that a node keeps for the extensions.
 template <std::size_t MaxNodes>
-struct RaftVariantMemory {
-    /// Rounds of heartbeats, to know that a quorum followed after a certain moment.
+struct RaftExtensionMemory {
+    /// The leader's numbered rounds of heartbeats. When a quorum acknowledges a round, the leader
+    /// knows that it still led when it sent that round.
     struct Rounds {
-        std::int64_t sent = 0;           ///< rounds sent in this term
-        std::int64_t open = 0;           ///< the round that waits for a quorum; 0: none
-        Instant opened;                  ///< when it was sent, on the own clock
-        NodeSet<MaxNodes> acknowledged;  ///< who answered it or a later one
+        std::int64_t sent = 0;  ///< The number of rounds sent in this term.
+        std::int64_t open = 0;  ///< The round that is waiting for a quorum, or 0 if there is none.
+        Instant opened;         ///< When the open round was sent, on the leader's clock.
+        /// The nodes that acknowledged the open round or a later one.
+        NodeSet<MaxNodes> acknowledged;
         EL_FIELDS(Rounds, sent, open, opened, acknowledged)
     };
-    /// Reads asked of this node, since its start.
+    /// Counts the reads that clients have sent to this node since it last started.
     struct Reads {
         std::int64_t answered = 0;
         std::int64_t refused = 0;
-        std::int64_t waiting = 0;  ///< for the open round
-        std::int64_t queued = 0;   ///< for the round after it
+        std::int64_t waiting = 0;  ///< Reads that wait for the open round of heartbeats.
+        std::int64_t queued = 0;   ///< Reads that wait for the round after the open one.
         EL_FIELDS(Reads, answered, refused, waiting, queued)
     };
-    bool polling = false;              ///< PreVote: asks who would vote for it
-    bool transferred = false;          ///< candidate: its leader told it to run
-    bool withholds = false;            ///< it has heard a leader, see withholds_until
-    std::uint8_t timeouts = 0;         ///< with backoff_limit: since it last knew a leader
-    Instant withholds_until;           ///< on the own clock: no vote before; never: not known yet
-    std::int64_t target_priority = 0;  ///< 0: the highest of all, a leader has been heard
-    NodeId transfer_to = no_node;      ///< leader: whom it hands over to
-    bool lease_given_up = false;       ///< leader: it has told another to run in this term
-    Instant lease_until;               ///< leader: on the own clock
-    bool leased = false;               ///< leader: lease_until means something
+    bool polling = false;  ///< Whether the node is asking for PreVotes. Its role is still follower.
+    /// Whether the node became a candidate through a leadership transfer.
+    bool transferred = false;
+    /// Whether the node has heard from a leader, so that `withholds_until` is valid.
+    bool withholds = false;
+    /// The number of election timeouts since the node last knew a leader, for the backoff.
+    std::uint8_t timeouts = 0;
+    /// The node withholds its vote until this time on its own clock. With `stickiness_by_ticks`,
+    /// the value is `never` until the last tick of that period begins.
+    Instant withholds_until;
+    /// The lowest priority that the node accepts in a candidate. Hearing from a leader resets it to
+    /// 0, which stands for the highest priority in the cluster.
+    std::int64_t target_priority = 0;
+    /// The target of the leadership transfer that is in progress, if any.
+    NodeId transfer_to = no_node;
+    /// Whether the leader has started a leadership transfer in this term, which rules out a lease.
+    bool lease_given_up = false;
+    Instant lease_until;  ///< When the leader's lease ends, on its own clock.
+    /// Whether the leader has acquired a lease, so that `lease_until` is valid.
+    bool leased = false;
     Rounds rounds;
     Reads reads;
-    EL_FIELDS(RaftVariantMemory, polling, transferred, withholds, timeouts, withholds_until,
+    EL_FIELDS(RaftExtensionMemory, polling, transferred, withholds, timeouts, withholds_until,
               target_priority, transfer_to, lease_given_up, lease_until, leased, rounds, reads)
 };
 

@@ -1,16 +1,19 @@
-// Raft's rules for changing the members (section 6; thesis, chapter 4) and for passing on the
-// leadership. Only raft_log.cpp includes this file.
+// Raft's rules for membership changes (section 6 of the paper; thesis, chapter 4), for leadership
+// transfer and for resignation. Only raft_log.cpp includes this file.
+//
+// A call of `Bug::...` is a planted bug that is off by default; see log_mutations.h.
 #pragma once
 
 #include <algorithm>
 #include <bit>
 #include <vector>
 
+#include "electionlab/protocols/raft/election_rules.h"
 #include "electionlab/protocols/raft/raft_log.h"
 
 namespace electionlab {
 
-// --- who counts ----------------------------------------------------------------------------------
+// --- Configurations and quorums ------------------------------------------------------------------
 
 auto RaftLog::membership_at(const State& s, Index index) -> const Membership& {
     static constexpr Membership none{};
@@ -19,50 +22,50 @@ auto RaftLog::membership_at(const State& s, Index index) -> const Membership& {
     return place > 0 ? all.at(place) : none;
 }
 
-// A node uses the latest configuration in its log, whether or not it is committed.
-const Configuration& RaftLog::in_force(const State& s, const Context& ctx) {
-    return ctx.options.has(Bug::configuration_on_apply)
-               ? membership_at(s, s.memory.commit_index).members
-               : configuration(s);
+// A node uses the latest configuration in its log, whether or not it is committed (6).
+const Configuration& RaftLog::active_configuration(const State& s, const Context& ctx) {
+    return !Bug::configuration_on_apply(ctx) ? configuration(s)
+                                             : membership_at(s, s.memory.commit_index).members;
 }
 
+// A joint configuration needs separate majorities of the old and of the new voters (6).
 bool RaftLog::is_quorum(const State& s, const Context& ctx, const Nodes& nodes) {
-    const Configuration& members = in_force(s, ctx);
-    if (ctx.options.has(Bug::learner_counted) && !members.is_joint()) {
-        std::size_t count = 0;
-        nodes.for_each([&](NodeId node) { count += members.has_member(node); });
-        return has_quorum(count, members.voters.size());
-    }
-    return members.is_quorum([&](NodeId node) { return nodes.contains(node); },
-                             ctx.options.variants.quorum);
+    const Configuration& members = active_configuration(s, ctx);
+    const bool reached = members.is_quorum([&](NodeId node) { return nodes.contains(node); },
+                                           ctx.options.extensions.quorum);
+    return Bug::learner_counted(ctx, members, nodes).value_or(reached);
 }
 
-NodeId RaftLog::electorate(const State& s, const Context& ctx) {
-    Nodes all = in_force(s, ctx).voters;
-    in_force(s, ctx).old_voters.for_each([&](NodeId node) { all.insert(node); });
+NodeId RaftLog::voter_count(const State& s, const Context& ctx) {
+    Nodes all = active_configuration(s, ctx).voters;
+    active_configuration(s, ctx).old_voters.for_each([&](NodeId node) { all.insert(node); });
     return static_cast<NodeId>(all.size());
 }
 
 bool RaftLog::may_vote(const State& s, const Context& ctx, NodeId node) {
-    return ctx.options.has(Bug::learner_counted) ? in_force(s, ctx).has_member(node)
-                                                 : in_force(s, ctx).has_voter(node);
+    const Configuration& members = active_configuration(s, ctx);
+    return members.has_voter(node) || (Bug::learner_counted(ctx) && members.has_member(node));
 }
 
-// Until its removal is committed, a node may be the only one whose log can win (thesis, 4.2.2).
+// A voter that is being removed may still run for election until its removal is committed, because
+// it may be the only node whose log is new enough to win (thesis, 4.2.2).
 bool RaftLog::may_campaign(const State& s, const Context& ctx, NodeId node) {
-    const bool is_leaving = latest(s).index > s.memory.commit_index &&
-                            membership_at(s, latest(s).index - 1).members.has_voter(node);
-    return (in_force(s, ctx).has_voter(node) || is_leaving) && ctx.options.variants.may_lead(node);
+    const bool is_leaving =
+        latest_membership(s).index > s.memory.commit_index &&
+        membership_at(s, latest_membership(s).index - 1).members.has_voter(node);
+    return (active_configuration(s, ctx).has_voter(node) || is_leaving) &&
+           ctx.options.extensions.may_lead(node);
 }
 
-// The nodes that a leader sends to. They include a member whose removal is not yet committed.
+// Returns the nodes that a leader sends entries to. They include any member whose removal is not
+// yet committed.
 auto RaftLog::followers(const State& s, const Context& ctx) -> Nodes {
-    const Configuration& members = in_force(s, ctx);
+    const Configuration& members = active_configuration(s, ctx);
     const Configuration& committed = membership_at(s, s.memory.commit_index).members;
     Nodes nodes;
     for (NodeId node = 1; node <= ctx.members && leads(s); ++node) {
         if (members.has_member(node) ||
-            (committed.has_member(node) && !ctx.options.has(Bug::removed_member_not_told))) {
+            (committed.has_member(node) && !Bug::removed_member_not_told(ctx))) {
             nodes.insert(node);
         }
     }
@@ -70,23 +73,33 @@ auto RaftLog::followers(const State& s, const Context& ctx) -> Nodes {
     return nodes;
 }
 
-// --- a client asks for a change ------------------------------------------------------------------
-
-void RaftLog::on(State& s, const Context& ctx, const AddVoter& asked, Effects& effects) {
-    change_one(s, ctx, asked.member, &Configuration::voters, effects);
+// When a removal is committed, the leader sends the removed member one last message, so that the
+// member learns of the commit. `before` holds the leader's followers from before the commit.
+void RaftLog::tell_removed_members(const State& s, const Context& ctx, Nodes before,
+                                   Effects& effects) {
+    followers(s, ctx).for_each([&](NodeId node) { before.erase(node); });
+    before.for_each([&](NodeId node) { send_entries(s, ctx, node, effects); });
 }
 
-void RaftLog::on(State& s, const Context& ctx, const AddLearner& asked, Effects& effects) {
-    change_one(s, ctx, asked.member, &Configuration::learners, effects);
+// --- A client asks for a membership change -------------------------------------------------------
+
+void RaftLog::on(State& s, const Context& ctx, const AddVoter& command, Effects& effects) {
+    change_single_member(s, ctx, command.member, &Configuration::voters, effects);
 }
 
-void RaftLog::on(State& s, const Context& ctx, const RemoveMember& asked, Effects& effects) {
-    change_one(s, ctx, asked.member, nullptr, effects);
+void RaftLog::on(State& s, const Context& ctx, const AddLearner& command, Effects& effects) {
+    change_single_member(s, ctx, command.member, &Configuration::learners, effects);
 }
 
-// If only one voter changes, every old majority overlaps every new one (thesis, 4.1).
-void RaftLog::change_one(State& s, const Context& ctx, NodeId node, Nodes Configuration::* into,
-                         Effects& effects) {
+void RaftLog::on(State& s, const Context& ctx, const RemoveMember& command, Effects& effects) {
+    change_single_member(s, ctx, command.member, nullptr, effects);
+}
+
+// Moves one node into the voters or the learners, or removes it if `into` is null. This needs no
+// joint consensus, because every old majority overlaps every new one if only one voter changes
+// (thesis, 4.1).
+void RaftLog::change_single_member(State& s, const Context& ctx, NodeId node,
+                                   Nodes Configuration::* into, Effects& effects) {
     if (node < 1 || node > ctx.members) {
         return effects.note("refuses the change because there is no node {}", node);
     }
@@ -99,67 +112,70 @@ void RaftLog::change_one(State& s, const Context& ctx, NodeId node, Nodes Config
     begin_change(s, ctx, {members, false}, effects);
 }
 
-void RaftLog::on(State& s, const Context& ctx, const ChangeVoters& asked, Effects& effects) {
-    Configuration members{.voters = asked.voters, .learners = configuration(s).learners};
+void RaftLog::on(State& s, const Context& ctx, const ChangeVoters& command, Effects& effects) {
+    Configuration members{.voters = command.voters, .learners = configuration(s).learners};
     NodeId highest = no_node;
-    asked.voters.for_each([&](NodeId node) {
+    command.voters.for_each([&](NodeId node) {
         members.learners.erase(node);
         highest = node;
     });
     if (highest > ctx.members) {
         return effects.note("refuses the change because there is no node {}", highest);
     }
-    begin_change(s, ctx, {members, !ctx.options.has(Bug::no_joint_consensus)}, effects);
+    begin_change(s, ctx, {members, !Bug::no_joint_consensus(ctx)}, effects);
 }
 
-// A change that waits for a learner might wait forever, so a new request replaces it.
-void RaftLog::begin_change(State& s, const Context& ctx, const Goal& goal, Effects& effects) {
-    const bool has_goal = !s.memory.change.members.empty();
+// The leader accepts one membership change at a time. However, a new request replaces a change that
+// is waiting for a learner to catch up, because that change might wait forever.
+void RaftLog::begin_change(State& s, const Context& ctx, const PendingChange& change,
+                           Effects& effects) {
+    const bool has_pending_change = !s.memory.change.members.empty();
     bool has_candidate = false;
-    goal.members.voters.for_each([&](NodeId node) {
-        has_candidate |= node <= ctx.members && ctx.options.variants.may_lead(node);
+    change.members.voters.for_each([&](NodeId node) {
+        has_candidate |= node <= ctx.members && ctx.options.extensions.may_lead(node);
     });
     if (!leads(s)) {
         effects.note("refuses the change because it is not the leader");
     } else if (s.memory.more.transfer_to != no_node) {
         effects.note("refuses the change because it is handing over");
-    } else if (is_changing(s, ctx) || configuration(s).is_joint() ||
-               (has_goal && !has_committed_in_term(s))) {
+    } else if (has_uncommitted_configuration(s, ctx) || configuration(s).is_joint() ||
+               (has_pending_change && !has_committed_in_term(s))) {
         effects.note("refuses the change because another one is in progress");
     } else if (!has_candidate) {
         effects.note("refuses the change because no voter could lead afterwards");
-    } else if (goal.members.voters != configuration(s).voters &&
-               ctx.options.variants.quorum.kind != Quorum::Kind::majority) {
+    } else if (change.members.voters != configuration(s).voters &&
+               ctx.options.extensions.quorum.kind != Quorum::Kind::majority) {
         effects.note("refuses the change because voters can only change with majority quorums");
     } else {
-        if (has_goal) {
+        if (has_pending_change) {
             effects.note("answers that the change is replaced by a newer one");
         }
         effects.note("accepts the change");
-        s.memory.change = goal;
+        s.memory.change = change;
     }
 }
 
-// --- the leader carries it out, one entry at a time ----------------------------------------------
+// --- The leader carries out the change, one entry at a time --------------------------------------
 
-bool RaftLog::is_changing(const State& s, const Context& ctx) {
-    return latest(s).index > s.memory.commit_index && !ctx.options.has(Bug::overlapping_changes);
+bool RaftLog::has_uncommitted_configuration(const State& s, const Context& ctx) {
+    return latest_membership(s).index > s.memory.commit_index && !Bug::overlapping_changes(ctx);
 }
 
-// The next step towards the goal, or the current configuration if there is nothing to do yet.
+// Returns the next configuration on the way to the requested one, or the current configuration if
+// there is nothing to do yet.
 Configuration RaftLog::next_configuration(const State& s, const Context& ctx) {
     Configuration next = configuration(s);
-    const Goal& goal = s.memory.change;
-    if (next.is_joint() || goal.members.empty()) {  // any leader completes a joint change
+    const PendingChange& change = s.memory.change;
+    if (next.is_joint() || change.members.empty()) {  // Any leader completes a joint change (6).
         next.old_voters.clear();
         return next;
     }
-    bool caught_up = true;  // thesis, 4.2.1
-    for (NodeId node = 1; node <= ctx.members && !ctx.options.has(Bug::no_catch_up); ++node) {
-        if (goal.members.has_voter(node) && !next.has_voter(node)) {
+    bool caught_up = true;  // A new voter first catches up as a learner (thesis, 4.2.1).
+    for (NodeId node = 1; node <= ctx.members && !Bug::no_catch_up(ctx); ++node) {
+        if (change.members.has_voter(node) && !next.has_voter(node)) {
             const Index match = s.memory.progress[node - 1].match_index;
             caught_up = caught_up && next.learners.contains(node) &&
-                        match >= std::max<Index>(latest(s).index, 1) &&
+                        match >= std::max<Index>(latest_membership(s).index, 1) &&
                         fits_one_message(s, ctx, node);
             next.learners.insert(node);
         }
@@ -167,26 +183,26 @@ Configuration RaftLog::next_configuration(const State& s, const Context& ctx) {
     if (!caught_up) {
         return next;
     }
-    const bool joint = goal.joint && goal.members.voters != next.voters;
-    return {goal.members.voters, joint ? next.voters : Nodes{}, goal.members.learners};
+    const bool joint = change.joint && change.members.voters != next.voters;
+    return {change.members.voters, joint ? next.voters : Nodes{}, change.members.learners};
 }
 
-// Returns whether it appended a configuration.
+// Takes the next step of a membership change, and returns whether it appended a configuration. A
+// leader that is no longer a voter steps down once that configuration is committed (6).
 bool RaftLog::advance_change(State& s, const Context& ctx, Effects& effects) {
-    // The correction of 2015. Until the leader commits in its own term, a rival configuration
-    // from an earlier term could still win an election.
-    const bool is_established =
-        has_committed_in_term(s) || ctx.options.has(Bug::change_before_noop);
-    if (!is_established || is_changing(s, ctx)) {
+    // The leader must first commit an entry of its own term. Until then, a node with a competing
+    // configuration from an earlier term could still win an election. Ongaro added this rule in
+    // 2015, to correct the thesis.
+    const bool may_reconfigure = has_committed_in_term(s) || Bug::change_before_noop(ctx);
+    if (!may_reconfigure || has_uncommitted_configuration(s, ctx)) {
         return false;
     }
-    const bool is_committed = latest(s).index <= s.memory.commit_index;
+    const bool is_committed = latest_membership(s).index <= s.memory.commit_index;
     if (is_committed && s.memory.change.members == configuration(s)) {
-        effects.note("answers that the change is applied as entry {}", latest(s).index);
+        effects.note("answers that the change is applied as entry {}", latest_membership(s).index);
         s.memory.change = {};
     }
-    if (is_committed && !configuration(s).has_voter(ctx.self) &&
-        !ctx.options.has(Bug::removed_leader_stays)) {
+    if (is_committed && !configuration(s).has_voter(ctx.self) && !Bug::removed_leader_stays(ctx)) {
         effects.note("steps down because it is no longer a voter");
         Election::step_down(s, ctx, effects);
         return false;
@@ -197,7 +213,8 @@ bool RaftLog::advance_change(State& s, const Context& ctx, Effects& effects) {
     }
     next.voters.for_each([&](NodeId node) {
         if (!configuration(s).has_voter(node)) {
-            s.memory.answered.insert(node);  // for check_quorum: it has had no time to answer
+            // The new voter has had no time to reply yet, so CheckQuorum counts it as active.
+            s.memory.answered.insert(node);
         }
     });
     effects.note(next.is_joint() ? "appends a joint configuration as entry {}"
@@ -207,10 +224,11 @@ bool RaftLog::advance_change(State& s, const Context& ctx, Effects& effects) {
     return true;
 }
 
-// The promise: a node's configuration is the one in its log, its quorums overlap those of the
-// previous configuration, and a leader appends it only after the previous one is committed.
+// Checks the invariant `one_configuration_at_a_time`. A node's latest configuration must be in its
+// log, and its quorums must overlap those of the previous configuration. A leader may append it
+// only after the previous configuration is committed.
 bool RaftLog::has_one_configuration(const State& s) {
-    const auto& [index, now] = latest(s);
+    const auto& [index, now] = latest_membership(s);
     if (index <= 0) {
         return true;
     }
@@ -218,31 +236,32 @@ bool RaftLog::has_one_configuration(const State& s) {
         return false;
     }
     const auto& [earlier, before] = membership_at(s, index - 1);
-    if (before.empty()) {  // compacted
+    if (before.empty()) {  // A snapshot has replaced the previous configuration.
         return true;
     }
     const int changed = std::popcount(now.voters.words()[0] ^ before.voters.words()[0]);
     const bool overlap = before.is_joint() ? changed == 0
                          : now.is_joint()  ? now.old_voters == before.voters
                                            : changed <= 1;
-    const bool is_its_own = leads(s) && end_at(s, index).term == s.disk.current_term;
-    return overlap && (!is_its_own || earlier <= s.memory.commit_index);
+    const bool appended_by_self = leads(s) && entry_id(s, index).term == s.disk.current_term;
+    return overlap && (!appended_by_self || earlier <= s.memory.commit_index);
 }
 
-// --- passing on the leadership -------------------------------------------------------------------
+// --- Leadership transfer and resignation ---------------------------------------------------------
 
-// The target could lose the election unless it has the leader's whole log (thesis, 3.10).
+// The leader sends TimeoutNow only when the target has its whole log, because the target could
+// otherwise lose the election (thesis, 3.10).
 void RaftLog::hand_over(const State& s, const Context& ctx, Effects& effects) {
     const NodeId target = s.memory.more.transfer_to;
     if (s.memory.progress[target - 1].match_index < s.disk.log.last_index() &&
-        !ctx.options.has(Bug::transfer_without_catch_up)) {
+        !Bug::transfer_without_catch_up(ctx)) {
         effects.note("first brings node {} up to date", target);
         return send_entries(s, ctx, target, effects);
     }
     effects.send(target, TimeoutNow{s.disk.current_term});
 }
 
-// Unlike a handover, a resignation takes effect at once (KIP-595).
+// Unlike a leadership transfer, a resignation makes the leader step down at once (Kafka's KIP-595).
 void RaftLog::on(State& s, const Context& ctx, const Resign&, Effects& effects) {
     if (!leads(s)) {
         return effects.note("cannot resign because it is not the leader");
@@ -264,15 +283,16 @@ void RaftLog::on(State& s, const Context& ctx, const Resign&, Effects& effects) 
     Election::step_down(s, ctx, effects);
 }
 
-// The rank only sets a timeout, so ties that are broken by node id do not spoil the symmetry.
+// A follower's rank among the successors determines how soon it runs for election. The leader
+// breaks ties by node id, but that does not break the checker's symmetry, because the rank only
+// sets the length of a timeout.
 void RaftLog::on(State& s, const Context& ctx, NodeId from, const Resignation& m,
                  Effects& effects) {
     if (!Election::accepts_leader(s, ctx, from, {m.term}, effects)) {
         return;
     }
     s.memory.leader = no_node;
-    s.memory.more.withholds = false;  // the leader's lease ended when it resigned
-    s.memory.more.withholds_until = {};
+    Extensions::stop_withholding(s);  // The leader's lease ended when it resigned.
     effects.cancel_timer(RaftTimer::election);
     Election::await_leader(s, ctx, effects);
     const Duration limit = ctx.options.election_timeout.min;

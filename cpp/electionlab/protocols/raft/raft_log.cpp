@@ -23,7 +23,8 @@ About RaftLog::about() {
     return about;
 }
 
-// "7", "no-op", "{1,2,3}", "{1,2,3}&{3,4,5}" (joint) or "{1,2,3}+{4}" (with a learner).
+// Returns a label such as "7" for a value, "no-op", "{1,2,3}" for a configuration,
+// "{1,2,3}&{3,4,5}" for a joint configuration, or "{1,2,3}+{4}" for one with a learner.
 std::string RaftLog::Entry::label() const {
     if (!members) {
         return value ? std::to_string(*value) : "no-op";
@@ -37,12 +38,12 @@ std::string RaftLog::Entry::label() const {
            (members->learners.size() > 0 ? "+" + list(members->learners) : "");
 }
 
-// --- disks ---------------------------------------------------------------------------------------
+// --- Disks ---------------------------------------------------------------------------------------
 
 auto RaftLog::initial_disk(const Options& options, NodeId node) -> Disk {
     Disk disk;
-    disk.current_term = options.first_term(node);
-    disk.configurations.push_back({0, options.first_members});
+    disk.current_term = options.initial_term(node);
+    disk.configurations.push_back({0, options.initial_members});
     if (node <= options.entry_terms.size()) {
         for (const Term term : options.entry_terms[node - 1]) {
             disk.log.push_back({.term = term, .value = disk.log.last_index() + 1});
@@ -51,12 +52,13 @@ auto RaftLog::initial_disk(const Options& options, NodeId node) -> Disk {
     return disk;
 }
 
-// All members have committed the leader's no-op. If logs are given, however, the leader has only
-// just been elected and still has to repair them (Figure 7).
+// In a run with an `initial_leader`, all members have already committed the leader's no-op. But if
+// the options give initial logs, the leader has only just been elected and still has to repair
+// those logs (Figure 7).
 auto RaftLog::warm_disk(const Options& options, NodeId node, NodeId leader) -> Disk {
     Disk disk = initial_disk(options, node);
     const Term term = Raft<>::warm_disk(options, node, leader).current_term;
-    if (options.first_members.has_member(node)) {
+    if (options.initial_members.has_member(node)) {
         disk.current_term = term;
         disk.voted_for = leader;
         if (options.logs.empty()) {
@@ -68,31 +70,29 @@ auto RaftLog::warm_disk(const Options& options, NodeId node, NodeId leader) -> D
 
 auto RaftLog::empty_disk(const Options& options, NodeId) -> Disk {
     Disk disk;
-    if (options.has(Bug::lost_disk_votes)) {
-        disk.configurations.push_back({0, options.first_members});
-    }
+    Bug::lost_disk_votes(options, disk);
     return disk;
 }
 
 WriteRules RaftLog::write_rules(const Options& options) {
-    WriteRules rules = Election::write_rules(options.variants);
+    WriteRules rules = RaftVendorRules<RaftLog>::write_rules(options.extensions);
     rules.timers_after_write |= std::uint64_t{1} << static_cast<unsigned>(Timer::written);
     return rules;
 }
 
-// --- inputs --------------------------------------------------------------------------------------
+// --- Inputs --------------------------------------------------------------------------------------
 
 // Runs the handler of an input, and then the rules that depend only on the resulting state.
 template <class Handler>
-void RaftLog::handle(State& s, const Context& ctx, Effects& effects, const Handler& handler) {
-    if (leads(s)) {  // the role may have been set by hand
+void RaftLog::run_handler(State& s, const Context& ctx, Effects& effects, const Handler& handler) {
+    if (leads(s)) {  // A script may have made the node a leader without an election.
         s.memory.progress.resize(ctx.members, {s.disk.log.last_index() + 1, 0});
     }
-    const bool had_timeout = Election::times_out(s, ctx), led = leads(s);
+    const bool had_timeout = Election::has_election_timer(s, ctx), led = leads(s);
     const std::int64_t reads = s.memory.more.reads.answered;
     handler();
     if (leads(s)) {
-        lead(s, ctx, effects);
+        advance_leader(s, ctx, effects);
     }
     if (s.memory.more.reads.answered > reads) {
         effects.note("returns the state at entry {} to the readers ({} in all)",
@@ -103,7 +103,7 @@ void RaftLog::handle(State& s, const Context& ctx, Effects& effects, const Handl
         on(s, ctx, TakeSnapshot{}, effects);
     }
     // A new configuration can start or stop the election timer.
-    if (!leads(s) && Election::times_out(s, ctx) != (had_timeout || led)) {
+    if (!leads(s) && Election::has_election_timer(s, ctx) != (had_timeout || led)) {
         effects.cancel_timer(RaftTimer::election);
         if (s.memory.leader != no_node) {
             Election::follow(s, ctx, s.memory.leader, effects);
@@ -111,24 +111,25 @@ void RaftLog::handle(State& s, const Context& ctx, Effects& effects, const Handl
             Election::await_leader(s, ctx, effects);
         }
     }
-    forget_election(s, ctx);
+    clear_unused_fields(s, ctx);
 }
 
-// A commit can allow the next configuration, and a new configuration can allow a commit.
-void RaftLog::lead(State& s, const Context& ctx, Effects& effects) {
+// Advances the commit index and the membership change until neither moves. A loop is needed because
+// a commit can allow the next configuration, and a new configuration can allow a commit.
+void RaftLog::advance_leader(State& s, const Context& ctx, Effects& effects) {
     do {
-        count_replicas(s, ctx, effects);
+        advance_commit_index(s, ctx, effects);
     } while (advance_change(s, ctx, effects));
     if (leads(s)) {
         await_own_write(s, ctx, effects);
     }
-    if (s.memory.more.rounds.open != 0) {  // reads may have been waiting for the no-op
-        Election::close_round(s, ctx, effects);
+    if (s.memory.more.rounds.open != 0) {  // Reads may have been waiting for the no-op to commit.
+        Extensions::close_round(s, ctx, effects);
     }
 }
 
-// Clears what no rule will read again, so that the checker finds fewer distinct states.
-void RaftLog::forget_election(State& s, const Context& ctx) {
+// Clears the fields that no rule will read again, so that the checker finds fewer distinct states.
+void RaftLog::clear_unused_fields(State& s, const Context& ctx) {
     Memory& memory = s.memory;
     const bool asks = memory.role == Role::candidate || memory.more.polling;
     if (!asks) {
@@ -136,7 +137,7 @@ void RaftLog::forget_election(State& s, const Context& ctx) {
         memory.more.transferred = false;
     }
     if (!(asks && ctx.options.retry_interval.ns > 0) &&
-        !(leads(s) && ctx.options.variants.check_quorum)) {
+        !(leads(s) && ctx.options.extensions.check_quorum)) {
         memory.answered = memory.votes;
     }
     memory.more.lease_given_up &= leads(s);
@@ -145,7 +146,7 @@ void RaftLog::forget_election(State& s, const Context& ctx) {
 void RaftLog::on_start(State& s, const Context& ctx, Effects& effects) {
     if (!configuration(s).has_member(ctx.self)) {
         effects.note("waits to be added to the cluster");
-        Election::start_detector(ctx, effects);
+        Extensions::on_process_start(ctx, effects);
         return Election::await_leader(s, ctx, effects);
     }
     Election::on_start(s, ctx, effects);
@@ -158,15 +159,15 @@ void RaftLog::on_start(State& s, const Context& ctx, Effects& effects) {
     } else if (leads(s)) {
         on_elected(s, ctx, effects);
         Election::send_heartbeats(s, ctx, effects);
-        lead(s, ctx, effects);
+        advance_leader(s, ctx, effects);
     }
 }
 
 // A node that lost its disk has forgotten its votes and the entries that it acknowledged. It
 // cannot safely take part under its old identity, so another node must replace it (thesis, 3.8).
 void RaftLog::on_restart(State& s, const Context& ctx, Effects& effects) {
-    if (is_lost(s.disk)) {
-        Election::start_detector(ctx, effects);  // the process runs, although Raft does not
+    if (has_lost_disk(s.disk)) {
+        Extensions::on_process_start(ctx, effects);  // The process runs, although Raft does not.
         return effects.note("has lost its disk, so it stays silent and must be replaced");
     }
     s.memory.commit_index = std::max(s.disk.snapshot_index, s.disk.committed_configuration);
@@ -174,7 +175,7 @@ void RaftLog::on_restart(State& s, const Context& ctx, Effects& effects) {
 }
 
 void RaftLog::on_timer(State& s, const Context& ctx, Timer timer, Effects& effects) {
-    handle(s, ctx, effects, [&] {
+    run_handler(s, ctx, effects, [&] {
         if (timer != Timer::written) {
             Election::on_timer(s, ctx, static_cast<RaftTimer>(timer), effects);
         } else if (leads(s)) {
@@ -186,37 +187,38 @@ void RaftLog::on_timer(State& s, const Context& ctx, Timer timer, Effects& effec
 
 void RaftLog::on_message(State& s, const Context& ctx, NodeId from, const Message& message,
                          Effects& effects) {
-    if (is_lost(s.disk)) {
+    if (has_lost_disk(s.disk)) {
         return effects.note("ignores node {} because it has lost its own disk", from);
     }
-    handle(s, ctx, effects, [&] { Election::on_message(s, ctx, from, message, effects); });
+    run_handler(s, ctx, effects, [&] { Election::on_message(s, ctx, from, message, effects); });
 }
 
 void RaftLog::on(State& s, const Context& ctx, NodeId from, const VersionedPreVoteRequest& m,
                  Effects& effects) {
     const auto& accepted = ctx.options.accepted_versions;
     if (accepted.empty() || std::ranges::count(accepted, m.version) > 0) {
-        return Election::on(s, ctx, from, m.request, effects);
+        return Extensions::on(s, ctx, from, m.request, effects);
     }
-    Election::doubt_leader(s, ctx, from);
+    RaftVendorRules<RaftLog>::forget_campaigning_leader(s, ctx, from);
     effects.note("would not vote for node {}, which runs version {}", from, m.version);
     effects.send(from, PreVoteReply{s.disk.current_term, m.request.next_term, false});
 }
 
 void RaftLog::on_command(State& s, const Context& ctx, const Command& command, Effects& effects) {
-    const auto obey = [&](const auto& asked) {
-        if constexpr (requires { RaftLog::on(s, ctx, asked, effects); }) {
-            on(s, ctx, asked, effects);
+    const auto dispatch = [&](const auto& c) {
+        if constexpr (requires { RaftLog::on(s, ctx, c, effects); }) {
+            on(s, ctx, c, effects);
         } else {
-            Election::on(s, ctx, asked, effects);
+            Extensions::on(s, ctx, c, effects);
         }
     };
-    handle(s, ctx, effects, [&] { std::visit(obey, command); });
+    run_handler(s, ctx, effects, [&] { std::visit(dispatch, command); });
 }
 
-// --- promises, and what the checker asks ---------------------------------------------------------
+// --- Invariants, and the interface for the model checker -----------------------------------------
 
-// The election's promises do not bind a node that has lost its disk and left for good.
+// These are the election's invariants. They do not apply to a node that has lost its disk, because
+// that node has left the cluster.
 constexpr std::array<Invariant<RaftLog>, 3> RaftLog::invariants() {
     return []<std::size_t... i>(std::index_sequence<i...>) {
         return std::array{
@@ -226,7 +228,7 @@ constexpr std::array<Invariant<RaftLog>, 3> RaftLog::invariants() {
 
 template <std::size_t i>
 bool RaftLog::keeps_invariant(const Observable<RaftLog>& before, const Observable<RaftLog>& after) {
-    return is_lost(after.disk) || Election::invariants()[i].holds(before, after);
+    return has_lost_disk(after.disk) || Election::invariants()[i].holds(before, after);
 }
 
 std::vector<Property<RaftLog>> RaftLog::properties() {
@@ -238,33 +240,36 @@ std::vector<Property<RaftLog>> RaftLog::properties() {
     return all;
 }
 
-// Initial logs, terms and members become part of the state, so no rule refers to them later.
+// Initial logs, terms and members do not break the symmetry of the nodes, because they become part
+// of the state and no rule reads those options later.
 bool RaftLog::symmetric(const Options& options) {
     RaftOptions rules = options;
     rules.logs.clear();
     rules.terms.clear();
-    if (!options.has(Bug::lost_disk_votes)) {
-        rules.variants.non_voters.clear();
+    if (!options.has(RaftLogMutation::lost_disk_votes)) {
+        rules.extensions.non_voters.clear();
     }
     return Raft<>::symmetric(rules);
 }
 
 bool RaftLog::is_stale(const State& s, const Context& ctx, const Message& message) {
-    if (ctx.options.has(Bug::stale_append_reply_counted) || ctx.options.has(Bug::lost_disk_votes)) {
+    if (ctx.options.has(RaftLogMutation::stale_append_reply_counted) ||
+        ctx.options.has(RaftLogMutation::lost_disk_votes)) {
         return false;
     }
     const auto* vote = std::get_if<VoteReply>(&message);
-    const bool is_idle_refusal =
+    const bool is_useless_refusal =
         vote != nullptr && !vote->granted && vote->term == s.disk.current_term &&
         ctx.options.retry_interval.ns == 0 && ctx.options.mutations.empty();
-    return is_lost(s.disk) || is_idle_refusal || Election::is_stale(s, ctx, message);
+    return has_lost_disk(s.disk) || is_useless_refusal || Election::is_stale(s, ctx, message);
 }
 
-// With majority quorums, the simulator explains it from the nodes' configurations. With any other
-// quorum, the voters never change.
+// With majority quorums, this returns nothing, and the simulator derives the reason from the nodes'
+// configurations. With any other quorum the voters never change, so the election's explanation
+// applies.
 std::optional<std::string> RaftLog::why_no_leader(const Options& options,
                                                   std::span<const View> views) {
-    if (options.variants.quorum.kind == Quorum::Kind::majority) {
+    if (options.extensions.quorum.kind == Quorum::Kind::majority) {
         return std::nullopt;
     }
     return Raft<>::why_no_leader(options, views);

@@ -1,11 +1,12 @@
-// The whole Raft: the election of raft.h with a replicated log, membership changes and snapshots.
+// The whole Raft protocol. It adds a replicated log, membership changes and snapshots to the
+// election of election.h.
 //
 // Source:      D. Ongaro and J. Ousterhout, "In Search of an Understandable Consensus Algorithm"
 //              (extended version), 2014: Figures 2 and 13, sections 5.3 to 8. Ongaro's thesis: 3.8
 //              (lost disks), 3.10 (transfer), chapter 4 (single-server changes, as corrected on the
 //              raft-dev list in 2015). Kafka's KIP-595 (EndQuorumEpoch).
-// Modelled:    raft_log_replication_rules.h: AppendEntries, commits, clients and snapshots.
-//              raft_log_membership_rules.h: changes of members, handovers and resignation.
+// Modelled:    replication_rules.h: AppendEntries, commits, clients and snapshots.
+//              membership_rules.h: membership changes, leadership transfer and resignation.
 // Left out:    Client sessions, and snapshots in chunks. The state machine is just the sequence of
 //              applied entries, and a node applies an entry as soon as it knows it to be committed.
 // Deviations:  A leader tells a member that it was removed, and nodes remember across restarts that
@@ -29,12 +30,13 @@ namespace electionlab {
 struct RaftLog : RaftMessages {
     using Options = RaftLogOptions;
     using Election = RaftElection<RaftLog>;
-    using Logs = LogPromises<RaftLog>;
-    using Bug = RaftLogMutation;
+    using Extensions = RaftExtensions<RaftLog>;
+    using Logs = LogInvariants<RaftLog>;
+    using Bug = RaftLogBugs<RaftLog>;
     using Index = std::int64_t;
     using Nodes = Configuration::Nodes;
 
-    /// A client's value, a configuration, or neither: a leader's no-op.
+    /// A log entry holds a client's value or a configuration. A leader's no-op holds neither.
     struct Entry {
         Term term = 0;
         std::optional<std::int64_t> value{};
@@ -42,43 +44,47 @@ struct RaftLog : RaftMessages {
         EL_FIELDS(Entry, term, value, members)
         [[nodiscard]] std::string label() const;
     };
-    /// A configuration and the index of its entry. The initial one has index 0.
+    /// A configuration and the index of its log entry. The initial configuration has index 0.
     struct Membership {
         Index index = 0;
         Configuration members;
         EL_FIELDS(Membership, index, members)
     };
 
-    // --- messages (Figures 2 and 13) ---
+    // --- Messages (Figures 2 and 13) ---
     struct AppendEntries {
         Term term = 0;
-        LogEnd previous;  ///< the entry that precedes the new ones
+        /// The entry before the new ones: the paper's prevLogTerm and prevLogIndex.
+        LogEnd previous;
         std::vector<Entry> entries;
-        Index commit = 0;        ///< the leader's commit index
-        std::int64_t round = 0;  ///< as in `RoundHeartbeat`, or 0
+        Index commit = 0;  ///< The leader's commit index.
+        /// The number of the round of heartbeats (see `RoundHeartbeat`), or 0.
+        std::int64_t round = 0;
         EL_FIELDS(AppendEntries, term, previous, entries, commit, round)
     };
-    /// The answer to both AppendEntries and InstallSnapshot.
+    /// The reply to both AppendEntries and InstallSnapshot.
     struct AppendReply {
         Term term = 0;
         bool success = false;
-        Index index = 0;  ///< the logs match up to here; after a failure, they might
+        /// On success, the logs match up to this index. On failure, it is the highest index at
+        /// which they might match.
+        Index index = 0;
         std::int64_t round = 0;
         EL_FIELDS(AppendReply, term, success, index, round)
     };
     struct InstallSnapshot {
         Term term = 0;
-        Log<Entry> applied;  ///< the state machine
+        Log<Entry> applied;  ///< The state machine, which is the sequence of applied entries.
         Membership configuration;
         EL_FIELDS(InstallSnapshot, term, applied, configuration)
     };
-    /// KRaft's EndQuorumEpoch.
+    /// Tells the followers that the leader has resigned, like EndQuorumEpoch in Kafka's KRaft.
     struct Resignation {
         Term term = 0;
-        std::vector<NodeId> successors;  ///< the most up-to-date first
+        std::vector<NodeId> successors;  ///< The preferred successors, the most up-to-date first.
         EL_FIELDS(Resignation, term, successors)
     };
-    /// The PreVote of a node that has a `version`, as in RabbitMQ's Ra.
+    /// A PreVote request that carries the sender's software version, as in RabbitMQ's Ra.
     struct VersionedPreVoteRequest {
         PreVoteRequest request;
         std::int64_t version = 0;
@@ -88,12 +94,12 @@ struct RaftLog : RaftMessages {
                                  PreVoteReply, TimeoutNow, TransferVoteRequest, InstallSnapshot,
                                  Resignation, Heartbeat, HeartbeatReply, VersionedPreVoteRequest>;
 
-    // --- commands ---
+    // --- Commands ---
     struct Propose {
         std::int64_t value = 0;
         EL_FIELDS(Propose, value)
     };
-    /// Adds the node as a learner unless it is one, and promotes it once it has caught up.
+    /// Adds a voter. The node first joins as a learner, and is promoted once it has caught up.
     struct AddVoter {
         NodeId member = no_node;
         EL_FIELDS(AddVoter, member)
@@ -107,7 +113,7 @@ struct RaftLog : RaftMessages {
         NodeId member = no_node;
         EL_FIELDS(RemoveMember, member)
     };
-    /// Replaces the voters by joint consensus. New ones first catch up as learners.
+    /// Replaces the voters by joint consensus. New voters first catch up as learners.
     struct ChangeVoters {
         Nodes voters;
         EL_FIELDS(ChangeVoters, voters)
@@ -121,24 +127,28 @@ struct RaftLog : RaftMessages {
     using Command = std::variant<Propose, Read, AddVoter, AddLearner, RemoveMember, ChangeVoters,
                                  TakeSnapshot, TransferLeadership, CancelTransfer, Resign>;
 
-    // --- state (Figure 2) ---
+    // --- State (Figure 2) ---
     struct Disk {
         Term current_term = 0;
         NodeId voted_for = no_node;
-        /// The entries up to `snapshot_index` are the snapshot, and are only ever sent as a whole.
+        /// The entries up to `snapshot_index` stand for the snapshot, so a leader sends them only
+        /// all together, in InstallSnapshot.
         Log<Entry> log;
         Index snapshot_index = 0;
-        /// The snapshot's configuration, then those in the log. Empty if the disk was lost.
+        /// The snapshot's configuration, followed by the configurations in the log. The list is
+        /// empty if the node has lost its disk.
         Log<Membership> configurations;
-        Index committed_configuration = 0;  ///< the index of the last one known to be committed
+        /// The index of the last configuration that the node knows to be committed.
+        Index committed_configuration = 0;
         EL_FIELDS(Disk, current_term, voted_for, log, snapshot_index, configurations,
                   committed_configuration)
     };
     struct Progress {
         Index next_index = 0;
-        Index match_index = 0;  ///< for the leader itself: how much it knows to be on its disk
+        /// The last index known to be on that node's disk. The leader also tracks its own.
+        Index match_index = 0;
         EL_FIELDS(Progress, next_index, match_index)
-        /// For the checker's symmetry: in this list, the position names the node.
+        /// Permutes the list when the checker renames nodes, because the list is indexed by node.
         friend void rename_nodes(std::vector<Progress>& all, std::span<const NodeId> names) {
             const std::vector<Progress> before = all;
             for (std::size_t i = 0; i < all.size(); ++i) {
@@ -146,22 +156,26 @@ struct RaftLog : RaftMessages {
             }
         }
     };
-    /// A change of members that a client is waiting for.
-    struct Goal {
+    /// A membership change that a client has requested and is waiting for.
+    struct PendingChange {
         Configuration members;
         bool joint = false;
-        EL_FIELDS(Goal, members, joint)
+        EL_FIELDS(PendingChange, members, joint)
     };
     struct Memory {
-        Role role = Role::follower;  ///< the first five are the election's; see `Raft::Memory`
+        /// The first five fields belong to the election; see `Raft::Memory`.
+        Role role = Role::follower;
         NodeId leader = no_node;
         Nodes votes;
         Nodes answered;
-        RaftVariantMemory<64> more;
+        RaftExtensionMemory<64> more;
         Index commit_index = 0;
-        std::vector<Progress> progress;  ///< leader: of each node, starting with node 1
-        Goal change;                     ///< leader: has no members if there is none
-        Index writing = 0;               ///< leader: the entry that `Timer::written` waits for
+        /// At the leader, the progress of each node, starting with node 1.
+        std::vector<Progress> progress;
+        /// At the leader, the requested change. It has no members if none is pending.
+        PendingChange change;
+        /// At the leader, the index of the entry whose write `Timer::written` waits for.
+        Index writing = 0;
         Witness<Entry> witness;
         EL_FIELDS(Memory, role, leader, votes, answered, more, commit_index, progress, change,
                   writing, witness)
@@ -170,13 +184,14 @@ struct RaftLog : RaftMessages {
     using Context = electionlab::Context<Options>;
     using Effects = electionlab::Effects<Message>;
 
-    /// The election's timers, and then one that expires when the leader's write is done.
+    /// Extends the election's timers with `written`, which expires when the leader's disk write is
+    /// complete.
     enum class Timer : std::uint8_t { written = detail::count_values<RaftTimer>() };
     friend constexpr std::string_view enum_name(Timer timer) {
         return timer == Timer::written ? "written" : enum_name(static_cast<RaftTimer>(timer));
     }
 
-    // --- inputs: raft_log.cpp ---
+    // --- Inputs, defined in raft_log.cpp ---
     static Disk initial_disk(const Options& options, NodeId node);
     static Disk warm_disk(const Options& options, NodeId node, NodeId leader);
     static Disk empty_disk(const Options& options, NodeId node);
@@ -194,12 +209,14 @@ struct RaftLog : RaftMessages {
         const Index committed = std::max(s.memory.commit_index, s.disk.snapshot_index);
         return {s.disk.log, s.disk.current_term, committed, committed, s.disk.snapshot_index};
     }
-    static const Configuration& configuration(const State& s) { return latest(s).members; }
+    static const Configuration& configuration(const State& s) {
+        return latest_membership(s).members;
+    }
     static About about();
     static WriteRules write_rules(const Options& options);
     static constexpr std::array<Invariant<RaftLog>, 3> invariants();
     static std::vector<Property<RaftLog>> properties();
-    /// Every term, including those of entries.
+    /// Tells the checker which fields hold terms that it may renumber, including those of entries.
     static constexpr bool is_epoch(std::string_view, std::string_view field) {
         return field == "current_term" || field == "term" || field == "next_term";
     }
@@ -208,18 +225,16 @@ struct RaftLog : RaftMessages {
     static std::optional<std::string> why_no_leader(const Options& options,
                                                     std::span<const View> views);
 
-    // --- what the election asks; `Raft` explains the questions ---
-    static LogEnd last_log(const State& s) { return end_at(s, s.disk.log.last_index()); }
+    // --- The interface that `RaftElection` uses; `Raft` documents it ---
+    static LogEnd last_log(const State& s) { return entry_id(s, s.disk.log.last_index()); }
     static bool is_quorum(const State& s, const Context& ctx, const Nodes& nodes);
-    static NodeId electorate(const State& s, const Context& ctx);
-    static bool all_vote(const Context&) { return false; }
+    static NodeId voter_count(const State& s, const Context& ctx);
+    static bool all_are_voters(const Context&) { return false; }
     static bool may_vote(const State& s, const Context& ctx, NodeId node);
     /// Even a learner votes when asked, because it may not have heard of its promotion yet.
-    static bool gives_votes(const Context&) { return true; }
+    static bool can_grant_votes(const Context&) { return true; }
     static bool may_campaign(const State& s, const Context& ctx, NodeId node);
-    static bool may_read(const State& s, const Context& ctx) {
-        return has_committed_in_term(s) || ctx.options.has(Bug::read_before_noop);
-    }
+    static bool may_read(const State& s, const Context& ctx);
     using FollowerReply = AppendReply;
     static bool needs_replies(const State& s, const Context&) {
         return s.memory.role != Role::follower;
@@ -243,58 +258,67 @@ struct RaftLog : RaftMessages {
     static void on(State&, const Context&, NodeId from, const InstallSnapshot& m, Effects&);
     static void on(State&, const Context&, NodeId from, const Resignation& m, Effects&);
     static void on(State&, const Context&, NodeId from, const VersionedPreVoteRequest& m, Effects&);
-    static void on(State& s, const Context& ctx, const Propose& asked, Effects& effects);
-    static void on(State& s, const Context& ctx, const TakeSnapshot& asked, Effects& effects);
-    static void on(State& s, const Context& ctx, const AddVoter& asked, Effects& effects);
-    static void on(State& s, const Context& ctx, const AddLearner& asked, Effects& effects);
-    static void on(State& s, const Context& ctx, const RemoveMember& asked, Effects& effects);
-    static void on(State& s, const Context& ctx, const ChangeVoters& asked, Effects& effects);
-    static void on(State& s, const Context& ctx, const Resign& asked, Effects& effects);
+    static void on(State& s, const Context& ctx, const Propose& command, Effects& effects);
+    static void on(State& s, const Context& ctx, const TakeSnapshot& command, Effects& effects);
+    static void on(State& s, const Context& ctx, const AddVoter& command, Effects& effects);
+    static void on(State& s, const Context& ctx, const AddLearner& command, Effects& effects);
+    static void on(State& s, const Context& ctx, const RemoveMember& command, Effects& effects);
+    static void on(State& s, const Context& ctx, const ChangeVoters& command, Effects& effects);
+    static void on(State& s, const Context& ctx, const Resign& command, Effects& effects);
 
  private:
+    friend Bug;
+
     static bool leads(const State& s) { return s.memory.role == Role::leader; }
-    static bool is_lost(const Disk& disk) { return disk.configurations.empty(); }
-    /// The term is 0 if there is no such entry.
-    static LogEnd end_at(const State& s, Index index) {
+    static bool has_lost_disk(const Disk& disk) { return disk.configurations.empty(); }
+    /// The term and index of the entry at `index`. The term is 0 if there is no such entry.
+    static LogEnd entry_id(const State& s, Index index) {
         const bool exists = index >= 1 && index <= s.disk.log.last_index();
         return {exists ? s.disk.log.at(index).term : 0, index};
     }
     static bool has_committed_in_term(const State& s) {
-        return end_at(s, s.memory.commit_index).term == s.disk.current_term;
+        return entry_id(s, s.memory.commit_index).term == s.disk.current_term;
     }
     template <class Handler>
-    static void handle(State& s, const Context& ctx, Effects& effects, const Handler& handler);
-    static void lead(State& s, const Context& ctx, Effects& effects);
-    static void forget_election(State& s, const Context& ctx);
+    static void run_handler(State& s, const Context& ctx, Effects& effects, const Handler& handler);
+    static void advance_leader(State& s, const Context& ctx, Effects& effects);
+    static void clear_unused_fields(State& s, const Context& ctx);
     template <std::size_t i>
     static bool keeps_invariant(const Observable<RaftLog>& before,
                                 const Observable<RaftLog>& after);
 
-    // --- replication and snapshots ---
+    // --- Replication and snapshots, defined in replication_rules.h ---
     static void append(State& s, const Entry& entry);
     static void truncate(State& s, const Context& ctx, Index last, Effects& effects);
     static void replicate(State& s, const Context& ctx, const Entry& entry, Effects& effects);
     static void send_entries(const State& s, const Context& ctx, NodeId to, Effects& effects,
                              std::int64_t round = 0);
     static bool fits_one_message(const State& s, const Context& ctx, NodeId to);
+    static void send_snapshot(const State& s, NodeId to, Index needed, Effects& effects);
     static Index retry_index(const State& s, Index rejected);
     static Index store_entries(State& s, const Context& ctx, const AppendEntries& m, Effects&);
-    static void back_up(State& s, const Context& ctx, NodeId from, Index hint, Effects& effects);
+    static void on_rejection(State& s, const Context& ctx, NodeId from, Index hint,
+                             Effects& effects);
+    static void tell_removed_members(const State& s, const Context& ctx, Nodes before,
+                                     Effects& effects);
     static void await_own_write(State& s, const Context& ctx, Effects& effects);
-    static void count_replicas(State& s, const Context& ctx, Effects& effects);
+    static void advance_commit_index(State& s, const Context& ctx, Effects& effects);
     static void commit(State& s, const Context& ctx, Index index, Effects& effects);
-    static void answer(const State& s, Index last, const char* text, Effects& effects);
+    static void answer_clients(const State& s, Index last, const char* text, Effects& effects);
 
-    // --- membership ---
-    /// The last configuration at or before an index.
+    // --- Membership changes, defined in membership_rules.h ---
+    /// The last configuration in the log at or before `index`.
     static const Membership& membership_at(const State& s, Index index);
-    static const Membership& latest(const State& s) { return membership_at(s, INT64_MAX); }
-    static const Configuration& in_force(const State& s, const Context& ctx);
+    static const Membership& latest_membership(const State& s) {
+        return membership_at(s, INT64_MAX);
+    }
+    static const Configuration& active_configuration(const State& s, const Context& ctx);
     static Nodes followers(const State& s, const Context& ctx);
-    static void change_one(State& s, const Context& ctx, NodeId node, Nodes Configuration::* into,
-                           Effects& effects);
-    static void begin_change(State& s, const Context& ctx, const Goal& goal, Effects& effects);
-    static bool is_changing(const State& s, const Context& ctx);
+    static void change_single_member(State& s, const Context& ctx, NodeId node,
+                                     Nodes Configuration::* into, Effects& effects);
+    static void begin_change(State& s, const Context& ctx, const PendingChange& change,
+                             Effects& effects);
+    static bool has_uncommitted_configuration(const State& s, const Context& ctx);
     static Configuration next_configuration(const State& s, const Context& ctx);
     static bool advance_change(State& s, const Context& ctx, Effects& effects);
     static bool has_one_configuration(const State& s);

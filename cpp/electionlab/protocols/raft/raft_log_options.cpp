@@ -6,7 +6,7 @@
 namespace electionlab {
 namespace {
 
-// Refuses logs that no run of Raft can produce.
+// Rejects initial logs that no run of Raft could have produced.
 void check_entry_terms(const std::vector<std::vector<Term>>& logs, NodeId nodes) {
     const auto need = [&](bool holds, const std::string& allowed) {
         if (!holds) {
@@ -33,12 +33,12 @@ void RaftLogOptions::validate(NodeId nodes) const {
     if (max_entries < 1) {
         invalid("max_entries", std::to_string(max_entries), "must be at least 1");
     }
-    if (version > 0 && !variants.pre_vote) {
+    if (version > 0 && !extensions.pre_vote) {
         invalid("version", std::to_string(version), "needs pre_vote=True");
     }
     check_entry_terms(entry_terms, nodes);
-    RaftVariants::check_nodes(voters, nodes, "voters");
-    RaftVariants::check_nodes(learners, nodes, "non_voters");
+    RaftExtensionOptions::check_nodes(voters, nodes, "voters");
+    RaftExtensionOptions::check_nodes(learners, nodes, "non_voters");
     for (const NodeId node : voters) {
         if (std::ranges::count(learners, node) != 0) {
             invalid("voters", show(to_value(voters)), "must not be among non_voters");
@@ -47,11 +47,12 @@ void RaftLogOptions::validate(NodeId nodes) const {
     RaftLogOptions prepared = *this;
     prepared.prepare(nodes);
     // A witness may join later, so it need not be a voter yet.
-    RaftVariants::check_nodes(variants.witnesses, nodes, "witnesses");
-    std::erase_if(prepared.variants.witnesses,
-                  [&](NodeId node) { return !prepared.first_members.has_voter(node); });
-    const auto may_lead = [&](NodeId node) { return variants.may_lead(node); };
-    if (!voters.empty() && (variants.priorities.empty() || variants.priorities.size() == nodes) &&
+    RaftExtensionOptions::check_nodes(extensions.witnesses, nodes, "witnesses");
+    std::erase_if(prepared.extensions.witnesses,
+                  [&](NodeId node) { return !prepared.initial_members.has_voter(node); });
+    const auto may_lead = [&](NodeId node) { return extensions.may_lead(node); };
+    if (!voters.empty() &&
+        (extensions.priorities.empty() || extensions.priorities.size() == nodes) &&
         std::none_of(voters.begin(), voters.end(), may_lead)) {
         invalid("voters", show(to_value(voters)),
                 "must include a node that is not a witness and has a priority above 0");
@@ -64,16 +65,16 @@ void RaftLogOptions::prepare(NodeId nodes) {
     for (const auto& log : entry_terms) {
         logs.push_back({log.empty() ? 0 : log.back(), static_cast<std::int64_t>(log.size())});
     }
-    first_members = {};
-    variants.non_voters.clear();
+    initial_members = {};
+    extensions.non_voters.clear();
     for (NodeId node = 1; node <= nodes; ++node) {
         if (std::ranges::count(learners, node) != 0) {
-            first_members.learners.insert(node);
+            initial_members.learners.insert(node);
         } else if (voters.empty() || std::ranges::count(voters, node) != 0) {
-            first_members.voters.insert(node);
+            initial_members.voters.insert(node);
         }
-        if (!first_members.has_voter(node)) {
-            variants.non_voters.push_back(node);
+        if (!initial_members.has_voter(node)) {
+            extensions.non_voters.push_back(node);
         }
     }
     Value::List names;

@@ -1,4 +1,5 @@
-// The options of the whole Raft: those of its election, and those of its log and membership.
+// The options of `RaftLog`, which adds options for the log and the members to those of the
+// election.
 #pragma once
 
 #include <cstdint>
@@ -7,38 +8,11 @@
 
 #include "electionlab/node/configuration.h"
 #include "electionlab/protocols/raft/election.h"
+#include "electionlab/protocols/raft/log_mutations.h"
 
 namespace electionlab {
 
-/// Bugs in replication, membership changes and snapshots; see docs/teaching/museum.md.
-enum class RaftLogMutation : std::uint8_t {
-    commit_old_terms,               ///< entries of any term are committed by counting (Figure 8)
-    no_noop,                        ///< a new leader appends nothing
-    read_before_noop,               ///< reads do not wait for a commit in the leader's term
-    no_consistency_check,           ///< a follower ignores the term of the preceding entry
-    truncate_on_stale_append,       ///< a follower drops whatever follows the entries received
-    commit_beyond_new_entries,      ///< a follower commits entries that were not compared
-    stale_append_reply_counted,     ///< a leader counts acknowledgements from earlier terms
-    match_from_log_length,          ///< an acknowledgement counts for the leader's whole log
-    entries_not_persisted,          ///< a follower acknowledges entries without writing them
-    change_before_noop,             ///< the bug of 2015: changes do not wait for the no-op
-    overlapping_changes,            ///< a change does not wait for the previous one to commit
-    no_joint_consensus,             ///< several voters change in a single step (Figure 10)
-    configuration_on_apply,         ///< a configuration takes effect when it is applied
-    configuration_not_rolled_back,  ///< a configuration outlives its truncated entry
-    learner_counted,                ///< learners count towards a majority of the voters
-    no_catch_up,                    ///< a new voter counts at once, even if it is not running
-    removed_leader_stays,           ///< a leader that was removed keeps leading
-    removed_member_not_told,        ///< a removed member is not sent the entry that removes it
-    snapshot_forgets_members,       ///< a new snapshot keeps the previous one's configuration
-    install_ignores_members,        ///< a follower installs a snapshot without its configuration
-    stale_snapshot_installed,       ///< any snapshot replaces the follower's whole log
-    lost_disk_votes,                ///< a node that lost its disk rejoins under its old identity
-    transfer_without_catch_up,      ///< the target of a handover runs with an incomplete log
-    rejected_heartbeat_ignored,     ///< a leader ignores a rejection unless it has entries to send
-};
-
-/// The election's mutations followed by the log's, so that one option can name both.
+/// Numbers the election's mutations and then the log's, so that one option can name both kinds.
 enum class AnyRaftMutation : std::uint8_t {};
 inline constexpr std::size_t election_mutations = detail::count_values<RaftMutation>();
 constexpr std::string_view enum_name(AnyRaftMutation mutation) {
@@ -57,7 +31,7 @@ struct RaftLogOptions : RaftOptions {
     std::int64_t version = 0;
     std::vector<std::int64_t> accepted_versions;
     Mutations<AnyRaftMutation> all_mutations;
-    Configuration first_members;  ///< set by `prepare`
+    Configuration initial_members;  ///< `prepare` derives this from `voters` and `learners`.
 
     static constexpr std::array live{"pre_vote", "priority_takeover", "accepted_versions"};
 
@@ -89,9 +63,10 @@ struct RaftLogOptions : RaftOptions {
         option("accepted_versions", self.accepted_versions,
                "A node refuses the PreVote of a node with any other version. If empty, it accepts "
                "all versions.");
-        option("mutations", self.all_mutations, "Names of the bugs to inject; see docs/teaching/museum.md.");
+        option("mutations", self.all_mutations,
+               "Names of the bugs to inject; see docs/teaching/museum.md.");
     }
-    /// Throws `InvalidArgument` naming the option.
+    /// Throws `InvalidArgument` with the name of the first invalid option.
     void validate(NodeId nodes) const;
     /// Derives the election's `logs`, `non_voters` and `mutations` from the options above.
     void prepare(NodeId nodes);

@@ -1,14 +1,78 @@
-// Raft's rules for replicating, committing and compacting the log (sections 5.3, 5.4.2, 7 and 8).
-// Only raft_log.cpp includes this file.
+// Raft's rules for the log, in the order of Figure 2 of the paper: the AppendEntries RPC, and the
+// rules for all servers and for leaders. Snapshots (Figure 13) follow at the end. Numbers such as
+// (5.3) are sections of the paper. Only raft_log.cpp includes this file.
+//
+// A call of `Bug::...` is a planted bug that is off by default; see log_mutations.h.
 #pragma once
 
 #include <algorithm>
 
+#include "electionlab/protocols/raft/election_rules.h"
 #include "electionlab/protocols/raft/raft_log.h"
 
 namespace electionlab {
 
-// --- the log -------------------------------------------------------------------------------------
+// --- AppendEntries RPC ---------------------------------------------------------------------------
+
+void RaftLog::on(State& s, const Context& ctx, NodeId from, const AppendEntries& m,
+                 Effects& effects) {
+    const Index last = s.disk.log.last_index(), previous = m.previous.index;
+    // 1. Reject the entries if the leader's term is stale (5.1).
+    if (!Election::accepts_leader(s, ctx, from, {m.term}, effects)) {
+        return effects.send(from, AppendReply{s.disk.current_term, false, last, 0});
+    }
+    // 2. Reject them if the log lacks the entry that precedes them (5.3). An entry inside the
+    // snapshot always matches, because it is committed, and so every later leader has it.
+    const bool matches = entry_id(s, previous) == m.previous || previous < s.disk.snapshot_index ||
+                         Bug::no_consistency_check(ctx);
+    if (previous > last || !matches) {
+        effects.note("rejects the entries because it has no entry {} from term {}", previous,
+                     m.previous.term);
+        return effects.send(from, AppendReply{m.term, false, retry_index(s, previous), m.round});
+    }
+    // 3. and 4. Delete the conflicting entries, and append the new ones (5.3).
+    const Index last_new = store_entries(s, ctx, m, effects);
+    // 5. Commit up to the leader's commit index, but not beyond the last new entry.
+    Index limit = last_new;
+    Bug::commit_beyond_new_entries(s, ctx, limit);
+    commit(s, ctx, std::min(m.commit, limit), effects);
+    effects.send(from, AppendReply{m.term, true, last_new, m.round});
+}
+
+// A follower deletes entries only if they conflict with new ones (5.3). It keeps any others that
+// follow, because the message may be a delayed one, and it may have acknowledged them since.
+auto RaftLog::store_entries(State& s, const Context& ctx, const AppendEntries& m, Effects& effects)
+    -> Index {
+    const Log<Entry> before = s.disk.log;
+    Index index = m.previous.index;
+    for (const Entry& entry : m.entries) {
+        ++index;
+        if (index > s.disk.snapshot_index && entry_id(s, index).term != entry.term) {
+            truncate(s, ctx, index - 1, effects);
+            append(s, entry);
+        }
+    }
+    Bug::truncate_on_stale_append(s, ctx, index, effects);
+    if (s.disk.log != before) {
+        effects.note("stores the entries up to index {}", index);
+        if (!Bug::entries_not_persisted(ctx)) {
+            effects.persist();
+        }
+    }
+    return index;
+}
+
+// Returns the hint that a follower sends with a rejection. The hint lets the leader skip all
+// entries of the conflicting term at once (end of 5.3).
+auto RaftLog::retry_index(const State& s, Index rejected) -> Index {
+    if (rejected > s.disk.log.last_index()) {
+        return s.disk.log.last_index();
+    }
+    const Term conflict = entry_id(s, rejected).term;
+    return s.disk.log.last_where([&](Index index) {
+        return index <= s.memory.commit_index || entry_id(s, index).term < conflict;
+    });
+}
 
 void RaftLog::append(State& s, const Entry& entry) {
     s.disk.log.push_back(entry);
@@ -17,7 +81,8 @@ void RaftLog::append(State& s, const Entry& entry) {
     }
 }
 
-// If a configuration's entry is removed, the one before it takes effect again (thesis, 4.1).
+// Deletes the entries after `last`. If one of them is a configuration, the previous configuration
+// takes effect again (thesis, 4.1).
 void RaftLog::truncate(State& s, const Context& ctx, Index last, Effects& effects) {
     if (last >= s.disk.log.last_index()) {
         return;
@@ -25,36 +90,56 @@ void RaftLog::truncate(State& s, const Context& ctx, Index last, Effects& effect
     effects.note("discards its entries from index {} on", last + 1);
     s.disk.log.truncate(last);
     auto& all = s.disk.configurations;
-    while (all.size() > 1 && all.back().index > last &&
-           !ctx.options.has(Bug::configuration_not_rolled_back)) {
+    while (all.size() > 1 && all.back().index > last && !Bug::configuration_not_rolled_back(ctx)) {
         all.truncate(all.last_index() - 1);
     }
 }
 
-// --- the leader sends (5.3) ----------------------------------------------------------------------
+// --- Rules for all servers -----------------------------------------------------------------------
 
-// A new leader does not know which entries are committed. It finds out by committing a no-op (8).
+// A node applies entries as soon as it learns that they are committed (5.3).
+void RaftLog::commit(State& s, const Context& ctx, Index index, Effects& effects) {
+    if (index <= s.memory.commit_index) {
+        return;
+    }
+    effects.note("commits and applies the entries up to index {}", index);
+    answer_clients(s, index, "answers that the value {} is applied as entry {}", effects);
+    s.memory.commit_index = index;
+    const Index committed = membership_at(s, index).index;
+    if (committed > s.disk.committed_configuration && !Bug::configuration_on_apply(ctx)) {
+        s.disk.committed_configuration = committed;
+        effects.persist();
+    }
+}
+
+// --- Rules for leaders: sending entries ----------------------------------------------------------
+
+// A new leader initialises nextIndex and matchIndex for every server (Figure 2). It does not know
+// which entries are committed, so it appends a no-op entry and finds out by committing that (8).
 void RaftLog::on_elected(State& s, const Context& ctx, Effects& effects) {
     s.memory.progress.assign(ctx.members, {s.disk.log.last_index() + 1, 0});
-    if (!ctx.options.has(Bug::no_noop)) {
+    if (!Bug::no_noop(ctx)) {
         append(s, {.term = s.disk.current_term});
         effects.persist();
         effects.note("appends a no-op as entry {}", s.disk.log.last_index());
     }
 }
 
-void RaftLog::on(State& s, const Context& ctx, const Propose& asked, Effects& effects) {
+// The leader appends a client's command to its log, and replicates it (5.3).
+void RaftLog::on(State& s, const Context& ctx, const Propose& command, Effects& effects) {
     if (!leads(s)) {
-        return effects.note("refuses the value {} because it is not the leader", asked.value);
+        return effects.note("refuses the value {} because it is not the leader", command.value);
     }
-    if (s.memory.more.transfer_to != no_node) {  // or the target might never catch up
-        return effects.note("refuses the value {} because it is handing over", asked.value);
+    // New entries could keep the target of a leadership transfer from catching up (thesis, 3.10).
+    if (s.memory.more.transfer_to != no_node) {
+        return effects.note("refuses the value {} because it is handing over", command.value);
     }
-    effects.note("appends the value {} as entry {}", asked.value, s.disk.log.last_index() + 1);
-    replicate(s, ctx, {.term = s.disk.current_term, .value = asked.value}, effects);
+    effects.note("appends the value {} as entry {}", command.value, s.disk.log.last_index() + 1);
+    replicate(s, ctx, {.term = s.disk.current_term, .value = command.value}, effects);
 }
 
-// A follower that is more than one message behind gets the entry when it has made progress.
+// Appends the entry and sends it to the followers. A follower that is more than one message behind
+// gets the entry later, after it has acknowledged the earlier entries.
 void RaftLog::replicate(State& s, const Context& ctx, const Entry& entry, Effects& effects) {
     append(s, entry);
     effects.persist();
@@ -65,15 +150,30 @@ void RaftLog::replicate(State& s, const Context& ctx, const Entry& entry, Effect
     });
 }
 
+// The leader sends a follower the entries from that follower's nextIndex on (5.3). If a snapshot
+// has replaced some of them, it first tries the entries after the snapshot, because sending a
+// snapshot is expensive.
+void RaftLog::send_entries(const State& s, const Context& ctx, NodeId to, Effects& effects,
+                           std::int64_t round) {
+    const Index next = s.memory.progress[to - 1].next_index;
+    const Index previous = std::max(next - 1, s.disk.snapshot_index);
+    const Log<Entry> allowed = s.disk.log.prefix(previous + ctx.options.max_entries);
+    effects.send(to, AppendEntries{s.disk.current_term, entry_id(s, previous),
+                                   allowed.after(previous), s.memory.commit_index, round});
+}
+
 bool RaftLog::fits_one_message(const State& s, const Context& ctx, NodeId to) {
     return s.disk.log.last_index() - ctx.options.max_entries < s.memory.progress[to - 1].next_index;
 }
 
-// Heartbeats carry the unacknowledged entries, so they also make up for lost messages.
+// A heartbeat is an AppendEntries with the follower's unacknowledged entries, so heartbeats also
+// resend the entries of lost messages.
 void RaftLog::broadcast(const State& s, const Context& ctx, const RoundHeartbeat& m,
                         Effects& effects) {
     followers(s, ctx).for_each([&](NodeId node) { send_entries(s, ctx, node, effects, m.round); });
-    if (!ctx.options.variants.heartbeats_wait_for_disk) {  // entries always wait
+    // AppendEntries always waits for the disk, so a heartbeat that must not wait is sent
+    // separately.
+    if (!ctx.options.extensions.heartbeats_wait_for_disk) {
         followers(s, ctx).for_each([&](NodeId node) { effects.send(node, Heartbeat{m.term}); });
     }
 }
@@ -82,99 +182,29 @@ void RaftLog::broadcast(const State& s, const Context& ctx, const Heartbeat& m, 
     broadcast(s, ctx, RoundHeartbeat{m.term, 0}, effects);
 }
 
-// A snapshot is expensive, so it is not sent until the follower rejects the entries after it.
-void RaftLog::send_entries(const State& s, const Context& ctx, NodeId to, Effects& effects,
-                           std::int64_t round) {
-    const Index next = s.memory.progress[to - 1].next_index;
-    const Index previous = std::max(next - 1, s.disk.snapshot_index);
-    const Log<Entry> allowed = s.disk.log.prefix(previous + ctx.options.max_entries);
-    effects.send(to, AppendEntries{s.disk.current_term, end_at(s, previous),
-                                   allowed.after(previous), s.memory.commit_index, round});
-}
+// --- Rules for leaders: replies and commits ------------------------------------------------------
 
-// --- the follower receives (Figure 2, AppendEntries) ---------------------------------------------
-
-void RaftLog::on(State& s, const Context& ctx, NodeId from, const AppendEntries& m,
-                 Effects& effects) {
-    const Index last = s.disk.log.last_index(), previous = m.previous.index;
-    if (!Election::accepts_leader(s, ctx, from, {m.term}, effects)) {
-        return effects.send(from, AppendReply{s.disk.current_term, false, last, 0});
-    }
-    // A snapshot covers only committed entries, and those match every later leader's.
-    const bool matches = previous < s.disk.snapshot_index || end_at(s, previous) == m.previous ||
-                         ctx.options.has(Bug::no_consistency_check);
-    if (previous > last || !matches) {
-        effects.note("rejects the entries because it has no entry {} from term {}", previous,
-                     m.previous.term);
-        return effects.send(from, AppendReply{m.term, false, retry_index(s, previous), m.round});
-    }
-    const Index last_new = store_entries(s, ctx, m, effects);
-    const Index compared =
-        ctx.options.has(Bug::commit_beyond_new_entries) ? s.disk.log.last_index() : last_new;
-    commit(s, ctx, std::min(m.commit, compared), effects);
-    effects.send(from, AppendReply{m.term, true, last_new, m.round});
-}
-
-// The leader can skip all entries of the conflicting term at once (end of 5.3).
-auto RaftLog::retry_index(const State& s, Index rejected) -> Index {
-    if (rejected > s.disk.log.last_index()) {
-        return s.disk.log.last_index();
-    }
-    const Term conflict = end_at(s, rejected).term;
-    return s.disk.log.last_where([&](Index index) {
-        return index <= s.memory.commit_index || end_at(s, index).term < conflict;
-    });
-}
-
-// Only a conflict removes entries, because a delayed message may end before acknowledged ones.
-auto RaftLog::store_entries(State& s, const Context& ctx, const AppendEntries& m, Effects& effects)
-    -> Index {
-    const Log<Entry> before = s.disk.log;
-    Index index = m.previous.index;
-    for (const Entry& entry : m.entries) {
-        ++index;
-        if (index > s.disk.snapshot_index && end_at(s, index).term != entry.term) {
-            truncate(s, ctx, index - 1, effects);
-            append(s, entry);
-        }
-    }
-    if (ctx.options.has(Bug::truncate_on_stale_append)) {
-        truncate(s, ctx, std::max(index, s.disk.snapshot_index), effects);
-    }
-    if (s.disk.log != before) {
-        effects.note("stores the entries up to index {}", index);
-        if (!ctx.options.has(Bug::entries_not_persisted)) {
-            effects.persist();
-        }
-    }
-    return index;
-}
-
-// --- the leader counts (5.3, 5.4.2) --------------------------------------------------------------
-
+// If AppendEntries succeeded, the leader updates the follower's nextIndex and matchIndex (5.3).
 void RaftLog::on(State& s, const Context& ctx, NodeId from, const AppendReply& m,
                  Effects& effects) {
-    const bool is_current =
-        m.term == s.disk.current_term || ctx.options.has(Bug::stale_append_reply_counted);
+    const bool is_current = m.term == s.disk.current_term || Bug::stale_append_reply_counted(ctx);
     if (!leads(s) || !is_current) {
         return;
     }
-    Election::on(s, ctx, from, RoundHeartbeatReply{m.term, m.round}, effects);
+    Extensions::on(s, ctx, from, RoundHeartbeatReply{m.term, m.round}, effects);
     const Index last = s.disk.log.last_index();
     Index index = std::min(m.index, last);
     if (!m.success) {
-        return back_up(s, ctx, from, index, effects);
+        return on_rejection(s, ctx, from, index, effects);
     }
-    if (ctx.options.has(Bug::match_from_log_length)) {
-        index = last;
-    }
+    Bug::match_from_log_length(s, ctx, index);
     if (index <= s.memory.progress[from - 1].match_index) {
         return;
     }
     const bool all_sent = fits_one_message(s, ctx, from) &&
                           s.memory.progress[from - 1].next_index > s.disk.snapshot_index;
-    s.memory.progress[from - 1] = {index + 1, index};
-    // Entries leave only after they are written, so the leader's own disk has them too.
+    s.memory.progress[from - 1] = {.next_index = index + 1, .match_index = index};
+    // The leader sends entries only after it has written them, so its own disk has them too.
     Index& written = s.memory.progress[ctx.self - 1].match_index;
     written = std::max(written, index);
     if (index < last && !all_sent) {
@@ -184,29 +214,54 @@ void RaftLog::on(State& s, const Context& ctx, NodeId from, const AppendReply& m
     }
 }
 
-void RaftLog::back_up(State& s, const Context& ctx, NodeId from, Index hint, Effects& effects) {
-    Progress& progress = s.memory.progress[from - 1];
-    if (progress.match_index == s.disk.log.last_index() &&
-        ctx.options.has(Bug::rejected_heartbeat_ignored)) {
+// If AppendEntries failed because the logs differ, the leader lowers the follower's nextIndex and
+// retries (5.3).
+void RaftLog::on_rejection(State& s, const Context& ctx, NodeId from, Index hint,
+                           Effects& effects) {
+    if (Bug::rejected_heartbeat_ignored(s, ctx, from)) {
         return;
     }
-    if (hint < progress.match_index && ctx.options.has(Bug::lost_disk_votes)) {
-        progress.match_index = 0;
-    }
+    Progress& progress = s.memory.progress[from - 1];
+    Bug::lost_disk_votes(ctx, progress, hint);
     const Index next = std::max(hint, progress.match_index) + 1;
-    const bool is_news = next < progress.next_index;
+    const bool is_lower = next < progress.next_index;
     progress.next_index = std::min(progress.next_index, next);
-    if (const Index covered = s.disk.snapshot_index; next <= covered) {
-        effects.note("sends its snapshot because node {} needs the compacted entry {}", from, next);
-        effects.send(from, InstallSnapshot{s.disk.current_term, s.disk.log.prefix(covered),
-                                           membership_at(s, covered)});
-    } else if (is_news) {
+    if (next <= s.disk.snapshot_index) {
+        send_snapshot(s, from, next, effects);
+    } else if (is_lower) {
         effects.note("goes back to entry {} for node {}", next, from);
         send_entries(s, ctx, from, effects);
     }
 }
 
-// A leader that is a quorum by itself cannot rely on a follower to show that its write is done.
+// The leader commits the highest index that a quorum has stored, but only if the entry there is
+// from its own term. Entries of older terms are committed along with that one (5.3, 5.4.2, Figure
+// 8).
+void RaftLog::advance_commit_index(State& s, const Context& ctx, Effects& effects) {
+    Index best = s.memory.commit_index;
+    for (const Progress& each : s.memory.progress) {
+        const Index index = each.match_index;
+        if (index <= best ||
+            (entry_id(s, index).term != s.disk.current_term && !Bug::commit_old_terms(ctx))) {
+            continue;
+        }
+        Nodes replicas;
+        for (NodeId node = 1; node <= ctx.members; ++node) {
+            if (s.memory.progress[node - 1].match_index >= index) {
+                replicas.insert(node);
+            }
+        }
+        best = is_quorum(s, ctx, replicas) ? index : best;
+    }
+    if (best > s.memory.commit_index) {
+        const Nodes before = followers(s, ctx);
+        commit(s, ctx, best, effects);
+        tell_removed_members(s, ctx, before, effects);
+    }
+}
+
+// Normally a follower's reply shows that the leader's own write is complete. A leader that is a
+// quorum by itself may get no reply, so it sets a timer that expires when the write is complete.
 void RaftLog::await_own_write(State& s, const Context& ctx, Effects& effects) {
     Nodes itself;
     itself.insert(ctx.self);
@@ -218,61 +273,31 @@ void RaftLog::await_own_write(State& s, const Context& ctx, Effects& effects) {
     }
 }
 
-// Only an entry of the leader's own term is committed by counting. Older ones follow (Figure 8).
-void RaftLog::count_replicas(State& s, const Context& ctx, Effects& effects) {
-    Index best = s.memory.commit_index;
-    for (const Progress& each : s.memory.progress) {
-        const Index index = each.match_index;
-        if (index <= best || (end_at(s, index).term != s.disk.current_term &&
-                              !ctx.options.has(Bug::commit_old_terms))) {
-            continue;
-        }
-        Nodes replicas;
-        for (NodeId node = 1; node <= ctx.members; ++node) {
-            if (s.memory.progress[node - 1].match_index >= index) {
-                replicas.insert(node);
-            }
-        }
-        best = is_quorum(s, ctx, replicas) ? index : best;
-    }
-    if (best == s.memory.commit_index) {
-        return;
-    }
-    Nodes removed = followers(s, ctx);
-    commit(s, ctx, best, effects);
-    followers(s, ctx).for_each([&](NodeId node) { removed.erase(node); });
-    removed.for_each([&](NodeId node) { send_entries(s, ctx, node, effects); });  // a last message
-}
+// --- Clients (section 8) -------------------------------------------------------------------------
 
-void RaftLog::commit(State& s, const Context& ctx, Index index, Effects& effects) {
-    if (index <= s.memory.commit_index) {
-        return;
-    }
-    effects.note("commits and applies the entries up to index {}", index);
-    answer(s, index, "answers that the value {} is applied as entry {}", effects);
-    s.memory.commit_index = index;
-    const Index settled = membership_at(s, index).index;
-    if (settled > s.disk.committed_configuration && !ctx.options.has(Bug::configuration_on_apply)) {
-        s.disk.committed_configuration = settled;
-        effects.persist();
-    }
-}
-
-// Clients wait for exactly the uncommitted values of the leader's term, so it needs no list of
-// them. The answers are notes in the trace, which python/electionlab/traces/client_history.py collects.
-void RaftLog::answer(const State& s, Index last, const char* text, Effects& effects) {
+// Answers the clients whose values are at indexes up to `last`. The leader needs no list of waiting
+// clients, because there is one for each uncommitted value of its own term. The answers are notes
+// in the trace, which python/electionlab/traces/client_history.py collects.
+void RaftLog::answer_clients(const State& s, Index last, const char* text, Effects& effects) {
     for (Index index = std::max<Index>(s.memory.commit_index, 0); leads(s) && index < last;) {
         ++index;
-        if (end_at(s, index).term == s.disk.current_term && s.disk.log.at(index).value) {
+        if (entry_id(s, index).term == s.disk.current_term && s.disk.log.at(index).value) {
             effects.note(text, *s.disk.log.at(index).value, index);
         }
     }
 }
 
-// The next leader may commit the open entries or overwrite them.
+// A leader may serve reads only after it has committed an entry of its own term, because only then
+// does it know all committed entries (8).
+bool RaftLog::may_read(const State& s, const Context& ctx) {
+    return has_committed_in_term(s) || Bug::read_before_noop(ctx);
+}
+
+// A leader that steps down tells its waiting clients that the outcome is unknown, because the next
+// leader may either commit or overwrite their entries.
 void RaftLog::on_deposed(State& s, Effects& effects) {
-    answer(s, s.disk.log.last_index(),
-           "answers that the value {} in entry {} may or may not commit", effects);
+    answer_clients(s, s.disk.log.last_index(),
+                   "answers that the value {} in entry {} may or may not commit", effects);
     if (!s.memory.change.members.empty()) {
         effects.note("answers that the change may or may not commit");
     }
@@ -282,17 +307,16 @@ void RaftLog::on_deposed(State& s, Effects& effects) {
     effects.cancel_timer(Timer::written);
 }
 
-// --- snapshots (section 7, Figure 13) ------------------------------------------------------------
+// --- Snapshots (section 7, Figure 13) ------------------------------------------------------------
 
+// A node replaces its applied entries with a snapshot, which includes their last configuration (7).
 void RaftLog::on(State& s, const Context& ctx, const TakeSnapshot&, Effects& effects) {
     const Index applied = std::min(s.memory.commit_index, s.disk.log.last_index());
     if (applied <= s.disk.snapshot_index) {
         return effects.note("takes no snapshot because it has applied nothing new");
     }
     Membership covered = membership_at(s, applied);
-    if (ctx.options.has(Bug::snapshot_forgets_members)) {
-        covered.members = membership_at(s, s.disk.snapshot_index).members;
-    }
+    Bug::snapshot_forgets_members(s, ctx, covered.members);
     Log<Membership> kept{covered};
     for (const Membership& each : s.disk.configurations) {
         if (each.index > applied) {
@@ -305,6 +329,16 @@ void RaftLog::on(State& s, const Context& ctx, const TakeSnapshot&, Effects& eff
     effects.note("replaces the entries up to index {} with a snapshot", applied);
 }
 
+// The leader sends its snapshot if a follower needs an entry that the snapshot has replaced (7).
+void RaftLog::send_snapshot(const State& s, NodeId to, Index needed, Effects& effects) {
+    const Index covered = s.disk.snapshot_index;
+    effects.note("sends its snapshot because node {} needs the compacted entry {}", to, needed);
+    effects.send(to, InstallSnapshot{s.disk.current_term, s.disk.log.prefix(covered),
+                                     membership_at(s, covered)});
+}
+
+// InstallSnapshot RPC (Figure 13): a follower keeps its log if the log already has the snapshot's
+// last entry. Otherwise it discards the whole log and installs the snapshot.
 void RaftLog::on(State& s, const Context& ctx, NodeId from, const InstallSnapshot& m,
                  Effects& effects) {
     if (!Election::accepts_leader(s, ctx, from, {m.term}, effects) || m.applied.empty()) {
@@ -312,15 +346,13 @@ void RaftLog::on(State& s, const Context& ctx, NodeId from, const InstallSnapsho
     }
     const Index last = m.applied.last_index();
     const bool is_prefix =
-        last <= s.memory.commit_index || end_at(s, last).term == m.applied.back().term;
-    if (is_prefix && !ctx.options.has(Bug::stale_snapshot_installed)) {
+        last <= s.memory.commit_index || entry_id(s, last).term == m.applied.back().term;
+    if (is_prefix && !Bug::stale_snapshot_installed(ctx)) {
         effects.note("keeps its log, which already has the snapshot's last entry {}", last);
     } else {
         effects.note("replaces its log with the snapshot up to index {}", last);
         Membership covered = m.configuration;
-        if (ctx.options.has(Bug::install_ignores_members)) {
-            covered.members = configuration(s);
-        }
+        Bug::install_ignores_members(s, ctx, covered.members);
         s.disk.log = m.applied;
         s.disk.snapshot_index = last;
         s.disk.configurations = {covered};

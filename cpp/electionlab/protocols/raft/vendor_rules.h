@@ -1,5 +1,5 @@
-// Rules that real systems have added to Raft's election. Only raft_rules.h includes this file.
-// docs/protocols/raft_variants.md names the report behind each of them.
+// Rules that real systems have added to Raft's election. The hooks in extension_rules.h call them.
+// docs/protocols/raft_variants.md names the source of each rule.
 #pragma once
 
 #include <algorithm>
@@ -8,102 +8,111 @@
 
 namespace electionlab {
 
-// --- a wait that grows after each failed election ------------------------------------------------
-
-// The first timeout only starts an election. Each further one means that an election has failed.
-// The count stops at the limit, so that the number of states stays finite.
 template <class P>
-void RaftElection<P>::count_timeout(State& s, const Context& ctx) {
-    if (grown_timer(s, ctx).max < ctx.options.variants.backoff_limit) {
-        ++s.memory.more.timeouts;
-    }
-}
+struct RaftVendorRules : RaftMessages {
+    using State = typename P::State;
+    using Context = typename P::Context;
+    using Message = typename P::Message;
+    using Effects = typename P::Effects;
+    using Timer = RaftTimer;
+    using Election = RaftElection<P>;
+    using Extensions = RaftExtensions<P>;
 
-template <class P>
-TimerSpec RaftElection<P>::grown_timer(const State& s, const Context& ctx) {
-    const Duration limit = ctx.options.variants.backoff_limit;
-    TimerSpec timer = ctx.options.election_timer();
-    for (int failed = 1; failed < s.memory.more.timeouts && timer.max < limit; ++failed) {
-        timer.max = std::min(timer.max * 2, limit);
-    }
-    return timer;
-}
+    // --- Backoff: the election timeout grows after each failed election --------------------------
 
-// --- a node with a higher priority takes over ----------------------------------------------------
+    // Counts an election timeout. The count stops once the backoff has reached its limit, so that
+    // the number of states stays finite.
+    EL_COLD static void count_timeout(State& s, const Context& ctx) {
+        if (timer_with_backoff(s, ctx).max < ctx.options.extensions.backoff_limit) {
+            ++s.memory.more.timeouts;
+        }
+    }
 
-// The follower has just answered, so it is alive. If it were behind, it could not win.
-template <class P>
-void RaftElection<P>::yield_to_better(State& s, const Context& ctx, NodeId follower,
-                                      Effects& effects) {
-    const RaftVariants& variants = ctx.options.variants;
-    if (s.memory.role == Role::leader && s.memory.more.transfer_to == no_node &&
-        variants.priority(follower) > variants.priority(ctx.self) &&
-        P::may_campaign(s, ctx, follower) && P::has_caught_up(s, ctx, follower)) {
-        effects.note("sees that node {} has a higher priority", follower);
-        on(s, ctx, TransferLeadership{follower}, effects);
+    // The first timeout only starts an election. Each further timeout means that an election has
+    // failed, and doubles the maximum of the election timeout.
+    EL_COLD static TimerSpec timer_with_backoff(const State& s, const Context& ctx) {
+        const Duration limit = ctx.options.extensions.backoff_limit;
+        TimerSpec timer = ctx.options.election_timer();
+        for (int failed = 1; failed < s.memory.more.timeouts && timer.max < limit; ++failed) {
+            timer.max = std::min(timer.max * 2, limit);
+        }
+        return timer;
     }
-}
 
-// --- a failure detector apart from Raft's heartbeats ---------------------------------------------
+    // --- Priority takeover: the leader hands over to a node with a higher priority ---------------
 
-// The detector runs on the heartbeat timer, whatever the node's role.
-template <class P>
-void RaftElection<P>::start_detector(const Context& ctx, Effects& effects) {
-    if (ctx.options.variants.failure_detector) {
-        effects.set_timer(Timer::heartbeat, TimerSpec::fixed(ctx.options.heartbeat_interval));
+    // The leader calls this when the follower has just replied, so the follower is alive. Its log
+    // must also have caught up, or it could not win the election.
+    static void transfer_to_higher_priority(State& s, const Context& ctx, NodeId follower,
+                                            Effects& effects) {
+        const RaftExtensionOptions& options = ctx.options.extensions;
+        if (s.memory.role == Role::leader && s.memory.more.transfer_to == no_node &&
+            options.priority(follower) > options.priority(ctx.self) &&
+            P::may_campaign(s, ctx, follower) && P::has_caught_up(s, ctx, follower)) {
+            effects.note("sees that node {} has a higher priority", follower);
+            Extensions::on(s, ctx, TransferLeadership{follower}, effects);
+        }
     }
-}
 
-// Only the answers to the detector's pings are simulated. They have term 0, which no leader has,
-// because the detector knows nothing about Raft.
-template <class P>
-void RaftElection<P>::show_alive(State& s, const Context& ctx, Effects& effects) {
-    effects.note("tells the failure detectors that its process is alive");
-    effects.broadcast(HeartbeatReply{0});
-    if (s.memory.role == Role::leader) {
-        return send_heartbeats(s, ctx, effects);
-    }
-    start_detector(ctx, effects);
-}
+    // --- A failure detector that is separate from Raft's heartbeats ------------------------------
 
-// A live process counts as a working leader or follower, although it may be neither.
-template <class P>
-void RaftElection<P>::heard_process(State& s, const Context& ctx, NodeId from, Effects& effects) {
-    if (from == s.memory.leader) {
-        effects.note("keeps following node {} because its process is alive", from);
-        follow(s, ctx, from, effects);
-    } else if (ctx.options.variants.check_quorum) {
-        heard_follower(s, ctx, from);
+    // The failure detector uses the heartbeat timer, whatever the node's role is.
+    static void start_detector(const Context& ctx, Effects& effects) {
+        if (ctx.options.extensions.failure_detector) {
+            effects.set_timer(Timer::heartbeat, TimerSpec::fixed(ctx.options.heartbeat_interval));
+        }
     }
-}
 
-// A leader that asks for votes has restarted or stepped down. Without this rule, its followers
-// would refuse every candidate for as long as its process lives.
-template <class P>
-void RaftElection<P>::doubt_leader(State& s, const Context& ctx, NodeId candidate) {
-    if (ctx.options.variants.failure_detector && candidate == s.memory.leader) {
-        s.memory.leader = no_node;
+    // The failure detector's pings are not simulated, only the replies to them. The detector knows
+    // nothing about Raft, so its replies carry term 0, which no leader ever has.
+    EL_COLD static void announce_alive(State& s, const Context& ctx, Effects& effects) {
+        effects.note("tells the failure detectors that its process is alive");
+        effects.broadcast(HeartbeatReply{0});
+        if (s.memory.role == Role::leader) {
+            return Election::send_heartbeats(s, ctx, effects);
+        }
+        start_detector(ctx, effects);
     }
-}
 
-// --- what waits for the disk ---------------------------------------------------------------------
+    // When the failure detector reports a live process, the node treats that process as a working
+    // leader or follower, although it may be neither.
+    static void on_process_alive(State& s, const Context& ctx, NodeId from, Effects& effects) {
+        if (from == s.memory.leader) {
+            effects.note("keeps following node {} because its process is alive", from);
+            Election::follow(s, ctx, from, effects);
+        } else if (ctx.options.extensions.check_quorum) {
+            Extensions::mark_active(s, ctx, from);
+        }
+    }
 
-template <class P>
-WriteRules RaftElection<P>::write_rules(const RaftVariants& variants) {
-    WriteRules rules;
-    if (!variants.vote_requests_wait_for_disk) {
-        rules.sent_before_write = WriteRules::kinds<Message, VoteRequest, TransferVoteRequest>();
+    // If a node's leader asks for votes, that leader has restarted or stepped down, so the node
+    // stops following it. Otherwise the failure detector would make the node refuse every candidate
+    // for as long as the old leader's process is alive.
+    static void forget_campaigning_leader(State& s, const Context& ctx, NodeId candidate) {
+        if (ctx.options.extensions.failure_detector && candidate == s.memory.leader) {
+            s.memory.leader = no_node;
+        }
     }
-    if (!variants.heartbeats_wait_for_disk) {
-        rules.sent_during_writes = P::heartbeat_kinds();
+
+    // --- Which messages and timers wait for a disk write -----------------------------------------
+
+    static WriteRules write_rules(const RaftExtensionOptions& options) {
+        WriteRules rules;
+        if (!options.vote_requests_wait_for_disk) {
+            rules.sent_before_write =
+                WriteRules::kinds<Message, VoteRequest, TransferVoteRequest>();
+        }
+        if (!options.heartbeats_wait_for_disk) {
+            rules.sent_during_writes = P::heartbeat_kinds();
+        }
+        if (options.failure_detector) {
+            rules.sent_during_writes |= WriteRules::kinds<Message, HeartbeatReply>();
+        }
+        if (options.election_timer_waits_for_disk) {
+            rules.timers_after_write = std::uint64_t{1} << static_cast<unsigned>(Timer::election);
+        }
+        return rules;
     }
-    if (variants.failure_detector) {
-        rules.sent_during_writes |= WriteRules::kinds<Message, HeartbeatReply>();
-    }
-    if (variants.election_timer_waits_for_disk) {
-        rules.timers_after_write = std::uint64_t{1} << static_cast<unsigned>(Timer::election);
-    }
-    return rules;
-}
+};
 
 }  // namespace electionlab

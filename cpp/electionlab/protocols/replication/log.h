@@ -19,7 +19,8 @@
 
 namespace electionlab {
 
-/// Indexes count from 1. A log can be a field of a state or a message, where it appears as a list.
+/// A log whose indexes start at 1. It can be a field of a state or a message, and is shown there as
+/// a list.
 template <class Entry>
 class Log {
  public:
@@ -80,7 +81,8 @@ class Log {
     friend bool operator==(const Log& a, const Log& b) {
         return a.size() == b.size() && a.starts_with(b);
     }
-    /// The last index at which holds(index) is true, or 0. It must be true for a prefix of the log.
+    /// Returns the last index for which holds(index) is true, or 0 if there is none. The predicate
+    /// must be true up to some index and false after it.
     template <class Holds>
     [[nodiscard]] std::int64_t last_where(const Holds& holds) const {
         const Link* l = last_.get();
@@ -118,7 +120,8 @@ class Log {
                 const Link* next = previous->shortcut;
                 if (next != nullptr && next->shortcut != nullptr &&
                     previous->index - next->index == next->index - next->shortcut->index) {
-                    shortcut = next->shortcut;  // joins two spans of equal length
+                    // The new shortcut covers two equal spans and this entry.
+                    shortcut = next->shortcut;
                 }
             }
             hash_into(digest, entry);

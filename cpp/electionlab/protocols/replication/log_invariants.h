@@ -1,10 +1,10 @@
-// The promises of a replicated log, written once for every protocol that has one. Four are from
-// Figure 3 of the Raft paper; its fifth, election safety, is checked in node/election_safety.h.
-// docs/protocols/logs.md explains them.
+// The invariants of a replicated log, shared by every protocol that has one. Four are from Figure 3
+// of the Raft paper. The fifth in that figure, election safety, is checked in
+// node/election_safety.h. docs/protocols/logs.md explains them all.
 //
 // A protocol P provides:
 //
-//     using Logs = LogPromises<P>;
+//     using Logs = LogInvariants<P>;
 //     static LogView<Entry> log(const State&);    also called for a node that is down
 //     Witness<Entry> witness;                     a field of its Memory, which no rule may touch
 //     P::properties()                             returns Logs::properties() and any of its own
@@ -24,31 +24,33 @@
 
 namespace electionlab {
 
-/// What the promises need to know about one node's log.
+/// The parts of one node's state that the log invariants read.
 template <class Entry, class Term = Epoch>
 struct LogView {
-    const Log<Entry>& entries;  ///< from index 1, including the entries that a snapshot covers
-    Term term{};                ///< the node's current term, ballot, view or epoch
+    const Log<Entry>& entries;  ///< All entries, including those that a snapshot covers.
+    Term term{};                ///< The node's current term, ballot, view or epoch.
     std::int64_t committed = 0;
     std::int64_t applied = committed;
-    std::int64_t compacted = 0;  ///< the last index that its snapshot covers
+    std::int64_t compacted = 0;  ///< The last index that the node's snapshot covers.
 };
 
-/// What an observer remembers about a node, even after a crash or the loss of its disk.
+/// Facts about a node's past that only the invariants read. They survive a crash and the loss of
+/// the node's disk.
 ///
-/// Everything here adds states to the checker's search. Every commit starts at a leader, so it is
-/// enough to record those of leaders. The flags are never set in a correct run.
+/// Every field here adds states to the checker's search, so the record is kept small. It holds only
+/// the commits of leaders, because every commit starts at a leader. The two flags are never set in
+/// a correct run.
 template <class Entry, class Term = Epoch>
 struct Witness {
-    Log<Entry> committed;    ///< the longest prefix that the node has committed as a leader
-    Term term{};             ///< the term in which it did so
-    bool overwrote = false;  ///< it removed or changed an entry while it was the leader
-    bool dropped = false;    ///< it removed or changed an entry that it knew to be committed
+    Log<Entry> committed;    ///< The longest prefix that the node has committed as a leader.
+    Term term{};             ///< The term in which the node committed that prefix.
+    bool overwrote = false;  ///< The node removed or changed an entry while it was the leader.
+    bool dropped = false;    ///< The node removed or changed an entry that it knew was committed.
     EL_FIELDS(Witness, committed, term, overwrote, dropped)
 };
 
 template <class P>
-class LogPromises {
+class LogInvariants {
  public:
     static std::vector<Property<P>> properties() {
         return {{"leader_append_only", leader_append_only},
@@ -58,7 +60,7 @@ class LogPromises {
                 {"no_committed_entry_lost", no_committed_entry_lost}};
     }
 
-    // --- called by the engine (node/protocol_of.h) ---
+    // --- Called by the engine (node/protocol_of.h) ---
 
     /// Runs a handler and records what it did to the log.
     template <class Context, class Handler>
@@ -66,7 +68,8 @@ class LogPromises {
         const auto before = P::log(s);
         const auto entries = before.entries;
         const bool led = !entries.empty() && P::view(s, ctx).leads();
-        auto witness = std::move(s.memory.witness);  // the handler may reset its whole memory
+        // The handler may reset the node's whole memory.
+        auto witness = std::move(s.memory.witness);
         handler();
         const auto now = P::log(s);
         const bool leads = !now.entries.empty() && P::view(s, ctx).leads();
@@ -74,8 +77,9 @@ class LogPromises {
         witness.overwrote |=
             same_term && !now.entries.starts_with(entries) && P::view(s, ctx).leads();
         witness.dropped |= !now.entries.starts_with(entries, before.committed);
-        // A leader may commit and step down in one event. A commit that contradicts the record
-        // does not replace it, so that the contradiction is reported.
+        // `same_term` covers a leader that commits and steps down in one event. A commit that
+        // contradicts the recorded prefix does not replace it, so that an invariant reports the
+        // contradiction.
         if ((leads || same_term) && now.committed > witness.committed.last_index() &&
             now.entries.starts_with(witness.committed)) {
             witness.committed = now.entries.prefix(now.committed);
@@ -89,8 +93,9 @@ class LogPromises {
         auto witness = std::move(s.memory.witness);
         s.memory = {};
         if (was_writing) {
-            // A leader that is a quorum by itself commits before its write is complete. Its
-            // messages wait for the write, so nobody has heard of that commit.
+            // A leader that is a quorum by itself commits before its write is complete. No other
+            // node has heard of that commit, because messages wait for the write. So the commit is
+            // removed from the record if the crash loses its entries.
             auto& committed = witness.committed;
             committed.truncate(committed.last_where(
                 [&](std::int64_t i) { return P::log(s).entries.starts_with(committed, i); }));
@@ -98,7 +103,7 @@ class LogPromises {
         s.memory.witness = std::move(witness);
     }
 
-    /// The log in the form that is common to all protocols.
+    /// Returns the node's log as a list of rows, in the same format for all protocols.
     static Value show(const State<P>& s) {
         const auto log = P::log(s);
         Value::List rows;
@@ -218,8 +223,9 @@ class LogPromises {
         }
     }
 
-    /// Whether holds(entries, count, term) is true both for the prefix that the node now regards
-    /// as committed and for the one on record. Each was committed in `term` or earlier.
+    /// Calls holds(entries, count, term) for the prefix that the node now regards as committed, and
+    /// for the prefix that it once committed as a leader. Returns whether both calls return true.
+    /// Each prefix was committed in `term` or earlier.
     static bool all_commits(const State<P>& s, const auto& holds) {
         const auto log = P::log(s);
         const auto& witness = s.memory.witness;

@@ -23,9 +23,10 @@ using RaftNode = Machine<R>;
 
 Instant at_ms(std::int64_t whole) { return Instant{} + ms(whole); }
 
-RaftNode member(NodeId self, NodeId count, const RaftVariants& variants, NodeId leader = no_node) {
+RaftNode member(NodeId self, NodeId count, const RaftExtensionOptions& extensions,
+                NodeId leader = no_node) {
     RaftOptions options;
-    options.variants = variants;
+    options.extensions = extensions;
     options.validate(count);
     RaftNode node(self, count, std::move(options));
     node.initial_leader = leader;
@@ -76,7 +77,7 @@ std::int64_t answered(const Story& s, NodeId node) {
 
 TEST_CASE("raft pre_vote: a node asks first, and raises its term only if a quorum would vote",
           "[raft][variants][9.6]") {
-    RaftVariants v;
+    RaftExtensionOptions v;
     v.pre_vote = true;
     RaftNode node = member(1, 5, v);
     node.expire(Timer::election);
@@ -102,7 +103,7 @@ TEST_CASE("raft pre_vote: a node asks first, and raises its term only if a quoru
 
 TEST_CASE("raft pre_vote: a yes from a newer term counts, a no makes the node adopt that term",
           "[raft][variants][9.6]") {
-    RaftVariants v;
+    RaftExtensionOptions v;
     v.pre_vote = true;
     RaftNode node = member(1, 3, v);
     node.expire(Timer::election);
@@ -120,7 +121,7 @@ TEST_CASE("raft pre_vote: a yes from a newer term counts, a no makes the node ad
 TEST_CASE(
     "raft pre_vote: would it vote? not while it hears a leader, and only as it would in truth",
     "[raft][variants][9.6]") {
-    RaftVariants v;
+    RaftExtensionOptions v;
     v.pre_vote = true;
     RaftNode node = member(2, 3, v, 1);  // has just heard node 1, in term 1
     const auto grants = [&](NodeId from, const R::PreVoteRequest& request) {
@@ -155,7 +156,7 @@ TEST_CASE(
 TEST_CASE("raft pre_vote: a leader, a vote or a newer term ends the asking",
           "[raft][variants][9.6]") {
     RaftOptions options;
-    options.variants.pre_vote = true;
+    options.extensions.pre_vote = true;
     options.retry_interval = ms(20);
     RaftNode asking(1, 3, options);
     asking.start();
@@ -195,7 +196,7 @@ TEST_CASE("raft pre_vote: a node that comes back does not unseat the leader", "[
 
 TEST_CASE("raft leader_stickiness: requests are ignored until the minimum timeout is over",
           "[raft][variants][4.2.3]") {
-    RaftVariants v;
+    RaftExtensionOptions v;
     v.leader_stickiness = true;
     RaftNode node = member(2, 3, v, 1);
     const auto ignored = [&] {
@@ -223,7 +224,7 @@ TEST_CASE("raft leader_stickiness: requests are ignored until the minimum timeou
 }
 
 TEST_CASE("raft leader_stickiness: a request of an old term is still refused", "[raft][variants]") {
-    RaftVariants v;
+    RaftExtensionOptions v;
     v.leader_stickiness = true;
     RaftNode node = member(2, 3, v, 1);
     node.receive(3, R::VoteRequest{0, {}});
@@ -237,7 +238,7 @@ TEST_CASE("raft leader_stickiness: a request of an old term is still refused", "
 TEST_CASE(
     "raft check_quorum: a leader steps down unless a quorum has answered since it last looked",
     "[raft][variants][6.2]") {
-    RaftVariants v;
+    RaftExtensionOptions v;
     v.check_quorum = true;
     SECTION("at the minimum election timeout") {
         CHECK(timer_of(member(1, 5, v, 1), Timer::election) == ms(150));
@@ -333,7 +334,7 @@ TEST_CASE("raft transfer: the target stands at once, past PreVote and stickiness
 }
 
 TEST_CASE("raft transfer: is given up after a quorum timeout", "[raft][variants][3.10]") {
-    RaftVariants v;
+    RaftExtensionOptions v;
     RaftNode leader = member(1, 3, v, 1);
     leader.command(R::TransferLeadership{2});
     REQUIRE(leader.sent<R::TimeoutNow>().size() == 1);
@@ -352,7 +353,7 @@ TEST_CASE("raft transfer: is given up after a quorum timeout", "[raft][variants]
 
 TEST_CASE("raft transfer: has one deadline, whatever is asked meanwhile, and can be cancelled",
           "[raft][variants][3.10]") {
-    RaftVariants v;
+    RaftExtensionOptions v;
     v.check_quorum = true;
     RaftNode leader = member(1, 5, v, 1);
     leader.command(R::TransferLeadership{2});
@@ -378,7 +379,7 @@ TEST_CASE("raft transfer: has one deadline, whatever is asked meanwhile, and can
 
 TEST_CASE("raft transfer: not to oneself, to nobody, or to who may not stand; not by a follower",
           "[raft][variants][3.10]") {
-    RaftVariants v;
+    RaftExtensionOptions v;
     v.non_voters = {3};
     v.witnesses = {4};
     RaftNode leader = member(1, 5, v, 1);
@@ -451,7 +452,7 @@ TEST_CASE("raft reads: who leads no longer answers none", "[raft][variants][6.4]
 
 TEST_CASE("raft lease: lasts timeout (1-r)/(1+r) from the sending of the round",
           "[raft][variants][6.4.1]") {
-    RaftVariants v;
+    RaftExtensionOptions v;
     v.reads = ReadPolicy::lease;
     v.clock_drift_bound_ppm = 100'000;
     RaftNode leader = member(1, 3, v, 1);
@@ -470,14 +471,14 @@ TEST_CASE("raft lease: lasts timeout (1-r)/(1+r) from the sending of the round",
     leader.command(R::Read{});
     CHECK(leader.state.memory.more.reads.answered == 1);
     CHECK(leader.state.memory.more.reads.waiting + leader.state.memory.more.reads.queued == 1);
-    CHECK(RaftVariants{}.lease(longest_duration) == longest_duration);
+    CHECK(RaftExtensionOptions{}.lease(longest_duration) == longest_duration);
     v.clock_drift_bound_ppm = 999'999;
     CHECK(v.lease(longest_duration).ns == longest_duration.ns / 1'999'999);
 }
 
 TEST_CASE("raft lease: is gone once another was told to stand, for the whole term",
           "[raft][variants][6.4.1]") {
-    RaftVariants v;
+    RaftExtensionOptions v;
     v.reads = ReadPolicy::lease;
     RaftNode leader = member(1, 3, v, 1);
     leader.expire(Timer::heartbeat);
@@ -494,7 +495,7 @@ TEST_CASE("raft lease: is gone once another was told to stand, for the whole ter
 
 TEST_CASE("raft lease: a node that restarts withholds its vote, for it may have promised silence",
           "[raft][variants][6.4.1]") {
-    RaftVariants v;
+    RaftExtensionOptions v;
     v.reads = ReadPolicy::lease;
     RaftNode node = member(2, 3, v, 1);
     node.clock = at_ms(1000);
@@ -508,7 +509,7 @@ TEST_CASE("raft lease: a node that restarts withholds its vote, for it may have 
 }
 
 TEST_CASE("raft lease: a newer term does not end the silence", "[raft][variants][6.4.1]") {
-    RaftVariants v;
+    RaftExtensionOptions v;
     v.reads = ReadPolicy::lease;
     RaftNode node = member(2, 3, v, 1);
     node.receive(3, R::PreVoteReply{5, 9, false});  // whatever brings the news
@@ -626,7 +627,7 @@ TEST_CASE("raft lease: random drift within the bound never gives a stale read",
 
 TEST_CASE("raft priorities: the target sinks from timeout to timeout, and a leader restores it",
           "[raft][variants][priorities]") {
-    RaftVariants v;
+    RaftExtensionOptions v;
     v.priorities = {100, 100, 80, 80, 50};
     RaftNode node = member(3, 5, v);
     const auto& target = node.state.memory.more.target_priority;
@@ -686,7 +687,7 @@ TEST_CASE("raft priorities: the highest live one leads nearly always, and somebo
 
 TEST_CASE("raft non_voters: follow, neither vote nor stand, and count in no quorum",
           "[raft][variants][4.2.1]") {
-    RaftVariants v;
+    RaftExtensionOptions v;
     v.non_voters = {4, 5};
     RaftNode learner = member(4, 5, v);
     CHECK_FALSE(learner.sets(Timer::election));
@@ -710,7 +711,7 @@ TEST_CASE("raft non_voters: follow, neither vote nor stand, and count in no quor
 }
 
 TEST_CASE("raft witnesses: vote but never stand", "[raft][variants]") {
-    RaftVariants v;
+    RaftExtensionOptions v;
     v.witnesses = {3};
     RaftNode witness = member(3, 3, v);
     CHECK_FALSE(witness.sets(Timer::election));
