@@ -1,13 +1,13 @@
 #!/usr/bin/env python3
-"""Breaks rules of the protocols on purpose, one at a time, and looks whether their tests notice.
+"""Breaks the protocols' rules on purpose, one at a time, and checks that their tests notice.
 
-    tests/mutants/run.py                 all mutants; prints the table of docs/validation/mutants.md
-    tests/mutants/run.py raft paxos      those of some protocols
-    tests/mutants/run.py --short         a dozen of them, in about a minute
+    tests/mutants/run.py               all mutants; prints the table of docs/validation/mutants.md
+    tests/mutants/run.py raft paxos    the mutants of some protocols
+    tests/mutants/run.py --short       a dozen mutants, in about a minute
 
-tests/mutants/<protocol>.txt holds the mutants; docs/validation/mutants.md says how to read and write them. All
-mutants of a protocol are compiled at once, each behind a switch that the environment sets, so that
-each costs only a run of the protocol's own C++ tests, up to the first that fails.
+tests/mutants/<protocol>.txt holds the mutants, and docs/validation/mutants.md explains the format.
+All mutants of a protocol are compiled into one program, and an environment variable selects one.
+So each mutant costs only one run of the protocol's C++ tests, which stops at the first failure.
 """
 
 from __future__ import annotations
@@ -20,6 +20,7 @@ import os
 import re
 import resource
 import shlex
+import shutil
 import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
@@ -29,14 +30,31 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 LISTS = ROOT / "tests" / "mutants"
 SOURCES = ROOT / "cpp" / "electionlab" / "protocols"
-SHORT = {"bully": 4, "lease": 4, "multi_paxos": 4}  # how many of each
-OTHERS = {"lease": "~[etcd_recipe]~[kubernetes_lease]"}  # they hold leases as well, and have its tag
-MAX_SECONDS, MAX_MEMORY = 30, 4 << 30  # of one run: a mutant may send messages without end
+# Raft's folder holds two protocols, and most of its files are not named after either.
+RAFT_SOURCES = {
+    "raft": (
+        "election.cpp",
+        "extensions.cpp",
+        "election_rules.h",
+        "extension_rules.h",
+        "vendor_rules.h",
+    ),
+    "raft_log": (
+        "raft_log.cpp",
+        "raft_log_options.cpp",
+        "replication_rules.h",
+        "membership_rules.h",
+    ),
+}
+SHORT = {"bully": 4, "lease": 4, "multi_paxos": 4}  # how many mutants of each --short tries
+# The tests of these two protocols also have the tag [lease], so they must be excluded.
+OTHERS = {"lease": "~[etcd_recipe]~[kubernetes_lease]"}
+MAX_SECONDS, MAX_MEMORY = 30, 4 << 30  # Limits per run, since a mutant may send messages forever.
 
 
 @dataclass
 class Mutant:
-    """One wrong rule: what a piece of source becomes, and what came of it."""
+    """One broken rule: the change to the source, and the result of running the tests on it."""
 
     protocol: str
     number: int
@@ -49,11 +67,11 @@ class Mutant:
     start: int = 0
     end: int = 0
     killed_by: str = ""  # "rule" or "golden"; empty: it survives
-    test: str = ""  # the one that failed
+    test: str = ""  # the test that failed
 
 
 def every_protocol() -> list[str]:
-    """All that have mutants."""
+    """The names of all protocols that have mutants."""
     return sorted(path.stem for path in LISTS.glob("*.txt"))
 
 
@@ -75,14 +93,13 @@ def read(protocol: str) -> list[Mutant]:
 
 
 def _sources_of(protocol: str) -> list[Path]:
-    """Its own file, and the rules that share its name, such as raft_variants_rules.h."""
-    names = (f"{protocol}.cpp", f"{protocol}_*.cpp", f"{protocol}_*rules.h")
-    paths = [path for name in names for path in sorted(SOURCES.glob(name))]
-    return [path for path in paths if protocol != "raft" or not path.name.startswith("raft_log")]
+    """The files that hold a protocol's rules, such as zab.cpp and zab_log.cpp."""
+    names = RAFT_SOURCES.get(protocol, (f"{protocol}.cpp", f"{protocol}_*.cpp"))
+    return [path for name in names for path in sorted(SOURCES.glob(f"*/{name}"))]
 
 
 def _find(mutant: Mutant, sources: dict[str, str]) -> None:
-    """Its place: the first such piece after the anchor, or the only one."""
+    """Locates the code to replace, which is the first match after the anchor or the only match."""
     once = mutant.anchor or mutant.old
     places = [(name, hit) for name in sources for hit in _pattern(once).finditer(sources[name])]
     where = f"tests/mutants/{mutant.protocol}.txt: '{mutant.title}'"
@@ -96,14 +113,14 @@ def _find(mutant: Mutant, sources: dict[str, str]) -> None:
 
 
 def _pattern(source: str) -> re.Pattern[str]:
-    """The source with any white space between its words and signs."""
+    """A pattern that matches this code with any whitespace between its tokens."""
     parts = [re.escape(part) for part in re.findall(r"\w+|\S", source)]
     ends = r"\b" if re.search(r"\w$", source) else ""
     return re.compile(r"(?<![\w.])" + r"\s*".join(parts) + ends)
 
 
 def switched(text: str, mutants: list[Mutant], protocol: str) -> str:
-    """A source with a switch at the place of each of these mutants."""
+    """Rewrites a source so that an environment variable can switch on each of these mutants."""
     switch = (
         f"#ifndef MUTANT_{protocol}\n#define MUTANT_{protocol}\n"
         f"#include <cstdlib>\ninline const int mutant_{protocol} = [] {{\n"
@@ -136,7 +153,7 @@ def _switched(text: str, start: int, end: int, mutants: list[Mutant]) -> str:
 
 
 def build(tree: Path, protocols: dict[str, list[Mutant]], jobs: int) -> Path:
-    """The C++ tests of the protocols, linked with sources that have all their mutants."""
+    """Builds the protocols' C++ tests, linked with sources that contain all their mutants."""
     if not (tree / "build.ninja").exists():
         _configure(tree)
     cache = (tree / "CMakeCache.txt").read_text(encoding="utf-8")
@@ -145,7 +162,7 @@ def build(tree: Path, protocols: dict[str, list[Mutant]], jobs: int) -> Path:
     link = _run([*ninja, "-t", "commands", "core_tests"]).splitlines()[-1]
     parts = shlex.split(link.removeprefix(": && ").removesuffix(" && :"))
     parts = [part for part in parts if not _is_test_of_others(part, protocols)]
-    # Tests run in the order in which their files are linked: those of thousands of crashes last.
+    # Tests run in link order, so the slow tests that simulate thousands of crashes go last.
     objects = sorted(
         (part for part in parts if part.endswith(".o")),
         key=lambda part: "leader_crash_test" in part,
@@ -173,6 +190,8 @@ def build(tree: Path, protocols: dict[str, list[Mutant]], jobs: int) -> Path:
             _run([*compiler, "-o", str(made), "-c", str(copy)], tree)
         return str(made)
 
+    # A header copied by an earlier run would hide the current one.
+    shutil.rmtree(tree / "mutants" / "electionlab", ignore_errors=True)
     all_sources = [(name, source) for name in protocols for source in _sources_of(name)]
     for name, header in all_sources:
         if header.suffix == ".h":
@@ -183,7 +202,7 @@ def build(tree: Path, protocols: dict[str, list[Mutant]], jobs: int) -> Path:
     all_sources = [(name, source) for name, source in all_sources if source.suffix == ".cpp"]
     with ThreadPoolExecutor(jobs) as pool:
         mutated = list(pool.map(lambda pair: compile_with(*pair), all_sources))
-    # The linker takes the first definition that it finds: that of a mutated source.
+    # The linker takes the first definition that it finds, so the mutated objects go first.
     binary = tree / "core_mutants"
     parts[parts.index("-o") + 1] = str(binary)
     _run(
@@ -208,14 +227,14 @@ def _compiler(tree: Path) -> list[str]:
         for entry in entries
         if re.search(r" -o CMakeFiles/electionlab\.dir/\S+\.o ", entry["command"])
     )
-    # Rules in a header are taken from the copy, which has their mutants.
+    # The mutated copies of headers must come first on the include path.
     compiler = [*shlex.split(engine.partition(" -o ")[0]), "-w"]
     compiler.insert(1, f"-I{tree / 'mutants'}")
     return compiler
 
 
 def _is_test_of_others(part: str, protocols: dict[str, list[Mutant]]) -> bool:
-    """Whether an object on the linker's command line has tests, and none of these protocols."""
+    """Whether a linker argument is a test object that belongs to none of these protocols."""
     own = (*protocols, "leader_crash")
     name = Path(part).name
     return name.endswith("_test.cpp.o") and not ("/protocols/" in part and name.startswith(own))
@@ -235,7 +254,7 @@ def _limit() -> None:
 
 @functools.cache
 def failure(binary: Path, tests: str, mutant: tuple[str, int] | None = None) -> str:
-    """The first of these tests that fails with that mutant, or without any; empty: all pass."""
+    """The name of the first test that fails with the given mutant, or "" if all tests pass."""
     switch = {f"ELECTIONLAB_MUTANT_{mutant[0]}": str(mutant[1])} if mutant else {}
     done = subprocess.run(
         [str(binary), tests, "--abort", "--reporter", "xml"],
@@ -279,7 +298,7 @@ def main() -> int:
     parser.add_argument("protocols", nargs="*", help="default: all of tests/mutants")
     parser.add_argument("--short", action="store_true", help="a dozen mutants")
     parser.add_argument("--tree", type=Path, default=ROOT / "build/mutants", help="build folder")
-    parser.add_argument("--jobs", type=int, default=os.cpu_count(), help="at the same time")
+    parser.add_argument("--jobs", type=int, default=os.cpu_count(), help="parallel processes")
     given = parser.parse_args()
     names = given.protocols or (SHORT if given.short else every_protocol())
     protocols = {name: read(name) for name in names}

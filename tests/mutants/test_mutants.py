@@ -1,4 +1,4 @@
-"""tests/mutants/run.py and its lists: each mutant has its place in the sources, as they are today."""
+"""Tests of run.py, and that every listed mutant still matches the current sources."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ _spec = importlib.util.spec_from_file_location("mutants", ROOT / "tests/mutants/
 assert _spec is not None
 assert _spec.loader is not None
 mutants = importlib.util.module_from_spec(_spec)
-sys.modules["mutants"] = mutants  # dataclasses look there
+sys.modules["mutants"] = mutants  # The dataclass decorator looks the module up there.
 _spec.loader.exec_module(mutants)
 
 
@@ -24,10 +24,10 @@ def test_every_protocol_has_mutants() -> None:
 
 
 @pytest.mark.parametrize("protocol", mutants.every_protocol())
-def test_each_mutant_changes_a_place_of_its_own(protocol: str) -> None:
+def test_each_mutant_matches_and_changes_the_source(protocol: str) -> None:
     found = mutants.read(protocol)
     assert len({m.title for m in found}) == len(found)
-    sources = {path.name: path.read_text() for path in mutants.SOURCES.glob("*.*")}
+    sources = {path.name: path.read_text() for path in mutants.SOURCES.glob("*/*.*")}
     for m in found:
         old = sources[m.file][m.start : m.end]
         assert old.split() != m.new.split()
@@ -36,7 +36,7 @@ def test_each_mutant_changes_a_place_of_its_own(protocol: str) -> None:
         assert old in made
 
 
-def test_the_table_of_the_docs_counts_the_mutants_of_today() -> None:
+def test_the_table_in_the_docs_counts_the_current_mutants() -> None:
     text = (ROOT / "docs/validation/mutants.md").read_text()
     rows = {name: int(count) for name, count in re.findall(r"^\| (\w+) \| (\d+) \|", text, re.M)}
     total = rows.pop("all")
