@@ -1,4 +1,5 @@
-// What real systems have added to Raft's election, with and without a replicated log.
+// Tests of the rules that real systems have added to Raft's election (vendor_rules.h), with and
+// without a replicated log.
 #include <algorithm>
 
 #include "catch_shim.h"
@@ -8,8 +9,8 @@ using namespace story;
 
 namespace {
 
-// Three nodes with 5 ms between them. Node 1 leads.
-Story led(const char* protocol, const Value& options, const Value& config = Dict{}) {
+// A cluster of three nodes with a one-way delay of 5 ms, in which node 1 leads.
+Story with_leader(const char* protocol, const Value& options, const Value& config = Dict{}) {
     Story s(protocol, 3, options,
             merged(Dict{{"network", network(5)}, {"initial_leader", 1}}, config));
     s.until(100);
@@ -27,64 +28,69 @@ void propose(Story& s) {
                {"fields", Dict{{"value", 7}}}});
 }
 
-Duration wait_of(const Story& s, NodeId node) { return {s.due_ns(node, "election") - s->now().ns}; }
+Duration time_to_election(const Story& s, NodeId node) {
+    return {s.due_ns(node, "election") - s->now().ns};
+}
 
 }  // namespace
 
 TEST_CASE("raft: the timeout doubles after each failed election, up to the limit", "[raft]") {
     const char* protocol = GENERATE(as<const char*>{}, "raft", "raft_log");
-    Story s =
-        led(protocol,
-            Dict{{"election_timeout_ms", 200}, {"backoff_limit_ms", 1000}, {"pre_vote", true}});
+    Story s = with_leader(
+        protocol,
+        Dict{{"election_timeout_ms", 200}, {"backoff_limit_ms", 1000}, {"pre_vote", true}});
     Duration longest[5];
     for (int round = 0; round < 30; ++round) {
         for (Duration& wait : longest) {
             s.fire(3, "election");
-            wait = std::max(wait, wait_of(s, 3));
+            wait = std::max(wait, time_to_election(s, 3));
         }
         CHECK(s.whole(3, "memory.more.timeouts") == 4);
-        s.for_ms(50);  // a heartbeat ends the backoff
+        s.for_ms(50);  // The next heartbeat resets the backoff.
     }
-    for (int i = 0; const int most : {200, 400, 800, 1000, 1000}) {
-        CHECK(longest[i] <= ms(most));
-        CHECK(longest[i++] > ms(most * 8 / 10));
+    for (int i = 0; const int limit : {200, 400, 800, 1000, 1000}) {
+        CHECK(longest[i] <= ms(limit));
+        CHECK(longest[i++] > ms(limit * 8 / 10));
     }
 }
 
 TEST_CASE("raft: winning an election ends the backoff", "[raft]") {
-    Story s = led("raft", Dict{{"backoff_limit_ms", 1000}});
+    Story s = with_leader("raft", Dict{{"backoff_limit_ms", 1000}});
     s.fire(3, "election");
     s.for_ms(20);
     CHECK(s.all_follow(3));
     CHECK(s.whole(3, "memory.more.timeouts") == 0);
 }
 
-TEST_CASE("raft: a higher priority takes over, but an equal one does not", "[raft]") {
+TEST_CASE("raft: a node of higher priority takes over, but one of equal priority does not",
+          "[raft]") {
     const char* protocol = GENERATE(as<const char*>{}, "raft", "raft_log");
     const bool takeover = GENERATE(false, true);
-    Story s = led(protocol, Dict{{"priorities", List{1, 5, 5}}, {"priority_takeover", takeover}});
+    Story s =
+        with_leader(protocol, Dict{{"priorities", List{1, 5, 5}}, {"priority_takeover", takeover}});
     s.until(1000);
     CHECK(s.all_follow(takeover ? 2 : 1));
     CHECK(s.sent("TimeoutNow") == (takeover ? 1 : 0));
 }
 
-TEST_CASE("raft: a higher priority does not take over while its log is behind", "[raft]") {
+TEST_CASE("raft: a node of higher priority does not take over while its log is behind", "[raft]") {
     const Dict takeover{{"priorities", List{1, 1, 5}}, {"priority_takeover", true}};
     const Story fixed =
-        led("raft", merged(takeover, Dict{{"logs", groups({{1, 5}, {1, 5}, {1, 4}})}}));
+        with_leader("raft", merged(takeover, Dict{{"logs", groups({{1, 5}, {1, 5}, {1, 4}})}}));
     CHECK(fixed.sent("TimeoutNow") == 0);
 
     const List log(30, 1);
-    Story s = led("raft_log",
-                  merged(takeover, Dict{{"logs", List{log, log, List{}}}, {"max_entries", 1}}));
-    CHECK(s.whole(1, "memory.more.transfer_to") == 0);  // so clients are still served
+    Story s = with_leader(
+        "raft_log", merged(takeover, Dict{{"logs", List{log, log, List{}}}, {"max_entries", 1}}));
+    // No transfer has started, so the leader still serves clients.
+    CHECK(s.whole(1, "memory.more.transfer_to") == 0);
     s.until(1000);
     CHECK(s.all_follow(3));
 }
 
-TEST_CASE("raft: the failure detector stands in for heartbeats and their answers", "[raft]") {
+TEST_CASE("raft: the failure detector makes up for lost heartbeats and replies", "[raft]") {
     const char* protocol = GENERATE(as<const char*>{}, "raft", "raft_log");
-    Story s = led(protocol, Dict{{"failure_detector", true}, {"check_quorum", true}});
+    Story s = with_leader(protocol, Dict{{"failure_detector", true}, {"check_quorum", true}});
     while (s.now_ms() < 1000) {
         for (const char* kind : {"Heartbeat", "AppendEntries"}) {
             for (const PendingEvent& heartbeat : s.in_flight(kind)) {
@@ -100,7 +106,7 @@ TEST_CASE("raft: the failure detector stands in for heartbeats and their answers
 }
 
 TEST_CASE("raft: the failure detector runs in every role, and during writes", "[raft]") {
-    Story s = led("raft", Dict{{"failure_detector", true}});
+    Story s = with_leader("raft", Dict{{"failure_detector", true}});
     s.crash(3);
     s.restart(3);
     s.fire(2, "election");
@@ -108,22 +114,25 @@ TEST_CASE("raft: the failure detector runs in every role, and during writes", "[
     s.until(320);
     const std::int64_t before = s.delivered("HeartbeatReply");
     s.for_ms(50);
-    CHECK(s.delivered("HeartbeatReply") - before == 6 + 2);  // of the detectors, and of followers
+    // The failure detectors send six of these replies, and the two followers send one each.
+    CHECK(s.delivered("HeartbeatReply") - before == 6 + 2);
 }
 
 TEST_CASE("raft: the failure detector does not hide that the leader has restarted", "[raft]") {
     const char* protocol = GENERATE(as<const char*>{}, "raft", "raft_log");
     const char* guard = GENERATE(as<const char*>{}, "pre_vote", "leader_stickiness");
-    Story s = led(protocol, Dict{{"failure_detector", true}, {guard, true}});
+    Story s = with_leader(protocol, Dict{{"failure_detector", true}, {guard, true}});
     s.crash(1);
     s.restart(1);
     CHECK(s.until_agreement(3000));
 }
 
-TEST_CASE("raft: a hung disk costs the leadership only if heartbeats wait for it", "[raft]") {
+TEST_CASE("raft: a leader with a hung disk is replaced only if heartbeats wait for the disk",
+          "[raft]") {
     const bool wait = GENERATE(true, false);
-    Story s = led("raft_log", Dict{{"heartbeats_wait_for_disk", wait}, {"check_quorum", true}},
-                  Dict{{"network", network(5, Dict{{"fifo", GENERATE(false, true)}})}});
+    Story s =
+        with_leader("raft_log", Dict{{"heartbeats_wait_for_disk", wait}, {"check_quorum", true}},
+                    Dict{{"network", network(5, Dict{{"fifo", GENERATE(false, true)}})}});
     set_disk(s, 1, 1e6);
     propose(s);
     s.until(1500);
@@ -133,7 +142,7 @@ TEST_CASE("raft: a hung disk costs the leadership only if heartbeats wait for it
 
 TEST_CASE("raft: a follower can answer heartbeats, but not vote, while it writes", "[raft]") {
     const bool wait = GENERATE(true, false);
-    Story s = led("raft", Dict{{"heartbeats_wait_for_disk", wait}});
+    Story s = with_leader("raft", Dict{{"heartbeats_wait_for_disk", wait}});
     s.until(120);
     const std::int64_t before = s.delivered("HeartbeatReply");
     set_disk(s, 3, 1e6);
@@ -143,12 +152,13 @@ TEST_CASE("raft: a follower can answer heartbeats, but not vote, while it writes
     CHECK(s.delivered("HeartbeatReply") - before == (wait ? 1 : 2));
 }
 
-TEST_CASE("raft: early vote requests save time, but nobody leads before its write", "[raft]") {
+TEST_CASE("raft: early vote requests save time, but a candidate cannot lead before its write ends",
+          "[raft]") {
     const char* protocol = GENERATE(as<const char*>{}, "raft", "raft_log");
     const char* mode = GENERATE(as<const char*>{}, "blocking", "pipelined");
     const bool wait = GENERATE(true, false);
-    Story s =
-        led(protocol, Dict{{"vote_requests_wait_for_disk", wait}}, Dict{{"write_mode", mode}});
+    Story s = with_leader(protocol, Dict{{"vote_requests_wait_for_disk", wait}},
+                          Dict{{"write_mode", mode}});
     s.crash(1);
     set_disk(s, 2, 40);
     s.fire(2, "election");
@@ -156,19 +166,19 @@ TEST_CASE("raft: early vote requests save time, but nobody leads before its writ
     CHECK(s.now_ms() == (wait ? 150 : 140));
 }
 
-TEST_CASE("raft: the election timer starts before or after the vote is written", "[raft]") {
+TEST_CASE("raft: an option delays the election timer until the vote is written", "[raft]") {
     const char* protocol = GENERATE(as<const char*>{}, "raft", "raft_log");
     const bool wait = GENERATE(true, false);
-    Story s =
-        led(protocol, Dict{{"election_timer_waits_for_disk", wait}, {"election_timeout_ms", 200}});
+    Story s = with_leader(
+        protocol, Dict{{"election_timer_waits_for_disk", wait}, {"election_timeout_ms", 200}});
     set_disk(s, 3, 40);
     s.fire(2, "election");
     s.for_ms(5);
-    CHECK(wait_of(s, 3) == ms(wait ? 240 : 200));
+    CHECK(time_to_election(s, 3) == ms(wait ? 240 : 200));
 }
 
-TEST_CASE("raft: a node stops asking when PreVote is switched off", "[raft]") {
-    Story s = led("raft", Dict{}, Dict{{"options", Dict{{"3", Dict{{"pre_vote", true}}}}}});
+TEST_CASE("raft: a pre-candidate gives up when PreVote is switched off", "[raft]") {
+    Story s = with_leader("raft", Dict{}, Dict{{"options", Dict{{"3", Dict{{"pre_vote", true}}}}}});
     s.fire(3, "election");
     s.act(Dict{{"action", "set_options"}, {"node", 3}, {"options", Dict{{"pre_vote", false}}}});
     s.until(500);
@@ -177,15 +187,15 @@ TEST_CASE("raft: a node stops asking when PreVote is switched off", "[raft]") {
 
 TEST_CASE("raft: a node grants PreVotes only to the versions that it accepts", "[raft_log]") {
     const int version = GENERATE(1, 2);
-    Story s =
-        led("raft_log", Dict{{"pre_vote", true}, {"version", 1}, {"accepted_versions", List{2, 3}}},
-            Dict{{"options", Dict{{"3", Dict{{"version", version}}}}}});
+    Story s = with_leader(
+        "raft_log", Dict{{"pre_vote", true}, {"version", 1}, {"accepted_versions", List{2, 3}}},
+        Dict{{"options", Dict{{"3", Dict{{"version", version}}}}}});
     s.crash(1);
     s.until(1500);
     CHECK(s.leader() == (version == 2 ? 3 : no_node));
 }
 
-TEST_CASE("raft: options that cannot work are refused", "[raft]") {
+TEST_CASE("raft: options that cannot work together are rejected", "[raft]") {
     const auto make = [](const char* name, const Value& value) {
         return Story("raft_log", 3, Dict{{name, value}});
     };

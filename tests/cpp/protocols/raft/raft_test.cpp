@@ -42,9 +42,9 @@ TEST_CASE("raft: a node grants at most one vote per term", "[raft][safety][5.2]"
     node.receive(3, Request{1, {}});
     CHECK(only_reply(node, 3, 1, false));
     CHECK(node.state.disk.voted_for == 2);
-    node.receive(2, Request{1, {}});  // the same candidate again: its answer was lost
+    node.receive(2, Request{1, {}});  // The candidate retries because the reply was lost.
     CHECK(only_reply(node, 2, 1, true));
-    node.receive(3, Request{2, {}});  // a new term is a new vote
+    node.receive(3, Request{2, {}});  // In a new term, the node may vote again.
     CHECK(only_reply(node, 3, 2, true));
     CHECK(node.state.disk.voted_for == 3);
 }
@@ -54,13 +54,13 @@ TEST_CASE("raft: a vote is made durable before it is answered", "[raft][safety][
     node.receive(2, Request{1, {}});
     CHECK(node.effects.persists());
     node.receive(2, Request{1, {}});
-    CHECK_FALSE(node.effects.persists());  // it is durable already
+    CHECK_FALSE(node.effects.persists());  // The vote is already on the disk.
     node.expire(R::Timer::election);
-    CHECK(node.effects.persists());  // the vote for itself
+    CHECK(node.effects.persists());  // A candidate writes its vote for itself.
     CHECK(node.state.disk.voted_for == 1);
     node.receive(2, R::HeartbeatReply{3});
     node.receive(3, Request{3, {}});
-    CHECK(node.effects.persists());  // also in a term that was written before
+    CHECK(node.effects.persists());  // The vote is written even if the term already was.
 }
 
 TEST_CASE("raft: after a crash a node still knows its term and its vote", "[raft][safety][5.1]") {
@@ -72,29 +72,32 @@ TEST_CASE("raft: after a crash a node still knows its term and its vote", "[raft
     CHECK(only_reply(node, 3, 4, false));
 }
 
-TEST_CASE("raft: only a granted vote starts the election timer anew", "[raft][liveness][5.2]") {
+TEST_CASE("raft: only a granted vote restarts the election timer", "[raft][liveness][5.2]") {
     RaftNode node = member(1);
     node.receive(2, Request{1, {}});
     CHECK(node.sets(R::Timer::election));
-    node.receive(3, Request{1, {}});  // refused: voted already
+    node.receive(3, Request{1, {}});  // This is refused, because the node has already voted.
     CHECK_FALSE(node.sets(R::Timer::election));
     node.state.disk.last_log = {1, 5};
-    node.receive(3, Request{2, {1, 4}});  // refused: its log is behind; the newer term is adopted
+    // The node adopts the newer term, but refuses its vote because the candidate's log is behind.
+    node.receive(3, Request{2, {1, 4}});
     CHECK(only_reply(node, 3, 2, false));
     CHECK_FALSE(node.sets(R::Timer::election));
-    node.receive(3, Request{1, {9, 9}});  // refused: an old term
+    node.receive(3, Request{1, {9, 9}});  // This is refused, because its term is stale.
     CHECK_FALSE(node.sets(R::Timer::election));
     CHECK_FALSE(node.cancels(R::Timer::election));
 }
 
-TEST_CASE("raft: a log is as up-to-date by last term first, then by index",
+TEST_CASE("raft: logs are compared by last term first, and then by index",
           "[raft][safety][5.4.1]") {
     struct Case {
         LogEnd candidate, voter;
         bool granted;
     };
-    const Case c = GENERATE(values<Case>({{{2, 1}, {1, 100}, true},   // short, but of a later term
-                                          {{1, 100}, {2, 1}, false},  // long, but of an older term
+    // A short log with a newer term wins.
+    const Case c = GENERATE(values<Case>({{{2, 1}, {1, 100}, true},
+                                          // A long log with an older term loses.
+                                          {{1, 100}, {2, 1}, false},
                                           {{3, 7}, {3, 7}, true},
                                           {{3, 6}, {3, 7}, false},
                                           {{3, 8}, {3, 7}, true},
@@ -108,7 +111,7 @@ TEST_CASE("raft: a log is as up-to-date by last term first, then by index",
     CHECK(at_least_as_up_to_date(c.candidate, c.voter) == c.granted);
 }
 
-TEST_CASE("raft: a request of an old term is refused, with the newer term in the answer",
+TEST_CASE("raft: a request from a stale term is refused, and the reply carries the newer term",
           "[raft][safety][5.1]") {
     RaftNode node = member(1);
     node.receive(2, Request{7, {}});
@@ -120,25 +123,25 @@ TEST_CASE("raft: a request of an old term is refused, with the newer term in the
     REQUIRE(answers.size() == 1);
     CHECK(answers[0].second.term == 7);
     CHECK(node.view().leader == no_node);
-    CHECK_FALSE(node.sets(R::Timer::election));  // an old leader keeps nobody quiet
+    CHECK_FALSE(node.sets(R::Timer::election));  // A stale leader does not restart the timer.
 }
 
-TEST_CASE("raft: a majority of votes makes a leader, a duplicated vote counts once",
+TEST_CASE("raft: a majority of votes elects a leader, and a duplicated vote counts once",
           "[raft][safety][5.2]") {
     RaftNode node = member(1, 5);
     node.expire(R::Timer::election);
     CHECK(node.view().role == Role::candidate);
-    CHECK(node.sent<Request>().size() == 1);  // one broadcast
+    CHECK(node.sent<Request>().size() == 1);  // The request is a single broadcast.
     CHECK(node.sent<Request>()[0].first == no_node);
     node.receive(2, Reply{1, true});
     node.receive(2, Reply{1, true});
     node.receive(2, Reply{1, true});
-    CHECK(node.view().role == Role::candidate);  // two of five
+    CHECK(node.view().role == Role::candidate);  // It has only two of five votes.
     node.receive(4, Reply{1, false});
     CHECK(node.view().role == Role::candidate);
     node.receive(3, Reply{1, true});
     CHECK(node.view() == View{Role::leader, 1, 1});
-    CHECK(node.sent<R::Heartbeat>().size() == 1);  // at once
+    CHECK(node.sent<R::Heartbeat>().size() == 1);  // The first heartbeat is sent immediately.
     CHECK(node.cancels(R::Timer::election));
     CHECK(node.sets(R::Timer::heartbeat));
 }
@@ -148,7 +151,7 @@ TEST_CASE("raft: votes of another term do not count", "[raft][safety][5.2]") {
     node.expire(R::Timer::election);
     node.expire(R::Timer::election);
     CHECK(node.state.disk.current_term == 2);
-    node.receive(2, Reply{1, true});  // a late answer to the first request
+    node.receive(2, Reply{1, true});  // This is a late reply to the first request.
     CHECK(node.view().role == Role::candidate);
     node.receive(2, Reply{3, false});
     CHECK(node.view() == View{Role::follower, no_node, 3});
@@ -162,17 +165,18 @@ TEST_CASE("raft: leaders and candidates step down for a newer term", "[raft][saf
     leader.receive(3, R::HeartbeatReply{9});
     CHECK(leader.view() == View{Role::follower, no_node, 9});
     CHECK(leader.cancels(R::Timer::heartbeat));
-    CHECK(leader.sets(R::Timer::election));  // a leader had none running
+    CHECK(leader.sets(R::Timer::election));  // As a leader, it had no election timer.
     CHECK(leader.effects.persists());
 
     RaftNode candidate = member(2, 3);
     candidate.expire(R::Timer::election);
-    candidate.receive(1, R::Heartbeat{1});  // the winner of its own term
+    candidate.receive(1, R::Heartbeat{1});  // Node 1 has won the candidate's own term.
     CHECK(candidate.view() == View{Role::follower, 1, 1});
-    CHECK(candidate.state.disk.voted_for == 2);  // it stays its vote of that term
+    CHECK(candidate.state.disk.voted_for == 2);  // It keeps its vote for that term.
 }
 
-TEST_CASE("raft: a candidate repeats its request to those that have not answered", "[raft][5.1]") {
+TEST_CASE("raft: a candidate repeats its request to the nodes that have not replied",
+          "[raft][5.1]") {
     RaftOptions options;
     options.retry_interval = ms(20);
     RaftNode node = member(1, 4, options);
@@ -191,7 +195,7 @@ TEST_CASE("raft: a candidate repeats its request to those that have not answered
     CHECK(node.cancels(R::Timer::retry));
 }
 
-TEST_CASE("raft: retries find a leader where a lost message would cost a whole timeout",
+TEST_CASE("raft: with retries, a lost vote request does not cost a whole election timeout",
           "[raft][liveness]") {
     Story s = quiet_raft(3, Dict{{"retry_interval_ms", 20}});
     s.fire(1, "election");
@@ -203,14 +207,14 @@ TEST_CASE("raft: retries find a leader where a lost message would cost a whole t
     CHECK(s.leader() == 1);
 }
 
-TEST_CASE("raft: a cluster of one leads itself", "[raft][liveness]") {
+TEST_CASE("raft: a single node elects itself", "[raft][liveness]") {
     Story s("raft", 1);
     REQUIRE(s.until_agreement(400));
     CHECK(s.all_follow(1));
     CHECK(s.sent("VoteRequest") == 0);
 }
 
-TEST_CASE("raft: worked example, the leader of three fails, one stands and has two votes of three",
+TEST_CASE("raft: worked example: the leader crashes, and a follower wins with two of three votes",
           "[raft][example]") {
     Story s("raft", 3, quiet, Dict{{"network", network(5)}, {"initial_leader", 1}});
     s.until(60);
@@ -224,10 +228,10 @@ TEST_CASE("raft: worked example, the leader of three fails, one stands and has t
     s.until(75);
     CHECK(s.all_follow(2));
     CHECK(s.delivered("VoteRequest") == 1);
-    CHECK(s.dropped("receiver_down") >= 1);  // the request to the dead node
+    CHECK(s.dropped("receiver_down") >= 1);  // The request to the crashed node was dropped.
 }
 
-TEST_CASE("raft: a clean election costs 2(n-1) requests and answers, whoever stands",
+TEST_CASE("raft: a clean election costs 2(n-1) messages, whichever node is the candidate",
           "[raft][cost]") {
     const NodeId n = GENERATE(3u, 4u, 5u, 6u, 7u, 8u, 9u, 10u);
     for (NodeId candidate = 1; candidate <= n; ++candidate) {
@@ -243,7 +247,7 @@ TEST_CASE("raft: a clean election costs 2(n-1) requests and answers, whoever sta
 }
 
 TEST_CASE("raft: nodes with short logs cannot win", "[raft][safety][5.4.1]") {
-    // Nodes 4 and 5 lack the last entry; whoever leads is one of the others.
+    // Nodes 4 and 5 lack the newest entry, so the leader must be one of the other three.
     for (std::int64_t seed = 0; seed < seeds(200); ++seed) {
         Story s("raft", 5,
                 Dict{{"logs", List{List{2, 9}, List{2, 9}, List{2, 9}, List{2, 8}, List{1, 50}}}},
@@ -258,7 +262,7 @@ TEST_CASE("raft: a split vote elects nobody, and the next term decides", "[raft]
     Story s = quiet_raft(4);
     s.fire(1, "election");
     s.fire(2, "election");
-    // Each gets one of the two other votes.
+    // Delay two requests so that each candidate gets one of the two remaining votes.
     for (const PendingEvent& request : s.in_flight("VoteRequest")) {
         if ((request.peer == 1 && request.node == 4) || (request.peer == 2 && request.node == 3)) {
             s.act(Dict{{"action", "delay"}, {"message", request.message}, {"by_ms", 1}});
@@ -267,7 +271,7 @@ TEST_CASE("raft: a split vote elects nobody, and the next term decides", "[raft]
     s.until(50);
     CHECK(s.leader() == no_node);
     CHECK(s.epoch(3) == 1);
-    CHECK(s.measures().split_votes == 0);  // the term has not ended yet
+    CHECK(s.measures().split_votes == 0);  // A split vote is counted only when its term ends.
     s.fire(3, "election");
     s.until(65);
     CHECK(s.all_follow(3));
@@ -276,7 +280,8 @@ TEST_CASE("raft: a split vote elects nobody, and the next term decides", "[raft]
     CHECK(s.measures().epochs_won == 1);
 }
 
-TEST_CASE("raft: a minority side of a partition never elects", "[raft][safety][partition]") {
+TEST_CASE("raft: a minority side of a partition never elects a leader",
+          "[raft][safety][partition]") {
     for (std::int64_t seed = 0; seed < seeds(300); ++seed) {
         Story s("raft", 5, Dict{}, Dict{{"seed", seed}}, false);
         CAPTURE(seed);
@@ -289,7 +294,7 @@ TEST_CASE("raft: a minority side of a partition never elects", "[raft][safety][p
                 rest.emplace_back(node);
             }
         }
-        s.partition(List{List{leader, other}, rest});  // the leader is on the smaller side
+        s.partition(List{List{leader, other}, rest});  // The leader is in the minority.
         s.for_ms(5000);
         NodeId majority_leader = no_node;
         for (NodeId node = 1; node <= 5; ++node) {
@@ -299,7 +304,8 @@ TEST_CASE("raft: a minority side of a partition never elects", "[raft][safety][p
         }
         REQUIRE(majority_leader != no_node);
         REQUIRE(s.role(other) != Role::leader);
-        // The old leader still acts: two at one instant, but of two terms. That is no violation.
+        // The old leader still acts as a leader, so there are two at the same instant. That is not
+        // a violation, because their terms differ.
         REQUIRE(s.role(leader) == Role::leader);
         REQUIRE(s.measures().split_brain.ns > 0);
         REQUIRE(s.epoch(majority_leader) > s.epoch(leader));
@@ -309,7 +315,7 @@ TEST_CASE("raft: a minority side of a partition never elects", "[raft][safety][p
     }
 }
 
-TEST_CASE("raft: options that make no sense are refused by name", "[raft][errors]") {
+TEST_CASE("raft: the error for an invalid option names that option", "[raft][errors]") {
     const auto check = [](const Value& options) {
         return find_protocol("raft").check_options(options, 3);
     };

@@ -1,4 +1,4 @@
-// Raft's options beyond Figure 2: one handler at a time, and whole clusters.
+// Tests of Raft's extensions (extension_rules.h), on single handlers and on whole clusters.
 #include <array>
 #include <cmath>
 #include <vector>
@@ -43,7 +43,7 @@ Duration timer_of(const RaftNode& node, Timer timer) {
     return {};
 }
 
-// A cluster whose timers fire by hand only, or nearly so.
+// A cluster whose election timeouts are almost always so long that the test must fire them itself.
 Story quiet_raft(NodeId count, const Value& options, const Value& config = Dict{}) {
     return Story(
         "raft", count,
@@ -72,11 +72,10 @@ std::int64_t answered(const Story& s, NodeId node) {
 
 }  // namespace
 
-// --- PreVote (thesis, 9.6)
-// ------------------------------------------------------------------------
+// --- PreVote (thesis, 9.6) -----------------------------------------------------------------------
 
 TEST_CASE("raft pre_vote: a node asks first, and raises its term only if a quorum would vote",
-          "[raft][variants][9.6]") {
+          "[raft][extensions][9.6]") {
     RaftExtensionOptions v;
     v.pre_vote = true;
     RaftNode node = member(1, 5, v);
@@ -85,31 +84,34 @@ TEST_CASE("raft pre_vote: a node asks first, and raises its term only if a quoru
     CHECK(node.sent<R::PreVoteRequest>()[0].second.next_term == 1);
     CHECK(node.sent<R::VoteRequest>().empty());
     CHECK(node.view() == View{Role::follower, no_node, 0});
-    CHECK_FALSE(node.effects.persists());  // nothing is promised
+    CHECK_FALSE(node.effects.persists());  // Neither the term nor the vote has changed.
     CHECK(node.sets(Timer::election));
     node.receive(2, R::PreVoteReply{0, 1, true});
-    node.receive(2, R::PreVoteReply{0, 1, true});  // a duplicate counts once
+    node.receive(2, R::PreVoteReply{0, 1, true});  // A duplicated reply counts once.
     node.receive(3, R::PreVoteReply{0, 1, false});
-    node.receive(4, R::PreVoteReply{0, 9, true});  // an answer to something else
+    node.receive(4, R::PreVoteReply{0, 9, true});  // This reply is about another term.
     CHECK(node.view().role == Role::follower);
     node.receive(4, R::PreVoteReply{0, 1, true});
     CHECK(node.view() == View{Role::candidate, no_node, 1});
     CHECK(node.sent<R::VoteRequest>().size() == 1);
     CHECK(node.effects.persists());
-    node.receive(5, R::PreVoteReply{0, 1, true});  // too late to matter: it stands already
+    // The node is already a candidate and ignores this.
+    node.receive(5, R::PreVoteReply{0, 1, true});
     CHECK(node.view().epoch == 1);
     CHECK(node.effects.sends().empty());
 }
 
-TEST_CASE("raft pre_vote: a yes from a newer term counts, a no makes the node adopt that term",
-          "[raft][variants][9.6]") {
+TEST_CASE(
+    "raft pre_vote: a grant from a newer term counts, and a refusal makes the node adopt that term",
+    "[raft][extensions][9.6]") {
     RaftExtensionOptions v;
     v.pre_vote = true;
     RaftNode node = member(1, 3, v);
     node.expire(Timer::election);
     SECTION("yes") {
         node.receive(2,
-                     R::PreVoteReply{1, 1, true});  // it has adopted term 1, and voted for nobody
+                     // Node 2 has adopted term 1, but has not voted in it.
+                     R::PreVoteReply{1, 1, true});
         CHECK(node.view() == View{Role::candidate, no_node, 1});
     }
     SECTION("no") {
@@ -119,15 +121,16 @@ TEST_CASE("raft pre_vote: a yes from a newer term counts, a no makes the node ad
 }
 
 TEST_CASE(
-    "raft pre_vote: would it vote? not while it hears a leader, and only as it would in truth",
-    "[raft][variants][9.6]") {
+    "raft pre_vote: a node grants a PreVote only if it hears no leader and would grant the vote",
+    "[raft][extensions][9.6]") {
     RaftExtensionOptions v;
     v.pre_vote = true;
-    RaftNode node = member(2, 3, v, 1);  // has just heard node 1, in term 1
+    // The node has just heard from node 1, the leader of term 1.
+    RaftNode node = member(2, 3, v, 1);
     const auto grants = [&](NodeId from, const R::PreVoteRequest& request) {
         const State<R> before = node.state;
         node.receive(from, request);
-        CHECK(node.state == before);  // nothing changes
+        CHECK(node.state == before);  // A PreVote request never changes the receiver's state.
         CHECK(node.effects.timers().empty());
         const auto replies = node.sent<R::PreVoteReply>();
         REQUIRE(replies.size() == 1);
@@ -141,40 +144,42 @@ TEST_CASE(
     node.clock = at_ms(150);
     CHECK(grants(3, {2, {}}));
     CHECK(grants(3, {9, {}}));
-    CHECK_FALSE(grants(3, {1, {}}));  // its vote of term 1 went to node 1
+    CHECK_FALSE(grants(3, {1, {}}));  // The node voted for node 1 in term 1.
     CHECK_FALSE(grants(3, {0, {}}));
     node.state.disk.last_log = {1, 2};
     CHECK_FALSE(grants(3, {2, {1, 1}}));
     node.receive(1, R::Heartbeat{1});
-    CHECK_FALSE(grants(3, {2, {1, 2}}));  // 150 ms anew
+    CHECK_FALSE(grants(3, {2, {1, 2}}));  // After the heartbeat, it refuses for another 150 ms.
     RaftNode leader = member(1, 3, v, 1);
     leader.clock = at_ms(100'000);
     leader.receive(3, R::PreVoteRequest{2, {}});
-    CHECK_FALSE(leader.sent<R::PreVoteReply>()[0].second.granted);  // a leader hears itself
+    // A leader never grants a PreVote.
+    CHECK_FALSE(leader.sent<R::PreVoteReply>()[0].second.granted);
 }
 
-TEST_CASE("raft pre_vote: a leader, a vote or a newer term ends the asking",
-          "[raft][variants][9.6]") {
+TEST_CASE("raft pre_vote: a heartbeat, a granted vote or a newer term ends the pre-vote",
+          "[raft][extensions][9.6]") {
     RaftOptions options;
     options.extensions.pre_vote = true;
     options.retry_interval = ms(20);
-    RaftNode asking(1, 3, options);
-    asking.start();
-    asking.expire(Timer::election);
-    CHECK(asking.sets(Timer::retry));
-    asking.expire(Timer::retry);
-    CHECK(asking.sent<R::PreVoteRequest>().size() == 2);
-    SECTION("a leader") { asking.receive(2, R::Heartbeat{0}); }
-    SECTION("a vote") { asking.receive(2, R::VoteRequest{0, {}}); }
-    SECTION("a newer term") { asking.receive(2, R::PreVoteReply{7, 1, false}); }
-    SECTION("a request of a newer term") { asking.receive(2, R::VoteRequest{1, {}}); }
-    CHECK(asking.cancels(Timer::retry));
-    CHECK_FALSE(asking.state.memory.more.polling);
-    asking.receive(2, R::PreVoteReply{0, 1, true});
-    CHECK(asking.view().role == Role::follower);
+    RaftNode node(1, 3, options);
+    node.start();
+    node.expire(Timer::election);
+    CHECK(node.sets(Timer::retry));
+    node.expire(Timer::retry);
+    CHECK(node.sent<R::PreVoteRequest>().size() == 2);
+    SECTION("a leader") { node.receive(2, R::Heartbeat{0}); }
+    SECTION("a vote") { node.receive(2, R::VoteRequest{0, {}}); }
+    SECTION("a newer term") { node.receive(2, R::PreVoteReply{7, 1, false}); }
+    SECTION("a request of a newer term") { node.receive(2, R::VoteRequest{1, {}}); }
+    CHECK(node.cancels(Timer::retry));
+    CHECK_FALSE(node.state.memory.more.polling);
+    node.receive(2, R::PreVoteReply{0, 1, true});
+    CHECK(node.view().role == Role::follower);
 }
 
-TEST_CASE("raft pre_vote: a node that comes back does not unseat the leader", "[raft][variants]") {
+TEST_CASE("raft pre_vote: a node that comes back from a partition does not depose the leader",
+          "[raft][extensions]") {
     for (const bool pre_vote : {false, true}) {
         Story s("raft", 5, Dict{{"pre_vote", pre_vote}}, Dict{{"seed", 1}, {"initial_leader", 1}});
         s.until(10);
@@ -191,11 +196,10 @@ TEST_CASE("raft pre_vote: a node that comes back does not unseat the leader", "[
     }
 }
 
-// --- leader stickiness (4.2.3)
-// --------------------------------------------------------------------
+// --- Leader stickiness (thesis, 4.2.3) -----------------------------------------------------------
 
 TEST_CASE("raft leader_stickiness: requests are ignored until the minimum timeout is over",
-          "[raft][variants][4.2.3]") {
+          "[raft][extensions][4.2.3]") {
     RaftExtensionOptions v;
     v.leader_stickiness = true;
     RaftNode node = member(2, 3, v, 1);
@@ -216,14 +220,15 @@ TEST_CASE("raft leader_stickiness: requests are ignored until the minimum timeou
     RaftNode leader = member(1, 3, v, 1);
     leader.clock = at_ms(100'000);
     leader.receive(3, R::VoteRequest{9, {}});
-    CHECK(leader.view().leads());  // whoever leads ignores them always
+    CHECK(leader.view().leads());  // A leader ignores vote requests for as long as it leads.
     leader.receive(3, R::HeartbeatReply{9});
     CHECK_FALSE(leader.view().leads());
     leader.receive(3, R::VoteRequest{9, {}});
     CHECK(leader.state.disk.voted_for == 3);
 }
 
-TEST_CASE("raft leader_stickiness: a request of an old term is still refused", "[raft][variants]") {
+TEST_CASE("raft leader_stickiness: a request of an old term is still refused",
+          "[raft][extensions]") {
     RaftExtensionOptions v;
     v.leader_stickiness = true;
     RaftNode node = member(2, 3, v, 1);
@@ -232,18 +237,16 @@ TEST_CASE("raft leader_stickiness: a request of an old term is still refused", "
     CHECK(node.sent<R::VoteReply>()[0].second == R::VoteReply{1, false});
 }
 
-// --- CheckQuorum (6.2)
-// ----------------------------------------------------------------------------
+// --- CheckQuorum (thesis, 6.2) -------------------------------------------------------------------
 
-TEST_CASE(
-    "raft check_quorum: a leader steps down unless a quorum has answered since it last looked",
-    "[raft][variants][6.2]") {
+TEST_CASE("raft check_quorum: a leader steps down unless a quorum has replied since its last check",
+          "[raft][extensions][6.2]") {
     RaftExtensionOptions v;
     v.check_quorum = true;
     SECTION("at the minimum election timeout") {
         CHECK(timer_of(member(1, 5, v, 1), Timer::election) == ms(150));
     }
-    SECTION("or as asked") {
+    SECTION("at the given quorum timeout") {
         v.quorum_timeout = ms(70);
         CHECK(timer_of(member(1, 5, v, 1), Timer::election) == ms(70));
     }
@@ -254,17 +257,17 @@ TEST_CASE(
     CHECK(leader.view().leads());
     CHECK(leader.sets(Timer::election));
     leader.receive(2, R::HeartbeatReply{1});
-    leader.receive(2, R::HeartbeatReply{1});  // one node, twice
-    leader.receive(3, R::HeartbeatReply{0});  // of an earlier term
+    leader.receive(2, R::HeartbeatReply{1});  // A second reply from node 2 does not count.
+    leader.receive(3, R::HeartbeatReply{0});  // A reply from an earlier term does not count.
     leader.expire(Timer::election);
     CHECK(leader.view() == View{Role::follower, no_node, 1});
     CHECK(leader.cancels(Timer::heartbeat));
     CHECK(leader.sets(Timer::election));
-    CHECK_FALSE(leader.effects.persists());  // term and vote stay
+    CHECK_FALSE(leader.effects.persists());  // The term and the vote are unchanged.
 }
 
 TEST_CASE("raft check_quorum: a leader cut off steps down within two quorum timeouts",
-          "[raft][variants][6.2]") {
+          "[raft][extensions][6.2]") {
     for (std::int64_t seed = 0; seed < seeds(200); ++seed) {
         Story s("raft", 5, Dict{{"check_quorum", true}}, Dict{{"seed", seed}}, false);
         CAPTURE(seed);
@@ -281,8 +284,8 @@ TEST_CASE("raft check_quorum: a leader cut off steps down within two quorum time
     }
 }
 
-TEST_CASE("raft check_quorum: nobody steps down while a majority answers",
-          "[raft][variants][6.2]") {
+TEST_CASE("raft check_quorum: the leader stays while a majority replies",
+          "[raft][extensions][6.2]") {
     Story s("raft", 5, Dict{{"check_quorum", true}, {"pre_vote", true}},
             Dict{{"seed", 4}, {"initial_leader", 1}}, false);
     s.until(10);
@@ -293,10 +296,10 @@ TEST_CASE("raft check_quorum: nobody steps down while a majority answers",
     CHECK(s.measures().leaderships == 1);
 }
 
-TEST_CASE(
-    "raft pre_vote alone keeps a leader without a majority; with check_quorum another is found",
-    "[raft][variants][liveness]") {
-    // Howard and Abraham 2020: the leader 4 reaches node 2 only, node 5 is down, 1 2 3 are whole.
+TEST_CASE("raft pre_vote: a leader without a majority is replaced only if check_quorum is on",
+          "[raft][extensions][liveness]") {
+    // This is the case of Howard and Abraham (2020). The leader, node 4, reaches only node 2. Node
+    // 5 is down, and nodes 1, 2 and 3 all reach each other.
     for (const bool check_quorum : {false, true}) {
         Story s("raft", 5, Dict{{"pre_vote", true}, {"check_quorum", check_quorum}},
                 Dict{{"seed", 2}, {"initial_leader", 4}});
@@ -307,15 +310,15 @@ TEST_CASE(
         CAPTURE(check_quorum);
         CHECK((s.leader() == 4) == !check_quorum);
         CHECK((s.leader() >= 1 && s.leader() <= 3) == check_quorum);
-        CHECK(s.measures().leaderships == (check_quorum ? 2 : 1));  // stable, for better or worse
+        // In both cases, the leader does not change again.
+        CHECK(s.measures().leaderships == (check_quorum ? 2 : 1));
     }
 }
 
-// --- leadership transfer (3.10)
-// -------------------------------------------------------------------
+// --- Leadership transfer (thesis, 3.10) ----------------------------------------------------------
 
-TEST_CASE("raft transfer: the target stands at once, past PreVote and stickiness",
-          "[raft][variants][3.10]") {
+TEST_CASE("raft transfer: the target runs for election at once, despite PreVote and stickiness",
+          "[raft][extensions][3.10]") {
     const Value options = Dict{{"pre_vote", true},
                                {"check_quorum", true},
                                {"leader_stickiness", true},
@@ -323,17 +326,19 @@ TEST_CASE("raft transfer: the target stands at once, past PreVote and stickiness
     Story s = quiet_raft(5, options);
     s.until(60);
     ask(s, 1, "TransferLeadership", Dict{{"to", 4}});
-    s.until(85);  // one delay to tell it, two to elect it, one to announce it
+    s.until(85);  // TimeoutNow takes one delay, the election two, and the first heartbeat one more.
     CHECK(s.all_follow(4));
     CHECK(s.epoch(4) == 2);
     CHECK(s.sent("PreVoteRequest") == 0);
     CHECK(s.sent("VoteRequest") == 0);
     CHECK(s.sent("TransferVoteRequest") == 4);
-    CHECK(s.measures().no_leader <= ms(5));  // the old one leads until it is asked for its vote
+    // The old leader leads until the target's vote request reaches it.
+    CHECK(s.measures().no_leader <= ms(5));
     CHECK(s.violations() == 0);
 }
 
-TEST_CASE("raft transfer: is given up after a quorum timeout", "[raft][variants][3.10]") {
+TEST_CASE("raft transfer: the leader aborts it after a quorum timeout",
+          "[raft][extensions][3.10]") {
     RaftExtensionOptions v;
     RaftNode leader = member(1, 3, v, 1);
     leader.command(R::TransferLeadership{2});
@@ -343,7 +348,8 @@ TEST_CASE("raft transfer: is given up after a quorum timeout", "[raft][variants]
     CHECK(timer_of(leader, Timer::transfer) == ms(150));
     CHECK(leader.state.memory.more.transfer_to == 2);
     leader.command(R::Read{});
-    CHECK(leader.state.memory.more.reads.refused == 1);  // no client's request meanwhile
+    // The leader refuses reads during the transfer.
+    CHECK(leader.state.memory.more.reads.refused == 1);
     leader.expire(Timer::transfer);
     CHECK(leader.state.memory.more.transfer_to == no_node);
     CHECK(leader.view().leads());
@@ -351,14 +357,15 @@ TEST_CASE("raft transfer: is given up after a quorum timeout", "[raft][variants]
     CHECK(leader.state.memory.more.reads.refused == 1);
 }
 
-TEST_CASE("raft transfer: has one deadline, whatever is asked meanwhile, and can be cancelled",
-          "[raft][variants][3.10]") {
+TEST_CASE("raft transfer: later requests do not extend the deadline, and a client can cancel it",
+          "[raft][extensions][3.10]") {
     RaftExtensionOptions v;
     v.check_quorum = true;
     RaftNode leader = member(1, 5, v, 1);
     leader.command(R::TransferLeadership{2});
     CHECK(leader.sets(Timer::transfer));
-    CHECK_FALSE(leader.sets(Timer::election));  // it is still time to look who has answered
+    // The transfer does not postpone the next CheckQuorum.
+    CHECK_FALSE(leader.sets(Timer::election));
     const State<R> before = leader.state;
     leader.command(R::TransferLeadership{2});
     CHECK(leader.state == before);
@@ -372,13 +379,14 @@ TEST_CASE("raft transfer: has one deadline, whatever is asked meanwhile, and can
     CHECK(leader.cancels(Timer::transfer));
     leader.command(R::TransferLeadership{3});
     CHECK(leader.sets(Timer::transfer));
-    leader.expire(Timer::election);  // nobody has answered
+    leader.expire(Timer::election);  // CheckQuorum fails, because no follower has replied.
     CHECK(leader.view().role == Role::follower);
     CHECK(leader.cancels(Timer::transfer));
 }
 
-TEST_CASE("raft transfer: not to oneself, to nobody, or to who may not stand; not by a follower",
-          "[raft][variants][3.10]") {
+TEST_CASE(
+    "raft transfer: only a leader transfers, and only to another node that may run for election",
+    "[raft][extensions][3.10]") {
     RaftExtensionOptions v;
     v.non_voters = {3};
     v.witnesses = {4};
@@ -390,31 +398,32 @@ TEST_CASE("raft transfer: not to oneself, to nobody, or to who may not stand; no
     RaftNode follower = member(2, 5, v, 1);
     follower.command(R::TransferLeadership{5});
     CHECK(follower.effects.sends().empty());
-    follower.receive(1, R::TimeoutNow{0});  // of an old term
+    follower.receive(1, R::TimeoutNow{0});  // This is ignored, because its term is stale.
     CHECK(follower.view().role == Role::follower);
     follower.receive(1, R::TimeoutNow{1});
     CHECK(follower.view() == View{Role::candidate, no_node, 2});
-    CHECK(follower.sent<R::TransferVoteRequest>().size() == 3);  // 3 has no vote
-    follower.expire(Timer::election);  // that attempt failed: the next is an ordinary one
+    CHECK(follower.sent<R::TransferVoteRequest>().size() == 3);  // Node 3 is not a voter.
+    // The transfer's election has failed, so the next election is an ordinary one.
+    follower.expire(Timer::election);
     CHECK(follower.sent<R::TransferVoteRequest>().empty());
     CHECK(follower.sent<R::VoteRequest>().size() == 3);
 }
 
-// --- reads (6.4)
-// ----------------------------------------------------------------------------------
+// --- Reads (thesis, 6.4) -------------------------------------------------------------------------
 
-TEST_CASE("raft reads: confirmed by a round that began after the read", "[raft][variants][6.4]") {
+TEST_CASE("raft reads: a read is confirmed only by a round of heartbeats that began after it",
+          "[raft][extensions][6.4]") {
     RaftNode leader = member(1, 5, {}, 1);
     const auto& reads = leader.state.memory.more.reads;
     leader.command(R::Read{});
     REQUIRE(leader.sent<R::RoundHeartbeat>().size() == 1);
     CHECK(leader.sent<R::RoundHeartbeat>()[0].second.round == 1);
-    leader.command(R::Read{});  // must not be answered by round 1
+    leader.command(R::Read{});  // Round 1 began before this read, so it must not confirm it.
     leader.command(R::Read{});
     CHECK(leader.effects.sends().empty());
     CHECK(reads.waiting == 1);
     CHECK(reads.queued == 2);
-    leader.receive(2, R::RoundHeartbeatReply{0, 1});  // of an earlier term
+    leader.receive(2, R::RoundHeartbeatReply{0, 1});  // Replies from an earlier term do not count.
     leader.receive(3, R::RoundHeartbeatReply{0, 1});
     CHECK(reads.answered == 0);
     leader.receive(2, R::RoundHeartbeatReply{1, 1});
@@ -423,20 +432,23 @@ TEST_CASE("raft reads: confirmed by a round that began after the read", "[raft][
     leader.receive(3, R::RoundHeartbeatReply{1, 1});
     CHECK(reads.answered == 1);
     CHECK(leader.sent<R::RoundHeartbeat>()[0].second.round == 2);
-    leader.receive(4, R::RoundHeartbeatReply{1, 1});  // an answer to the old round
+    leader.receive(4, R::RoundHeartbeatReply{1, 1});  // Replies to round 1 do not confirm round 2.
     leader.receive(5, R::RoundHeartbeatReply{1, 1});
     CHECK(reads.answered == 1);
-    leader.expire(Timer::heartbeat);  // round 3: whoever answers it has followed after round 2, too
+    // This sends round 3. A reply to round 3 also confirms round 2, because it was sent later.
+    leader.expire(Timer::heartbeat);
     CHECK(leader.sent<R::RoundHeartbeat>()[0].second.round == 3);
     leader.receive(4, R::RoundHeartbeatReply{1, 3});
     leader.receive(5, R::RoundHeartbeatReply{1, 2});
     CHECK(reads.answered == 3);
     leader.expire(Timer::heartbeat);
-    CHECK(leader.sent<R::Heartbeat>().size() == 1);  // nothing waits: an ordinary one
+    // No read is waiting, so the leader sends an ordinary heartbeat.
+    CHECK(leader.sent<R::Heartbeat>().size() == 1);
     CHECK(leader.sent<R::RoundHeartbeat>().empty());
 }
 
-TEST_CASE("raft reads: who leads no longer answers none", "[raft][variants][6.4]") {
+TEST_CASE("raft reads: a leader that has stepped down answers no reads",
+          "[raft][extensions][6.4]") {
     RaftNode leader = member(1, 5, {}, 1);
     leader.command(R::Read{});
     leader.command(R::Read{});
@@ -450,8 +462,8 @@ TEST_CASE("raft reads: who leads no longer answers none", "[raft][variants][6.4]
     CHECK(leader.state.memory.more.reads.refused == 3);
 }
 
-TEST_CASE("raft lease: lasts timeout (1-r)/(1+r) from the sending of the round",
-          "[raft][variants][6.4.1]") {
+TEST_CASE("raft lease: a lease lasts timeout (1-r)/(1+r) from when the heartbeats were sent",
+          "[raft][extensions][6.4.1]") {
     RaftExtensionOptions v;
     v.reads = ReadPolicy::lease;
     v.clock_drift_bound_ppm = 100'000;
@@ -463,7 +475,9 @@ TEST_CASE("raft lease: lasts timeout (1-r)/(1+r) from the sending of the round",
     leader.receive(2, R::RoundHeartbeatReply{1, 2});
     const Duration lease = v.lease(ms(150));
     CHECK(lease == nanoseconds(150'000'000LL * 9 / 11));
-    CHECK(leader.state.memory.more.lease_until == at_ms(1000) + lease);  // of the first round open
+    // The lease counts from the first round that was sent, not from the round that was
+    // acknowledged.
+    CHECK(leader.state.memory.more.lease_until == at_ms(1000) + lease);
     leader.clock = at_ms(1000) + lease + nanoseconds(-1);
     leader.command(R::Read{});
     CHECK(leader.state.memory.more.reads.answered == 1);
@@ -476,8 +490,8 @@ TEST_CASE("raft lease: lasts timeout (1-r)/(1+r) from the sending of the round",
     CHECK(v.lease(longest_duration).ns == longest_duration.ns / 1'999'999);
 }
 
-TEST_CASE("raft lease: is gone once another was told to stand, for the whole term",
-          "[raft][variants][6.4.1]") {
+TEST_CASE("raft lease: a leadership transfer ends the lease for the rest of the term",
+          "[raft][extensions][6.4.1]") {
     RaftExtensionOptions v;
     v.reads = ReadPolicy::lease;
     RaftNode leader = member(1, 3, v, 1);
@@ -486,15 +500,15 @@ TEST_CASE("raft lease: is gone once another was told to stand, for the whole ter
     REQUIRE(leader.state.memory.more.leased);
     leader.command(R::TransferLeadership{2});
     CHECK_FALSE(leader.state.memory.more.leased);
-    leader.expire(Timer::transfer);  // gives up; but the message may still be on its way
+    leader.expire(Timer::transfer);  // The leader aborts, but TimeoutNow may still be in flight.
     REQUIRE(leader.view().leads());
     leader.expire(Timer::heartbeat);
     leader.receive(2, R::RoundHeartbeatReply{1, 2});
     CHECK_FALSE(leader.state.memory.more.leased);
 }
 
-TEST_CASE("raft lease: a node that restarts withholds its vote, for it may have promised silence",
-          "[raft][variants][6.4.1]") {
+TEST_CASE("raft lease: a node that restarts withholds its vote, because a lease may depend on it",
+          "[raft][extensions][6.4.1]") {
     RaftExtensionOptions v;
     v.reads = ReadPolicy::lease;
     RaftNode node = member(2, 3, v, 1);
@@ -508,11 +522,12 @@ TEST_CASE("raft lease: a node that restarts withholds its vote, for it may have 
     CHECK(node.sent<R::VoteReply>()[0].second.granted);
 }
 
-TEST_CASE("raft lease: a newer term does not end the silence", "[raft][variants][6.4.1]") {
+TEST_CASE("raft lease: a node keeps withholding its vote after it sees a newer term",
+          "[raft][extensions][6.4.1]") {
     RaftExtensionOptions v;
     v.reads = ReadPolicy::lease;
     RaftNode node = member(2, 3, v, 1);
-    node.receive(3, R::PreVoteReply{5, 9, false});  // whatever brings the news
+    node.receive(3, R::PreVoteReply{5, 9, false});  // Any message could carry the newer term.
     CHECK(node.view().epoch == 5);
     node.receive(3, R::VoteRequest{6, {}});
     CHECK(node.effects.sends().empty());
@@ -520,8 +535,9 @@ TEST_CASE("raft lease: a newer term does not end the silence", "[raft][variants]
 
 namespace {
 
-// The leader 1 of three is cut off when a round has just been answered; its clock runs slow and the
-// others' fast, by 10 %. As soon as node 3's silence is over, node 2's request arrives there.
+// Node 1 leads a cluster of three, and is cut off just after a round of heartbeats was
+// acknowledged. Its clock is 10 % slow, and the other clocks are 10 % fast. Node 2's vote request
+// reaches node 3 as soon as node 3 stops withholding its vote.
 struct Overlap {
     Story s;
     double sent_ms, elected_ms;
@@ -533,10 +549,10 @@ Overlap drifting(std::int64_t bound_ppm) {
     Story s =
         quiet_raft(3, Dict{{"reads", "lease"}, {"clock_drift_bound_ppm", bound_ppm}},
                    Dict{{"nodes", List{drift(1, -100'000), drift(2, 100'000), drift(3, 100'000)}}});
-    const double sent = 3 * 50 / 0.9;  // node 1's third heartbeat
+    const double sent = 3 * 50 / 0.9;  // Node 1 sends its third heartbeat at this time.
     s.until(sent + 11);
     s.partition(groups({{1}, {2, 3}}));
-    s.until(sent + 150 / 1.1 + 1e-5);  // node 3 heard it 5 ms after `sent`
+    s.until(sent + 150 / 1.1 + 1e-5);  // Node 3 received that heartbeat 5 ms after `sent`.
     s.fire(2, "election");
     REQUIRE(s.until_leader(0));
     while (s.role(2) != Role::leader) {
@@ -548,28 +564,31 @@ Overlap drifting(std::int64_t bound_ppm) {
 
 }  // namespace
 
-TEST_CASE("raft lease: drift beyond the bound gives a stale read, of the length that theory says",
-          "[raft][variants][6.4.1][drift]") {
+TEST_CASE(
+    "raft lease: drift beyond the bound allows stale reads for as long as the formula predicts",
+    "[raft][extensions][6.4.1][drift]") {
     Overlap o = drifting(0);
-    // The lease is 150 ms of a slow clock, the silence 150 ms of a fast one and 5 ms later, and
-    // the answer takes 5 ms: 2 r T / (1 - r^2) less two delays.
+    // The lease lasts 150 ms on the slow clock. Node 3 starts 5 ms later and withholds its vote for
+    // 150 ms on a fast clock, and its vote takes another 5 ms. So the lease overlaps with the new
+    // leader for 2 r T / (1 - r^2) minus two delays, where r is the drift and T the timeout.
     CHECK(std::abs(o.elected_ms - (o.sent_ms + 150 / 1.1 + 10)) < 1e-4);
     const double ends = o.sent_ms + 150 / 0.9;
     CHECK(std::abs(ends - o.elected_ms - (2 * 0.1 * 150 / (1 - 0.01) - 10)) < 1e-4);
     o.s.until(ends - 1e-4);
     CHECK(o.s.role(2) == Role::leader);
     ask(o.s, 1, "Read");
-    CHECK(answered(o.s, 1) == 1);  // by the old leader, of the old term: stale
+    CHECK(answered(o.s, 1) == 1);  // The old leader has answered, so the read is stale.
     o.s.until(ends + 1e-4);
     ask(o.s, 1, "Read");
     CHECK(answered(o.s, 1) == 1);
 }
 
-TEST_CASE("raft lease: drift within the bound gives none, and none is lost either",
-          "[raft][variants][6.4.1][drift]") {
+TEST_CASE("raft lease: drift at the bound allows no stale read, and the lease is not too short",
+          "[raft][extensions][6.4.1][drift]") {
     Overlap o = drifting(100'000);
-    const double ends = o.sent_ms + 150 * 0.9 / 1.1 / 0.9;  // a lease of the slow clock
-    CHECK(std::abs(ends - (o.elected_ms - 10)) < 1e-4);     // just so, but for the two delays
+    const double ends = o.sent_ms + 150 * 0.9 / 1.1 / 0.9;  // The slow clock stretches the lease.
+    // The lease ends exactly when node 3 would stop withholding its vote if messages took no time.
+    CHECK(std::abs(ends - (o.elected_ms - 10)) < 1e-4);
     ask(o.s, 1, "Read");
     o.s.for_ms(1000);
     CHECK(answered(o.s, 1) == 0);
@@ -577,8 +596,8 @@ TEST_CASE("raft lease: drift within the bound gives none, and none is lost eithe
 }
 
 TEST_CASE("raft lease: random drift within the bound never gives a stale read",
-          "[raft][variants][6.4.1][drift]") {
-    constexpr NodeId old = 1;  // the leader's clock is the slowest: bad luck
+          "[raft][extensions][6.4.1][drift]") {
+    constexpr NodeId old = 1;  // The old leader has the slowest clock, which is the worst case.
     const auto clocks = [](int low, int high) {
         return Dict{{"clock_drift_ppm", List{low, high}}, {"clock_offset_ms", -50}};
     };
@@ -608,25 +627,24 @@ TEST_CASE("raft lease: random drift within the bound never gives a stale read",
         }
         return stale;
     };
-    std::int64_t too_trusting = 0, unchecked = 0;
+    std::int64_t without_bound = 0, unchecked = 0;
     for (std::int64_t seed = 0; seed < seeds(60); ++seed) {
         CAPTURE(seed);
         REQUIRE(stale_reads(seed, "lease", 400'000) == 0);
         REQUIRE(stale_reads(seed, "confirmed", 0) == 0);
-        too_trusting += stale_reads(seed, "lease", 0);
+        without_bound += stale_reads(seed, "lease", 0);
         unchecked += stale_reads(seed, "unchecked", 0);
     }
-    CHECK(unchecked > too_trusting);
+    CHECK(unchecked > without_bound);
     if (seeds(60) == 60) {
-        CHECK(too_trusting > 0);
+        CHECK(without_bound > 0);
     }
 }
 
-// --- priorities (NuRaft)
-// --------------------------------------------------------------------------
+// --- Priorities (NuRaft) -------------------------------------------------------------------------
 
-TEST_CASE("raft priorities: the target sinks from timeout to timeout, and a leader restores it",
-          "[raft][variants][priorities]") {
+TEST_CASE("raft priorities: each timeout lowers the target priority, and a heartbeat resets it",
+          "[raft][extensions][priorities]") {
     RaftExtensionOptions v;
     v.priorities = {100, 100, 80, 80, 50};
     RaftNode node = member(3, 5, v);
@@ -636,21 +654,22 @@ TEST_CASE("raft priorities: the target sinks from timeout to timeout, and a lead
     CHECK(node.view() == View{});
     CHECK(node.sets(Timer::election));
     CHECK(node.effects.sends().empty());
-    node.receive(5, R::VoteRequest{1, {}});  // 50 is below its target
+    node.receive(5, R::VoteRequest{1, {}});  // Node 5's priority of 50 is below the target.
     CHECK_FALSE(node.sent<R::VoteReply>()[0].second.granted);
     CHECK(node.state.disk.voted_for == no_node);
     node.receive(1, R::VoteRequest{1, {}});
     CHECK(node.sent<R::VoteReply>()[0].second.granted);
     node.expire(Timer::election);
-    CHECK(target == 80);  // less a fifth: its turn
+    CHECK(target == 80);  // The target has fallen by a fifth, to this node's own priority.
     CHECK(node.view().role == Role::candidate);
     node.receive(1, R::Heartbeat{2});
     CHECK(target == 0);
     node.receive(4, R::VoteRequest{3, {}});
-    CHECK_FALSE(node.sent<R::VoteReply>()[0].second.granted);  // 80 is below 100 again
+    // The heartbeat has reset the target to 100, so a priority of 80 is too low again.
+    CHECK_FALSE(node.sent<R::VoteReply>()[0].second.granted);
     v.priorities = {20, 15, 1};
     RaftNode low = member(3, 3, v);
-    const std::int64_t steps[] = {20, 10};  // less 10 at least
+    const std::int64_t steps[] = {20, 10};  // Each timeout lowers the target by at least 10.
     for (const std::int64_t expected : steps) {
         low.expire(Timer::election);
         CHECK(low.state.memory.more.target_priority == expected);
@@ -661,8 +680,8 @@ TEST_CASE("raft priorities: the target sinks from timeout to timeout, and a lead
     CHECK(low.view().role == Role::candidate);
 }
 
-TEST_CASE("raft priorities: the highest live one leads nearly always, and somebody always",
-          "[raft][variants][priorities]") {
+TEST_CASE("raft priorities: the highest priority nearly always wins, and some node always does",
+          "[raft][extensions][priorities]") {
     int best = 0;
     const int trials = static_cast<int>(seeds(400));
     for (int seed = 0; seed < trials; ++seed) {
@@ -673,7 +692,7 @@ TEST_CASE("raft priorities: the highest live one leads nearly always, and somebo
         best += s.leader() == 2 ? 1 : 0;
         s.crash(2);
         REQUIRE(s.until_agreement(60'000));
-        REQUIRE(s.leader() != 4);  // 0: never
+        REQUIRE(s.leader() != 4);  // Node 4 has priority 0, so it never leads.
         s.crash(s.leader());
         REQUIRE(s.until_agreement(60'000));
         REQUIRE(s.leader() != 4);
@@ -682,11 +701,10 @@ TEST_CASE("raft priorities: the highest live one leads nearly always, and somebo
     CHECK(best >= trials * 95 / 100);
 }
 
-// --- learners, witnesses, quorums
-// -----------------------------------------------------------------
+// --- Learners, witnesses and quorums -------------------------------------------------------------
 
-TEST_CASE("raft non_voters: follow, neither vote nor stand, and count in no quorum",
-          "[raft][variants][4.2.1]") {
+TEST_CASE("raft non_voters: a non-voter follows, but never votes, campaigns or counts in a quorum",
+          "[raft][extensions][4.2.1]") {
     RaftExtensionOptions v;
     v.non_voters = {4, 5};
     RaftNode learner = member(4, 5, v);
@@ -699,9 +717,9 @@ TEST_CASE("raft non_voters: follow, neither vote nor stand, and count in no quor
     CHECK_FALSE(learner.sets(Timer::election));
     RaftNode candidate = member(1, 5, v);
     candidate.expire(Timer::election);
-    CHECK(candidate.sent<R::VoteRequest>().size() == 2);  // the two other voters
+    CHECK(candidate.sent<R::VoteRequest>().size() == 2);  // It asks only the two other voters.
     candidate.receive(2, R::VoteReply{1, true});
-    CHECK(candidate.view().leads());  // two of three
+    CHECK(candidate.view().leads());  // It has the votes of two of the three voters.
     v.check_quorum = true;
     RaftNode leader = member(1, 5, v, 1);
     leader.receive(4, R::HeartbeatReply{1});
@@ -710,7 +728,7 @@ TEST_CASE("raft non_voters: follow, neither vote nor stand, and count in no quor
     CHECK_FALSE(leader.view().leads());
 }
 
-TEST_CASE("raft witnesses: vote but never stand", "[raft][variants]") {
+TEST_CASE("raft witnesses: a witness votes but never runs for election", "[raft][extensions]") {
     RaftExtensionOptions v;
     v.witnesses = {3};
     RaftNode witness = member(3, 3, v);
@@ -718,7 +736,7 @@ TEST_CASE("raft witnesses: vote but never stand", "[raft][variants]") {
     witness.receive(1, R::VoteRequest{1, {}});
     CHECK(witness.sent<R::VoteReply>()[0].second.granted);
     CHECK_FALSE(witness.sets(Timer::election));
-    // Two nodes and a witness survive the loss of one, as three do.
+    // Two nodes and a witness survive one crash, just as three ordinary nodes do.
     for (std::int64_t seed = 0; seed < seeds(100); ++seed) {
         Story s("raft", 3, Dict{{"witnesses", List{3}}}, Dict{{"seed", seed}}, false);
         CAPTURE(seed);
@@ -733,20 +751,24 @@ TEST_CASE("raft witnesses: vote but never stand", "[raft][variants]") {
     }
 }
 
-TEST_CASE("raft quorum: weights, sets and grids elect as they say", "[raft][variants][quorum]") {
+TEST_CASE("raft quorum: a leader is elected only if the live nodes form the configured quorum",
+          "[raft][extensions][quorum]") {
     struct Case {
         Value quorum;
         std::vector<NodeId> dead;
         bool lives;
     };
-    const Value heavy = Dict{{"weights", List{3, 1, 1, 1, 1, 1}}};  // 5 of 8
+    // A quorum needs 5 of the total weight of 8.
+    const Value heavy = Dict{{"weights", List{3, 1, 1, 1, 1, 1}}};
     const Value grid = Dict{{"grid", List{2, 3}}};
     const Value four = Dict{{"at_least", 4}};
-    const Case c = GENERATE_COPY(values<Case>({{heavy, {4, 5, 6}, true},  // 3 + 1 + 1
-                                               {heavy, {1}, true},        // the five others
+    // The live nodes weigh 3 + 1 + 1.
+    const Case c = GENERATE_COPY(values<Case>({{heavy, {4, 5, 6}, true},
+                                               {heavy, {1}, true},  // The five other nodes weigh 5.
                                                {heavy, {1, 2}, false},
-                                               {grid, {4, 5}, true},   // 1 2 3 and 6 below 3
-                                               {grid, {3, 4}, false},  // no whole row
+                                               // Row 1, 2, 3 and node 6 are up.
+                                               {grid, {4, 5}, true},
+                                               {grid, {3, 4}, false},  // No complete row is up.
                                                {four, {1, 2}, true},
                                                {four, {1, 2, 3}, false}}));
     Story s("raft", 6, Dict{{"quorum", c.quorum}}, Dict{{"seed", 3}, {"initial_leader", 6}});
@@ -762,8 +784,9 @@ TEST_CASE("raft quorum: weights, sets and grids elect as they say", "[raft][vari
     CHECK(s.violations() == 0);
 }
 
-TEST_CASE("raft quorum: an unsafe one elects two leaders of one term, and the monitor says so",
-          "[raft][variants][quorum][safety]") {
+TEST_CASE(
+    "raft quorum: an unsafe quorum elects two leaders in one term, and the monitor reports it",
+    "[raft][extensions][quorum][safety]") {
     Story s = quiet_raft(4, Dict{{"quorum", Dict{{"at_least", 2}, {"unsafe", true}}}},
                          Dict{{"initial_leader", 0}});
     s.until(1);
@@ -778,11 +801,10 @@ TEST_CASE("raft quorum: an unsafe one elects two leaders of one term, and the mo
     CHECK(s->monitor().violations()[0].invariant == one_leader_per_epoch);
 }
 
-// --- the disk
-// -------------------------------------------------------------------------------------
+// --- Lost disks ----------------------------------------------------------------------------------
 
 TEST_CASE("raft: a vote that is lost with the disk gives two leaders of one term",
-          "[raft][variants]") {
+          "[raft][extensions]") {
     const Value options = GENERATE(Value(Dict{}), Value(Dict{{"check_quorum", true}}),
                                    Value(Dict{{"leader_stickiness", true}}));
     const bool lost = GENERATE(false, true);
@@ -790,21 +812,22 @@ TEST_CASE("raft: a vote that is lost with the disk gives two leaders of one term
     s.until(1);
     s.cut(nodes({1}), nodes({3}), true);
     s.fire(1, "election");
-    s.until(6.5);  // node 2's vote for node 1 is on its way
+    s.until(6.5);  // Node 2's vote for node 1 is now in flight.
     s.crash(2);
     s.act(Dict{{"action", "restart"}, {"node", 2}, {"lose_disk", lost}});
     s.fire(3, "election");
     s.until(20);
     CHECK(s.role(1) == Role::leader);
     CHECK((s.role(3) == Role::leader) == lost);
-    CHECK((s.violations() == 2) == lost);  // the term that fell, and the second leader
+    // The two violations are node 2's term decreasing, and the second leader.
+    CHECK((s.violations() == 2) == lost);
     CHECK((s.violations() == 0) == !lost);
 }
 
-// --- bad input
-// ------------------------------------------------------------------------------------
+// --- Invalid options -----------------------------------------------------------------------------
 
-TEST_CASE("raft variants: what makes no sense is refused by name", "[raft][variants][errors]") {
+TEST_CASE("raft extensions: the error for an invalid option names that option",
+          "[raft][extensions][errors]") {
     const auto check = [](const Value& options) {
         return find_protocol("raft").check_options(options, 3);
     };
@@ -834,16 +857,15 @@ TEST_CASE("raft variants: what makes no sense is refused by name", "[raft][varia
         check(Dict{{"quorum", Dict{{"weights", List{0, 1, 1}}}}, {"non_voters", List{1}}}));
 }
 
-// --- whole runs
-// -----------------------------------------------------------------------------------
+// --- Whole runs ----------------------------------------------------------------------------------
 
 TEST_CASE(
     "leader crash: Raft with PreVote and CheckQuorum finds a new leader whenever the old one dies",
-    "[raft][variants][liveness][safety][acceptance]") {
-    // docs/protocols/raft_variants.md, "How long after a crash": with delays of up to d, timeouts
-    // from a to b and s live nodes a term is lost with at most p = 1 - (1 - 6d / (b - a))^s, and
-    // later than k b + 6d come at most p^k of all crashes; one more where an election was under
-    // way.
+    "[raft][extensions][liveness][safety][acceptance]") {
+    // The bound is from docs/protocols/raft_variants.md, "How long after a crash". With delays of
+    // up to d, timeouts from a to b and s live nodes, a term has no winner with a probability of at
+    // most p = 1 - (1 - 6d / (b - a))^s. So at most a fraction p^k of all failovers takes longer
+    // than k b + 6d. A crash during an election is allowed one more term.
     constexpr double d = 2, a = 150, b = 300;
     const auto lost = [](const leader_crash::Crash& crash) {
         return 1 - std::pow(1 - 6 * d / (b - a), static_cast<double>(crash.nodes - crash.dead));
@@ -873,13 +895,14 @@ TEST_CASE(
         CAPTURE(k);
         CHECK(late[k - 1] <= allowed[k - 1]);
     }
-    if (seeds(2000) == 2000) {  // the bound is alive: a second term is needed now and then
+    // Some failovers need a second term, so the bound above is really tested.
+    if (seeds(2000) == 2000) {
         CHECK(late[0] > 0);
     }
 }
 
-TEST_CASE("golden runs: Raft's variants have the traces they always had",
-          "[raft][variants][golden]") {
+TEST_CASE("golden runs: the traces of Raft's extensions are unchanged",
+          "[raft][extensions][golden]") {
     const auto at = [](double at_ms, const Value& action) {
         return Dict{{"action", "at"}, {"at_ms", at_ms}, {"do", action}};
     };
@@ -897,7 +920,7 @@ TEST_CASE("golden runs: Raft's variants have the traces they always had",
     const Value etcd =
         Dict{{"pre_vote", true}, {"check_quorum", true}, {"leader_stickiness", true}};
     golden::check_runs(
-        "raft_variants",
+        "raft_extensions",
         {{"etcd_crashes", "raft", 5, etcd,
           Dict{{"seed", 1}, {"actions", List{golden::plan(golden::random_node("crash"), 700)}}},
           8000},
