@@ -38,7 +38,7 @@ def test_the_full_view_proposes_values_and_changes_members(browser: Any) -> None
         assert page.locator(".el-snapshot").count() == 1
         assert "quorum 2 of 3" in page.inner_text(".el-title")
         assert "commit_index" in page.inner_text(".el-inspector")
-        assert "witness" not in page.inner_text(".el-inspector")
+        assert "ghost" not in page.inner_text(".el-inspector")
         page.click("text=Propose a value")
         page.wait_for_selector("[data-log='2'] .el-cell:not([data-committed]) >> text=101")
         watched.picture("logs-full")

@@ -132,7 +132,7 @@ def test_the_readme_of_the_notebooks_lists_each_one() -> None:
 def test_overview_links_each_protocol_once() -> None:
     text = (ROOT / "docs/reference/overview.md").read_text(encoding="utf-8")
     linked = re.findall(r"\]\(\.\./protocols/(\w+)\.md\)", text)
-    others = ("raft_variants", "logs", "coordination", "compare", "matrix")
+    others = ("raft_extensions", "logs", "coordination", "compare", "matrix")
     assert sorted(linked) == sorted({*PROTOCOLS, *others})
 
 

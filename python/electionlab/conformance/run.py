@@ -149,7 +149,7 @@ def conform(
             trace of etcd's raft library, a trace of this lab, or a text log. "-" is the standard
             input.
         protocol: "raft", "raft_log", `Raft` or `RaftLog`. All mean the whole of Raft with any of
-            its variants. For a text log, an instance also supplies ``servers`` and the quorum.
+            its extensions. For a text log, an instance also supplies ``servers`` and the quorum.
         pattern: A pattern file that describes a text log. The default is the ready pattern "mit".
         missing: What the record may leave out: "nothing", "events" (but no restart) or "restarts"
             (and any other event). By default, a trace counts as complete unless it shows signs of

@@ -206,7 +206,7 @@ def answers_read(established: bool) -> bool:
     """Whether a leader answers a read; see `begins_change` for the argument."""
     cluster = _leader(established, False)
     cluster.command(1, "Read")
-    return bool(cluster.node(1)["more"]["reads"]["answered"])
+    return bool(cluster.node(1)["extensions"]["reads"]["answered"])
 
 
 class Quorums(NamedTuple):

@@ -58,11 +58,11 @@ def replaced_leaders_answer_no_read(before: CheckedState, after: CheckedState) -
 
 
 def _answered(node: Mapping[str, Any]) -> int:
-    return int(node["memory"]["more"]["reads"]["answered"])
+    return int(node["memory"]["extensions"]["reads"]["answered"])
 
 
 def _waiting(node: Mapping[str, Any]) -> int:
-    return int(node["memory"]["more"]["reads"]["waiting"])
+    return int(node["memory"]["extensions"]["reads"]["waiting"])
 
 
 # --- how it is asked ------------------------------------------------------------------------------
@@ -155,7 +155,7 @@ _VOTES = (
         A candidate that hears from a leader of its own term steps down. To do so, it calls the
         routine for entering a new term, which clears its vote. Without PreVote this is harmless,
         because it had voted for itself, and CCF's developers rated the bug as minor. With PreVote,
-        a node that is only polling the others steps down in the same way, and it forgets that it
+        a node that only asks for PreVotes steps down in the same way, and it forgets that it
         voted for the leader.
 
         Sources: https://github.com/microsoft/CCF/issues/5891;

@@ -24,7 +24,7 @@ def _elections(count: int) -> Bounds:
 
 def reads_see_entry_1(state: CheckedState) -> bool:
     """Whether every node that has answered a read has applied entry 1, which all logs contain."""
-    readers = (node for node in state.nodes if node["memory"]["more"]["reads"]["answered"])
+    readers = (node for node in state.nodes if node["memory"]["extensions"]["reads"]["answered"])
     return all(node["log"][0]["applied"] for node in readers)
 
 

@@ -23,7 +23,7 @@ struct Bare {
     struct Memory {
         View view;
         std::int64_t committed = 0;
-        Witness<Entry> witness;
+        GhostState<Entry> ghost;
     };
     static LogView<Entry> log(const State<Bare>& s) {
         return {s.disk, s.memory.view.epoch, s.memory.committed};
@@ -117,14 +117,14 @@ TEST_CASE("log: the fast check of log matching agrees with its definition", "[lo
     }
 }
 
-TEST_CASE("log: the witness records a leader that commits and steps down at once", "[log]") {
+TEST_CASE("log: the ghost state records a leader that commits and steps down at once", "[log]") {
     State<Bare> s{{{1, 71}, {1, 72}}, {{Role::leader, 1, 1}, 0, {}}};
     BarePromises::watch(s, 0, [&] { s.memory = {{Role::follower, no_node, 1}, 1, {}}; });
-    const Witness<Bare::Entry> recorded{s.disk.prefix(1), 1};
+    const GhostState<Bare::Entry> recorded{s.disk.prefix(1), 1};
     BarePromises::watch(s, 0, [&] { s.disk.truncate(1); });  // a follower may truncate its log
     BarePromises::forget(s, false);
-    CHECK(s.memory.witness == recorded);
+    CHECK(s.memory.ghost == recorded);
     s.memory.committed = 1;
     BarePromises::watch(s, 0, [&] { s.disk = {{2, 99}}; });
-    CHECK(s.memory.witness.dropped);
+    CHECK(s.memory.ghost.dropped);
 }

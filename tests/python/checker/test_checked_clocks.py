@@ -137,8 +137,8 @@ def stale_lease(state: el.checker.CheckedState) -> bool:
     """No leader answers reads under its lease when another leads a later term."""
     leaders = [node for node in state.nodes if node["role"] == "leader"]
     return not any(
-        a["memory"]["more"]["leased"]
-        and a["memory"]["more"]["lease_until"] > 0
+        a["memory"]["extensions"]["leased"]
+        and a["memory"]["extensions"]["lease_until"] > 0
         and b["epoch"] > a["epoch"]
         for a, b in itertools.permutations(leaders, 2)
     )

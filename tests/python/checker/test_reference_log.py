@@ -27,7 +27,7 @@ class Node(NamedTuple):
     commit: int = 0
     progress: tuple[tuple[int, int], ...] = ()  # nextIndex and matchIndex of each node
     told: Any = None  # its disk when it last sent a message
-    witness: tuple[Log, int] = ((), 0)  # what it has committed as a leader, and in which term
+    ghost: tuple[Log, int] = ((), 0)  # what it has committed as a leader, and in which term
 
     def term_at(self, index: int) -> int:
         return self.log[index - 1][0] if 1 <= index <= len(self.log) else 0
@@ -100,7 +100,7 @@ def acknowledge(node: Node, sender: int, success: bool, index: int) -> Reaction:
         progress[sender] = index + 1, index
         progress[node.me] = progress[node.me][0], max(progress[node.me][1], index)
         if index > node.commit and node.term_at(index) == node.term:
-            node = node._replace(commit=index, witness=(node.log[:index], node.term))
+            node = node._replace(commit=index, ghost=(node.log[:index], node.term))
     return node._replace(progress=tuple(progress)), []
 
 
@@ -157,7 +157,7 @@ def start(model: Model) -> State:
         log = ((1, None),)
         nodes = [Node(me, 1, 0, log, leader=0, commit=1) for me in range(model.nodes)]
         progress = ((2, 1),) * model.nodes
-        nodes[0] = nodes[0]._replace(role="leader", progress=progress, witness=(log, 1))
+        nodes[0] = nodes[0]._replace(role="leader", progress=progress, ghost=(log, 1))
     return State(tuple(n.having_told() for n in nodes), frozenset(), frozenset(model.values), 0)
 
 

@@ -147,7 +147,7 @@ def test_what_only_one_story_claims() -> None:
 
 
 def reads(cluster: el.Cluster, node: int) -> dict[str, int]:
-    found: dict[str, int] = cluster.node_fields(node)["memory"]["more"]["reads"]
+    found: dict[str, int] = cluster.node_fields(node)["memory"]["extensions"]["reads"]
     return found
 
 

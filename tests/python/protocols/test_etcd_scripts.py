@@ -42,7 +42,7 @@ class Group(el.Cluster):
     def campaign(self, node: int) -> None:
         self.fire(node, "election")
         state = self.node(node)
-        if state.role == "follower" and not state["more"]["polling"]:
+        if state.role == "follower" and not state["extensions"]["pre_candidate"]:
             self.fire(node, "election")  # with etcd's ticks, the timer runs in two parts
 
     def elect(self, node: int) -> None:
@@ -61,8 +61,8 @@ class Group(el.Cluster):
 
     def forget_leader(self, node: int) -> None:
         """Differs (12): there is no such command, so the test sets the state by hand."""
-        more = self.node(node)["more"] | {"withholds": False, "withholds_until": 0}
-        self.set_state(node, leader=0, more=more)
+        extensions = self.node(node)["extensions"] | {"withholds": False, "withholds_until": 0}
+        self.set_state(node, leader=0, extensions=extensions)
 
     def each(self, field: str) -> list[Any]:
         return [node[field] for node in self.nodes]

@@ -69,8 +69,8 @@ def test_a_transfer_to_a_node_that_is_cut_off_can_be_cancelled() -> None:
     cluster.settle()
     cluster.isolate(3)
     cluster.command("leader", "TransferLeadership", to=3)
-    assert cluster.node(1)["more"]["transfer_to"] == 3
+    assert cluster.node(1)["extensions"]["transfer_to"] == 3
     cluster.command("leader", "CancelTransfer")
     cluster.settle()
-    assert cluster.node(1)["more"]["transfer_to"] == 0
+    assert cluster.node(1)["extensions"]["transfer_to"] == 0
     assert cluster.leader == 1

@@ -116,7 +116,7 @@ def test_a_late_reply_does_not_end_the_promise_behind_a_lease(raft: Any) -> None
     assert cluster.node(2).epoch == 2
     cluster.deliver("VoteRequest", 3, 2)
     cluster.command(1, "Read")
-    assert cluster.node(1)["more"]["reads"]["answered"] == 1  # the lease holds
+    assert cluster.node(1)["extensions"]["reads"]["answered"] == 1  # the lease holds
     assert not cluster.node(2)["voted_for"]
 
 

@@ -37,13 +37,13 @@ def test_transfers_to_a_dead_node_do_not_silence_a_leader() -> None:
         cluster.command(1, "Read")
         cluster.command(1, "TransferLeadership", to=3)
         cluster.run_for(100)
-    assert cluster.node(1)["more"]["reads"]["answered"] >= 5
+    assert cluster.node(1)["extensions"]["reads"]["answered"] >= 5
     cluster.command(1, "TransferLeadership", to=3)
     cluster.command(1, "CancelTransfer")
-    refused = cluster.node(1)["more"]["reads"]["refused"]
+    refused = cluster.node(1)["extensions"]["reads"]["refused"]
     cluster.command(1, "Read")
     cluster.run_for(30)
-    assert cluster.node(1)["more"]["reads"]["refused"] == refused
+    assert cluster.node(1)["extensions"]["reads"]["refused"] == refused
 
 
 def test_a_granted_pre_vote_of_a_higher_term_counts() -> None:
@@ -101,7 +101,7 @@ def test_the_refusal_of_an_old_heartbeat_confirms_no_read() -> None:
     assert (cluster.leader, cluster.node(1).role) == (3, "leader")
     cluster.command(1, "Read")  # round 1 of term 3
     cluster.deliver("RoundHeartbeatReply", 2, 1)
-    assert cluster.node(1)["more"]["reads"]["waiting"] == 1
+    assert cluster.node(1)["extensions"]["reads"]["waiting"] == 1
 
 
 def test_an_initial_leader_leads_above_all_terms_and_logs() -> None:

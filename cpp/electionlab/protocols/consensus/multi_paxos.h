@@ -171,8 +171,8 @@ struct MultiPaxos {
         std::vector<Accepted> reported;
         /// As leader, the nodes that have accepted each slot in its ballot.
         std::vector<Nodes> acceptors;
-        Witness<Entry, Ballot> witness;
-        EL_FIELDS(Memory, role, leader, chosen, round_seen, promises, reported, acceptors, witness)
+        GhostState<Entry, Ballot> ghost;
+        EL_FIELDS(Memory, role, leader, chosen, round_seen, promises, reported, acceptors, ghost)
     };
     using State = electionlab::State<MultiPaxos>;
     using Context = electionlab::Context<Options>;

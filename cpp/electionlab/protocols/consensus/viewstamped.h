@@ -166,9 +166,9 @@ struct Viewstamped {
         Nodes starting;         ///< the other nodes that have sent StartViewChange for this view
         bool reported = false;  ///< whether this node has sent DoViewChange for this view
         Found found;
-        Witness<std::int64_t> witness;
+        GhostState<std::int64_t> ghost;
         EL_FIELDS(Memory, status, view, last_normal, log, committed, prepared, starting, reported,
-                  found, witness)
+                  found, ghost)
     };
     using State = electionlab::State<Viewstamped>;
     using Context = electionlab::Context<Options>;

@@ -339,10 +339,10 @@ struct Zab {
         std::int64_t tick = 0;
         bool half = false;
         std::int64_t committed = 0;  ///< how many transactions it knows to be committed
-        Witness<Transaction> witness;
+        GhostState<Transaction> ghost;
         EL_FIELDS(Memory, peer, round, proposal, votes, ensemble, finalizing, repeated, decided,
                   decided_round, epoch, stage, refusals, accepted, phase, learners, tick, half,
-                  committed, witness)
+                  committed, ghost)
     };
     using State = electionlab::State<Zab>;
     using Context = electionlab::Context<Options>;

@@ -299,8 +299,8 @@ struct Raft : RaftMessages {
         /// At a candidate, the nodes that have replied and so need no retry. At a leader with
         /// CheckQuorum, the nodes that have replied since the last check.
         NodeSet<MaxNodes> answered;
-        RaftExtensionMemory<MaxNodes> more;
-        EL_FIELDS(Memory, role, leader, votes, answered, more)
+        RaftExtensionMemory<MaxNodes> extensions;
+        EL_FIELDS(Memory, role, leader, votes, answered, extensions)
     };
     using State = electionlab::State<Raft>;
     using Context = electionlab::Context<Options>;
@@ -400,7 +400,7 @@ struct Raft : RaftMessages {
         effects.broadcast(heartbeat);
     }
     static void hand_over(const State& s, const Context&, Effects& effects) {
-        effects.send(s.memory.more.transfer_to, TimeoutNow{s.disk.current_term});
+        effects.send(s.memory.extensions.transfer_to, TimeoutNow{s.disk.current_term});
     }
 };
 

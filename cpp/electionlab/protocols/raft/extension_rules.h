@@ -77,7 +77,7 @@ struct RaftExtensions : RaftMessages {
     /// one. Returns whether it did so.
     EL_HOT static bool replace_vote_request(const State& s, const Context& ctx, bool is_retry,
                                             Effects& effects) {
-        if (!s.memory.more.polling && !s.memory.more.transferred) {
+        if (!s.memory.extensions.pre_candidate && !s.memory.extensions.transferred) {
             return false;
         }
         request_pre_votes_or_transfer_votes(s, ctx, is_retry, effects);
@@ -87,7 +87,8 @@ struct RaftExtensions : RaftMessages {
     /// Sends numbered heartbeats in place of plain ones if a lease or a read depends on the
     /// replies. Returns whether it did so.
     EL_HOT static bool replace_heartbeat(State& s, const Context& ctx, Effects& effects) {
-        if (ctx.options.extensions.reads != ReadPolicy::lease && s.memory.more.rounds.open == 0) {
+        if (ctx.options.extensions.reads != ReadPolicy::lease &&
+            s.memory.extensions.rounds.open == 0) {
             return false;
         }
         send_round(s, ctx, effects);
@@ -104,7 +105,7 @@ struct RaftExtensions : RaftMessages {
             check_quorum(s, ctx, effects);
             return true;
         }
-        if (s.memory.more.withholds_until == Instant::never()) {
+        if (s.memory.extensions.withholds_until == Instant::never()) {
             on_tick_before_minimum(s, ctx, effects);
             return true;
         }
@@ -152,7 +153,7 @@ struct RaftExtensions : RaftMessages {
         return true;
     }
 
-    EL_HOT static void reset_backoff(State& s) { s.memory.more.timeouts = 0; }
+    EL_HOT static void reset_backoff(State& s) { s.memory.extensions.timeouts = 0; }
 
     // --- Hooks for starts and for changes of role or term ----------------------------------------
 
@@ -181,15 +182,15 @@ struct RaftExtensions : RaftMessages {
     }
 
     EL_HOT static void on_become_candidate(State& s, const Context& ctx, bool by_transfer) {
-        s.memory.more.polling = false;
-        s.memory.more.transferred = by_transfer;
+        s.memory.extensions.pre_candidate = false;
+        s.memory.extensions.transferred = by_transfer;
         forget_leader(s, ctx);
     }
 
     EL_COLD static void on_become_leader(State& s, const Context& ctx, Effects& effects) {
-        auto& more = s.memory.more;
-        more.rounds = {};
-        more.leased = more.lease_given_up = false;
+        auto& ext = s.memory.extensions;
+        ext.rounds = {};
+        ext.leased = ext.lease_given_up = false;
         reset_backoff(s);
         if (ctx.options.extensions.check_quorum) {
             s.memory.answered.clear();
@@ -199,17 +200,17 @@ struct RaftExtensions : RaftMessages {
     }
 
     EL_COLD static void on_step_down(State& s, Effects& effects) {
-        auto& more = s.memory.more;
+        auto& ext = s.memory.extensions;
         P::on_deposed(s, effects);
         end_transfer(s, effects);
-        more.leased = false;
-        more.rounds = {};
-        const std::int64_t unanswered = more.reads.waiting + more.reads.queued;
+        ext.leased = false;
+        ext.rounds = {};
+        const std::int64_t unanswered = ext.reads.waiting + ext.reads.queued;
         if (unanswered > 0) {
             effects.note("leaves {} reads unanswered because it is no longer the leader",
                          unanswered);
-            more.reads.refused += unanswered;
-            more.reads.waiting = more.reads.queued = 0;
+            ext.reads.refused += unanswered;
+            ext.reads.waiting = ext.reads.queued = 0;
         }
     }
 
@@ -218,7 +219,7 @@ struct RaftExtensions : RaftMessages {
     /// Whether the node leads, or has heard from a leader within the minimum election timeout.
     EL_COLD static bool has_live_leader(const State& s, const Context& ctx) {
         return s.memory.role == Role::leader ||
-               (s.memory.more.withholds && ctx.clock < s.memory.more.withholds_until);
+               (s.memory.extensions.withholds && ctx.clock < s.memory.extensions.withholds_until);
     }
 
     // Normally a node withholds its vote only from a newer term. But it may have learned the
@@ -234,13 +235,13 @@ struct RaftExtensions : RaftMessages {
     // The node now withholds its vote for the minimum election timeout. A newer term does not end
     // that period, because the leader's lease may depend on it.
     EL_COLD static void record_leader_contact(State& s, const Context& ctx, Effects& effects) {
-        s.memory.more.withholds = true;
-        s.memory.more.withholds_until = ctx.clock + ctx.options.election_timeout.min;
+        s.memory.extensions.withholds = true;
+        s.memory.extensions.withholds_until = ctx.clock + ctx.options.election_timeout.min;
         if (ctx.options.extensions.stickiness_by_ticks) {
-            s.memory.more.withholds_until = Instant::never();
+            s.memory.extensions.withholds_until = Instant::never();
             effects.set_timer(Timer::election, ctx.options.timer_before_minimum());
         }
-        s.memory.more.target_priority = 0;
+        s.memory.extensions.target_priority = 0;
         cancel_pre_vote(s, effects);
     }
 
@@ -249,7 +250,7 @@ struct RaftExtensions : RaftMessages {
     // vote for one more tick, and sets the timer to the rest of the timeout.
     EL_COLD static void on_tick_before_minimum(State& s, const Context& ctx, Effects& effects) {
         effects.note("has not heard from its leader for an election timeout minus one tick");
-        s.memory.more.withholds_until = ctx.clock + ctx.options.tick;
+        s.memory.extensions.withholds_until = ctx.clock + ctx.options.tick;
         if (Election::has_election_timer(s, ctx)) {
             effects.set_timer(Timer::election, ctx.options.remaining_timer());
         }
@@ -263,8 +264,8 @@ struct RaftExtensions : RaftMessages {
     }
 
     static void stop_withholding(State& s) {
-        s.memory.more.withholds = false;
-        s.memory.more.withholds_until = {};
+        s.memory.extensions.withholds = false;
+        s.memory.extensions.withholds_until = {};
     }
 
     // --- Non-voters (thesis, 4.2.1) and priorities (NuRaft) --------------------------------------
@@ -285,15 +286,15 @@ struct RaftExtensions : RaftMessages {
     }
 
     static std::int64_t target_priority(const State& s, const Context& ctx) {
-        return s.memory.more.target_priority > 0 ? s.memory.more.target_priority
-                                                 : ctx.options.extensions.top_priority();
+        return s.memory.extensions.target_priority > 0 ? s.memory.extensions.target_priority
+                                                       : ctx.options.extensions.top_priority();
     }
 
     // A node runs for election only if its own priority reaches its target priority. At the first
     // election timeout, the target is the highest priority in the cluster. Each further timeout
     // lowers the target by a fifth, but by at least 10.
     EL_COLD static bool defers_to_higher_priority(State& s, const Context& ctx, Effects& effects) {
-        std::int64_t& target = s.memory.more.target_priority;
+        std::int64_t& target = s.memory.extensions.target_priority;
         if (target == 0) {
             target = ctx.options.extensions.top_priority();
         } else {
@@ -325,7 +326,7 @@ struct RaftExtensions : RaftMessages {
         s.memory.leader = no_node;
         Bug::precandidate_keeps_leader(s, ctx);
         forget_leader(s, ctx);
-        s.memory.more.polling = true;
+        s.memory.extensions.pre_candidate = true;
         Election::count_own_vote(s, ctx);
         if (P::is_quorum(s, ctx, s.memory.votes)) {
             return Election::become_candidate(s, ctx, effects);
@@ -336,13 +337,13 @@ struct RaftExtensions : RaftMessages {
 
     /// Turns a pre-candidate back into an ordinary follower. Other nodes are not affected.
     EL_HOT static void cancel_pre_vote(State& s, Effects& effects) {
-        if (s.memory.more.polling) {
+        if (s.memory.extensions.pre_candidate) {
             end_pre_vote(s, effects);
         }
     }
 
     EL_COLD static void end_pre_vote(State& s, Effects& effects) {
-        s.memory.more.polling = false;
+        s.memory.extensions.pre_candidate = false;
         effects.cancel_timer(Timer::retry);
     }
 
@@ -351,7 +352,7 @@ struct RaftExtensions : RaftMessages {
         const auto send = [&](const auto& request) {
             Election::send_to_voters(s, ctx, request, is_retry, effects);
         };
-        if (!s.memory.more.polling) {
+        if (!s.memory.extensions.pre_candidate) {
             return send(TransferVoteRequest{s.disk.current_term, P::last_log(s)});
         }
         const PreVoteRequest request{s.disk.current_term + 1, P::last_log(s)};
@@ -391,7 +392,7 @@ struct RaftExtensions : RaftMessages {
     // A pre-candidate starts a real election once a quorum has granted its PreVote.
     EL_COLD static void on(State& s, const Context& ctx, NodeId from, const PreVoteReply& m,
                            Effects& effects) {
-        if (!s.memory.more.polling || m.next_term != s.disk.current_term + 1) {
+        if (!s.memory.extensions.pre_candidate || m.next_term != s.disk.current_term + 1) {
             return;
         }
         if (!ctx.options.extensions.pre_vote) {  // PreVote was switched off during the campaign.
@@ -452,7 +453,7 @@ struct RaftExtensions : RaftMessages {
 
     static void on(State& s, const Context& ctx, const TransferLeadership& command,
                    Effects& effects) {
-        auto& more = s.memory.more;
+        auto& ext = s.memory.extensions;
         if (s.memory.role != Role::leader) {
             return effects.note("cannot hand over because it is not the leader");
         }
@@ -462,40 +463,41 @@ struct RaftExtensions : RaftMessages {
         if (command.to < 1 || command.to > ctx.members || !P::may_campaign(s, ctx, command.to)) {
             return effects.note("cannot hand over to node {}", command.to);
         }
-        if (more.transfer_to == command.to) {
+        if (ext.transfer_to == command.to) {
             return effects.note("is already handing over to node {}", command.to);
         }
         effects.note("hands over to node {}", command.to);
-        if (more.transfer_to == no_node) {
+        if (ext.transfer_to == no_node) {
             effects.set_timer(Timer::transfer, ctx.options.quorum_timer());
         }
-        more.transfer_to = command.to;
+        ext.transfer_to = command.to;
         // The leader gives up its lease for the rest of the term, because TimeoutNow may reach the
         // target at any later time.
         if (!Bug::transfer_keeps_lease(ctx)) {
-            more.lease_given_up = true;
-            more.leased = false;
+            ext.lease_given_up = true;
+            ext.leased = false;
         }
         P::hand_over(s, ctx, effects);
     }
 
     static void on(State& s, const Context&, const CancelTransfer&, Effects& effects) {
-        if (s.memory.more.transfer_to == no_node) {
+        if (s.memory.extensions.transfer_to == no_node) {
             return effects.note("has no handover to cancel");
         }
-        effects.note("cancels the handover to node {} as requested", s.memory.more.transfer_to);
+        effects.note("cancels the handover to node {} as requested",
+                     s.memory.extensions.transfer_to);
         end_transfer(s, effects);
     }
 
     static void on_transfer_timeout(State& s, Effects& effects) {
         effects.note("aborts the handover to node {} because it is taking too long",
-                     s.memory.more.transfer_to);
+                     s.memory.extensions.transfer_to);
         end_transfer(s, effects);
     }
 
     static void end_transfer(State& s, Effects& effects) {
-        if (s.memory.more.transfer_to != no_node) {
-            s.memory.more.transfer_to = no_node;
+        if (s.memory.extensions.transfer_to != no_node) {
+            s.memory.extensions.transfer_to = no_node;
             effects.cancel_timer(Timer::transfer);
         }
     }
@@ -523,22 +525,22 @@ struct RaftExtensions : RaftMessages {
     // --- Reads and leases (thesis, 6.4 and 6.4.1) ------------------------------------------------
 
     static void on(State& s, const Context& ctx, const Read&, Effects& effects) {
-        auto& more = s.memory.more;
-        if (s.memory.role != Role::leader || more.transfer_to != no_node) {
+        auto& ext = s.memory.extensions;
+        if (s.memory.role != Role::leader || ext.transfer_to != no_node) {
             effects.note(s.memory.role == Role::leader
                              ? "refuses the read because it is handing over"
                              : "refuses the read because it is not the leader");
-            ++more.reads.refused;
+            ++ext.reads.refused;
             return;
         }
         if (ctx.options.extensions.reads == ReadPolicy::unchecked && P::may_read(s, ctx)) {
             effects.note("answers the read in term {} without checking that it still leads",
                          s.disk.current_term);
-            ++more.reads.answered;
-        } else if (more.leased && ctx.clock < more.lease_until) {
+            ++ext.reads.answered;
+        } else if (ext.leased && ctx.clock < ext.lease_until) {
             effects.note("answers the read in term {} because its lease lasts another {} us",
-                         s.disk.current_term, (more.lease_until - ctx.clock).ns / 1000);
-            ++more.reads.answered;
+                         s.disk.current_term, (ext.lease_until - ctx.clock).ns / 1000);
+            ++ext.reads.answered;
         } else {
             confirm_read(s, ctx, effects);
         }
@@ -547,19 +549,19 @@ struct RaftExtensions : RaftMessages {
     // A read needs a round of heartbeats that starts after the read arrived. An earlier round does
     // not prove that the node still led at the time of the read.
     static void confirm_read(State& s, const Context& ctx, Effects& effects) {
-        auto& more = s.memory.more;
-        if (more.rounds.open != 0) {
+        auto& ext = s.memory.extensions;
+        if (ext.rounds.open != 0) {
             effects.note("delays the read until the next round of heartbeats");
-            ++more.reads.queued;
+            ++ext.reads.queued;
             return;
         }
         effects.note("delays the read until a quorum confirms that it leads");
-        ++more.reads.waiting;
+        ++ext.reads.waiting;
         send_round(s, ctx, effects);
     }
 
     EL_COLD static void send_round(State& s, const Context& ctx, Effects& effects) {
-        auto& rounds = s.memory.more.rounds;
+        auto& rounds = s.memory.extensions.rounds;
         ++rounds.sent;
         P::broadcast(s, ctx, RoundHeartbeat{s.disk.current_term, rounds.sent}, effects);
         if (rounds.open == 0) {
@@ -574,24 +576,24 @@ struct RaftExtensions : RaftMessages {
     // Once a quorum has acknowledged the open round of heartbeats, the leader knows that no newer
     // leader was elected before it sent that round. So it can renew its lease and answer the reads.
     static void close_round(State& s, const Context& ctx, Effects& effects) {
-        auto& more = s.memory.more;
-        if (!P::is_quorum(s, ctx, more.rounds.acknowledged) || !P::may_read(s, ctx)) {
+        auto& ext = s.memory.extensions;
+        if (!P::is_quorum(s, ctx, ext.rounds.acknowledged) || !P::may_read(s, ctx)) {
             return;
         }
-        more.rounds.open = 0;
-        if (ctx.options.extensions.reads == ReadPolicy::lease && !more.lease_given_up) {
-            more.leased = true;
-            more.lease_until =
-                more.rounds.opened + ctx.options.extensions.lease(ctx.options.election_timeout.min);
+        ext.rounds.open = 0;
+        if (ctx.options.extensions.reads == ReadPolicy::lease && !ext.lease_given_up) {
+            ext.leased = true;
+            ext.lease_until =
+                ext.rounds.opened + ctx.options.extensions.lease(ctx.options.election_timeout.min);
         }
-        if (more.reads.waiting > 0) {
+        if (ext.reads.waiting > 0) {
             effects.note(
                 "answers the queued reads ({} in all) because a quorum has confirmed term {}",
-                more.reads.waiting, s.disk.current_term);
-            more.reads.answered += more.reads.waiting;
+                ext.reads.waiting, s.disk.current_term);
+            ext.reads.answered += ext.reads.waiting;
         }
-        more.reads.waiting = std::exchange(more.reads.queued, 0);
-        if (more.reads.waiting > 0) {
+        ext.reads.waiting = std::exchange(ext.reads.queued, 0);
+        if (ext.reads.waiting > 0) {
             send_round(s, ctx, effects);
         }
     }
@@ -610,7 +612,7 @@ struct RaftExtensions : RaftMessages {
 
     EL_COLD static void on(State& s, const Context& ctx, NodeId from, const RoundHeartbeatReply& m,
                            Effects& effects) {
-        auto& rounds = s.memory.more.rounds;
+        auto& rounds = s.memory.extensions.rounds;
         if (s.memory.role != Role::leader || m.term != s.disk.current_term ||
             !P::may_vote(s, ctx, from)) {
             return;

@@ -196,7 +196,8 @@ struct RaftExtensionMemory {
         std::int64_t queued = 0;   ///< Reads that wait for the round after the open one.
         EL_FIELDS(Reads, answered, refused, waiting, queued)
     };
-    bool polling = false;  ///< Whether the node is asking for PreVotes. Its role is still follower.
+    bool pre_candidate =
+        false;  ///< Whether the node is asking for PreVotes. Its role is still follower.
     /// Whether the node became a candidate through a leadership transfer.
     bool transferred = false;
     /// Whether the node has heard from a leader, so that `withholds_until` is valid.
@@ -218,7 +219,7 @@ struct RaftExtensionMemory {
     bool leased = false;
     Rounds rounds;
     Reads reads;
-    EL_FIELDS(RaftExtensionMemory, polling, transferred, withholds, timeouts, withholds_until,
+    EL_FIELDS(RaftExtensionMemory, pre_candidate, transferred, withholds, timeouts, withholds_until,
               target_priority, transfer_to, lease_given_up, lease_until, leased, rounds, reads)
 };
 

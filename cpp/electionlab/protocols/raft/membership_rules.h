@@ -136,7 +136,7 @@ void RaftLog::begin_change(State& s, const Context& ctx, const PendingChange& ch
     });
     if (!leads(s)) {
         effects.note("refuses the change because it is not the leader");
-    } else if (s.memory.more.transfer_to != no_node) {
+    } else if (s.memory.extensions.transfer_to != no_node) {
         effects.note("refuses the change because it is handing over");
     } else if (has_uncommitted_configuration(s, ctx) || configuration(s).is_joint() ||
                (has_pending_change && !has_committed_in_term(s))) {
@@ -252,7 +252,7 @@ bool RaftLog::has_one_configuration(const State& s) {
 // The leader sends TimeoutNow only when the target has its whole log, because the target could
 // otherwise lose the election (thesis, 3.10).
 void RaftLog::hand_over(const State& s, const Context& ctx, Effects& effects) {
-    const NodeId target = s.memory.more.transfer_to;
+    const NodeId target = s.memory.extensions.transfer_to;
     if (s.memory.progress[target - 1].match_index < s.disk.log.last_index() &&
         !Bug::transfer_without_catch_up(ctx)) {
         effects.note("first brings node {} up to date", target);

@@ -89,7 +89,7 @@ struct RaftBugs {
 
     EL_HOT static void vote_cleared_on_step_down(State& s, const Context& ctx) {
         if (ctx.options.has(RaftMutation::vote_cleared_on_step_down) &&
-            (s.memory.role != Role::follower || s.memory.more.polling)) {
+            (s.memory.role != Role::follower || s.memory.extensions.pre_candidate)) {
             s.disk.voted_for = no_node;
         }
     }
@@ -126,7 +126,7 @@ struct RaftBugs {
 
     static void precandidate_keeps_leader(State& s, const Context& ctx) {
         if (ctx.options.has(RaftMutation::precandidate_keeps_leader)) {
-            s.memory.more.withholds_until = ctx.clock + ctx.options.election_timeout.min;
+            s.memory.extensions.withholds_until = ctx.clock + ctx.options.election_timeout.min;
         }
     }
 };

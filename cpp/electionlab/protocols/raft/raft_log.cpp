@@ -89,14 +89,14 @@ void RaftLog::run_handler(State& s, const Context& ctx, Effects& effects, const 
         s.memory.progress.resize(ctx.members, {s.disk.log.last_index() + 1, 0});
     }
     const bool had_timeout = Election::has_election_timer(s, ctx), led = leads(s);
-    const std::int64_t reads = s.memory.more.reads.answered;
+    const std::int64_t reads = s.memory.extensions.reads.answered;
     handler();
     if (leads(s)) {
         advance_leader(s, ctx, effects);
     }
-    if (s.memory.more.reads.answered > reads) {
+    if (s.memory.extensions.reads.answered > reads) {
         effects.note("returns the state at entry {} to the readers ({} in all)",
-                     s.memory.commit_index, s.memory.more.reads.answered - reads);
+                     s.memory.commit_index, s.memory.extensions.reads.answered - reads);
     }
     if (const Index threshold = ctx.options.snapshot_threshold;
         threshold > 0 && s.memory.commit_index - threshold >= s.disk.snapshot_index) {
@@ -123,7 +123,8 @@ void RaftLog::advance_leader(State& s, const Context& ctx, Effects& effects) {
     if (leads(s)) {
         await_own_write(s, ctx, effects);
     }
-    if (s.memory.more.rounds.open != 0) {  // Reads may have been waiting for the no-op to commit.
+    if (s.memory.extensions.rounds.open !=
+        0) {  // Reads may have been waiting for the no-op to commit.
         Extensions::close_round(s, ctx, effects);
     }
 }
@@ -131,16 +132,16 @@ void RaftLog::advance_leader(State& s, const Context& ctx, Effects& effects) {
 // Clears the fields that no rule will read again, so that the checker finds fewer distinct states.
 void RaftLog::clear_unused_fields(State& s, const Context& ctx) {
     Memory& memory = s.memory;
-    const bool asks = memory.role == Role::candidate || memory.more.polling;
+    const bool asks = memory.role == Role::candidate || memory.extensions.pre_candidate;
     if (!asks) {
         memory.votes.clear();
-        memory.more.transferred = false;
+        memory.extensions.transferred = false;
     }
     if (!(asks && ctx.options.retry_interval.ns > 0) &&
         !(leads(s) && ctx.options.extensions.check_quorum)) {
         memory.answered = memory.votes;
     }
-    memory.more.lease_given_up &= leads(s);
+    memory.extensions.lease_given_up &= leads(s);
 }
 
 void RaftLog::on_start(State& s, const Context& ctx, Effects& effects) {

@@ -168,7 +168,7 @@ struct RaftLog : RaftMessages {
         NodeId leader = no_node;
         Nodes votes;
         Nodes answered;
-        RaftExtensionMemory<64> more;
+        RaftExtensionMemory<64> extensions;
         Index commit_index = 0;
         /// At the leader, the progress of each node, starting with node 1.
         std::vector<Progress> progress;
@@ -176,9 +176,9 @@ struct RaftLog : RaftMessages {
         PendingChange change;
         /// At the leader, the index of the entry whose write `Timer::written` waits for.
         Index writing = 0;
-        Witness<Entry> witness;
-        EL_FIELDS(Memory, role, leader, votes, answered, more, commit_index, progress, change,
-                  writing, witness)
+        GhostState<Entry> ghost;
+        EL_FIELDS(Memory, role, leader, votes, answered, extensions, commit_index, progress, change,
+                  writing, ghost)
     };
     using State = electionlab::State<RaftLog>;
     using Context = electionlab::Context<Options>;

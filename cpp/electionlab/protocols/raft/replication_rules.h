@@ -131,7 +131,7 @@ void RaftLog::on(State& s, const Context& ctx, const Propose& command, Effects& 
         return effects.note("refuses the value {} because it is not the leader", command.value);
     }
     // New entries could keep the target of a leadership transfer from catching up (thesis, 3.10).
-    if (s.memory.more.transfer_to != no_node) {
+    if (s.memory.extensions.transfer_to != no_node) {
         return effects.note("refuses the value {} because it is handing over", command.value);
     }
     effects.note("appends the value {} as entry {}", command.value, s.disk.log.last_index() + 1);
@@ -209,7 +209,7 @@ void RaftLog::on(State& s, const Context& ctx, NodeId from, const AppendReply& m
     written = std::max(written, index);
     if (index < last && !all_sent) {
         send_entries(s, ctx, from, effects);
-    } else if (index == last && from == s.memory.more.transfer_to) {
+    } else if (index == last && from == s.memory.extensions.transfer_to) {
         hand_over(s, ctx, effects);
     }
 }

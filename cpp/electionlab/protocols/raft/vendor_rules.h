@@ -1,5 +1,5 @@
 // Rules that real systems have added to Raft's election. The hooks in extension_rules.h call them.
-// docs/protocols/raft_variants.md names the source of each rule.
+// docs/protocols/raft_extensions.md names the source of each rule.
 #pragma once
 
 #include <algorithm>
@@ -24,7 +24,7 @@ struct RaftVendorRules : RaftMessages {
     // the number of states stays finite.
     EL_COLD static void count_timeout(State& s, const Context& ctx) {
         if (timer_with_backoff(s, ctx).max < ctx.options.extensions.backoff_limit) {
-            ++s.memory.more.timeouts;
+            ++s.memory.extensions.timeouts;
         }
     }
 
@@ -33,7 +33,7 @@ struct RaftVendorRules : RaftMessages {
     EL_COLD static TimerSpec timer_with_backoff(const State& s, const Context& ctx) {
         const Duration limit = ctx.options.extensions.backoff_limit;
         TimerSpec timer = ctx.options.election_timer();
-        for (int failed = 1; failed < s.memory.more.timeouts && timer.max < limit; ++failed) {
+        for (int failed = 1; failed < s.memory.extensions.timeouts && timer.max < limit; ++failed) {
             timer.max = std::min(timer.max * 2, limit);
         }
         return timer;
@@ -46,7 +46,7 @@ struct RaftVendorRules : RaftMessages {
     static void transfer_to_higher_priority(State& s, const Context& ctx, NodeId follower,
                                             Effects& effects) {
         const RaftExtensionOptions& options = ctx.options.extensions;
-        if (s.memory.role == Role::leader && s.memory.more.transfer_to == no_node &&
+        if (s.memory.role == Role::leader && s.memory.extensions.transfer_to == no_node &&
             options.priority(follower) > options.priority(ctx.self) &&
             P::may_campaign(s, ctx, follower) && P::has_caught_up(s, ctx, follower)) {
             effects.note("sees that node {} has a higher priority", follower);

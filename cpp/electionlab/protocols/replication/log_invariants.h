@@ -6,7 +6,7 @@
 //
 //     using Logs = LogInvariants<P>;
 //     static LogView<Entry> log(const State&);    also called for a node that is down
-//     Witness<Entry> witness;                     a field of its Memory, which no rule may touch
+//     GhostState<Entry> ghost;                    a field of its Memory, which no rule may touch
 //     P::properties()                             returns Logs::properties() and any of its own
 //
 // An entry is a number, or a struct with a `label()`. If entries have no field `term`, P also has:
@@ -34,19 +34,19 @@ struct LogView {
     std::int64_t compacted = 0;  ///< The last index that the node's snapshot covers.
 };
 
-/// Facts about a node's past that only the invariants read. They survive a crash and the loss of
-/// the node's disk.
+/// Ghost state, which records facts about a node's past that only the invariants read. They survive
+/// a crash and the loss of the node's disk.
 ///
 /// Every field here adds states to the checker's search, so the record is kept small. It holds only
 /// the commits of leaders, because every commit starts at a leader. The two flags are never set in
 /// a correct run.
 template <class Entry, class Term = Epoch>
-struct Witness {
+struct GhostState {
     Log<Entry> committed;    ///< The longest prefix that the node has committed as a leader.
     Term term{};             ///< The term in which the node committed that prefix.
     bool overwrote = false;  ///< The node removed or changed an entry while it was the leader.
     bool dropped = false;    ///< The node removed or changed an entry that it knew was committed.
-    EL_FIELDS(Witness, committed, term, overwrote, dropped)
+    EL_FIELDS(GhostState, committed, term, overwrote, dropped)
 };
 
 template <class P>
@@ -69,38 +69,38 @@ class LogInvariants {
         const auto entries = before.entries;
         const bool led = !entries.empty() && P::view(s, ctx).leads();
         // The handler may reset the node's whole memory.
-        auto witness = std::move(s.memory.witness);
+        auto ghost = std::move(s.memory.ghost);
         handler();
         const auto now = P::log(s);
         const bool leads = !now.entries.empty() && P::view(s, ctx).leads();
         const bool same_term = led && now.term == before.term;
-        witness.overwrote |=
+        ghost.overwrote |=
             same_term && !now.entries.starts_with(entries) && P::view(s, ctx).leads();
-        witness.dropped |= !now.entries.starts_with(entries, before.committed);
+        ghost.dropped |= !now.entries.starts_with(entries, before.committed);
         // `same_term` covers a leader that commits and steps down in one event. A commit that
         // contradicts the recorded prefix does not replace it, so that an invariant reports the
         // contradiction.
-        if ((leads || same_term) && now.committed > witness.committed.last_index() &&
-            now.entries.starts_with(witness.committed)) {
-            witness.committed = now.entries.prefix(now.committed);
-            witness.term = now.term;
+        if ((leads || same_term) && now.committed > ghost.committed.last_index() &&
+            now.entries.starts_with(ghost.committed)) {
+            ghost.committed = now.entries.prefix(now.committed);
+            ghost.term = now.term;
         }
-        s.memory.witness = std::move(witness);
+        s.memory.ghost = std::move(ghost);
     }
 
-    /// Clears the memory of a crashed node, except for the witness.
+    /// Clears the memory of a crashed node, except for the ghost state.
     static void forget(State<P>& s, bool was_writing) {
-        auto witness = std::move(s.memory.witness);
+        auto ghost = std::move(s.memory.ghost);
         s.memory = {};
         if (was_writing) {
             // A leader that is a quorum by itself commits before its write is complete. No other
             // node has heard of that commit, because messages wait for the write. So the commit is
             // removed from the record if the crash loses its entries.
-            auto& committed = witness.committed;
+            auto& committed = ghost.committed;
             committed.truncate(committed.last_where(
                 [&](std::int64_t i) { return P::log(s).entries.starts_with(committed, i); }));
         }
-        s.memory.witness = std::move(witness);
+        s.memory.ghost = std::move(ghost);
     }
 
     /// Returns the node's log as a list of rows, in the same format for all protocols.
@@ -124,7 +124,7 @@ class LogInvariants {
     /// A leader never removes or changes an entry of its log.
     static bool leader_append_only(const Nodes& nodes) {
         return nodes.every_member(
-            [&](NodeId node) { return !nodes.state(node).memory.witness.overwrote; });
+            [&](NodeId node) { return !nodes.state(node).memory.ghost.overwrote; });
     }
 
     /// If two logs have an entry with the same index and term, they are equal up to that index.
@@ -148,7 +148,7 @@ class LogInvariants {
         return nodes.every_member([&](NodeId node) {
             const State<P>& s = nodes.state(node);
             if (nodes.view(node).leads() &&
-                (nodes.observable_changed() || s.memory.witness.overwrote) &&
+                (nodes.observable_changed() || s.memory.ghost.overwrote) &&
                 !all(nodes, [&](NodeId other) { return has_commits_of(node, other); })) {
                 return false;
             }
@@ -176,11 +176,11 @@ class LogInvariants {
     static bool no_committed_entry_lost(const Nodes& nodes) {
         const auto keeps_its_own = [&](NodeId node) {
             const auto log = P::log(nodes.state(node));
-            return !nodes.state(node).memory.witness.dropped &&
+            return !nodes.state(node).memory.ghost.dropped &&
                    log.committed <= log.entries.last_index();
         };
         const auto survives = [&](NodeId node) {
-            const auto& committed = nodes.state(node).memory.witness.committed;
+            const auto& committed = nodes.state(node).memory.ghost.committed;
             // The entries may be spread over several logs, because Multi-Paxos allows holes.
             for (std::int64_t index = committed.last_index(); index > 0; --index) {
                 bool held = false;
@@ -228,11 +228,11 @@ class LogInvariants {
     /// Each prefix was committed in `term` or earlier.
     static bool all_commits(const State<P>& s, const auto& holds) {
         const auto log = P::log(s);
-        const auto& witness = s.memory.witness;
+        const auto& ghost = s.memory.ghost;
         const auto count = std::min(std::max(log.committed, log.applied), log.entries.last_index());
         return (count <= 0 || holds(log.entries, count, log.term)) &&
-               (witness.committed.empty() ||
-                holds(witness.committed, witness.committed.last_index(), witness.term));
+               (ghost.committed.empty() ||
+                holds(ghost.committed, ghost.committed.last_index(), ghost.term));
     }
     static bool has_commits(const State<P>& s) {
         return !all_commits(s, [](auto&, auto, auto) { return false; });

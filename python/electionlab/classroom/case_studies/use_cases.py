@@ -406,9 +406,9 @@ def _stale_reads(reads: str, seed: int) -> dict[str, int]:
     stale = answered = 0
     for _ in range(50):
         cluster.run_for(20.0)
-        before = cluster.node(1)["more"]["reads"]["answered"]
+        before = cluster.node(1)["extensions"]["reads"]["answered"]
         cluster.command(1, "Read")
-        told = cluster.node(1)["more"]["reads"]["answered"] - before
+        told = cluster.node(1)["extensions"]["reads"]["answered"] - before
         answered += told
         stale += told * any(n.role == "leader" and n.epoch > 1 for n in cluster.nodes[1:])
     return {"answered": answered, "stale": stale}

@@ -274,7 +274,7 @@ const ease = (x) => {
     return y * y * (3 - 2 * y);
 };
 
-const readsOf = (node) => node?.memory?.reads ?? node?.memory?.more?.reads ?? null;
+const readsOf = (node) => node?.memory?.reads ?? node?.memory?.extensions?.reads ?? null;
 
 // The two sides of a network that is split in two, or null.
 function sidesOf(cuts, members) {

@@ -26,8 +26,8 @@ class Inspector extends Pane {
     flat(node) {
         const found = new Map();
         const walk = (value, path) => {
-            // Only the checks of a log's promises use the witness. It is no part of the protocol.
-            if (node.log && path.endsWith(".witness")) return;
+            // Only the log invariants use the ghost state. It is not part of the protocol.
+            if (node.log && path.endsWith(".ghost")) return;
             if (value && typeof value === "object" && !Array.isArray(value)) {
                 for (const [key, inner] of Object.entries(value)) walk(inner,
                     path ? `${path}.${key}` : key);

@@ -212,7 +212,7 @@ TEST_CASE("raft_log: reads wait for the no-op", "[raft_log][safety][8]") {
     const std::string reads = GENERATE("confirmed", "lease", "unchecked");
     LogCluster s(3, R"({"max_entries": 1, "logs": [[1,1], [], []], "reads": ")" + reads + "\"}");
     s.ask(1, "Read", "{}", 35);
-    CHECK(s.whole(1, "memory.more.reads.answered") == 0);
+    CHECK(s.whole(1, "memory.extensions.reads.answered") == 0);
     s.until(reads == "lease" ? 51 : 40.5);
     CHECK(s.has_note("returns the state at entry 3"));
 }

@@ -67,7 +67,7 @@ void isolate(Story& s, NodeId node) {
 }
 
 std::int64_t answered(const Story& s, NodeId node) {
-    return s.whole(node, "memory.more.reads.answered");
+    return s.whole(node, "memory.extensions.reads.answered");
 }
 
 }  // namespace
@@ -173,7 +173,7 @@ TEST_CASE("raft pre_vote: a heartbeat, a granted vote or a newer term ends the p
     SECTION("a newer term") { node.receive(2, R::PreVoteReply{7, 1, false}); }
     SECTION("a request of a newer term") { node.receive(2, R::VoteRequest{1, {}}); }
     CHECK(node.cancels(Timer::retry));
-    CHECK_FALSE(node.state.memory.more.polling);
+    CHECK_FALSE(node.state.memory.extensions.pre_candidate);
     node.receive(2, R::PreVoteReply{0, 1, true});
     CHECK(node.view().role == Role::follower);
 }
@@ -346,15 +346,15 @@ TEST_CASE("raft transfer: the leader aborts it after a quorum timeout",
     CHECK(leader.sent<R::TimeoutNow>()[0].first == 2);
     CHECK(leader.sent<R::TimeoutNow>()[0].second.term == 1);
     CHECK(timer_of(leader, Timer::transfer) == ms(150));
-    CHECK(leader.state.memory.more.transfer_to == 2);
+    CHECK(leader.state.memory.extensions.transfer_to == 2);
     leader.command(R::Read{});
     // The leader refuses reads during the transfer.
-    CHECK(leader.state.memory.more.reads.refused == 1);
+    CHECK(leader.state.memory.extensions.reads.refused == 1);
     leader.expire(Timer::transfer);
-    CHECK(leader.state.memory.more.transfer_to == no_node);
+    CHECK(leader.state.memory.extensions.transfer_to == no_node);
     CHECK(leader.view().leads());
     leader.command(R::Read{});
-    CHECK(leader.state.memory.more.reads.refused == 1);
+    CHECK(leader.state.memory.extensions.reads.refused == 1);
 }
 
 TEST_CASE("raft transfer: later requests do not extend the deadline, and a client can cancel it",
@@ -375,7 +375,7 @@ TEST_CASE("raft transfer: later requests do not extend the deadline, and a clien
     CHECK(leader.sent<R::TimeoutNow>().size() == 1);
     CHECK_FALSE(leader.sets(Timer::transfer));
     leader.command(R::CancelTransfer{});
-    CHECK(leader.state.memory.more.transfer_to == no_node);
+    CHECK(leader.state.memory.extensions.transfer_to == no_node);
     CHECK(leader.cancels(Timer::transfer));
     leader.command(R::TransferLeadership{3});
     CHECK(leader.sets(Timer::transfer));
@@ -394,7 +394,7 @@ TEST_CASE(
     const NodeId to = GENERATE(0u, 1u, 3u, 4u, 6u);
     leader.command(R::TransferLeadership{to});
     CHECK(leader.effects.sends().empty());
-    CHECK(leader.state.memory.more.transfer_to == no_node);
+    CHECK(leader.state.memory.extensions.transfer_to == no_node);
     RaftNode follower = member(2, 5, v, 1);
     follower.command(R::TransferLeadership{5});
     CHECK(follower.effects.sends().empty());
@@ -414,7 +414,7 @@ TEST_CASE(
 TEST_CASE("raft reads: a read is confirmed only by a round of heartbeats that began after it",
           "[raft][extensions][6.4]") {
     RaftNode leader = member(1, 5, {}, 1);
-    const auto& reads = leader.state.memory.more.reads;
+    const auto& reads = leader.state.memory.extensions.reads;
     leader.command(R::Read{});
     REQUIRE(leader.sent<R::RoundHeartbeat>().size() == 1);
     CHECK(leader.sent<R::RoundHeartbeat>()[0].second.round == 1);
@@ -454,12 +454,12 @@ TEST_CASE("raft reads: a leader that has stepped down answers no reads",
     leader.command(R::Read{});
     leader.receive(2, R::RoundHeartbeatReply{2, 1});
     CHECK_FALSE(leader.view().leads());
-    CHECK(leader.state.memory.more.reads.refused == 2);
+    CHECK(leader.state.memory.extensions.reads.refused == 2);
     leader.receive(3, R::RoundHeartbeatReply{1, 1});
     leader.receive(4, R::RoundHeartbeatReply{1, 1});
     leader.command(R::Read{});
-    CHECK(leader.state.memory.more.reads.answered == 0);
-    CHECK(leader.state.memory.more.reads.refused == 3);
+    CHECK(leader.state.memory.extensions.reads.answered == 0);
+    CHECK(leader.state.memory.extensions.reads.refused == 3);
 }
 
 TEST_CASE("raft lease: a lease lasts timeout (1-r)/(1+r) from when the heartbeats were sent",
@@ -477,14 +477,16 @@ TEST_CASE("raft lease: a lease lasts timeout (1-r)/(1+r) from when the heartbeat
     CHECK(lease == nanoseconds(150'000'000LL * 9 / 11));
     // The lease counts from the first round that was sent, not from the round that was
     // acknowledged.
-    CHECK(leader.state.memory.more.lease_until == at_ms(1000) + lease);
+    CHECK(leader.state.memory.extensions.lease_until == at_ms(1000) + lease);
     leader.clock = at_ms(1000) + lease + nanoseconds(-1);
     leader.command(R::Read{});
-    CHECK(leader.state.memory.more.reads.answered == 1);
+    CHECK(leader.state.memory.extensions.reads.answered == 1);
     leader.clock = at_ms(1000) + lease;
     leader.command(R::Read{});
-    CHECK(leader.state.memory.more.reads.answered == 1);
-    CHECK(leader.state.memory.more.reads.waiting + leader.state.memory.more.reads.queued == 1);
+    CHECK(leader.state.memory.extensions.reads.answered == 1);
+    CHECK(leader.state.memory.extensions.reads.waiting +
+              leader.state.memory.extensions.reads.queued ==
+          1);
     CHECK(RaftExtensionOptions{}.lease(longest_duration) == longest_duration);
     v.clock_drift_bound_ppm = 999'999;
     CHECK(v.lease(longest_duration).ns == longest_duration.ns / 1'999'999);
@@ -497,14 +499,14 @@ TEST_CASE("raft lease: a leadership transfer ends the lease for the rest of the 
     RaftNode leader = member(1, 3, v, 1);
     leader.expire(Timer::heartbeat);
     leader.receive(2, R::RoundHeartbeatReply{1, 1});
-    REQUIRE(leader.state.memory.more.leased);
+    REQUIRE(leader.state.memory.extensions.leased);
     leader.command(R::TransferLeadership{2});
-    CHECK_FALSE(leader.state.memory.more.leased);
+    CHECK_FALSE(leader.state.memory.extensions.leased);
     leader.expire(Timer::transfer);  // The leader aborts, but TimeoutNow may still be in flight.
     REQUIRE(leader.view().leads());
     leader.expire(Timer::heartbeat);
     leader.receive(2, R::RoundHeartbeatReply{1, 2});
-    CHECK_FALSE(leader.state.memory.more.leased);
+    CHECK_FALSE(leader.state.memory.extensions.leased);
 }
 
 TEST_CASE("raft lease: a node that restarts withholds its vote, because a lease may depend on it",
@@ -648,7 +650,7 @@ TEST_CASE("raft priorities: each timeout lowers the target priority, and a heart
     RaftExtensionOptions v;
     v.priorities = {100, 100, 80, 80, 50};
     RaftNode node = member(3, 5, v);
-    const auto& target = node.state.memory.more.target_priority;
+    const auto& target = node.state.memory.extensions.target_priority;
     node.expire(Timer::election);
     CHECK(target == 100);
     CHECK(node.view() == View{});
@@ -672,11 +674,11 @@ TEST_CASE("raft priorities: each timeout lowers the target priority, and a heart
     const std::int64_t steps[] = {20, 10};  // Each timeout lowers the target by at least 10.
     for (const std::int64_t expected : steps) {
         low.expire(Timer::election);
-        CHECK(low.state.memory.more.target_priority == expected);
+        CHECK(low.state.memory.extensions.target_priority == expected);
         CHECK(low.view().role == Role::follower);
     }
     low.expire(Timer::election);
-    CHECK(low.state.memory.more.target_priority == 1);
+    CHECK(low.state.memory.extensions.target_priority == 1);
     CHECK(low.view().role == Role::candidate);
 }
 
@@ -862,7 +864,7 @@ TEST_CASE("raft extensions: the error for an invalid option names that option",
 TEST_CASE(
     "leader crash: Raft with PreVote and CheckQuorum finds a new leader whenever the old one dies",
     "[raft][extensions][liveness][safety][acceptance]") {
-    // The bound is from docs/protocols/raft_variants.md, "How long after a crash". With delays of
+    // The bound is from docs/protocols/raft_extensions.md, "How long after a crash". With delays of
     // up to d, timeouts from a to b and s live nodes, a term has no winner with a probability of at
     // most p = 1 - (1 - 6d / (b - a))^s. So at most a fraction p^k of all failovers takes longer
     // than k b + 6d. A crash during an election is allowed one more term.
