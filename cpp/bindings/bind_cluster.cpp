@@ -40,9 +40,9 @@ py::object event_object(const Event& event, const Description& description) {
 std::unique_ptr<Cluster> make(const py::object& protocol, std::int64_t nodes,
                               const py::dict& options, const py::dict& config, bool record) {
     const auto [in_python, entry] = choose_protocol(protocol);
-    if (const NodeId most = entry.describe().about.max_nodes; nodes < 1 || nodes > most) {
+    if (const NodeId limit = entry.describe().about.max_nodes; nodes < 1 || nodes > limit) {
         invalid("nodes", std::to_string(nodes),
-                "must be a whole number from 1 to " + std::to_string(most));
+                "must be a whole number from 1 to " + std::to_string(limit));
     }
     return entry.make_cluster(from_python(options, "options"), static_cast<NodeId>(nodes),
                               from_python(config, "config"), record);

@@ -52,7 +52,7 @@ class CatalogEntry {
     static constexpr NodeId small = 64;
 
     [[nodiscard]] std::shared_ptr<const void> read_options(const Value& options, NodeId nodes,
-                                                           NodeId most) const;
+                                                           NodeId limit) const;
 
     const AnyProtocol* protocol_;
     const AnyProtocol* large_;

@@ -184,7 +184,7 @@ Directive read_directive(std::string_view line) {
 
 class Runner {
  public:
-    explicit Runner(const NextStretch& next_batch) : next_batch_(next_batch) {}
+    explicit Runner(const NextBatch& next_batch) : next_batch_(next_batch) {}
 
     [[nodiscard]] bool has_begun() const { return cluster_ != nullptr; }
 
@@ -347,8 +347,8 @@ class Runner {
 
     bool run_until(Instant until, StopWhen when,
                    const std::function<bool(const Event&)>& met = nullptr) {
-        for (std::int64_t most = max_steps; most > 0;) {
-            const std::int64_t before = cluster_->steps(), steps = std::min(left_, most);
+        for (std::int64_t limit = max_steps; limit > 0;) {
+            const std::int64_t before = cluster_->steps(), steps = std::min(left_, limit);
             if (cluster_->run(until, steps, when, met)) {
                 return true;
             }
@@ -357,7 +357,7 @@ class Runner {
             if (happened < steps) {
                 break;
             }
-            most -= steps;
+            limit -= steps;
         }
         return false;
     }
@@ -506,7 +506,7 @@ class Runner {
         return out;
     }
 
-    const NextStretch& next_batch_;
+    const NextBatch& next_batch_;
     std::int64_t left_ = next_batch_();  // steps left in the current batch
     std::unique_ptr<Cluster> cluster_;
     std::size_t rows_printed_ = 0;
@@ -516,7 +516,7 @@ class Runner {
 
 Value parse_value(std::string_view text) { return ValueParser(text).whole(); }
 
-std::string run_scenario(std::string_view text, const NextStretch& next_batch) {
+std::string run_scenario(std::string_view text, const NextBatch& next_batch) {
     Runner runner(next_batch);
     std::string out, output;
     bool in_output = false;

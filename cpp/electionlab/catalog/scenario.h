@@ -43,7 +43,7 @@ namespace electionlab {
 /// result equals the input if the scenario passes. For an invalid directive it throws
 /// `InvalidArgument` with the line number.
 std::string run_scenario(
-    std::string_view text, const NextStretch& next_batch = [] { return INT64_MAX; });
+    std::string_view text, const NextBatch& next_batch = [] { return INT64_MAX; });
 
 /// Parses a value in the syntax of the directives. Throws `InvalidArgument` if it is malformed.
 Value parse_value(std::string_view text);

@@ -14,7 +14,7 @@
 namespace electionlab::check {
 namespace {
 
-std::uint8_t times(Reader& in, std::string_view key, std::uint8_t otherwise, std::int64_t most) {
+std::uint8_t times(Reader& in, std::string_view key, std::uint8_t otherwise, std::int64_t limit) {
     const Value& given = in.take(key);
     if (given.is_null()) {
         return otherwise;
@@ -24,9 +24,9 @@ std::uint8_t times(Reader& in, std::string_view key, std::uint8_t otherwise, std
         return unlimited;
     }
     const auto* count = given.get_if<std::int64_t>();
-    if (count == nullptr || *count < 0 || *count > most) {
+    if (count == nullptr || *count < 0 || *count > limit) {
         invalid(in.name(key), show(given),
-                "must be a whole number from 0 to " + std::to_string(most) + ", or 'unlimited'");
+                "must be a whole number from 0 to " + std::to_string(limit) + ", or 'unlimited'");
     }
     return static_cast<std::uint8_t>(*count);
 }

@@ -40,7 +40,7 @@ struct JournalEntry {
 
 /// A callback that returns how many steps to run before it is called again. A long operation calls
 /// it first at its start. It may throw to cancel the operation.
-using NextStretch = std::function<std::int64_t()>;
+using NextBatch = std::function<std::int64_t()>;
 
 /// Pointers to the type-erased parts of a node's state. `durable` is the disk that the node would
 /// have if it crashed now.
@@ -80,7 +80,7 @@ class Cluster {
     /// Replays a run from its journal on a fresh cluster, up to step `last` and time `end`.
     virtual void replay(
         const std::vector<JournalEntry>& journal, std::int64_t last, Instant end,
-        const NextStretch& next_stretch = [] { return INT64_MAX; }) = 0;
+        const NextBatch& next_batch = [] { return INT64_MAX; }) = 0;
     /// Previews an action, or the next event if `action` is null. It runs that step on a copy and
     /// returns its trace.
     [[nodiscard]] virtual Trace peek(const Action* action) const = 0;

@@ -16,9 +16,9 @@ constexpr std::int64_t slice = 4096;  // events between two checks for cancellat
 
 // Returns the latest time at which any trial applies its first action. Without actions it returns a
 // time before 0, because a trial may then end at any event.
-Instant latest_first_moment(const Experiment& experiment) {
+Instant latest_first_action(const Experiment& experiment) {
     Instant latest = experiment.moments.empty() ? Instant{-1} : Instant::never();
-    for (const Experiment::Moment& moment : experiment.moments) {
+    for (const Experiment::TimedAction& moment : experiment.moments) {
         latest = std::min(latest, Instant{} + moment.at.max);
     }
     return latest;
@@ -42,7 +42,7 @@ bool is_over(const Simulation& simulation, Until until) {
 TrialRunner::TrialRunner(Simulation simulation, std::shared_ptr<const Experiment> experiment)
     : simulation_(std::move(simulation)),
       experiment_(std::move(experiment)),
-      prefix_(simulation_, latest_first_moment(*experiment_)),
+      prefix_(simulation_, latest_first_action(*experiment_)),
       seed_(simulation_.config().seed) {}
 
 std::int64_t TrialRunner::run(std::int64_t first, std::int64_t count, TrialTable& table,
@@ -87,7 +87,7 @@ bool TrialRunner::run_until(Instant until, const Stop& stop, bool& found) {
     }
 }
 
-void TrialRunner::draw_moments(std::uint64_t trial) {
+void TrialRunner::draw_action_times(std::uint64_t trial) {
     const auto stream = random_stream(trial_key(seed_, trial), no_node, Purpose::scenario);
     due_.clear();
     for (std::size_t k = 0; k < experiment_->moments.size(); ++k) {
@@ -102,7 +102,7 @@ void TrialRunner::draw_moments(std::uint64_t trial) {
 // Runs one trial and writes its results to `row` of the table. Returns false if it was cancelled.
 bool TrialRunner::run_trial(std::uint64_t trial, TrialTable& table, std::size_t row) {
     const Experiment& experiment = *experiment_;
-    draw_moments(trial);
+    draw_action_times(trial);
     if (due_.empty()) {
         simulation_.reset(seed_, trial);
     } else {

@@ -54,13 +54,13 @@ TEST_CASE("scenario: a wrong output is replaced by the actual one", "[scenario]"
 TEST_CASE("scenario: the callback runs between batches, and can abort the scenario", "[scenario]") {
     const std::string text = read(ELECTIONLAB_TESTS_DIR "/scenarios/bully/textbook.scenario");
     int asked = 0;
-    const NextStretch next = [&]() -> std::int64_t {
+    const NextBatch next = [&]() -> std::int64_t {
         ++asked;
         return 3;
     };
     CHECK(run_scenario(text, next) == text);
     CHECK(asked > 10);
-    const NextStretch end = []() -> std::int64_t { throw std::runtime_error("enough"); };
+    const NextBatch end = []() -> std::int64_t { throw std::runtime_error("enough"); };
     CHECK_THROWS_AS(run_scenario(text, end), std::runtime_error);
 }
 

@@ -75,7 +75,7 @@ def test_random_checks_get_the_same_verdicts_and_their_runs_replay() -> None:
     assert min(verdicts.count(True), verdicts.count(False)) >= 40
 
 
-def test_a_run_keeps_only_the_quiet_steps_that_it_needs() -> None:
+def test_a_run_keeps_only_the_invisible_steps_that_it_needs() -> None:
     def all_have_committed(state: el.checker.CheckedState) -> bool:
         return all(node["memory"]["commit_index"] == 1 for node in state.nodes)
 

@@ -11,7 +11,7 @@ const Reactions::Entry& Reactions::find_slow_path(LocalId local, Input input, Me
     const bool arrives = input.kind == InputKind::deliver;
     const bool plain = (arrives || input.kind == InputKind::fire) && known.reaction.choices == 1 &&
                        !known.exceeds_epoch_bound && !known.is_election && known.broken == 0 &&
-                       !(asked_.per_epoch && known.reaction.claims);
+                       !(checks_.per_epoch && known.reaction.claims);
     const std::uint64_t given = arrives ? rules_.message(input.what).hash : 0;
     if (++memo.count_ * 2 > memo.entries_.size()) {
         memo.grow();
@@ -46,16 +46,16 @@ std::uint32_t Reactions::compute(LocalId local, Input input) {
         }
         k.delta.push_back(delta);
     }
-    for (std::size_t i = 0; i < asked_.node_invariant_bits.size(); ++i) {
-        if ((r.broken >> i & 1) != 0 && asked_.node_invariant_bits[i] != not_asked) {
-            k.broken |= std::uint64_t{1} << asked_.node_invariant_bits[i];
+    for (std::size_t i = 0; i < checks_.node_invariant_bits.size(); ++i) {
+        if ((r.broken >> i & 1) != 0 && checks_.node_invariant_bits[i] != not_checked) {
+            k.broken |= std::uint64_t{1} << checks_.node_invariant_bits[i];
         }
     }
     k.exceeds_epoch_bound =
-        asked_.max_epoch && rules_.local(r.after).view.epoch > *asked_.max_epoch;
+        checks_.max_epoch && rules_.local(r.after).view.epoch > *checks_.max_epoch;
     const LocalInfo& before = rules_.local(local);
     const View& after = rules_.local(r.after).view;
-    k.is_election = asked_.elections && before.up && after.epoch > before.view.epoch &&
+    k.is_election = checks_.elections && before.up && after.epoch > before.view.epoch &&
                     (input.kind == InputKind::fire || after.role == Role::candidate);
     const std::uint32_t number = all_.add(std::move(k));
     numbers_.emplace(key, number);

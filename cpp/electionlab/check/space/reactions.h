@@ -21,15 +21,15 @@ namespace electionlab::check {
 class Reactions {
  public:
     /// Selects the invariants and bounds that are evaluated for each reaction.
-    struct Asked {
+    struct Checks {
         /// For each node invariant of the protocol, its bit in `Known::broken`, or
-        /// `not_asked`.
+        /// `not_checked`.
         std::vector<std::uint32_t> node_invariant_bits;
         bool per_epoch = false;            ///< one leader per epoch is checked
         std::optional<Epoch> max_epoch{};  ///< the bound on epochs
         bool elections = false;            ///< elections are counted
     };
-    static constexpr std::uint32_t not_asked = ~std::uint32_t{0};
+    static constexpr std::uint32_t not_checked = ~std::uint32_t{0};
 
     struct Known {
         Reaction reaction{};
@@ -71,8 +71,8 @@ class Reactions {
         std::size_t count_ = 0;
     };
 
-    Reactions(Rules& rules, Hashes& hashes, Asked asked)
-        : rules_(rules), hashes_(hashes), asked_(std::move(asked)) {}
+    Reactions(Rules& rules, Hashes& hashes, Checks checks)
+        : rules_(rules), hashes_(hashes), checks_(std::move(checks)) {}
 
     EL_HOT const Entry& find(LocalId local, Input input, Memo& memo) {
         const Entry& entry = memo.entries_[memo.slot_of(key_of(local, input))];
@@ -93,7 +93,7 @@ class Reactions {
 
     Rules& rules_;
     Hashes& hashes_;
-    Asked asked_;
+    Checks checks_;
     std::mutex mutex_;
     StableArray<Known> all_;
     std::unordered_map<std::uint64_t, std::uint32_t> numbers_;

@@ -46,17 +46,17 @@ Space::Space(Rules& rules, SpaceSettings settings)
 
 // Appends the names of the checked invariants to `names`, in the order of their bits: node
 // invariants, one leader per epoch, state invariants, and last the `between` predicates.
-Reactions::Asked Space::name_invariants(const Description& protocol, const SpaceSettings& settings,
-                                        std::vector<std::string>& names) {
-    Reactions::Asked asked;
-    asked.per_epoch = settings.per_epoch;
-    asked.max_epoch = settings.bounds.epoch;
-    asked.elections = settings.bounds.elections.has_value();
+Reactions::Checks Space::name_invariants(const Description& protocol, const SpaceSettings& settings,
+                                         std::vector<std::string>& names) {
+    Reactions::Checks checks;
+    checks.per_epoch = settings.per_epoch;
+    checks.max_epoch = settings.bounds.epoch;
+    checks.elections = settings.bounds.elections.has_value();
     for (std::size_t i = 0; i < protocol.invariants.size(); ++i) {
-        const bool is_asked = (settings.node_invariants >> i & 1) != 0;
-        asked.node_invariant_bits.push_back(is_asked ? static_cast<std::uint32_t>(names.size())
-                                                     : Reactions::not_asked);
-        if (is_asked) {
+        const bool is_checked = (settings.node_invariants >> i & 1) != 0;
+        checks.node_invariant_bits.push_back(is_checked ? static_cast<std::uint32_t>(names.size())
+                                                        : Reactions::not_checked);
+        if (is_checked) {
             names.push_back(protocol.invariants[i]);
         }
     }
@@ -91,7 +91,7 @@ Reactions::Asked Space::name_invariants(const Description& protocol, const Space
                 "plus the number of commands must be at most " +
                     std::to_string(BudgetUsed::max_commands));
     }
-    return asked;
+    return checks;
 }
 
 std::vector<std::uint32_t> Space::initial(Worker& worker) {

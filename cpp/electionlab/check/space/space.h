@@ -182,9 +182,9 @@ class Space {
     friend class PartialOrderReduction;
     friend class SubsumptionTable;
 
-    static Reactions::Asked name_invariants(const Description& protocol,
-                                            const SpaceSettings& settings,
-                                            std::vector<std::string>& names);
+    static Reactions::Checks name_invariants(const Description& protocol,
+                                             const SpaceSettings& settings,
+                                             std::vector<std::string>& names);
     [[nodiscard]] BudgetUsed used(GlobalState state) const {
         return BudgetUsed(state[actors_ + 1] | std::uint64_t{state[actors_ + 2]} << 32);
     }

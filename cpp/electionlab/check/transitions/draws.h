@@ -39,8 +39,8 @@ struct Draw {
     std::uint32_t choices = 1;
 };
 
-/// Returns the first seed below `most` for which a simulated cluster makes these draws, or nullopt
+/// Returns the first seed below `limit` for which a simulated cluster makes these draws, or nullopt
 /// if there is none.
-std::optional<std::uint64_t> seed_that_draws(std::span<const Draw> draws, std::uint64_t most);
+std::optional<std::uint64_t> seed_that_draws(std::span<const Draw> draws, std::uint64_t limit);
 
 }  // namespace electionlab::check
