@@ -19,7 +19,7 @@ enum class Moment {
     during_elections,       ///< the leader or a random node, during the first elections
     after_first_heartbeat,  ///< a new leader, while its first messages are in flight
     twice,                  ///< up to three leaders in a row, each soon after it is elected
-    heir,                   ///< the leader, and then the highest live node or a random one
+    successor,              ///< the leader, and then the highest live node or a random one
 };
 inline constexpr std::int64_t moments = 5;
 
@@ -30,7 +30,7 @@ struct Crash {
     Moment moment;
 };
 
-struct Promise {
+struct Expectation {
     std::string protocol;
     Value options = Value::Dict{};
     Value config = Value::Dict{};
@@ -40,7 +40,7 @@ struct Promise {
     /// and otherwise all nodes but one.
     std::function<NodeId(NodeId)> max_dead{};
     /// The node that must lead in the end. By default any node may.
-    std::function<NodeId(const Story&)> heir{};
+    std::function<NodeId(const Story&)> successor{};
     /// Whether the leader must then stay for `stays_ms`, which shows that the agreement was not a
     /// coincidence.
     bool stays = true;
@@ -52,7 +52,7 @@ struct Promise {
     double heartbeat_ms = 200;
     /// The slowest seed must need more than this share of its bound, which shows that the bound is
     /// tight.
-    double alive = 0;
+    double slowest_share = 0;
     std::int64_t seeds = 5000;
     std::function<void(const Crash&, double took_ms)> seen{};
 };
@@ -62,6 +62,6 @@ NodeId highest_live(const Story& s);
 NodeId count_down(const Story& s);
 
 /// Runs the crash test with many seeds on a cluster of this size. A failure reports its seed.
-void survives(const Promise& promise, NodeId nodes);
+void survives(const Expectation& expected, NodeId nodes);
 
 }  // namespace leader_crash

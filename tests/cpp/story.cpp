@@ -165,7 +165,7 @@ bool Story::all_follow(NodeId leader) const {
     return all;
 }
 
-std::string Story::told() const {
+std::string Story::trace_text() const {
     std::string out;
     const Trace& trace = cluster_->trace();
     for (std::size_t i = 0; i < trace.size(); ++i) {

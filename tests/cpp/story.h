@@ -83,7 +83,7 @@ class Story {
             Dict{{"action", "cut"}, {"sender", from}, {"receiver", to}, {"both_ways", both_ways}});
     }
     /// Delivers, drops or duplicates the message in flight that has this number.
-    const Event& touch(const char* what, std::int64_t message) {
+    const Event& act_on_message(const char* what, std::int64_t message) {
         return act(Dict{{"action", what}, {"message", message}});
     }
     /// Runs until the time `at_ms`. Does nothing if that time has passed.
@@ -98,7 +98,7 @@ class Story {
     [[nodiscard]] double now_ms() const { return cluster_->now().to_ms(); }
     [[nodiscard]] NodeId leader() const { return cluster_->leader(); }
     [[nodiscard]] Role role(NodeId node) const { return cluster_->view(node).role; }
-    [[nodiscard]] NodeId believes(NodeId node) const { return cluster_->view(node).leader; }
+    [[nodiscard]] NodeId leader_of(NodeId node) const { return cluster_->view(node).leader; }
     [[nodiscard]] Epoch epoch(NodeId node) const { return cluster_->view(node).epoch; }
     /// A field of a node, given by a path such as "disk.voted_for" or "timers_due_ms.election".
     [[nodiscard]] Value field(NodeId node, std::string_view path) const;
@@ -121,7 +121,7 @@ class Story {
     /// Whether `leader` is the only acting leader, and every live node follows it.
     [[nodiscard]] bool all_follow(NodeId leader) const;
     /// The whole trace as text, for a failure message.
-    [[nodiscard]] std::string told() const;
+    [[nodiscard]] std::string trace_text() const;
 
  private:
     std::unique_ptr<Cluster> cluster_;

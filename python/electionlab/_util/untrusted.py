@@ -266,7 +266,7 @@ def _inside(value: Any) -> Any:
 # --- replaying ------------------------------------------------------------------------------------
 
 
-class Budget:
+class ReplayLimit:
     """The time and memory that a replay may take, by the size of its file in bytes.
 
     It counts this thread's CPU time, so a busy machine does not cause a file to be rejected.

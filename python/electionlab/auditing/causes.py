@@ -14,7 +14,7 @@ from electionlab.auditing import network
 from electionlab.auditing.incident import ALIVE, CLOSED, Incident, Verdict
 from electionlab.auditing.settings import settings_at, timer_lengths
 from electionlab.auditing.timeline import seconds
-from electionlab.logs.events import Event
+from electionlab.logs.events import LogEvent
 from electionlab.logs.formats import ETCD, HASHICORP, ZOOKEEPER
 
 #: What each cause means.
@@ -76,7 +76,7 @@ def _needed(case: Incident) -> str:
     return f"the complete log{'s' * (len(missing) != 1)} of {who} for that time would settle it"
 
 
-def _transfer(case: Incident) -> Event | None:
+def _transfer(case: Incident) -> LogEvent | None:
     if case.form is ETCD:
         events = case.record.all("transfer handover", case.since, case.elected + case.slack)
         recent = min(case.left, case.elected) - case.timeout - case.slack
@@ -327,7 +327,7 @@ def _overslept(case: Incident) -> Verdict | None:
     return Verdict("paused", text, [case.first_doubt, case.exit])
 
 
-def _waits(case: Incident, timeout: Event) -> list[float]:
+def _waits(case: Incident, timeout: LogEvent) -> list[float]:
     """Upper limits for the timeout of a hashicorp/raft member, which does not log it."""
     log = case.record.log(timeout.member)
     start = log.last("start", before=timeout.at)
@@ -403,7 +403,7 @@ def _deposed(case: Incident) -> Verdict | None:
     return Verdict("disrupted", text, [away, *rounds[-1:], higher or exit], exit.at)
 
 
-def _timeout_seems_usual(case: Incident, member: str, rounds: list[Event]) -> bool:
+def _timeout_seems_usual(case: Incident, member: str, rounds: list[LogEvent]) -> bool:
     """Whether the logs would have shown it if a member's timeout were too short."""
     wait = settings_at(case.record, case.settings, member, case.left).timeout
     if wait <= 0.2 and not case.own.first("election" if case.form is ETCD else "won"):

@@ -15,14 +15,14 @@ import statistics
 from collections.abc import Iterator
 
 from electionlab.auditing.terms import ballot
-from electionlab.auditing.timeline import Record, Timeline, seconds
-from electionlab.logs.events import Event
+from electionlab.auditing.timeline import ClusterLog, EventIndex, seconds
+from electionlab.logs.events import LogEvent
 from electionlab.logs.formats import ETCD, HASHICORP, ZOOKEEPER
 from electionlab.logs.lines import ZONE_STEP
 
 #: How long a running member may take to log its reaction to a message, in seconds.
 _PROMPT = 0.05
-_Pairs = list[tuple[Event, Event]]
+_Pairs = list[tuple[LogEvent, LogEvent]]
 
 
 @dataclasses.dataclass
@@ -62,7 +62,7 @@ class _Bounds:
                 most[x, y] = min(most[x, y], most[x, a] + allowed + most[b, y])
 
 
-def align(record: Record) -> dict[str, Clock]:
+def align(record: ClusterLog) -> dict[str, Clock]:
     """Moves all events onto the median member's clock, and returns each member's clock."""
     members = list(record.logs)
     if not members:
@@ -87,12 +87,12 @@ def align(record: Record) -> dict[str, Clock]:
     return clocks
 
 
-def _delay(cause: Event, effect: Event) -> float:
+def _delay(cause: LogEvent, effect: LogEvent) -> float:
     """The longest time between two events that their rounded times allow."""
     return effect.at - cause.at + (1.0 if cause.coarse or effect.coarse else 0.001)
 
 
-def _note_errors(record: Record, clocks: dict[str, Clock], ordered: _Pairs) -> None:
+def _note_errors(record: ClusterLog, clocks: dict[str, Clock], ordered: _Pairs) -> None:
     if (skew := max(abs(clock.ahead) for clock in clocks.values())) > 0.2:
         for clock in clocks.values():
             if record.unsigned.first("stop late fsync silence"):  # their times are not corrected
@@ -110,7 +110,7 @@ def _note_errors(record: Record, clocks: dict[str, Clock], ordered: _Pairs) -> N
         )
 
 
-def _bounds(record: Record, ordered: _Pairs) -> _Bounds:
+def _bounds(record: ClusterLog, ordered: _Pairs) -> _Bounds:
     bounds = _Bounds(list(record.logs))
     for cause, effect in sorted(ordered, key=lambda pair: -_delay(*pair)):
         bounds.add(cause.member, effect.member, _delay(cause, effect))
@@ -132,7 +132,7 @@ def _estimate(low: float, high: float) -> float:
     return (low + high) / 2 if high - low < 2.5 else nearest
 
 
-def _ordered(record: Record) -> Iterator[tuple[Event, Event]]:
+def _ordered(record: ClusterLog) -> Iterator[tuple[LogEvent, LogEvent]]:
     """Pairs of events of which the first cannot have happened after the second."""
     wins = {event.term: event for event in record.all("won") if event.term}
     yield from itertools.pairwise(wins[term] for term in sorted(wins))
@@ -162,7 +162,7 @@ def _ordered(record: Record) -> Iterator[tuple[Event, Event]]:
                 rejoined[follows.member].add(follows.term)
 
 
-def _etcd_votes(record: Record) -> Iterator[tuple[Event, Event]]:
+def _etcd_votes(record: ClusterLog) -> Iterator[tuple[LogEvent, LogEvent]]:
     candidacies = {(e.member, e.term): e for e in record.all("candidate") if not e.detail}
     votes = {(e.member, e.peer, e.term): e for e in record.all("voted")}
     for event in record.all("voted higher"):
@@ -175,10 +175,10 @@ def _etcd_votes(record: Record) -> Iterator[tuple[Event, Event]]:
             yield vote, event
 
 
-def _zookeeper_votes(record: Record) -> Iterator[tuple[Event, Event]]:
+def _zookeeper_votes(record: ClusterLog) -> Iterator[tuple[LogEvent, LogEvent]]:
     """A member sends a ballot only after it has entered the election, and also to itself."""
     ballots = [(event, ballot(event)) for event in record.all("asked")]
-    entered: dict[object, Event | None] = {}
+    entered: dict[object, LogEvent | None] = {}
     for event, vote in ballots:
         if event.peer == event.member:
             began = record.log(event.member).last("asks", before=event.at)
@@ -188,7 +188,7 @@ def _zookeeper_votes(record: Record) -> Iterator[tuple[Event, Event]]:
             yield began, event
 
 
-def _etcd_reactions(a: Timeline, b: Timeline) -> Iterator[tuple[Event, list[Event]]]:
+def _etcd_reactions(a: EventIndex, b: EventIndex) -> Iterator[tuple[LogEvent, list[LogEvent]]]:
     """Like `_hashicorp_reactions`. Both ends log a new connection, and voters answer at once."""
     me, other = b.events[0].member, a.events[0].member
     connections = a.all("reached", peer=me)
@@ -198,7 +198,7 @@ def _etcd_reactions(a: Timeline, b: Timeline) -> Iterator[tuple[Event, list[Even
         yield voted, [e for e in a.all("candidate") if e.term == voted.term and not e.detail]
 
 
-def _hashicorp_reactions(a: Timeline, b: Timeline) -> Iterator[tuple[Event, list[Event]]]:
+def _hashicorp_reactions(a: EventIndex, b: EventIndex) -> Iterator[tuple[LogEvent, list[LogEvent]]]:
     """Lines of b that promptly follow a line of a, each with the lines that it may follow."""
     me, other = b.events[0].member, a.events[0].member
     campaigns = collections.defaultdict(list)  # by the leader that a gave up on
@@ -225,7 +225,7 @@ def _hashicorp_reactions(a: Timeline, b: Timeline) -> Iterator[tuple[Event, list
         yield behind, a.all("backs_up", peer=me)
 
 
-def _commonest_gap(record: Record, bounds: _Bounds, a: str, b: str) -> tuple[int, float]:
+def _commonest_gap(record: ClusterLog, bounds: _Bounds, a: str, b: str) -> tuple[int, float]:
     """The offset of b from a that explains the most reactions, and how many it explains.
 
     hashicorp/raft does not log granted votes, and its other lines do not say which request they

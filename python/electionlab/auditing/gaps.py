@@ -11,12 +11,12 @@ import re
 from collections.abc import Iterator
 
 from electionlab.auditing.terms import ballot
-from electionlab.auditing.timeline import Timeline
-from electionlab.logs.events import Event, Format
+from electionlab.auditing.timeline import EventIndex
+from electionlab.logs.events import Format, LogEvent
 from electionlab.logs.formats import ETCD, HASHICORP, ZOOKEEPER
 
 #: Stands for the time before a log begins, when the member presumably led or followed a leader.
-_CALM = Event("calm", -math.inf)
+_CALM = LogEvent("calm", -math.inf)
 #: For each kind of line, the kinds that may come before it. A start may come at any time.
 _COMES_AFTER = {
     ETCD: {
@@ -49,10 +49,10 @@ _COMES_AFTER = {
 }
 _OWN_TERM = re.compile(r"\[term: (\d{1,18})\]")
 
-_Gaps = Iterator[tuple[Event, Event]]
+_Gaps = Iterator[tuple[LogEvent, LogEvent]]
 
 
-def gaps_in(log: Timeline, form: Format) -> list[tuple[float, float]]:
+def gaps_in(log: EventIndex, form: Format) -> list[tuple[float, float]]:
     """The periods in which at least one line is certainly missing."""
     found = list(_out_of_order(log, _COMES_AFTER[form]))
     if form is ETCD:
@@ -63,7 +63,7 @@ def gaps_in(log: Timeline, form: Format) -> list[tuple[float, float]]:
     return [(a.at, b.at) for a, b in found if not (b.coarse and b.at - a.at < 1.01)]
 
 
-def _out_of_order(log: Timeline, comes_after: dict[str, str]) -> _Gaps:
+def _out_of_order(log: EventIndex, comes_after: dict[str, str]) -> _Gaps:
     before = _CALM
     for event in log.all(" ".join(["start", *comes_after])):
         if event.kind != "start" and before.kind not in comes_after[event.kind].split():
@@ -71,7 +71,7 @@ def _out_of_order(log: Timeline, comes_after: dict[str, str]) -> _Gaps:
         before = event
 
 
-def _etcd_terms(log: Timeline) -> _Gaps:
+def _etcd_terms(log: EventIndex) -> _Gaps:
     """An etcd member's term rises only if it runs for election or reports a higher one."""
     before = _CALM
     for event in log.all("timeout candidate follower follows won asked answer higher"):
@@ -85,7 +85,7 @@ def _etcd_terms(log: Timeline) -> _Gaps:
         before = event
 
 
-def _etcd_leaders(log: Timeline) -> _Gaps:
+def _etcd_leaders(log: EventIndex) -> _Gaps:
     """An etcd member reports the loss of each leader that it has followed."""
     before = _CALM
     for event in log.all("lost follows start won"):
@@ -101,7 +101,7 @@ def _etcd_leaders(log: Timeline) -> _Gaps:
         before = event
 
 
-def _hashicorp_terms(log: Timeline) -> _Gaps:
+def _hashicorp_terms(log: EventIndex) -> _Gaps:
     """A candidate that stays a candidate skips no term."""
     before = _CALM
     for event in log.all("follower candidate won"):
@@ -110,7 +110,7 @@ def _hashicorp_terms(log: Timeline) -> _Gaps:
         before = event
 
 
-def _zookeeper_epochs(log: Timeline) -> _Gaps:
+def _zookeeper_epochs(log: EventIndex) -> _Gaps:
     """A member's vote for itself carries the last epoch that it has joined."""
     before, joined = _CALM, 0
     for event in log.all("won follows asked"):

@@ -10,8 +10,8 @@ from collections.abc import Sequence
 
 from electionlab.auditing.settings import Settings
 from electionlab.auditing.terms import Term, ballot
-from electionlab.auditing.timeline import Record, time_of
-from electionlab.logs.events import Event
+from electionlab.auditing.timeline import ClusterLog, time_of
+from electionlab.logs.events import LogEvent
 from electionlab.logs.formats import ETCD, HASHICORP, ZOOKEEPER
 from electionlab.logs.lines import first_time
 
@@ -31,7 +31,7 @@ class Verdict:
 
     cause: str
     text: str
-    evidence: Sequence[Event | None]
+    evidence: Sequence[LogEvent | None]
     began: float | None = None
 
 
@@ -50,7 +50,7 @@ class Incident:
     """
 
     def __init__(
-        self, record: Record, old: Term, won: Event, span: tuple[float, float], settings: Settings,
+        self, record: ClusterLog, old: Term, won: LogEvent, span: tuple[float, float], settings: Settings,
         clock_error: float,
     ) -> None:  # fmt: skip
         self.record, self.form, self.settings, self.won = record, record.form, settings, won
@@ -80,7 +80,7 @@ class Incident:
         """When the old leader's log shows that it no longer leads."""
         return self.exit.at if self.exit else math.inf
 
-    def exited(self, kinds: str) -> Event | None:
+    def exited(self, kinds: str) -> LogEvent | None:
         """`exit`, if it is of one of these kinds."""
         return self.exit if self.exit and self.exit.kind in kinds.split() else None
 
@@ -120,14 +120,14 @@ class Incident:
         logged = self.record.all("election", before=self.elected)
         return self.settings.source == "given" or bool(logged)
 
-    def _exit(self) -> Event | None:
+    def _exit(self) -> LogEvent | None:
         # hashicorp/raft may report a higher term long after the term that it concerned.
         found = self.own.first(_EXITS + " higher" * (self.form is ETCD), self.since)
         if found and found.kind == "follower" and self.form is ETCD:  # also its first line of all
             return self.own.first("start", found.at, found.at + 0.2 + found.coarse) or found
         return found
 
-    def _doubt(self, member: str) -> Event | None:
+    def _doubt(self, member: str) -> LogEvent | None:
         log = self.record.log(member)
         if self.form is HASHICORP:
             doubts = log.all("timeout", self.since, self.elected, self.old)
@@ -156,7 +156,7 @@ class Incident:
         began = self._first_line(self.old)
         return began < self.noticed - self.timeout or bool(self.own.first("won", before=self.left))
 
-    def _is_seamless(self, exit: Event) -> bool:
+    def _is_seamless(self, exit: LogEvent) -> bool:
         """Whether a leader of this term can write that line next. If not, lines are missing."""
         if exit.kind != "stop" and self.record.has_gap(self.old, exit.at - 1e-6, exit.at):
             return False
@@ -226,7 +226,7 @@ class Incident:
         )
         return bool(self.exited("no_quorum resigns")) and in_time
 
-    def unseen_leader(self) -> Event | None:
+    def unseen_leader(self) -> LogEvent | None:
         """A line which implies a leader in between, whose election no log shows."""
         if self.form is not HASHICORP or self.won.term <= self.term + 1:
             return None
@@ -245,7 +245,7 @@ class Incident:
                     return None if self.settings.source == "assumed" else follower
         return None
 
-    def last_before_lull(self) -> Event | None:
+    def last_before_lull(self) -> LogEvent | None:
         """The last line before a period in which the missing logs may hide another leader."""
         if not self.term or self.won.term == self.term + 1:
             return None
@@ -270,23 +270,23 @@ class Incident:
         pairs = itertools.pairwise([*tries, self.won])
         return next((a for a, b in pairs if b.at - a.at > 3 * self.timeout), None)
 
-    def errors(self, after: float, before: float) -> list[Event]:
+    def errors(self, after: float, before: float) -> list[LogEvent]:
         """The others' failures to talk to the old leader."""
         return self.record.all("link probe", after, before, self.old) if self.old else []
 
-    def closed(self) -> list[Event]:
+    def closed(self) -> list[LogEvent]:
         """The lines in which others find their connections to the old leader closed."""
         wait = 0.5 if self.form is ZOOKEEPER else 2.2 * self.timeout
         found = self.errors(max(self.since, self.noticed - wait - self.slack), self.elected + 0.5)
         found += self.doubts.values()
         return sorted((event for event in found if CLOSED.search(event.detail)), key=time_of)
 
-    def refusal(self, member: str, after: float, before: float) -> Event | None:
+    def refusal(self, member: str, after: float, before: float) -> LogEvent | None:
         """A line which shows that nothing listened on a member's port."""
         errors = self.record.all("link probe", after, before, member) if member else []
         return next((event for event in errors if "refused" in event.detail), None)
 
-    def stall(self, member: str, kinds: str, at: float) -> Event | None:
+    def stall(self, member: str, kinds: str, at: float) -> LogEvent | None:
         """A member's report of a stall that explains a timeout at the time ``at``."""
         logs = [self.record.log(member), *[self.record.unsigned] * (member == self.old)]
         patience = self.timeout - 3 * self.settings.heartbeat
@@ -299,7 +299,7 @@ class Incident:
                     return event
         return None
 
-    def deliveries(self, sender: str, receiver: str, before: float) -> list[tuple[Event, float]]:
+    def deliveries(self, sender: str, receiver: str, before: float) -> list[tuple[LogEvent, float]]:
         """The vote requests that arrived in the incident, each with its least possible delay."""
         after = max(self.since, self.onset - 2 * self.slack)
         found = []
@@ -315,7 +315,7 @@ class Incident:
         ended = self.record.log(member).events[-1].at < before
         return after < before and (ended or self.record.has_gap(member, after, before))
 
-    def prompt(self, sender: str, receiver: str, before: float) -> Event | None:
+    def prompt(self, sender: str, receiver: str, before: float) -> LogEvent | None:
         """The first vote request that arrived without delay."""
         found = self.deliveries(sender, receiver, before)
         limit = 0.1 * self.timeout + self.slack
@@ -341,7 +341,7 @@ class Incident:
             began = min(max(began, doubt.at - 4 * self.timeout), doubt.at - self.timeout)
         return min(max(began, self.since) if self.since < self.elected else began, self.elected)
 
-    def split_votes(self) -> list[Event]:
+    def split_votes(self) -> list[LogEvent]:
         """The lines which show that candidates blocked each other in a term that nobody won."""
         after = max(self.since, self.onset - self.slack)
         found = self.record.all("split", after, self.elected)

@@ -9,8 +9,8 @@ import re
 from collections.abc import Iterator, Sequence
 
 from electionlab._util.untrusted import shown
-from electionlab.auditing.timeline import Record, Timeline, time_of
-from electionlab.logs.events import Event, Format
+from electionlab.auditing.timeline import ClusterLog, EventIndex, time_of
+from electionlab.logs.events import Format, LogEvent
 from electionlab.logs.formats import ETCD, HASHICORP, ZOOKEEPER
 from electionlab.logs.scan import Log
 
@@ -33,10 +33,10 @@ _FOLLOWED_BY = {
 #: In hashicorp/raft, a member never writes these about itself.
 _ABOUT_OTHERS = {"replicates", "reached", "aborts", "link", "silence", "asked", "timeout"}
 
-Piece = list[Event]
+Piece = list[LogEvent]
 
 
-def record_of(logs: Sequence[Log]) -> Record:
+def record_of(logs: Sequence[Log]) -> ClusterLog:
     """Sorts the events of some files by member.
 
     Raises:
@@ -47,17 +47,17 @@ def record_of(logs: Sequence[Log]) -> Record:
     names, known = _resolve_addresses(events) if form is HASHICORP else ({}, set())
     pieces = [piece for log in logs for piece in _pieces(log.events.get(form, []))]
     _sign_by_elimination(pieces, known)
-    by_member: dict[str, list[Event]] = collections.defaultdict(list)
+    by_member: dict[str, list[LogEvent]] = collections.defaultdict(list)
     for piece in sorted(pieces, key=lambda piece: (piece[0].at, piece[-1].at)):
         for event in piece:
             by_member[event.member].append(event)
-    unsigned = Timeline(by_member.pop("", ()))
+    unsigned = EventIndex(by_member.pop("", ()))
     mentioned = {event.peer for event in events if event.kind != "follows" or form is ETCD}
     members = sorted((mentioned | known | set(by_member)) - {""})
     if len(members) > MAX_MEMBERS:
         raise ValueError(f"the logs mention {len(members)} members: must be at most {MAX_MEMBERS}")
     timelines = {member: _timeline(by_member[member]) for member in sorted(by_member)}
-    record = Record(
+    record = ClusterLog(
         form, timelines, unsigned, members, names, 0, notes, {log.name: log.began for log in logs}
     )
     if form is ETCD:
@@ -94,7 +94,7 @@ def _format_of(logs: Sequence[Log]) -> tuple[Format, list[str]]:
     return next(iter(found or [form for log in logs for form in log.events])), notes
 
 
-def _resolve_addresses(events: Sequence[Event]) -> tuple[dict[str, str], set[str]]:
+def _resolve_addresses(events: Sequence[LogEvent]) -> tuple[dict[str, str], set[str]]:
     """Replaces hashicorp/raft's addresses by ids. Returns the names by id, and all ids."""
     ids: dict[str, str] = {}
     for event in events:
@@ -168,7 +168,7 @@ def _sign(piece: Piece) -> None:
                 nearer = abs(after.at - event.at) < abs(before.at - event.at)
                 event.member = (after if nearer else before).member
         return
-    taken: set[tuple[str, Event]] = set()
+    taken: set[tuple[str, LogEvent]] = set()
     for place, event in enumerate(piece):
         if not event.member and (kind := _FOLLOWED_BY.get(event.kind)):
             for after in piece[place : place + 30]:
@@ -184,11 +184,11 @@ def _sign(piece: Piece) -> None:
                     break
 
 
-def _next_signed(piece: Piece, last: Event) -> Piece:
+def _next_signed(piece: Piece, last: LogEvent) -> Piece:
     return [last := event if event.member else last for event in reversed(piece)][::-1]
 
 
-def _stem(event: Event) -> str:
+def _stem(event: LogEvent) -> str:
     return event.source or _ROTATION.sub("", event.file)
 
 
@@ -240,11 +240,11 @@ def _sign_by_elimination(pieces: list[Piece], known: set[str]) -> None:
         done += [piece] if member else []
 
 
-def _timeline(events: Piece) -> Timeline:
+def _timeline(events: Piece) -> EventIndex:
     """Drops duplicate lines, and makes the times increase strictly."""
-    firsts: dict[tuple[object, ...], Event] = {}
+    firsts: dict[tuple[object, ...], LogEvent] = {}
 
-    def is_new(e: Event) -> bool:
+    def is_new(e: LogEvent) -> bool:
         first = firsts.setdefault((e.kind, e.at, e.peer, e.term, e.span, e.detail), e)
         return first is e or (e.coarse and first.file == e.file)
 
@@ -262,10 +262,10 @@ def _timeline(events: Piece) -> Timeline:
     events.sort(key=time_of)
     for before, event in itertools.pairwise(events):
         event.at = max(event.at, before.at + 1e-6)
-    return Timeline(events)
+    return EventIndex(events)
 
 
-def _etcd_names(record: Record) -> dict[str, str]:
+def _etcd_names(record: ClusterLog) -> dict[str, str]:
     pairs = (pair.partition("=") for e in record.all("urls") for pair in e.detail.split(","))
     by_url = {url: name for name, _, url in pairs}
     names = {e.peer: by_url.get(e.detail.strip("[']"), "") for e in record.all("url")}
@@ -280,7 +280,7 @@ def _etcd_names(record: Record) -> dict[str, str]:
     }
 
 
-def _size(record: Record) -> int:
+def _size(record: ClusterLog) -> int:
     if voters := record.all("voters"):
         return len(voters[-1].detail.split())
     observers = {event.member for event in record.all("observer")}
@@ -300,11 +300,11 @@ def mixed(why: str) -> ValueError:
     )
 
 
-def _check_one_cluster(record: Record) -> None:
+def _check_one_cluster(record: ClusterLog) -> None:
     clusters = {event.detail: event.file for event in record.all("cluster") if event.detail}
     if len(clusters) > 1:
         raise mixed(" and ".join(f"{file} has cluster id {id}" for id, file in clusters.items()))
-    firsts: dict[str, tuple[Event, set[str]]] = {}
+    firsts: dict[str, tuple[LogEvent, set[str]]] = {}
     for start in record.all("start") if record.form is HASHICORP else ():
         addresses = {address for _, address in _SERVER.findall(start.text)}
         if len(addresses) > 1 and (index := re.search(r"\bindex\W+(\d+)", start.text)):

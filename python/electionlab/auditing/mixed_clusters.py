@@ -12,8 +12,8 @@ from collections.abc import Iterator
 from electionlab.auditing.clocks import Clock
 from electionlab.auditing.members import mixed
 from electionlab.auditing.terms import ballot
-from electionlab.auditing.timeline import Record, Timeline, seconds
-from electionlab.logs.events import Event, Format
+from electionlab.auditing.timeline import ClusterLog, EventIndex, seconds
+from electionlab.logs.events import Format, LogEvent
 from electionlab.logs.formats import ETCD, ZOOKEEPER
 from electionlab.logs.lines import ZONE_STEP
 
@@ -21,9 +21,9 @@ from electionlab.logs.lines import ZONE_STEP
 _USUAL_SKEW = 2
 
 
-def check_one_history(record: Record) -> None:
+def check_one_history(record: ClusterLog) -> None:
     """Raises a ValueError if two lines disagree about the election of one term."""
-    first: dict[int, Event] = {}
+    first: dict[int, LogEvent] = {}
     for event in record.all("won"):
         other = first.setdefault(event.term, event)
         if event.term and (other.member != event.member or abs(other.at - event.at) > 1):
@@ -38,11 +38,11 @@ def check_one_history(record: Record) -> None:
         _check_ballots(record)
 
 
-def _place(event: Event) -> str:
+def _place(event: LogEvent) -> str:
     return f"{event.file}:{event.line}"
 
 
-def _check_ballots(record: Record) -> None:
+def _check_ballots(record: ClusterLog) -> None:
     """Two members that exchanged votes must have logged some of the same transaction ids."""
     heard = {
         member: [(e.peer, (v := ballot(e))[1], v[2], v[3]) for e in log.all("asked")]
@@ -63,7 +63,7 @@ def _check_ballots(record: Record) -> None:
             raise mixed(f"{files} show entirely different votes in epoch {min(epochs)}")
 
 
-def doubts(record: Record, clocks: dict[str, Clock]) -> Iterator[str]:
+def doubts(record: ClusterLog, clocks: dict[str, Clock]) -> Iterator[str]:
     """Notes on logs that may not belong together, although they could."""
     facts = {member: _history(log, record.form) for member, log in record.logs.items()}
     for a, b in itertools.combinations(filter(facts.get, facts), 2):
@@ -82,7 +82,7 @@ def doubts(record: Record, clocks: dict[str, Clock]) -> Iterator[str]:
             return
 
 
-def _history(log: Timeline, form: Format) -> set[object]:
+def _history(log: EventIndex, form: Format) -> set[object]:
     """Facts that other members of the same cluster log too."""
     if form is ZOOKEEPER:
         ballots = {ballot(event)[1:] for event in log.all("asked")}

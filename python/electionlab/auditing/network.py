@@ -9,10 +9,10 @@ from collections.abc import Iterator
 from electionlab.auditing.incident import ALIVE, CLOSED, Incident, Verdict
 from electionlab.auditing.settings import settings_at
 from electionlab.auditing.timeline import seconds, time_of
-from electionlab.logs.events import Event
+from electionlab.logs.events import LogEvent
 from electionlab.logs.formats import ETCD, HASHICORP, ZOOKEEPER
 
-_Delays = list[tuple[Event, float]]
+_Delays = list[tuple[LogEvent, float]]
 
 
 def quorum_lost(case: Incident) -> Verdict | None:
@@ -40,7 +40,7 @@ def quorum_lost(case: Incident) -> Verdict | None:
     return Verdict("quorum", text, [case.exit, *down.values(), *stalled.values()], began)
 
 
-def _down(case: Incident, member: str) -> Event | None:
+def _down(case: Incident, member: str) -> LogEvent | None:
     log, at = case.record.log(member), case.left
     last = log.last("start stop died follows", before=at)
     if last and last.kind in ("stop", "died"):
@@ -62,7 +62,7 @@ def _down(case: Incident, member: str) -> Event | None:
     return case.refusal(member, max(case.since, at - 2 * case.timeout - 5), case.elected)
 
 
-def _stalled(case: Incident, member: str) -> Event | None:
+def _stalled(case: Incident, member: str) -> LogEvent | None:
     """A running follower times out soon after its leader has stepped down."""
     if stall := case.stall(member, "fsync pause", case.left):
         return stall
@@ -89,7 +89,7 @@ def _stalled(case: Incident, member: str) -> Event | None:
     return None
 
 
-def _woke_with_backlog(case: Incident, member: str) -> Event | None:
+def _woke_with_backlog(case: Incident, member: str) -> LogEvent | None:
     """A line which shows that a follower's timer stood still while its messages waited."""
     doubt = case.doubts.get(member)
     if case.form is ETCD:  # behind a cut of that length, it would have timed out first
@@ -228,7 +228,7 @@ def cut(case: Incident) -> Verdict | None:
     return None
 
 
-def _heard_in_vain(case: Incident) -> Event | None:
+def _heard_in_vain(case: Incident) -> LogEvent | None:
     """A vote that reached a former ZooKeeper leader while its own votes were long overdue."""
     if case.form is not ZOOKEEPER or not case.stepped_down():
         return None
@@ -239,7 +239,7 @@ def _heard_in_vain(case: Incident) -> Event | None:
     return next((vote for vote in votes if vote.peer in logged), None)
 
 
-def _unanswered(case: Incident, request: Event | None) -> bool:
+def _unanswered(case: Incident, request: LogEvent | None) -> bool:
     """Whether the old leader heard nothing after a request that was certainly answered."""
     if not request or not (case.form is ZOOKEEPER or " cast " in request.text):
         return False
@@ -268,7 +268,7 @@ def _kept_following(case: Incident) -> bool:
     return sure and bool(signs) and all(event.at > latest for event in signs)
 
 
-def _first(events: list[Event | None]) -> Event | None:
+def _first(events: list[LogEvent | None]) -> LogEvent | None:
     return min(filter(None, events), key=time_of, default=None)
 
 
@@ -305,7 +305,7 @@ def _back_in_touch(case: Incident) -> float:
     return signs[0].at if signs else case.until
 
 
-def _could_not_send(case: Incident, heard: Event, left_out: bool) -> Event | None:
+def _could_not_send(case: Incident, heard: LogEvent, left_out: bool) -> LogEvent | None:
     """A line which shows that the outgoing links failed, and not the leader's disk."""
     first = case.first_doubt if case.form is ETCD else case.doubts.get(heard.peer)
     if first and heard.at > first.at + 0.2 * case.timeout + 2 * case.slack:
@@ -322,7 +322,7 @@ def _could_not_send(case: Incident, heard: Event, left_out: bool) -> Event | Non
     return _broken_link(case)
 
 
-def _broken_link(case: Incident) -> Event | None:
+def _broken_link(case: Incident) -> LogEvent | None:
     """A connection to the old leader that failed although neither end restarted.
 
     etcd's connections have heartbeats of their own, and time out after five seconds.

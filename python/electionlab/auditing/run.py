@@ -23,9 +23,9 @@ from electionlab.auditing.mixed_clusters import check_one_history, doubts
 from electionlab.auditing.result import Audit
 from electionlab.auditing.settings import Settings, settings_at, settings_of, yardstick
 from electionlab.auditing.terms import Term, complete, terms_of
-from electionlab.auditing.timeline import Record, seconds, time_of
+from electionlab.auditing.timeline import ClusterLog, seconds, time_of
 from electionlab.auditing.to_trace import Views
-from electionlab.logs.events import Event
+from electionlab.logs.events import LogEvent
 from electionlab.logs.formats import ETCD, HASHICORP, ZOOKEEPER
 from electionlab.logs.scan import scan
 
@@ -120,7 +120,7 @@ def _files(paths: Paths, example: bool) -> dict[str, Path]:
 
 
 def _incidents(
-    record: Record, terms: list[Term], usual: Settings, clocks: dict[str, Clock]
+    record: ClusterLog, terms: list[Term], usual: Settings, clocks: dict[str, Clock]
 ) -> Iterator[tuple[Incident, Verdict]]:
     since = -math.inf
     for place, (old, new) in enumerate(itertools.pairwise(terms)):
@@ -177,21 +177,21 @@ def _change(case: Incident, verdict: Verdict) -> Change:
     )
 
 
-def _evidence(record: Record, event: Event) -> Evidence:
+def _evidence(record: ClusterLog, event: LogEvent) -> Evidence:
     return Evidence(
         _utc(event.at), record.name(event.member), shown(event.file), event.line,
         shown(event.text, 8000), record.gist(event),
     )  # fmt: skip
 
 
-def _member(record: Record, member: str, clock: Clock) -> Member:
+def _member(record: ClusterLog, member: str, clock: Clock) -> Member:
     files = tuple(map(shown, dict.fromkeys(event.file for event in record.log(member).events)))
     low, high = (round(x * 1e3) if math.isfinite(x) else None for x in (clock.low, clock.high))
     offset = None if low is None and high is None else round(clock.ahead * 1e3)
     return Member(record.name(member), shown(member), files, offset, (low, high))
 
 
-def _about_logs(record: Record) -> Iterator[str]:
+def _about_logs(record: ClusterLog) -> Iterator[str]:
     missing = [member for member in record.members if member not in record.logs]
     if not record.logs:
         yield (
@@ -217,14 +217,14 @@ def _about_logs(record: Record) -> Iterator[str]:
         yield "The logs name no time zone, so their times are taken as UTC."
 
 
-def _about_gaps(record: Record) -> Iterator[str]:
+def _about_gaps(record: ClusterLog) -> Iterator[str]:
     for member, gaps in record.gaps.items():
         if inner := [gap for gap in gaps if math.isfinite(gap[0])]:
             start, end = (iso(_utc(at)) for at in min(inner))
             yield f"The log of {record.called(member)} lacks lines between {start} and {end}."
 
 
-def _about_terms(record: Record, terms: list[Term]) -> Iterator[str]:
+def _about_terms(record: ClusterLog, terms: list[Term]) -> Iterator[str]:
     if unseen := [term for term in terms[1:] if not term.began]:
         which = ", ".join(f"{record.called(t.leader)} in term {t.number}" for t in unseen[:10])
         more = f" and {len(unseen) - 10} more" * (len(unseen) > 10)

@@ -11,7 +11,7 @@ from typing import Any
 
 import numpy as np
 
-from electionlab.auditing.timeline import Record
+from electionlab.auditing.timeline import ClusterLog
 from electionlab.logs.events import Format
 from electionlab.logs.formats import ETCD, HASHICORP
 from electionlab.protocols.presets import etcd_options, presets
@@ -41,7 +41,7 @@ class Settings:
     lease: float = 0.0
 
 
-def settings_of(record: Record, timeout: float | None, heartbeat: float | None) -> Settings:
+def settings_of(record: ClusterLog, timeout: float | None, heartbeat: float | None) -> Settings:
     """The settings that were given, or else those that the logs show, or else the defaults."""
 
     def logged(kind: str) -> float:
@@ -63,7 +63,7 @@ def settings_of(record: Record, timeout: float | None, heartbeat: float | None) 
     return dataclasses.replace(found, heartbeat=heartbeat or found.heartbeat)
 
 
-def settings_at(record: Record, usual: Settings, member: str, at: float) -> Settings:
+def settings_at(record: ClusterLog, usual: Settings, member: str, at: float) -> Settings:
     """The settings with which an etcd member was last started, which may be unusual."""
     timeout, beat = (record.log(member).last(kind, before=at) for kind in ("election", "heartbeat"))
     if timeout and beat and timeout.span and beat.span and usual.source != "given":
@@ -71,7 +71,7 @@ def settings_at(record: Record, usual: Settings, member: str, at: float) -> Sett
     return usual
 
 
-def timer_lengths(record: Record, member: str, after: float, before: float) -> list[float]:
+def timer_lengths(record: ClusterLog, member: str, after: float, before: float) -> list[float]:
     """How long a hashicorp/raft candidate waited each time, which is one to two timeouts."""
     log = record.log(member)
     pairs = (
@@ -80,7 +80,7 @@ def timer_lengths(record: Record, member: str, after: float, before: float) -> l
     return [end.at - began.at for began, end in pairs if began]
 
 
-def _hashicorp(record: Record, given: float | None) -> Settings:
+def _hashicorp(record: ClusterLog, given: float | None) -> Settings:
     """Only Vault logs its settings, but timers that fire give them away."""
     waits = [w for m in record.logs for w in timer_lengths(record, m, -math.inf, math.inf)[:3]]
     for log in record.logs.values():

@@ -5,8 +5,8 @@ from __future__ import annotations
 import dataclasses
 import re
 
-from electionlab.auditing.timeline import Record, Timeline
-from electionlab.logs.events import Event
+from electionlab.auditing.timeline import ClusterLog, EventIndex
+from electionlab.logs.events import LogEvent
 from electionlab.logs.formats import HASHICORP, ZOOKEEPER
 
 _LOOKING = re.compile(r"n\.state:LOOKING|LOOKING \(n")
@@ -24,10 +24,10 @@ class Term:
 
     number: int
     leader: str
-    began: Event | None
+    began: LogEvent | None
 
 
-def complete(record: Record) -> None:
+def complete(record: ClusterLog) -> None:
     """Fills in the terms and leaders that a line leaves out, from the lines around it."""
     for log in record.logs.values():
         if record.form is HASHICORP:
@@ -46,7 +46,7 @@ def complete(record: Record) -> None:
         _believe_winners(record)
 
 
-def _believe_winners(record: Record) -> None:
+def _believe_winners(record: ClusterLog) -> None:
     """A ZooKeeper leader's own word is better than what a follower's ballots suggest."""
     winners = {won.term: won.member for won in record.all("won")}
     for member, log in record.logs.items():
@@ -62,7 +62,7 @@ def _believe_winners(record: Record) -> None:
             event.peer = winners.get(event.term, event.peer)
 
 
-def _complete_hashicorp(log: Timeline) -> None:
+def _complete_hashicorp(log: EventIndex) -> None:
     for timeout in log.all("timeout"):
         if candidate := log.first("candidate", timeout.at, timeout.at + 2):
             timeout.term = candidate.term - 1
@@ -72,7 +72,7 @@ def _complete_hashicorp(log: Timeline) -> None:
             follows.term = after.term
 
 
-def ballot(event: Event) -> tuple[int, ...]:
+def ballot(event: LogEvent) -> tuple[int, ...]:
     """A ZooKeeper notification as (decided, round, epoch, zxid, leader). The highest one wins."""
     pairs = re.findall(r"n\.(\w+):(\w+)", event.detail)
     pairs = pairs or [pair[::-1] for pair in re.findall(r"\b(\w+) \(n\.(\w+)", event.detail)]
@@ -84,7 +84,7 @@ def ballot(event: Event) -> tuple[int, ...]:
     return (fields.get("state") == "LEADING", *numbers)
 
 
-def _outcome(votes: list[Event], size: int) -> tuple[int, ...]:
+def _outcome(votes: list[LogEvent], size: int) -> tuple[int, ...]:
     """The ballot that a member settled on, given the notifications that it received."""
     cast = [(ballot(vote), vote) for vote in votes]
     own = [vote for vote, line in cast if line.peer == line.member]
@@ -100,7 +100,7 @@ def _outcome(votes: list[Event], size: int) -> tuple[int, ...]:
     return last
 
 
-def _complete_zookeeper(log: Timeline, size: int) -> None:
+def _complete_zookeeper(log: EventIndex, size: int) -> None:
     for follows in log.all("follows"):
         stated = follows.term
         decided = log.last("follower", before=follows.at)
@@ -125,7 +125,7 @@ def _complete_zookeeper(log: Timeline, size: int) -> None:
             timeout.peer, timeout.term = before.peer, before.term
 
 
-def terms_of(record: Record) -> list[Term]:
+def terms_of(record: ClusterLog) -> list[Term]:
     """The terms that had a leader, in order."""
     found: dict[int, Term] = {}
     for event in record.all("won"):
@@ -151,7 +151,7 @@ def terms_of(record: Record) -> list[Term]:
     return terms
 
 
-def _leader_before(record: Record, first: Event) -> str | None:
+def _leader_before(record: ClusterLog, first: LogEvent) -> str | None:
     """Who led when the logs begin: an id, "" for somebody unknown, or None for nobody."""
     if first.term == 1 or (first.term == 2 and record.form is not ZOOKEEPER):
         return None  # the Raft systems spend term 1 on their initial configuration

@@ -11,7 +11,7 @@ import re
 from collections.abc import Iterable
 
 from electionlab._util.untrusted import shown
-from electionlab.logs.events import Event, Format
+from electionlab.logs.events import Format, LogEvent
 
 time_of = operator.attrgetter("at")
 _ID = re.compile(r"[0-9a-f-]{12,36}")
@@ -21,32 +21,36 @@ _CLUTTER = re.compile(
 )
 
 
-class Timeline:
+class EventIndex:
     """Looks up events by kind and time. Kinds are separated by spaces, and bounds are exclusive."""
 
-    def __init__(self, events: Iterable[Event] = ()) -> None:
+    def __init__(self, events: Iterable[LogEvent] = ()) -> None:
         self.events = sorted(events, key=time_of)
-        self._kinds: dict[str, list[Event]] = collections.defaultdict(list, {"*": self.events})
+        self._kinds: dict[str, list[LogEvent]] = collections.defaultdict(list, {"*": self.events})
         for event in self.events:
             self._kinds[event.kind].append(event)
 
     def all(
         self, kinds: str, after: float = -math.inf, before: float = math.inf, peer: str = ""
-    ) -> list[Event]:
+    ) -> list[LogEvent]:
         """The events of these kinds ("*" for any), optionally only those about one peer."""
         found = self._slices(kinds, after, before, slice(None))
         return sorted((e for e in found if not peer or e.peer == peer), key=time_of)
 
-    def first(self, kinds: str, after: float = -math.inf, before: float = math.inf) -> Event | None:
+    def first(
+        self, kinds: str, after: float = -math.inf, before: float = math.inf
+    ) -> LogEvent | None:
         """The first such event."""
         return min(self._slices(kinds, after, before, slice(1)), key=time_of, default=None)
 
-    def last(self, kinds: str, after: float = -math.inf, before: float = math.inf) -> Event | None:
+    def last(
+        self, kinds: str, after: float = -math.inf, before: float = math.inf
+    ) -> LogEvent | None:
         """The last such event."""
         return max(self._slices(kinds, after, before, slice(-1, None)), key=time_of, default=None)
 
-    def _slices(self, kinds: str, after: float, before: float, part: slice) -> list[Event]:
-        found: list[Event] = []
+    def _slices(self, kinds: str, after: float, before: float, part: slice) -> list[LogEvent]:
+        found: list[LogEvent] = []
         for kind in kinds.split():
             if events := self._kinds[kind]:
                 low = bisect.bisect_right(events, after, key=time_of)
@@ -56,7 +60,7 @@ class Timeline:
 
 
 @dataclasses.dataclass
-class Record:
+class ClusterLog:
     """Everything that the logs of one cluster say.
 
     Attributes:
@@ -72,8 +76,8 @@ class Record:
     """
 
     form: Format
-    logs: dict[str, Timeline]
-    unsigned: Timeline
+    logs: dict[str, EventIndex]
+    unsigned: EventIndex
     members: list[str]
     names: dict[str, str]
     size: int
@@ -81,14 +85,14 @@ class Record:
     beginnings: dict[str, float]
     gaps: dict[str, list[tuple[float, float]]] = dataclasses.field(default_factory=dict)
 
-    def log(self, member: str) -> Timeline:
+    def log(self, member: str) -> EventIndex:
         """A member's events. There are none if its log is missing."""
-        return self.logs.get(member) or Timeline()
+        return self.logs.get(member) or EventIndex()
 
     def all(
         self, kinds: str, after: float = -math.inf, before: float = math.inf, peer: str = ""
-    ) -> list[Event]:
-        """Like `Timeline.all`, for all logs together."""
+    ) -> list[LogEvent]:
+        """Like `EventIndex.all`, for all logs together."""
         logs = (*self.logs.values(), self.unsigned)
         return sorted((e for log in logs for e in log.all(kinds, after, before, peer)), key=time_of)
 
@@ -100,7 +104,7 @@ class Record:
         """A member's name, or else its id, safe to print."""
         return shown(self.names.get(member, member), 80)
 
-    def gist(self, event: Event) -> str:
+    def gist(self, event: LogEvent) -> str:
         """An event's line without the clutter and with names for ids, safe to print."""
         text = _CLUTTER.sub("", self.form.message(event))
         return shown(_ID.sub(lambda id: self.names.get(id[0], id[0]), text), 180)

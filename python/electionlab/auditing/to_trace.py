@@ -6,8 +6,8 @@ import dataclasses
 from collections.abc import Iterator, Sequence
 
 from electionlab.auditing.incident import Incident, Verdict
-from electionlab.auditing.timeline import Record, time_of
-from electionlab.logs.events import Event
+from electionlab.auditing.timeline import ClusterLog, time_of
+from electionlab.logs.events import LogEvent
 from electionlab.logs.formats import ETCD, HASHICORP, ZOOKEEPER
 from electionlab.logs.roles import RoleObservation, observation_of
 from electionlab.traces.observed import ObservedTrace, Recorder
@@ -21,7 +21,7 @@ _MESSAGES = {"MsgVote": "VoteRequest", "MsgPreVote": "PreVoteRequest"}
 class Views:
     """The roles that the members logged, together with the faults that the audit found."""
 
-    record: Record
+    record: ClusterLog
     cases: Sequence[tuple[Incident, Verdict]]
 
     def trace(self, first: int, last: int) -> ObservedTrace:
@@ -49,28 +49,28 @@ class Views:
                     recorder.add(at, "note", node=nodes[event.member], text=text)
         return recorder.trace(_ns(max(times) + margin - start))
 
-    def _deduced(self, member: str) -> Iterator[Event]:
+    def _deduced(self, member: str) -> Iterator[LogEvent]:
         """What happened to a member without its log saying so."""
         for case, verdict in self.cases:
             failed = case.failed_at(verdict)
             if member == case.new:
-                yield Event("leader", case.elected, term=case.won.term)
+                yield LogEvent("leader", case.elected, term=case.won.term)
             if member == case.old:
-                yield Event("leader", max(case.since, 0.0), term=case.term)
+                yield LogEvent("leader", max(case.since, 0.0), term=case.term)
                 if case.elected - case.slack < case.left < case.elected + case.slack:
-                    yield Event("follower", case.elected - 1e-5)  # too close to call an overlap
+                    yield LogEvent("follower", case.elected - 1e-5)  # too close to call an overlap
                 if verdict.cause == "paused":
-                    yield Event("follower", failed + 1e-6)
-                    yield from (Event("pause", failed), Event("resume", case.left - 1e-6))
+                    yield LogEvent("follower", failed + 1e-6)
+                    yield from (LogEvent("pause", failed), LogEvent("resume", case.left - 1e-6))
                 elif verdict.cause in ("killed", "stopped") or case.exited("start"):
-                    yield Event("crash", failed)
+                    yield LogEvent("crash", failed)
                 elif not case.exit:
-                    yield Event("follower", failed)
+                    yield LogEvent("follower", failed)
             elif verdict.cause == "quorum" and any(
                 e and (e.member, e.kind) == (member, "start") and e.at > failed
                 for e in verdict.evidence
             ):
-                yield Event("crash", failed)
+                yield LogEvent("crash", failed)
 
     def _add_roles(
         self, recorder: Recorder, nodes: dict[str, int], member: str, start: float
@@ -94,7 +94,7 @@ class Views:
 
     def _add_requests(self, recorder: Recorder, nodes: dict[str, int], start: float) -> None:
         """Adds the vote requests that both ends logged."""
-        pairs: dict[Event, Event] = {}
+        pairs: dict[LogEvent, LogEvent] = {}
         for asked in self.record.all("asked", start):
             if asked.detail in _MESSAGES:
                 after = max(start, asked.at - 60)

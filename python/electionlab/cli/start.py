@@ -12,7 +12,7 @@ from typing import Annotated, Any
 import typer
 
 from electionlab._core import run_scenario
-from electionlab._util.untrusted import Budget, UntrustedFileError, read_text, shown
+from electionlab._util.untrusted import ReplayLimit, UntrustedFileError, read_text, shown
 from electionlab._util.validation import no_such
 from electionlab.cli.arguments import Faults, duration_ms, with_links, with_node_options
 from electionlab.cli.options import (
@@ -212,7 +212,7 @@ def _run_scenarios(files: Iterable[Path], quiet: bool, rewrite: bool) -> bool:
             raise ValueError(f"{file}: not a scenario: {error}") from None
         text = data.decode()
         try:
-            budget = Budget(len(data))
+            budget = ReplayLimit(len(data))
             played = budget.run(run_scenario, text, budget.check)
         except ValueError as error:
             raise ValueError(f"{file}: {error}") from None

@@ -7,7 +7,7 @@ import os
 from typing import Any
 
 from electionlab import _core
-from electionlab._util.untrusted import Budget, UntrustedFileError, shown
+from electionlab._util.untrusted import ReplayLimit, UntrustedFileError, shown
 from electionlab.cluster.cluster import Cluster
 from electionlab.traces.file_format import TraceFile, read_trace_file
 from electionlab.traces.observed import ObservedTrace
@@ -49,7 +49,7 @@ def replayed(
     Each row is compared soon after it is made, so that a file costs no more than its own rows.
     """
     recipe = _recipe(file)
-    budget = Budget(len(file.rows))
+    budget = ReplayLimit(len(file.rows))
     comparison = _Comparison(file, budget)
     try:
         cluster = budget.run(cluster_type._from_recipe, recipe, protocol, comparison.go_on)
@@ -91,7 +91,7 @@ def _recipe(file: TraceFile) -> dict[str, Any]:
 class _Comparison:
     """Compares the rows of a running replay with those of the file."""
 
-    def __init__(self, file: TraceFile, budget: Budget) -> None:
+    def __init__(self, file: TraceFile, budget: ReplayLimit) -> None:
         self._file = file
         self._rows = io.BytesIO(file.rows)
         self._compared = 0

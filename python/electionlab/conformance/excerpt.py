@@ -6,7 +6,7 @@ import textwrap
 from collections.abc import Sequence
 from typing import Any
 
-from electionlab.conformance.record import FROM_LEADER, NOBODY, Event, Message, Record
+from electionlab.conformance.record import FROM_LEADER, NOBODY, Message, RaftEvent, Record
 from electionlab.conformance.spec import MAX_SERVERS
 from electionlab.traces.observed import Recorder
 
@@ -79,7 +79,7 @@ class Excerpt:
             self._rows.view(now, node, role, self._nodes.get(leader, 0), min(term, 2**63 - 1))
         views.clear()
 
-    def _add(self, now: int, e: Event, view: _View) -> None:
+    def _add(self, now: int, e: RaftEvent, view: _View) -> None:
         node, m = self._nodes[e.server], e.message
         if m and e.kind == "receive" and m.sender != m.receiver:
             number, left = self._sent.get(m, (e.line, now - _MS // 2))
@@ -103,9 +103,9 @@ class Excerpt:
             )  # fmt: skip
 
 
-def _notable(record: Record, marked: Sequence[int]) -> list[tuple[Event, _View]]:
+def _notable(record: Record, marked: Sequence[int]) -> list[tuple[RaftEvent, _View]]:
     """The marked cluster's events that are worth showing, with the server's view after each."""
-    events: list[Event] = []
+    events: list[RaftEvent] = []
     for e in record.events:
         if e.kind != "reset":
             events.append(e)
@@ -143,7 +143,7 @@ def _fields(m: Message) -> dict[str, Any]:
     return {name: value for name, value in fields.items() if value is not None}
 
 
-def _state(e: Event) -> str:
+def _state(e: RaftEvent) -> str:
     fields = {"term": e.term, "vote": e.vote or None, "last index": e.last, "commit": e.commit}
     shown = [f"{name} {value}" for name, value in fields.items() if value is not None]
     return ", ".join([f"server {e.server}", *shown])

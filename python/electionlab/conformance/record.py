@@ -107,7 +107,7 @@ FROM_LEADER = ("AppendEntries", "Heartbeat", "InstallSnapshot")
 
 
 @dataclasses.dataclass(slots=True, eq=False)
-class Event:
+class RaftEvent:
     """What one line says about one server. A field is None if the line does not show it.
 
     Attributes:
@@ -182,7 +182,7 @@ class Record:
     """
 
     format: str
-    events: list[Event]
+    events: list[RaftEvent]
     servers: list[str]
     missing: str = "nothing"
     gap: tuple[int, str] | None = None

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from electionlab.conformance import spec
-from electionlab.conformance.record import NOBODY, Event, Message, Voters, in_order
+from electionlab.conformance.record import NOBODY, Message, RaftEvent, Voters, in_order
 
 #: Each rule, and the promise that the checker or the museum reports once breaking it does harm.
 RULES = {
@@ -62,10 +62,10 @@ class BrokenRuleError(Exception):
 
 
 class OutOfStepsError(Exception):
-    """The search has used up its `Budget`."""
+    """The search has used up its `StepLimit`."""
 
 
-class Budget:
+class StepLimit:
     """Limits a search by steps rather than by time, so that all machines give the same verdict."""
 
     #: What it costs to look at one event once.
@@ -170,7 +170,7 @@ def stale_term(sender: str, term: int, own: int, line: int = 0) -> BrokenRuleErr
     return BrokenRuleError("stale_term_rejected", deed, line)
 
 
-def incomplete_leader(term: int, index: int, commit: Event) -> BrokenRuleError:
+def incomplete_leader(term: int, index: int, commit: RaftEvent) -> BrokenRuleError:
     """A leader lacks a committed entry."""
     deed = f"leads term {term} without entry {index}, which server {commit.server} committed"
     return BrokenRuleError("leader_completeness", f"{deed} {at(commit.line)}", commit.line)

@@ -19,8 +19,8 @@ from electionlab.conformance.complete.replay import Replay
 from electionlab.conformance.excerpt import Excerpt
 from electionlab.conformance.partial.search import explain
 from electionlab.conformance.readers import etcd, native, text
-from electionlab.conformance.record import Event, Record
-from electionlab.conformance.rules import RULES, BrokenRuleError, Budget, OutOfStepsError, listed
+from electionlab.conformance.record import RaftEvent, Record
+from electionlab.conformance.rules import RULES, BrokenRuleError, OutOfStepsError, StepLimit, listed
 from electionlab.conformance.spec import MAX_SERVERS
 from electionlab.protocols.catalog import Protocol
 from electionlab.traces.observed import ObservedTrace
@@ -228,7 +228,7 @@ class _Finding(NamedTuple):
     certain_at: int = 0
 
 
-def _replay(record: Record, events: Iterable[Event], lenient: bool) -> _Finding:
+def _replay(record: Record, events: Iterable[RaftEvent], lenient: bool) -> _Finding:
     replay = Replay(record, lenient)
     for e in events:
         try:
@@ -247,7 +247,7 @@ def _replay(record: Record, events: Iterable[Event], lenient: bool) -> _Finding:
 
 
 def _search(record: Record, missing: str) -> _Finding:
-    budget, explanation = Budget(len(record.events)), []
+    budget, explanation = StepLimit(len(record.events)), []
     try:
         for reset, events in itertools.groupby(record.events, lambda e: e.kind == "reset"):
             explanation += [] if reset else explain(record, list(events), missing, budget)

@@ -38,7 +38,7 @@ from electionlab.logs.lines import Line, duration, split
 
 
 @dataclasses.dataclass(slots=True, eq=False)
-class Event:
+class LogEvent:
     """What one line says. Times are in seconds, and unknown values are empty or 0."""
 
     kind: str
@@ -78,7 +78,7 @@ class Rule:
             pattern = re.sub(rf"(?<!\?P)<{name}>", f"(?P<{name}>{value})", pattern)
         self.pattern = pattern.replace("~", re.escape(keyword))
 
-    def read(self, line: Line) -> Event | None:
+    def read(self, line: Line) -> LogEvent | None:
         """The line's event, or None if the rule does not apply."""
         if not (match := re.search(self.pattern, line.message)):
             return None
@@ -86,7 +86,7 @@ class Rule:
         for name, keys in self.fields.items():
             found[name] = found.get(name) or line.field(keys)
         term = found.get("term", "")
-        return Event(
+        return LogEvent(
             self.kind, line.at, found.get("member", ""), found.get("peer", ""),
             int(term[:18]) if term.isdecimal() else int(found.get("zxid", "0"), 16) >> 32,
             duration(found["span"]) if "span" in found else 0.0,
@@ -122,7 +122,7 @@ class Format:
         for rule in rules:
             self.rules.setdefault(rule.keyword, []).append(rule)
 
-    def events(self, text: str, keyword: str = "", year: int = 1970) -> Iterator[Event]:
+    def events(self, text: str, keyword: str = "", year: int = 1970) -> Iterator[LogEvent]:
         """The events of a line, for one keyword or else for all."""
         for word in [keyword] if keyword else filter(text.__contains__, self.rules):
             if line := split(text, word, year):
@@ -133,7 +133,7 @@ class Format:
                         event.text = text
                         yield event
 
-    def message(self, event: Event) -> str:
+    def message(self, event: LogEvent) -> str:
         """The message of an event's line, with the fields or the exception that the rule read."""
         for rule in (r for rules in self.rules.values() for r in rules if r.kind == event.kind):
             if rule.keyword in event.text and (line := split(event.text, rule.keyword, 2000)):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import dataclasses
 
-from electionlab.logs.events import Event
+from electionlab.logs.events import LogEvent
 
 
 @dataclasses.dataclass(frozen=True)
@@ -40,7 +40,7 @@ class RoleObservation:
 
 
 def observation_of(
-    event: Event, before: RoleObservation, node: int, peer: int
+    event: LogEvent, before: RoleObservation, node: int, peer: int
 ) -> RoleObservation | None:
     """A member's view after an event in its log, or None if the event says nothing about it.
 

@@ -15,7 +15,7 @@ import time
 from collections.abc import Iterable, Iterator
 
 from electionlab._util.untrusted import UntrustedFileError
-from electionlab.logs.events import Event, Format
+from electionlab.logs.events import Format, LogEvent
 from electionlab.logs.formats import FORMATS, ZOOKEEPER
 from electionlab.logs.lines import first_time
 
@@ -37,7 +37,7 @@ class Log:
     """A file's events, for each format that was recognised in it."""
 
     name: str
-    events: dict[Format, list[Event]] = dataclasses.field(default_factory=dict)
+    events: dict[Format, list[LogEvent]] = dataclasses.field(default_factory=dict)
     began: float = 0.0
     empty: bool = True
     damage: str = ""
@@ -70,7 +70,7 @@ class _Scanner:
     def __init__(self, form: Format, name: str) -> None:
         self._form, self._name = form, name
         self._year = time.gmtime().tm_year
-        self._events: list[Event] = []
+        self._events: list[LogEvent] = []
         self._seen: set[int] = set()
         self._repeats = 0
         self._counts: dict[str, int] = collections.defaultdict(int)
@@ -100,7 +100,7 @@ class _Scanner:
             else:
                 self._held[word].append(hit)
 
-    def finish(self) -> list[Event]:
+    def finish(self) -> list[LogEvent]:
         self._release()
         events = sorted(self._events, key=lambda event: event.line)
         steps = [b.at < a.at for a, b in itertools.pairwise(events) if a.at != b.at]

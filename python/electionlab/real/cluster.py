@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any
 
 from electionlab._util.untrusted import last_words, new_lines
 from electionlab._util.validation import milliseconds, whole_number
-from electionlab.logs.events import Event, Format
+from electionlab.logs.events import Format, LogEvent
 from electionlab.logs.roles import RealLeader, RoleObservation
 from electionlab.real.harness import discovery, slow_disk
 from electionlab.real.harness.processes import Children, ServerError, free_ports
@@ -107,7 +107,7 @@ class RealCluster(ABC):
         """Whether a member serves clients: it leads, or follows a leader."""
 
     @abstractmethod
-    def _sight(self, node: int, event: Event, before: RoleObservation) -> RoleObservation | None:
+    def _sight(self, node: int, event: LogEvent, before: RoleObservation) -> RoleObservation | None:
         """A member's view after an event in its log, or None if the view is unchanged."""
 
     @abstractmethod

@@ -6,7 +6,7 @@ import re
 from collections.abc import Sequence
 
 from electionlab._util.validation import whole_number
-from electionlab.logs.events import Event
+from electionlab.logs.events import LogEvent
 from electionlab.logs.formats import ETCD
 from electionlab.logs.roles import RoleObservation, observation_of
 from electionlab.real.cluster import RealCluster
@@ -166,5 +166,5 @@ class EtcdCluster(RealCluster):
         request = {"targetID": str(target)}
         self._gateways[leader].call("maintenance/transfer-leadership", request, timeout_s=10)
 
-    def _sight(self, node: int, event: Event, before: RoleObservation) -> RoleObservation | None:
+    def _sight(self, node: int, event: LogEvent, before: RoleObservation) -> RoleObservation | None:
         return observation_of(event, before, node, self._ids.get(event.peer, 0))

@@ -7,7 +7,7 @@ import socket
 from collections.abc import Sequence
 
 from electionlab._util.validation import whole_number
-from electionlab.logs.events import Event
+from electionlab.logs.events import LogEvent
 from electionlab.logs.formats import HASHICORP
 from electionlab.logs.roles import RoleObservation, observation_of
 from electionlab.real.cluster import RealCluster
@@ -117,5 +117,5 @@ class HashicorpCluster(RealCluster):
         """Asks the leader to hand over to another member. Raises OSError if that fails."""
         self._ask(leader, f"transfer member{to}", 10)
 
-    def _sight(self, node: int, event: Event, before: RoleObservation) -> RoleObservation | None:
+    def _sight(self, node: int, event: LogEvent, before: RoleObservation) -> RoleObservation | None:
         return observation_of(event, before, node, 0)

@@ -8,7 +8,7 @@ from collections.abc import Sequence
 
 from electionlab._util.untrusted import new_lines
 from electionlab._util.validation import whole_number
-from electionlab.logs.events import Event
+from electionlab.logs.events import LogEvent
 from electionlab.logs.formats import ZOOKEEPER
 from electionlab.logs.roles import RoleObservation, observation_of
 from electionlab.real.cluster import RealCluster
@@ -178,7 +178,7 @@ class ZooKeeperEnsemble(RealCluster):
         epoch = int(found.get("Zxid", "0x0"), 16) >> 32
         return role, node if role == "leader" else 0, epoch
 
-    def _sight(self, node: int, event: Event, before: RoleObservation) -> RoleObservation | None:
+    def _sight(self, node: int, event: LogEvent, before: RoleObservation) -> RoleObservation | None:
         if self.nodes == 1:  # standalone: no peers, no elections, no epochs
             return (
                 RoleObservation(event.wall_ns, "leader", 1, 0) if event.kind == "listens" else None

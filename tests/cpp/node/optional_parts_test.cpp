@@ -231,7 +231,7 @@ std::vector<std::string> broken(const Story& s) {
 }
 
 bool trace_contains(const Story& s, std::string_view words) {
-    return s.told().find(words) != std::string::npos;
+    return s.trace_text().find(words) != std::string::npos;
 }
 
 }  // namespace

@@ -91,8 +91,8 @@ TEST_CASE("leader crash: Bully of 2 to 9 finds a new leader whenever the old one
           "[bully][liveness][acceptance]") {
     survives({.protocol = "bully",
               .bound_ms = bully_bound,
-              .heir = leader_crash::highest_live,
-              .alive = 0.95},
+              .successor = leader_crash::highest_live,
+              .slowest_share = 0.95},
              GENERATE(2u, 3u, 4u, 5u, 6u, 7u, 8u, 9u));
 }
 
@@ -100,8 +100,8 @@ TEST_CASE("leader crash: Ring of 2 to 9 finds a new leader whenever the old one 
           "[ring][liveness][acceptance]") {
     survives({.protocol = "ring",
               .bound_ms = ring_bound,
-              .heir = leader_crash::highest_live,
-              .alive = 0.8},
+              .successor = leader_crash::highest_live,
+              .slowest_share = 0.8},
              GENERATE(2u, 3u, 4u, 5u, 6u, 7u, 8u, 9u));
 }
 

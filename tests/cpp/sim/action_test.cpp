@@ -176,14 +176,14 @@ TEST_CASE("action: a message in flight can be delivered, dropped, duplicated or 
     s.until(51);
     auto flying = s.in_flight("Heartbeat");
     REQUIRE(flying.size() == 2);
-    const Event event = s.touch("deliver", flying[0].message);
+    const Event event = s.act_on_message("deliver", flying[0].message);
     CHECK(event.kind == RowKind::deliver);
     CHECK(event.node == flying[0].node);
     CHECK(event.at == Instant{} + ms(51));  // delivered early, in a single step
     CHECK(event.step == s->steps());
     CHECK(s.delivered("Heartbeat") == 1);
 
-    s.touch("duplicate", flying[1].message);
+    s.act_on_message("duplicate", flying[1].message);
     CHECK(s.in_flight("Heartbeat").size() == 2);
     CHECK(s.faults().duplicated == 1);
     s.act(Dict{{"action", "delay"}, {"message", flying[1].message}, {"by_ms", 15}});
@@ -195,7 +195,7 @@ TEST_CASE("action: a message in flight can be delivered, dropped, duplicated or 
     s.until(101);
     flying = s.in_flight("Heartbeat");
     REQUIRE(flying.size() == 2);
-    const Event lost = s.touch("drop", flying[0].message);
+    const Event lost = s.act_on_message("drop", flying[0].message);
     CHECK(lost.kind == RowKind::drop);
     CHECK(lost.detail == static_cast<std::uint8_t>(DropReason::by_hand));
     s.until(140);
@@ -213,9 +213,9 @@ TEST_CASE("action: a message that has not left its node cannot be delivered by h
     s.fire(1, "election");
     const auto requests = s.in_flight("VoteRequest");
     REQUIRE(requests.size() == 2);
-    CHECK_THROWS_WITH(s.touch("deliver", requests[0].message), contains("not been sent"));
+    CHECK_THROWS_WITH(s.act_on_message("deliver", requests[0].message), contains("not been sent"));
     s.until(11);
-    s.touch("deliver", requests[0].message);
+    s.act_on_message("deliver", requests[0].message);
     CHECK(s.delivered("VoteRequest") == 1);
 }
 

@@ -155,7 +155,7 @@ class Program {
                 if (event.kind == PendingEvent::Kind::message) {
                     const char* kinds[] = {"drop", "duplicate", "deliver"};
                     const bool left = event.sent <= s->now();
-                    s.touch(kinds[next(0, left ? 2 : 1)], event.message);
+                    s.act_on_message(kinds[next(0, left ? 2 : 1)], event.message);
                 } else if (event.kind == PendingEvent::Kind::timer &&
                            s.due_ns(event.node, timer(event)) >= 0) {
                     s.fire(event.node, timer(event));
@@ -228,7 +228,7 @@ class Program {
     void refused() {
         const Snapshot before = snapshot(story_);
         const std::int64_t last = story_->last_step();
-        REQUIRE_THROWS_AS(story_.touch("drop", 1'000'000'000), InvalidArgument);
+        REQUIRE_THROWS_AS(story_.act_on_message("drop", 1'000'000'000), InvalidArgument);
         REQUIRE(snapshot(story_) == before);
         REQUIRE(story_->last_step() == last);
     }

@@ -73,7 +73,7 @@ TEST_CASE("inbox: a timeout does not fire if its timer is cancelled while it is 
     s.until(25);
     s.resume(1);
     s.until(25);
-    CAPTURE(s.told());
+    CAPTURE(s.trace_text());
     REQUIRE(s.role(1) == Role::follower);
     CHECK(s.rows(RowKind::lapse).size() == 1);
     for (const TraceRow& r : s.rows(RowKind::timer)) {
@@ -99,7 +99,7 @@ TEST_CASE("inbox: an event queued during a write precedes one that arrives as th
     s.fire(1, "election");  // its request reaches node 2 at 21 ms
     s.fire(3, "election");  // its request reaches node 2 at 14 ms
     s.until(60);
-    CAPTURE(s.told());
+    CAPTURE(s.trace_text());
     std::vector<NodeId> senders;
     for (const TraceRow& r : s.rows(RowKind::deliver)) {
         if (r.node == 2 && r.message_kind == 0) {  // vote requests
@@ -279,8 +279,8 @@ TEST_CASE("inbox: pending lists the queued events with their reasons", "[sim][wa
                                   "waiting VoteRequest at 3, sender_paused"});
         const auto pending = s->pending();
         const auto& held = pending[pending.size() - 3];
-        CHECK_THROWS_WITH(s.touch("drop", held.message), contains("it is queued"));
-        CHECK_THROWS_WITH(s.touch("deliver", pending.back().message), contains("paused"));
+        CHECK_THROWS_WITH(s.act_on_message("drop", held.message), contains("it is queued"));
+        CHECK_THROWS_WITH(s.act_on_message("deliver", pending.back().message), contains("paused"));
     }
     SECTION("at a node that writes") {
         Story s("raft", 3, steady,

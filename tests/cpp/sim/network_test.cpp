@@ -357,7 +357,7 @@ TEST_CASE("network: copies share a number, and an action on it applies to the ea
     s.until(1.5);
     const auto number = s.in_flight()[0].message;
     s.act(Dict{{"action", "delay"}, {"message", number}, {"by_ms", 3}});
-    s.touch("duplicate", number);
+    s.act_on_message("duplicate", number);
     s.act(Dict{{"action", "delay"}, {"message", number}, {"by_ms", 4}});
     const auto dues = [&] {
         std::vector<double> found;
@@ -372,11 +372,11 @@ TEST_CASE("network: copies share a number, and an action on it applies to the ea
     s.act(Dict{{"action", "delay"}, {"message", number}, {"by_ms", 10}});
     CHECK(dues() == std::vector<double>{13, 19});
     SECTION("drop") {
-        s.touch("drop", number);
+        s.act_on_message("drop", number);
         CHECK(dues() == std::vector<double>{19});
     }
     SECTION("deliver") {
-        s.touch("deliver", number);
+        s.act_on_message("deliver", number);
         CHECK(dues() == std::vector<double>{19});
     }
 }

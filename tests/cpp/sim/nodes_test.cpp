@@ -25,7 +25,7 @@ TEST_CASE("crash: memory, timers and unhandled messages are gone, the disk is ke
     const auto term = s.whole(leader, "disk.current_term");
     s.crash(leader);
     CHECK(s.role(leader) == Role::down);
-    CHECK(s.believes(leader) == no_node);
+    CHECK(s.leader_of(leader) == no_node);
     CHECK(s.field(leader, "timers_due_ms") == Value(Dict{}));
     CHECK(s.whole(leader, "memory.leader") == 0);
     CHECK(s.whole(leader, "disk.current_term") == term);

@@ -261,7 +261,7 @@ TEST_CASE("schedule: a repair ends the crash or pause that it belongs to, and no
     CHECK(s.role(1) == role);
     CHECK(s.asked(repairs) == 2);
     CHECK(s.effective(repairs) == 1);
-    CHECK_THAT(s.told(), contains(std::string(repair)));
+    CHECK_THAT(s.trace_text(), contains(std::string(repair)));
     s.act(repair, 1);
     CHECK(s.role(1) == Role::follower);
 }

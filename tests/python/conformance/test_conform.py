@@ -15,7 +15,7 @@ from typer.testing import CliRunner
 import electionlab as el
 from electionlab.cli import app
 from electionlab.conformance import EXAMPLE, spec
-from electionlab.conformance.rules import RULES, Budget
+from electionlab.conformance.rules import RULES, StepLimit
 from tests.support import ROOT
 
 PAGE = (ROOT / "docs/reference/conform.md").read_text(encoding="utf-8")
@@ -121,7 +121,7 @@ def test_the_first_event_is_found_far_from_its_evidence(judge: Judge) -> None:
 
 
 def test_a_search_without_steps_gives_up(judge: Judge, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(Budget, "BASE", 0)
+    monkeypatch.setattr(StepLimit, "BASE", 0)
     assert judge(printed("0 leader term=2"), servers=3).verdict == "unknown"
 
 

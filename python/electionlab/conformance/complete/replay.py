@@ -16,9 +16,9 @@ from electionlab.conformance.record import (
     FROM_LEADER,
     NOBODY,
     Disk,
-    Event,
     Log,
     Message,
+    RaftEvent,
     Record,
     Voters,
 )
@@ -90,7 +90,7 @@ class Replay:
         self._queued: dict[Message, Queued] = {}
         self._leaders: dict[int, tuple[str, int]] = {}
         #: Each time that the committed log grew: the leader's term, the log and the event.
-        self._commits: list[tuple[int, Log, Event]] = []
+        self._commits: list[tuple[int, Log, RaftEvent]] = []
         self._highest_term = record.first_term
         for name, disk in record.disks.items():
             s = self._add(name, disk, min(record.commit, disk.log.last))
@@ -105,7 +105,7 @@ class Replay:
         self._highest_term = max(self._highest_term, disk.term)
         return s
 
-    def judge(self, e: Event) -> None:
+    def judge(self, e: RaftEvent) -> None:
         """Raises `BrokenRuleError` if no allowed run continues with this event."""
         s = self._servers.get(e.server)
         if s is None:
@@ -140,7 +140,7 @@ class Replay:
 
     # --- elections --------------------------------------------------------------------------------
 
-    def _new_term(self, s: _Server, e: Event, term: int) -> None:
+    def _new_term(self, s: _Server, e: RaftEvent, term: int) -> None:
         if not spec.adopts(s.term, term):
             raise rules.older_term(term, s.term, s.term_line)
         if s.role == e.role == "leader" and not spec.leads_on():
@@ -161,7 +161,7 @@ class Replay:
             s.role, s.vote, s.votes[term] = "candidate", s.name, e.line
         s.changed(e.line)
 
-    def _grant(self, s: _Server, e: Event, to: str) -> None:
+    def _grant(self, s: _Server, e: RaftEvent, to: str) -> None:
         asked = s.request
         if asked and (asked.message.kind, asked.message.sender) != ("VoteRequest", to):
             asked = None
@@ -182,14 +182,14 @@ class Replay:
             s.vote, s.votes[s.term] = to, e.line
             s.changed(e.line)
 
-    def _new_role(self, s: _Server, e: Event, role: str) -> None:
+    def _new_role(self, s: _Server, e: RaftEvent, role: str) -> None:
         if role == "leader":
             self._win(s, e)
         elif not spec.becomes(s.role, role):
             raise rules.same_term(role, s.term, s.role, s.term_line)
         s.role = role
 
-    def _win(self, s: _Server, e: Event) -> None:
+    def _win(self, s: _Server, e: RaftEvent) -> None:
         first, line = self._leaders.setdefault(s.term, (s.name, e.line))
         if first != s.name and not spec.may_share_term():
             raise rules.second_leader(s.term, first, line)
@@ -210,7 +210,7 @@ class Replay:
             deed = f"leads term {s.term} with the votes of {votes}, {no_quorum(voters)}"
             raise BrokenRuleError("leader_has_quorum", deed, s.term_line)
 
-    def _needs_quorum(self, s: _Server, e: Event, count: Callable[[], None]) -> None:
+    def _needs_quorum(self, s: _Server, e: RaftEvent, count: Callable[[], None]) -> None:
         """Counts the replies that have arrived, and if need be also those in flight."""
         try:
             count()
@@ -225,7 +225,7 @@ class Replay:
 
     # --- logs -------------------------------------------------------------------------------------
 
-    def _new_length(self, s: _Server, e: Event, last: int) -> None:
+    def _new_length(self, s: _Server, e: RaftEvent, last: int) -> None:
         if s.role == "leader" and last < s.log.last:
             deed = f"shortens its log from {s.log.last} to {last} entries while it leads"
             raise BrokenRuleError("leader_append_only", deed)
@@ -247,7 +247,7 @@ class Replay:
         deed = f"drops its entries from index {index} on, although no new entry conflicts with them"
         return BrokenRuleError(rule, deed, s.request.line if s.request else 0)
 
-    def _accept(self, s: _Server, e: Event) -> spec.Appended | None:
+    def _accept(self, s: _Server, e: RaftEvent) -> spec.Appended | None:
         """Lets the server accept the message from a leader that it is handling, if there is one."""
         if s.request is None or s.request.message.kind not in FROM_LEADER:
             return None
@@ -272,7 +272,7 @@ class Replay:
             s.changed(e.line)
         return result
 
-    def _new_commit(self, s: _Server, e: Event, commit: int) -> None:
+    def _new_commit(self, s: _Server, e: RaftEvent, commit: int) -> None:
         accepted = self._accept(s, e) if s.role != "leader" and commit > s.commit else None
         rules.check_commit(commit, s.commit, s.log.last)
         if s.role == "leader":
@@ -312,7 +312,7 @@ class Replay:
 
     # --- messages ---------------------------------------------------------------------------------
 
-    def _receive(self, s: _Server, e: Event, m: Message) -> None:
+    def _receive(self, s: _Server, e: RaftEvent, m: Message) -> None:
         queued = self._queued.get(m)
         if queued is None or queued.lost:
             deed = f"receives a message ({m.kind}) from server {m.sender}, which "
@@ -328,7 +328,7 @@ class Replay:
         s.request = _Request(m, e.line, queued.log, s.log, s.commit)
         s.count(m)
 
-    def _send(self, s: _Server, e: Event, m: Message) -> None:
+    def _send(self, s: _Server, e: RaftEvent, m: Message) -> None:
         if m.kind in FROM_LEADER and s.led != s.term:
             self._win(s, e)
         elif m.kind.endswith("Reply") and m.receiver != s.name:
@@ -349,7 +349,7 @@ class Replay:
             return f"term {m.at_term} for entry {index}, which is from term {s.log.term_at(index)}"
         return ""
 
-    def _reply(self, s: _Server, e: Event, m: Message) -> None:
+    def _reply(self, s: _Server, e: RaftEvent, m: Message) -> None:
         asked = s.request
         if asked and asked.message.term != s.term and spec.adopts(s.term, asked.message.term):
             deed = f"answers a request of term {asked.message.term}, but stays in term {s.term}"
@@ -371,7 +371,7 @@ class Replay:
 
     # --- restarts, changes of members, and what only the lab records ------------------------------
 
-    def _restart(self, s: _Server, e: Event) -> None:
+    def _restart(self, s: _Server, e: RaftEvent) -> None:
         log, term, vote = None, e.term, e.vote or NOBODY
         if e.detail is not None:
             term, vote, log, _ = s.writes.get(e.detail, s.writes[0])
@@ -394,7 +394,7 @@ class Replay:
             s.storage.restarted(Disk(term, vote, s.log, e.line))
             self._highest_term = max(self._highest_term, term)
 
-    def _other(self, s: _Server, e: Event) -> None:
+    def _other(self, s: _Server, e: RaftEvent) -> None:
         if e.kind == "write":
             s.writes[e.line] = s.storage.states[-1]
         elif e.kind == "change":
@@ -414,7 +414,7 @@ class Replay:
             deed = f"answers a read before it has committed an entry of its term {s.term}"
             raise BrokenRuleError("read_after_own_commit", deed)
 
-    def _change(self, s: _Server, e: Event) -> None:
+    def _change(self, s: _Server, e: RaftEvent) -> None:
         # In etcd a change takes effect when it is applied, so it need not wait for the no-op.
         on_apply = self._record.voters is None
         before, changing = self._voters(s), s.change > s.commit

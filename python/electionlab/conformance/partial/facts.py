@@ -12,13 +12,13 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from electionlab.conformance import rules, spec
-from electionlab.conformance.partial.timeline import Timeline
+from electionlab.conformance.partial.timeline import ServerTimeline
 from electionlab.conformance.record import (
     FROM_LEADER,
     NOBODY,
     Entry,
-    Event,
     Message,
+    RaftEvent,
     Record,
     Voters,
 )
@@ -36,7 +36,7 @@ class _Memory:
     commit: int = 0
 
 
-def _vote_in(e: Event) -> tuple[str, int, str] | None:
+def _vote_in(e: RaftEvent) -> tuple[str, int, str] | None:
     """The voter, the term and the candidate, if the event shows a vote."""
     m = e.message
     if m and m.kind == "VoteReply" and m.ok:
@@ -66,7 +66,7 @@ class Setting(NamedTuple):
     voters: Voters | None
 
     @staticmethod
-    def of(record: Record, events: Sequence[Event], missing: str) -> Setting:
+    def of(record: Record, events: Sequence[RaftEvent], missing: str) -> Setting:
         """Reads all events of a cluster."""
         restarts = dict.fromkeys(record.servers, math.inf if missing == "restarts" else 0)
         supporters, started = collections.defaultdict(set), set()
@@ -96,17 +96,19 @@ class Facts:
         BrokenRuleError: Two of the events contradict each other.
     """
 
-    def __init__(self, setting: Setting, events: Sequence[Event]) -> None:
+    def __init__(self, setting: Setting, events: Sequence[RaftEvent]) -> None:
         self.setting, self.record, self.events = setting, setting.record, events
         self._hidden_restarts = hidden = setting.missing == "restarts"
-        self.timelines = {s: Timeline(line, hidden) for s, line in setting.last_restart.items()}
+        self.timelines = {
+            s: ServerTimeline(line, hidden) for s, line in setting.last_restart.items()
+        }
         self.final: dict[int, dict[str, tuple[str, int]]] = collections.defaultdict(dict)
         self.leaders: dict[int, tuple[str, int]] = {}
         self.acknowledged: dict[tuple[str, int], tuple[int, int]] = {}
         self.sent: dict[Message, int] = {}
         self._memory: dict[str, _Memory] = collections.defaultdict(_Memory)
         self._stored: dict[str, _Memory] = collections.defaultdict(_Memory)
-        self._applied: dict[int, Event] = {}
+        self._applied: dict[int, RaftEvent] = {}
         self._arrived = {e.message for e in events if e.kind == "receive"}
         self._log_ends: dict[tuple[int, str], list[Entry]] = collections.defaultdict(list)
         self._asked: set[tuple[int, str]] = set()
@@ -127,7 +129,7 @@ class Facts:
         inherited = timeline.campaigns[term].inherited
         return None if inherited and inherited[0] != ends[0].at else ends[0]
 
-    def _forget(self, e: Event) -> None:
+    def _forget(self, e: RaftEvent) -> None:
         """Forgets what a restart just before this event can have lost."""
         memory, stored = self._memory[e.server], self._stored[e.server]
         if e.kind in ("crash", "restart"):
@@ -138,7 +140,7 @@ class Facts:
         elif self._hidden_restarts and (e.term != stored.term[0] or e.role in (None, "follower")):
             self._memory[e.server] = _Memory(stored.term, stored.vote, memory.role)
 
-    def _add(self, e: Event) -> None:
+    def _add(self, e: RaftEvent) -> None:
         self._forget(e)
         m, memory = e.message, self._memory[e.server]
         if e.term is not None and e.term != memory.term[0]:
@@ -162,7 +164,7 @@ class Facts:
         own = vote[2] if vote and vote[:2] == (e.server, e.term) else e.vote
         self.timelines[e.server].add(e, own, stores)
 
-    def _shows_disk(self, e: Event) -> bool:
+    def _shows_disk(self, e: RaftEvent) -> bool:
         """Whether the term and vote in this event were certainly stored."""
         m = e.message
         if m is None or not e.durable:
@@ -172,7 +174,7 @@ class Facts:
         # Without a number, the arrival could be that of an equal message from a later life.
         return m.number is not None and m in self._arrived
 
-    def _message(self, e: Event, m: Message) -> None:
+    def _message(self, e: RaftEvent, m: Message) -> None:
         if m.kind in FROM_LEADER:
             self._leads(e, m.sender, m.term)
         if m.ok and m.kind in FROM_LEADER and e.term and not spec.adopts(e.term, m.term):
@@ -194,14 +196,14 @@ class Facts:
         if not ends or ends[0][:2] != end[:2]:
             ends.append(end)
 
-    def _role(self, e: Event, term: int, role: str, memory: _Memory) -> None:
+    def _role(self, e: RaftEvent, term: int, role: str, memory: _Memory) -> None:
         if memory.role and memory.role[0] != role and not spec.becomes(memory.role[0], role):
             raise rules.same_term(role, term, *memory.role)
         memory.role = role, e.line
         if role == "candidate" and (end := e.log_end):
             self._runs_with(term, e.server, end)
 
-    def _vote(self, e: Event, voter: str, term: int, to: str, stores: bool) -> None:
+    def _vote(self, e: RaftEvent, voter: str, term: int, to: str, stores: bool) -> None:
         memory = self._memory[voter]
         if voter == e.server and term == e.term:
             if not spec.grants_after(memory.vote[0], to):
@@ -215,12 +217,12 @@ class Facts:
         if to != voter and self.setting.last_restart.get(to) == 0:
             self.final[term].setdefault(to, (to, e.line))  # the candidate has voted for itself
 
-    def _leads(self, e: Event, server: str, term: int) -> None:
+    def _leads(self, e: RaftEvent, server: str, term: int) -> None:
         first, line = self.leaders.setdefault(term, (server, e.line))
         if first != server and not spec.may_share_term():
             raise rules.second_leader(term, first, line).by(server)
 
-    def _log(self, e: Event, memory: _Memory) -> None:
+    def _log(self, e: RaftEvent, memory: _Memory) -> None:
         if e.commit is not None:
             rules.check_commit(e.commit, memory.commit, e.last)
             memory.commit = e.commit

@@ -11,8 +11,8 @@ import collections
 
 from electionlab.conformance import spec
 from electionlab.conformance.partial.facts import Facts
-from electionlab.conformance.record import Entry, Event
-from electionlab.conformance.rules import BrokenRuleError, Budget, at
+from electionlab.conformance.record import Entry, RaftEvent
+from electionlab.conformance.rules import BrokenRuleError, StepLimit, at
 
 _EMPTY = Entry(0, 0, 0)
 
@@ -27,7 +27,7 @@ class History:
         BrokenRuleError: No history fits the facts.
     """
 
-    def __init__(self, facts: Facts, budget: Budget) -> None:
+    def __init__(self, facts: Facts, budget: StepLimit) -> None:
         self._facts, self._budget = facts, budget
         #: By term: the newest entry of an earlier term that its leader is known to have.
         self._parent: dict[int, Entry] = {}
@@ -78,7 +78,7 @@ class History:
                 self._has(term, end)
                 self._base[term] = end
 
-    def _add_event(self, e: Event) -> None:
+    def _add_event(self, e: RaftEvent) -> None:
         m = e.message
         if end := e.log_end:
             self._has(e.term if e.role == "leader" and e.term else end.term, end)

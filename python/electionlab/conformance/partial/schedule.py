@@ -16,8 +16,8 @@ from typing import Any, NamedTuple
 from electionlab.conformance import rules, spec
 from electionlab.conformance.partial.facts import Facts
 from electionlab.conformance.partial.history import History
-from electionlab.conformance.record import FROM_LEADER, NOBODY, Entry, Event, Message, Voters
-from electionlab.conformance.rules import BrokenRuleError, Budget, listed, no_quorum
+from electionlab.conformance.record import FROM_LEADER, NOBODY, Entry, Message, RaftEvent, Voters
+from electionlab.conformance.rules import BrokenRuleError, StepLimit, listed, no_quorum
 
 
 class _Gap(NamedTuple):
@@ -40,7 +40,7 @@ class Schedule:
         elections: Each election that needs unrecorded votes, as a sentence, by term.
     """
 
-    def __init__(self, facts: Facts, history: History, budget: Budget) -> None:
+    def __init__(self, facts: Facts, history: History, budget: StepLimit) -> None:
         self._facts, self._history, self._budget = facts, history, budget
         self._record, self._timelines = facts.record, facts.timelines
         self._quorums = spec.Quorums.of(facts.record)
@@ -75,7 +75,7 @@ class Schedule:
                     self._happened.add(cause)
             self._placed[server] = e.line
 
-    def _causes(self, e: Event) -> Iterator[_Cause]:
+    def _causes(self, e: RaftEvent) -> Iterator[_Cause]:
         """What must have happened before an event."""
         m = e.message
         if e.term and e.role == "leader":
@@ -95,7 +95,7 @@ class Schedule:
         if campaign and e.line in campaign.rises:
             yield self._replicated, e.term, *campaign.rises[e.line]
 
-    def _causes_of_message(self, e: Event, m: Message) -> Iterator[_Cause]:
+    def _causes_of_message(self, e: RaftEvent, m: Message) -> Iterator[_Cause]:
         arrives = e.kind == "receive"
         if m.kind in FROM_LEADER or m.acknowledges:
             yield self._elected, m.term
@@ -177,7 +177,7 @@ class Schedule:
         while refusal := self._refusal(m.sender, m.term, m.receiver):
             yield refusal
 
-    def _compared_logs(self, e: Event, m: Message) -> _Wait:
+    def _compared_logs(self, e: RaftEvent, m: Message) -> _Wait:
         own = e.log_end
         if own is None and e.last and e.commit:  # its last term is at least that of its commit
             own = Entry(self._history.committed_term(m.term, e.commit), e.last, e.line)
@@ -239,7 +239,7 @@ class Schedule:
         options = [setting.voters] if setting.voters else sorted(campaign.voters)
         if not options:
             return
-        self._budget.spend(10 * Budget.PER_EVENT)
+        self._budget.spend(10 * StepLimit.PER_EVENT)
         recorded, gaps = setting.supporters[term, leader], {}
         for voter in {s for new, old in options for s in new + old} - {leader}:
             if refusal := self._refusal(voter, term, leader):

@@ -14,14 +14,16 @@ from collections.abc import Sequence
 from electionlab.conformance.partial.facts import Facts, Setting
 from electionlab.conformance.partial.history import History
 from electionlab.conformance.partial.schedule import Schedule
-from electionlab.conformance.record import Event, Record
-from electionlab.conformance.rules import BrokenRuleError, Budget, OutOfStepsError
+from electionlab.conformance.record import RaftEvent, Record
+from electionlab.conformance.rules import BrokenRuleError, OutOfStepsError, StepLimit
 
 #: Most contradictions involve only this many events before the one at which they show.
 _NEAR = 3000
 
 
-def explain(record: Record, events: Sequence[Event], missing: str, budget: Budget) -> list[str]:
+def explain(
+    record: Record, events: Sequence[RaftEvent], missing: str, budget: StepLimit
+) -> list[str]:
     """Explains the events of one cluster, and returns the elections that it had to complete.
 
     Raises:
@@ -40,14 +42,14 @@ def explain(record: Record, events: Sequence[Event], missing: str, budget: Budge
 class _Search:
     """Any stretch of a record is itself a record with gaps, so it can be searched on its own."""
 
-    def __init__(self, setting: Setting, events: Sequence[Event], budget: Budget) -> None:
+    def __init__(self, setting: Setting, events: Sequence[RaftEvent], budget: StepLimit) -> None:
         self._setting, self._events, self._budget = setting, events, budget
         self._end = len(events)  # the events before this one have no explanation
         self._broken: BrokenRuleError
         self.elections: list[str] = []
 
     def fails(self, start: int, end: int) -> bool:
-        self._budget.spend(Budget.PER_EVENT * (end - start))
+        self._budget.spend(StepLimit.PER_EVENT * (end - start))
         try:
             facts = Facts(self._setting, self._events[start:end])
             schedule = Schedule(facts, History(facts, self._budget), self._budget)

@@ -10,7 +10,7 @@ import bisect
 import collections
 import dataclasses
 
-from electionlab.conformance.record import Entry, Event, Voters
+from electionlab.conformance.record import Entry, RaftEvent, Voters
 
 
 class Series:
@@ -53,14 +53,14 @@ class Campaign:
     """
 
     ran: int = 0
-    led: Event | None = None
+    led: RaftEvent | None = None
     inherited: tuple[int, int] | None = None
     voters: set[Voters] = dataclasses.field(default_factory=set)
     lasts: Series = dataclasses.field(default_factory=Series)
     commits: Series = dataclasses.field(default_factory=Series)
     rises: dict[int, tuple[int, Voters | None]] = dataclasses.field(default_factory=dict)
 
-    def add(self, e: Event, last: int | None, commit: int | None) -> None:
+    def add(self, e: RaftEvent, last: int | None, commit: int | None) -> None:
         """Notes an event that belongs to this campaign."""
         electing = e.role == "candidate" or e.kind == "elected"
         if electing and last is not None:
@@ -74,7 +74,7 @@ class Campaign:
         self.lasts.add(last, e.line)
         self.commits.add(commit, e.line)
 
-    def _counted(self, e: Event, commit: int) -> Voters | None:
+    def _counted(self, e: RaftEvent, commit: int) -> Voters | None:
         before = self.led
         if before is None or before.commit is None or before.voters != e.voters:
             return None
@@ -82,7 +82,7 @@ class Campaign:
         return e.voters if commit <= (before.last or 0) else None
 
 
-class Timeline:
+class ServerTimeline:
     """What one server's lines show.
 
     Args:
@@ -99,7 +99,7 @@ class Timeline:
 
     def __init__(self, last_restart: float, hidden_restarts: bool) -> None:
         self.last_restart, self._hidden_restarts = last_restart, hidden_restarts
-        self.events: list[Event] = []
+        self.events: list[RaftEvent] = []
         self.terms, self.lasts = Series(), Series()
         self.lasts_in: dict[int, Series] = collections.defaultdict(Series)
         self.votes: dict[int, dict[str, int]] = collections.defaultdict(dict)
@@ -116,7 +116,7 @@ class Timeline:
         later = bisect.bisect(self._firm, (term + 1, 0))
         return later < len(self._firm) and self._firm[later][1] <= line
 
-    def add(self, e: Event, vote: str | None, stored: bool) -> None:
+    def add(self, e: RaftEvent, vote: str | None, stored: bool) -> None:
         """Notes the next event, the vote that it shows, and whether its state is on the disk."""
         self.events.append(e)
         falls = self.terms.change(e.term) < 0
@@ -146,7 +146,7 @@ class Timeline:
         if e.role is not None:
             self._leading = e.term if e.role == "leader" else None
 
-    def _campaign(self, e: Event, term: int, last: int | None) -> None:
+    def _campaign(self, e: RaftEvent, term: int, last: int | None) -> None:
         if term not in self.campaigns:
             self._unstored.append(term)
         campaign, commit, m = self.campaigns[term], e.commit, e.message

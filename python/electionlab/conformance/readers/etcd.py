@@ -11,8 +11,8 @@ from electionlab._util.untrusted import MAX_TEXT, shown
 from electionlab.conformance.record import (
     FROM_LEADER,
     NOBODY,
-    Event,
     Message,
+    RaftEvent,
     Record,
     Voters,
     in_order,
@@ -85,7 +85,7 @@ def read(lines: Iterable[bytes]) -> Record:
     return record
 
 
-def _second_cluster(events: list[Event]) -> int:
+def _second_cluster(events: list[RaftEvent]) -> int:
     """The line at which unrelated voters appear or all servers start from scratch, or 0."""
     members: set[str] = set()
     active: set[str] = set()
@@ -112,13 +112,13 @@ class _Reader:
     """Collects the events, and the signs that some are missing."""
 
     def __init__(self) -> None:
-        self.events: list[Event] = []
+        self.events: list[RaftEvent] = []
         self.names = {"0": NOBODY}
         self.gaps: list[tuple[int, str]] = []
         self.replayable, self.may_hide_restart = True, False
         self._voters: dict[Any, Voters] = {}
         self._starting: set[str] = set()
-        self._previous: dict[str, Event] = {}
+        self._previous: dict[str, RaftEvent] = {}
         self._unanswered: dict[str, tuple[Message, bool]] = {}  # and whether it needs an answer
         self._highest_commit = 0
         self._sent: set[Message] = set()
@@ -137,7 +137,7 @@ class _Reader:
     def add(self, line: int, row: dict[str, Any]) -> None:
         fields, time = row["event"], row.get("ts")
         name, state = fields["name"], fields.get("state") or {}
-        e = Event(
+        e = RaftEvent(
             line, self._name(fields["nid"]), _EVENTS.get(name, "state"),
             time if isinstance(time, (int, float)) else None, number(state, "term"),
             _ROLES.get(fields.get("role")), self._name(state["vote"]) if "vote" in state else None,
@@ -169,11 +169,11 @@ class _Reader:
         self._highest_commit = max(self._highest_commit, e.commit or 0)
         self.events.append(e)
 
-    def _lacks_field(self, e: Event) -> None:
+    def _lacks_field(self, e: RaftEvent) -> None:
         self.replayable = False
         self.gaps.append((e.line, "lacks a field"))
 
-    def _message(self, e: Event, sends: bool, msg: dict[str, Any]) -> None:
+    def _message(self, e: RaftEvent, sends: bool, msg: dict[str, Any]) -> None:
         kind, term = _KINDS.get(msg.get("type", "")), number(msg, "term")
         other = self._name(msg.get("to" if sends else "from", "0"))
         if kind is None or term is None or other == NOBODY:
@@ -209,7 +209,7 @@ class _Reader:
             self._lacks_field(e)
         return self._pair(e, m)
 
-    def _pair(self, e: Event, m: Message) -> None:
+    def _pair(self, e: RaftEvent, m: Message) -> None:
         """Looks for the other half of each message and of each exchange."""
         if e.kind == "receive":
             if m not in self._sent:
@@ -239,7 +239,7 @@ class _Reader:
             return True
         return (votes, request.sender, request.receiver, reply.term) not in self._requests
 
-    def _follow(self, e: Event, name: str, role: str | None) -> None:
+    def _follow(self, e: RaftEvent, name: str, role: str | None) -> None:
         """Recognises restarts, and changes of state whose own event is missing."""
         before, starting = self._previous.get(e.server), e.server in self._starting
         self._previous[e.server] = e
@@ -263,7 +263,7 @@ class _Reader:
             lost = e.role != before.role or e.voters != before.voters
             self.may_hide_restart |= lost and e.role == "follower"
 
-    def _unannounced(self, before: Event, e: Event, name: str, role: str | None) -> str:
+    def _unannounced(self, before: RaftEvent, e: RaftEvent, name: str, role: str | None) -> str:
         if name not in _GROWS and (e.last or 0) > (before.last or 0):
             return "entries"
         if e.voters != before.voters and "ApplyConfChange" not in (name, self._last_name[e.server]):

@@ -11,7 +11,7 @@ from collections.abc import Iterable
 from typing import Any
 
 from electionlab._util.validation import whole_number
-from electionlab.conformance.record import NOBODY, Disk, Event, Log, Message, Record, number
+from electionlab.conformance.record import NOBODY, Disk, Log, Message, RaftEvent, Record, number
 from electionlab.conformance.rules import RULES
 from electionlab.protocols.catalog import make_protocol
 from electionlab.traces.trace import VERSION
@@ -137,8 +137,8 @@ class _Reader:
         #: Each server's writes since it started, as (when it completes, line).
         self._writes: dict[str, list[tuple[int, int]]] = {s: [(0, 0)] for s in self.record.servers}
         #: The restarts of servers that have lost their disks, and have been silent ever since.
-        self._retired: dict[str, Event] = {}
-        self._changes: dict[tuple[int | None, int], Event] = {}
+        self._retired: dict[str, RaftEvent] = {}
+        self._changes: dict[tuple[int | None, int], RaftEvent] = {}
 
     def _gap(self, line: int, what: str = "lacks a field") -> None:
         self.record.gap = self.record.gap or (line, what)
@@ -153,7 +153,7 @@ class _Reader:
             if step - self._step not in (0, 1) or time < self._time:
                 self._gap(line, "does not directly follow the row before it")
             self._step, self._time = step, time
-        e = Event(line, str(number(row, "node")), time=time)
+        e = RaftEvent(line, str(number(row, "node")), time=time)
         if e.server not in self._writes:
             if "node" not in row and kind in ("send", "deliver", "view", "note", "write"):
                 self._gap(line)
@@ -167,7 +167,7 @@ class _Reader:
             self._retired.pop(e.server).kind = "restart"
         self.record.events.append(e)
 
-    def _fill(self, e: Event, kind: str | None, row: dict[str, Any]) -> bool:
+    def _fill(self, e: RaftEvent, kind: str | None, row: dict[str, Any]) -> bool:
         """Completes an event, and returns whether the row matters."""
         if kind in ("view", "leader", "send"):
             if "role" not in row or "epoch" not in row:
@@ -191,7 +191,7 @@ class _Reader:
             e.kind, e.detail = "broken", row["text"]
         return e.kind != "state" or e.role is not None
 
-    def _action(self, e: Event, row: dict[str, Any]) -> bool:
+    def _action(self, e: RaftEvent, row: dict[str, Any]) -> bool:
         action, writes = row.get("action"), self._writes[e.server]
         if action is None:
             self._gap(e.line)
@@ -207,7 +207,7 @@ class _Reader:
                 self._retired.setdefault(e.server, e)
         return e.kind != "state"
 
-    def _note(self, e: Event, row: dict[str, Any]) -> bool:
+    def _note(self, e: RaftEvent, row: dict[str, Any]) -> bool:
         if "text" not in row or "epoch" not in row:
             self._gap(e.line)
         found = _NOTE.match(row.get("text", "")[:200])
@@ -234,7 +234,7 @@ class _Reader:
             e.kind, e.detail = what, value
         return True
 
-    def _message(self, e: Event, sends: bool, row: dict[str, Any]) -> bool:
+    def _message(self, e: RaftEvent, sends: bool, row: dict[str, Any]) -> bool:
         kind, fields = _KINDS.get(row.get("message_kind", "")), row.get("fields", {})
         if kind is None and "message_kind" in row:
             return False

@@ -10,7 +10,7 @@ from pathlib import Path
 
 from electionlab._util import untrusted
 from electionlab._util.validation import no_such
-from electionlab.conformance.record import NOBODY, Event, Message, Record, in_order
+from electionlab.conformance.record import NOBODY, Message, RaftEvent, Record, in_order
 from electionlab.logs.lines import COLOUR
 
 #: The kinds of events, and the fields without which they say nothing.
@@ -80,7 +80,7 @@ def read(lines: Iterable[bytes], pattern: Pattern, servers: int | None) -> Recor
         text = data.decode(errors="replace").strip() if len(data) <= _LONGEST_LINE else ""
         word, fields = _first_match(heads, COLOUR.sub("", text))
         if word == "reset":
-            events.append(Event(line, NOBODY, "reset"))
+            events.append(RaftEvent(line, NOBODY, "reset"))
         elif "server" in fields:
             names.add(_name(fields["server"]))
             word, more = _meaning(phrases, fields.get("what", ""))
@@ -123,14 +123,14 @@ def _name(text: str) -> str:
     return untrusted.shown(text[1:] if text[:1] in "Ss" and text[1:].isdecimal() else text, 80)
 
 
-def _event(line: int, word: str, fields: dict[str, str]) -> Event:
+def _event(line: int, word: str, fields: dict[str, str]) -> RaftEvent:
     numbers = {}
     for name in _NUMBERS:
         if value := fields.get(name):
             if not re.fullmatch(r"-1|[0-9]{1,19}", value):
                 raise ValueError(f"line {line}: {name}={value!r}: must be a whole number")
             numbers[name] = max(0, int(value))  # some implementations use -1 for an empty log
-    e = Event(line, _name(fields["server"]), term=numbers.get("term"))
+    e = RaftEvent(line, _name(fields["server"]), term=numbers.get("term"))
     e.last, e.last_term = numbers.get("last_index"), numbers.get("last_term")
     if re.fullmatch(r"[0-9]+(\.[0-9]+)?", fields.get("time", "")):
         e.time = float(fields["time"])

@@ -318,7 +318,7 @@ TEST_CASE("bully: a partition has two leaders, and a heal ends that", "[bully][s
     s.until(400);
     CHECK(s.role(2) == Role::leader);
     CHECK(s.role(4) == Role::leader);
-    CHECK(s.believes(1) == 2);
+    CHECK(s.leader_of(1) == 2);
     CHECK(s.measures().split_brain > ms(50));
     s.until(500.5);
     s.act("heal");

@@ -166,7 +166,7 @@ TEST_CASE("chang_roberts: if the greatest id is lost, nobody leads until its own
     } else {
         for (const PendingEvent& message : s.in_flight("Election")) {
             if (*message.fields.find("id") == Value(4)) {
-                s.touch("drop", message.message);
+                s.act_on_message("drop", message.message);
             }
         }
     }
@@ -176,7 +176,7 @@ TEST_CASE("chang_roberts: if the greatest id is lost, nobody leads until its own
     CHECK(s.measures().leaderships == 0);
     for (NodeId node = 1; node < 4; ++node) {
         CHECK(s.role(node) == Role::candidate);
-        CHECK(s.believes(node) == no_node);
+        CHECK(s.leader_of(node) == no_node);
     }
     if (!crashes) {
         s.crash(4);

@@ -311,7 +311,7 @@ TEST_CASE("garcia_molina: a partition leaves two coordinators, even after it hea
     s.until(10'000);  // all nodes are Normal, so no check starts an election
     CHECK(s.role(2) == Role::leader);
     CHECK(s.role(5) == Role::leader);
-    CHECK(s.believes(1) == 2);
+    CHECK(s.leader_of(1) == 2);
 }
 
 TEST_CASE("garcia_molina: a paused coordinator resumes as a second coordinator",
@@ -342,8 +342,8 @@ TEST_CASE("garcia_molina: 2 to 9 nodes find a new leader whenever the old one di
                                     const double live = crash.nodes - crash.dead;
                                     return d + 200 + 50 + 50 * crash.dead + 6 * d * (live - 1);
                                 },
-                            .heir = leader_crash::highest_live,
-                            .alive = 0.85,
+                            .successor = leader_crash::highest_live,
+                            .slowest_share = 0.85,
                             .seeds = 2000},
                            GENERATE(2u, 3u, 4u, 5u, 6u, 7u, 8u, 9u));
 }

@@ -63,7 +63,7 @@ double step_ms(const Node& node) {
 bool one_group(const Story& s, const std::vector<NodeId>& nodes) {
     NodeId coordinators = 0;
     for (const NodeId node : nodes) {
-        if (s.epoch(node) != s.epoch(nodes[0]) || s.believes(node) == no_node) {
+        if (s.epoch(node) != s.epoch(nodes[0]) || s.leader_of(node) == no_node) {
             return false;
         }
         if (s.role(node) == Role::leader) {
@@ -394,7 +394,7 @@ TEST_CASE("invitation: 2 to 9 nodes find a new leader whenever the old one dies"
                                         answer + std::max(alone, answer + 100 * crash.dead);
                                     return first + (single ? 50 : 2 * (round + answer));
                                 },
-                            .alive = 0.85,
+                            .slowest_share = 0.85,
                             .seeds = 2000},
                            GENERATE(2u, 3u, 4u, 5u, 6u, 7u, 8u, 9u));
 }

@@ -120,10 +120,10 @@ TEST_CASE("le_lann: a lost id leaves the nodes behind it undecided, but misleads
             const auto flying = s.in_flight("Election");
             REQUIRE_FALSE(flying.empty());
             if (before == lost) {
-                s.touch("drop", flying.front().message);
+                s.act_on_message("drop", flying.front().message);
                 dropped = true;
             } else {
-                s.touch("deliver", flying.front().message);
+                s.act_on_message("deliver", flying.front().message);
                 ++before;
             }
         }
@@ -131,7 +131,7 @@ TEST_CASE("le_lann: a lost id leaves the nodes behind it undecided, but misleads
         CAPTURE(lost);
         int undecided = 0;
         for (NodeId node = 1; node <= n; ++node) {
-            REQUIRE((s.believes(node) == no_node || s.believes(node) == n));
+            REQUIRE((s.leader_of(node) == no_node || s.leader_of(node) == n));
             undecided += s.role(node) == Role::candidate ? 1 : 0;
         }
         REQUIRE(undecided > 0);

@@ -121,7 +121,7 @@ TEST_CASE("ring: lost acknowledgements cost messages, not the election", "[ring]
         // Every acknowledgement of the election is lost.
         while (s.now_ms() < 600 && s->step()) {
             for (const PendingEvent& ack : s.in_flight("Ack")) {
-                s.touch("drop", ack.message);
+                s.act_on_message("drop", ack.message);
             }
         }
         CAPTURE(seed);

@@ -268,7 +268,7 @@ TEST_CASE("multi_paxos: a chosen value outlives its leader, and a gap becomes a 
     s.act(propose(1, 72));
     for (const PendingEvent& accept : s.in_flight("Accept")) {
         if (*accept.fields.find("slot") == Value(1)) {
-            s.touch("drop", accept.message);  // no other node learns of slot 1
+            s.act_on_message("drop", accept.message);  // no other node learns of slot 1
         }
     }
     s.until(25);
@@ -452,7 +452,7 @@ TEST_CASE("multi_paxos: leader crash: 3 to 9 nodes have a new leader within the 
     const NodeId n = GENERATE(3u, 4u, 5u, 6u, 7u, 8u, 9u);
     leader_crash::survives({.protocol = "multi_paxos",
                             .bound_ms = [](const auto& crash) { return bound(crash, false); },
-                            .alive = n <= 5 ? 0.85 : 0.7,
+                            .slowest_share = n <= 5 ? 0.85 : 0.7,
                             .seeds = 2000},
                            n);
 }

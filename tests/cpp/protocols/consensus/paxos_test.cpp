@@ -31,7 +31,7 @@ bool only(PaxosNode& node, NodeId to, const Kind& message) {
 }
 
 bool is_told(const Story& s, const std::string& text) {
-    return s.told().find(text) != std::string::npos;
+    return s.trace_text().find(text) != std::string::npos;
 }
 
 std::vector<std::string> broken(const Story& s) {
@@ -289,7 +289,7 @@ TEST_CASE(
     for (const bool broadcast : {false, true}) {
         Story s("paxos", 5, merged(alone, Dict{{"learning", broadcast ? "broadcast" : "told"}}),
                 Dict{{"network", network(10)}});
-        const auto knows = [&](NodeId node) { return s.believes(node) == 1; };
+        const auto knows = [&](NodeId node) { return s.leader_of(node) == 1; };
         s.until(39.999);
         CHECK_FALSE(knows(1));
         CHECK(knows(2) == false);
@@ -407,7 +407,7 @@ TEST_CASE("paxos: with random start times and back-off, all proposers agree desp
         for (NodeId node = 1; node <= n; ++node) {
             // A crash may undo an unfinished disk write, so a node may have to learn the value
             // again.
-            REQUIRE((s.believes(node) == leader || s.believes(node) == no_node));
+            REQUIRE((s.leader_of(node) == leader || s.leader_of(node) == no_node));
         }
     }
 }
@@ -422,8 +422,8 @@ TEST_CASE("paxos: a later proposer finds the chosen value although nobody learne
     s.crash(1);
     CHECK(s.in_flight("Accepted").size() == 2);
     s.until(2000);
-    CHECK(s.believes(3) == 1);
-    CHECK(s.believes(2) == 1);
+    CHECK(s.leader_of(3) == 1);
+    CHECK(s.leader_of(2) == 1);
     CHECK(is_told(s, "must propose 1, which was accepted before"));
     s.restart(1);
     s.until(3000);
@@ -438,8 +438,8 @@ TEST_CASE("paxos: a minority chooses nothing", "[paxos][safety][partition]") {
         s.partition(groups({{1, 2}, {3, 4, 5}}));
         s.until(3000);
         REQUIRE(s.leader() >= 3);
-        REQUIRE(s.believes(1) == no_node);
-        REQUIRE(s.believes(2) == no_node);
+        REQUIRE(s.leader_of(1) == no_node);
+        REQUIRE(s.leader_of(2) == no_node);
         s.act("heal");
         REQUIRE(s.until_agreement(3000));
         REQUIRE(s.violations() == 0);
@@ -452,8 +452,8 @@ TEST_CASE("paxos: an acceptor that loses its disk lets two values be chosen",
             Dict{{"network", network(10)}});
     s.partition(groups({{1, 2}, {3}}));
     s.until(45);  // nodes 1 and 2 have accepted 1, but node 2 has not learned it
-    REQUIRE(s.believes(1) == 1);
-    REQUIRE(s.believes(2) == no_node);
+    REQUIRE(s.leader_of(1) == 1);
+    REQUIRE(s.leader_of(2) == no_node);
     const bool loses_disk = GENERATE(true, false);
     s.crash(2);
     s.act(Dict{{"action", "restart"}, {"node", 2}, {"lose_disk", loses_disk}});
@@ -461,11 +461,11 @@ TEST_CASE("paxos: an acceptor that loses its disk lets two values be chosen",
     s.partition(groups({{1}, {2, 3}}));  // the messages in flight to node 2 are lost
     s.until(2000);
     if (!loses_disk) {
-        CHECK(s.believes(3) == 1);
+        CHECK(s.leader_of(3) == 1);
         CHECK(s.violations() == 0);
         return;
     }
-    CHECK(s.believes(3) == 3);
+    CHECK(s.leader_of(3) == 3);
     CHECK(s->monitor().acting_leaders() == 2);
     CHECK(broken(s) == std::vector<std::string>{"promise_never_decreases",
                                                 "acceptance_never_decreases", "learned_was_chosen",
@@ -516,8 +516,8 @@ TEST_CASE("paxos: disjoint quorums need 'unsafe', and let two values be chosen",
     Story s("paxos", 4, options(true), Dict{{"network", network(10)}});
     s.partition(groups({{1, 2}, {3, 4}}));
     s.until(1000);
-    CHECK(s.believes(1) <= 2);
-    CHECK(s.believes(3) >= 3);
+    CHECK(s.leader_of(1) <= 2);
+    CHECK(s.leader_of(3) >= 3);
     CHECK(s->monitor().acting_leaders() == 2);
     CHECK(broken(s) == std::vector<std::string>{"one_value_chosen"});
 }
@@ -585,7 +585,7 @@ TEST_CASE("paxos: with `values`, the nodes agree on a value and nobody leads", "
     s.until(1000);
     for (NodeId node = 1; node <= 3; ++node) {
         CHECK(s.whole(node, "disk.chosen.value") == 70);
-        CHECK(s.believes(node) == no_node);
+        CHECK(s.leader_of(node) == no_node);
     }
     CHECK(s.leader() == no_node);
     CHECK(s.violations() == 0);

@@ -444,7 +444,7 @@ Story late_view_change(bool durable_view) {
     const auto deliver = [&](const char* kind, NodeId from, NodeId to) {
         for (const PendingEvent& message : s.in_flight(kind)) {
             if (message.peer == from && message.node == to) {
-                s.touch("deliver", message.message);
+                s.act_on_message("deliver", message.message);
                 return true;
             }
         }
@@ -593,7 +593,7 @@ TEST_CASE("viewstamped: a minority starts no view, and the old primary follows a
         s.partition(groups({{1, 2}, {3, 4, 5}}));
         s.for_ms(2000);
         REQUIRE(s.role(1) == Role::leader);
-        REQUIRE(s.believes(2) <= 1);
+        REQUIRE(s.leader_of(2) <= 1);
         REQUIRE(s.leader() >= 3);
         s.act("heal");
         REQUIRE(s.until_agreement(2000));
@@ -604,7 +604,7 @@ TEST_CASE("viewstamped: a minority starts no view, and the old primary follows a
 TEST_CASE("viewstamped: leader crash: 3 to 9 nodes have a new leader within the bound",
           "[viewstamped][liveness][safety][acceptance]") {
     leader_crash::survives(
-        {.protocol = "viewstamped", .bound_ms = bound, .alive = 0.9, .seeds = 2000},
+        {.protocol = "viewstamped", .bound_ms = bound, .slowest_share = 0.9, .seeds = 2000},
         GENERATE(3u, 4u, 5u, 6u, 7u, 8u, 9u));
 }
 

@@ -589,7 +589,7 @@ TEST_CASE("zab: a node that accepted a higher epoch than the leader's cannot joi
             s.for_ms(1);
         }
         for (const PendingEvent& told : s.in_flight("LeaderInfo")) {
-            s.touch("drop", told.message);
+            s.act_on_message("drop", told.message);
         }
         s.crash(3);
         if (attempt == 1) {
@@ -602,7 +602,7 @@ TEST_CASE("zab: a node that accepted a higher epoch than the leader's cannot joi
     s.restart(3);
     s.for_ms(3000);
     CHECK(s.leader() == 2);
-    CHECK(s.believes(3) == no_node);
+    CHECK(s.leader_of(3) == no_node);
     CHECK(s.epoch(3) == 2);
     s.crash(2);  // the next leader's epoch exceeds all accepted ones
     REQUIRE(s.until_agreement(3000));
@@ -666,7 +666,7 @@ TEST_CASE("zab: 3 to 9 nodes find a new leader whenever the old one dies",
                  return crash.moment == Moment::any ? silence + election
                                                     : silence + election + 400 + 400 + election;
              },
-         .alive = 0.65,  // with many nodes, elections stay further below the bound
+         .slowest_share = 0.65,  // with many nodes, elections stay further below the bound
          .seeds = 2000},
         GENERATE(3u, 4u, 5u, 6u, 7u, 8u, 9u));
 }

@@ -147,7 +147,7 @@ TEST_CASE("heartbeat_election: in a partition each side has a leader, and one wh
     s.until(300);
     s.partition(groups({{1, 2}, {3, 4, 5}}));
     s.for_ms(300);
-    CHECK(s.believes(2) == 1);
+    CHECK(s.leader_of(2) == 1);
     CHECK(s.role(3) == Role::leader);
     s.act("heal");
     s.for_ms(100);
@@ -177,7 +177,7 @@ TEST_CASE("heartbeat_election: a restarted node trusts every node until its firs
     s.crash(3);
     s.until(400);
     s.restart(3);
-    CHECK(s.believes(3) == 1);
+    CHECK(s.leader_of(3) == 1);
     s.for_ms(201);
     CHECK(s.all_follow(2));
     s.restart(1);
@@ -219,9 +219,9 @@ TEST_CASE("leader crash: heartbeat election of 2 to 9 keeps the bound of its det
     leader_crash::survives({.protocol = "heartbeat_election",
                             .options = detector(bound.name),
                             .bound_ms = [=](const leader_crash::Crash&) { return bound.ms; },
-                            .heir = lowest_live,
+                            .successor = lowest_live,
                             .stays_ms = 300,
-                            .alive = bound.alive,
+                            .slowest_share = bound.alive,
                             .seeds = 500},
                            nodes);
 }

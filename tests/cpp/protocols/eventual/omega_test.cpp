@@ -209,7 +209,7 @@ TEST_CASE("leader crash: Omega of 2 to 9 finds a new leader whenever the old one
          .bound_ms =
              [](const leader_crash::Crash& crash) { return 150 + 10.0 * crash.dead + 2 * 10; },
          .stays_ms = 500,
-         .alive = 0.85,
+         .slowest_share = 0.85,
          .seeds = 2000},
         GENERATE(2u, 3u, 4u, 5u, 6u, 7u, 8u, 9u));
 }

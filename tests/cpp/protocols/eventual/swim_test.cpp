@@ -294,8 +294,8 @@ TEST_CASE("swim: views agree again after a partition, and a restarted node comes
         s.until(1000);
         s.partition(groups({{1, 2}, {3, 4, 5, 6}}));
         s.for_ms(4000);
-        REQUIRE(s.believes(6) == 3);
-        REQUIRE(s.believes(2) == 1);
+        REQUIRE(s.leader_of(6) == 3);
+        REQUIRE(s.leader_of(2) == 1);
         s.act("heal");
         s.for_ms(4000);
         REQUIRE(s.all_follow(1));
@@ -367,10 +367,10 @@ TEST_CASE("leader crash: SWIM of 2 to 9 finds a new leader whenever the old one 
         {.protocol = "swim",
          .bound_ms =
              [](const leader_crash::Crash& crash) { return 2 * 200.0 * (crash.nodes - 1) + 600; },
-         .heir = lowest_live,
-         .alive = nodes == 2   ? 0.95
-                  : nodes == 3 ? 0.7
-                               : 0.3,
+         .successor = lowest_live,
+         .slowest_share = nodes == 2   ? 0.95
+                          : nodes == 3 ? 0.7
+                                       : 0.3,
          .seeds = 1000},
         nodes);
 }

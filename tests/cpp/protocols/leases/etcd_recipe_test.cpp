@@ -387,7 +387,7 @@ TEST_CASE("etcd_recipe: a lost answer to the put makes no second key",
     while (s.in_flight("TxnReply").empty()) {
         s->step();
     }
-    s.touch("drop", s.in_flight("TxnReply")[0].message);
+    s.act_on_message("drop", s.in_flight("TxnReply")[0].message);
     s.until(2000);
     CHECK(s.sent("Txn") == 2);
     CHECK(s.field(1, "memory.member.step") == Value("waiting"));
@@ -401,7 +401,7 @@ TEST_CASE("etcd_recipe: a lost answer to the grant leaves a lease without keys, 
     while (s.in_flight("LeaseGrantReply").empty()) {
         s->step();
     }
-    s.touch("drop", s.in_flight("LeaseGrantReply")[0].message);
+    s.act_on_message("drop", s.in_flight("LeaseGrantReply")[0].message);
     s.until(2000);
     CHECK(s.field(3, "disk.store.leases").get_if<List>()->size() == 3);
     s.until(12'000);
@@ -416,7 +416,7 @@ TEST_CASE("etcd_recipe: a lost event is resent when the watch is re-registered",
     s.act(command(2, "Resign"));
     s.until(506);
     for (const PendingEvent& event : s.in_flight("WatchReply")) {
-        s.touch("drop", event.message);
+        s.act_on_message("drop", event.message);
     }
     s.until(1000);
     CHECK(s.leader() == no_node);
@@ -645,7 +645,7 @@ TEST_CASE("etcd_recipe: whenever the leader crashes, 2 to 9 members have a new o
          .stays_ms = 30'000,
          .patience_ms = 70'000,
          .heartbeat_ms = 21'000,
-         .alive = 0.95,
+         .slowest_share = 0.95,
          .seeds = 300},
         GENERATE(2u, 3u, 4u, 5u, 6u, 7u, 8u, 9u));
 }

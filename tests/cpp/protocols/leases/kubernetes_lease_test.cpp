@@ -554,7 +554,7 @@ TEST_CASE("kubernetes_lease: with ReleaseOnCancel the next leader need not wait 
     CHECK(s.field(1, "memory.phase") == Value("stopped"));
     s.act(Dict{{"action", "command"}, {"node", 1}, {"command", "Run"}});
     s.for_ms(5'000);
-    CHECK(s.believes(1) == s.leader());
+    CHECK(s.leader_of(1) == s.leader());
     CHECK(s.violations() == 0);
 }
 
@@ -608,7 +608,7 @@ TEST_CASE("kubernetes_lease: whenever the leader crashes, 2 to 9 electors have a
          .stays_ms = 30'000,
          .patience_ms = 60'000,
          .heartbeat_ms = 2'500,
-         .alive = 0.6,
+         .slowest_share = 0.6,
          .seeds = 1000},
         GENERATE(2u, 3u, 4u, 5u, 6u, 7u, 8u, 9u));
 }

@@ -564,7 +564,7 @@ TEST_CASE("lease: whenever the leader crashes, 2 to 9 members have a new one in 
         {.protocol = "lease",
          .config = Dict{{"one_leader_at_a_time", true}},
          .bound_ms = [](const leader_crash::Crash&) { return 150 + 60 + 3 * 10; },
-         .alive = 0.9,
+         .slowest_share = 0.9,
          .seeds = 2000},
         GENERATE(2u, 3u, 4u, 5u, 6u, 7u, 8u, 9u));
 }

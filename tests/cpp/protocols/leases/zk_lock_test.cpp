@@ -462,18 +462,18 @@ TEST_CASE("zk_lock: invalid options are refused by name", "[zk_lock][errors]") {
 // The bounds are derived in docs/protocols/zk_lock.md, "How long after a crash".
 TEST_CASE("leader crash: the lock znode with 2 to 9 finds a new leader within its bound",
           "[zk_lock][liveness][safety][acceptance]") {
-    leader_crash::Promise promise{.protocol = "zk_lock"};
-    promise.options = kafka;
-    promise.bound_ms = [](const leader_crash::Crash&) { return d + timeout + tick + 9 * d; };
-    promise.alive = 0.9;
-    promise.seeds = 500;
+    leader_crash::Expectation expectation{.protocol = "zk_lock"};
+    expectation.options = kafka;
+    expectation.bound_ms = [](const leader_crash::Crash&) { return d + timeout + tick + 9 * d; };
+    expectation.slowest_share = 0.9;
+    expectation.seeds = 500;
     const NodeId n = GENERATE(2u, 3u, 4u, 5u, 6u, 7u, 8u, 9u);
-    leader_crash::survives(promise, n);
-    promise.options = yarn;
-    promise.bound_ms = [](const leader_crash::Crash&) {
+    leader_crash::survives(expectation, n);
+    expectation.options = yarn;
+    expectation.bound_ms = [](const leader_crash::Crash&) {
         return d + timeout + tick + 9 * d + fence;
     };
-    leader_crash::survives(promise, n);
+    leader_crash::survives(expectation, n);
 }
 
 TEST_CASE("zk_lock: golden runs", "[zk_lock][golden][determinism]") {

@@ -343,7 +343,7 @@ TEST_CASE("zk_recipe: a lost reply leaves an orphan znode only without the guid"
         s.until(35);
         for (const PendingEvent& reply : s.in_flight("Reply")) {
             if (reply.node == 1) {
-                s.touch("drop", reply.message);  // drop the reply to node 1's first create
+                s.act_on_message("drop", reply.message);  // drop the reply to node 1's first create
             }
         }
         s.for_ms(1000);
@@ -548,17 +548,17 @@ TEST_CASE("zk_recipe: invalid options are refused by name", "[zk_recipe][errors]
 // listing.
 TEST_CASE("leader crash: ZooKeeper's recipe with 2 to 9 finds a new leader within its bound",
           "[zk_recipe][liveness][safety][acceptance]") {
-    leader_crash::Promise promise{.protocol = "zk_recipe"};
-    promise.bound_ms = [](const leader_crash::Crash&) {
+    leader_crash::Expectation expectation{.protocol = "zk_recipe"};
+    expectation.bound_ms = [](const leader_crash::Crash&) {
         return d + timeout + tick + std::max(6 * d, look + 3 * d);
     };
-    promise.alive = 0.75;
-    promise.seeds = 1000;
-    leader_crash::survives(promise, GENERATE(2u, 3u, 4u, 5u, 6u, 7u, 8u, 9u));
-    promise.options = Dict{{"watch", "leader"}};
-    promise.seeds = 250;
-    promise.alive = 0;
-    leader_crash::survives(promise, 6);
+    expectation.slowest_share = 0.75;
+    expectation.seeds = 1000;
+    leader_crash::survives(expectation, GENERATE(2u, 3u, 4u, 5u, 6u, 7u, 8u, 9u));
+    expectation.options = Dict{{"watch", "leader"}};
+    expectation.seeds = 250;
+    expectation.slowest_share = 0;
+    leader_crash::survives(expectation, 6);
 }
 
 TEST_CASE("zk_recipe: golden runs", "[zk_recipe][golden][determinism]") {

@@ -55,7 +55,7 @@ struct LogCluster : Story {
     [[nodiscard]] auto committed(NodeId node) const { return whole(node, "memory.commit_index"); }
     [[nodiscard]] bool has_timeout(NodeId node) const { return due_ns(node, "election") >= 0; }
     [[nodiscard]] bool has_note(const char* words) const {
-        return told().find(words) != std::string::npos;
+        return trace_text().find(words) != std::string::npos;
     }
     [[nodiscard]] bool violated(std::string_view invariant) const {
         const auto all = (*this)->monitor().violations();

@@ -200,7 +200,7 @@ TEST_CASE("raft: with retries, a lost vote request does not cost a whole electio
     Story s = quiet_raft(3, Dict{{"retry_interval_ms", 20}});
     s.fire(1, "election");
     for (const PendingEvent& request : s.in_flight("VoteRequest")) {
-        s.touch("drop", request.message);
+        s.act_on_message("drop", request.message);
     }
     CHECK(s.dropped("by_hand") == 2);
     s.until(40);

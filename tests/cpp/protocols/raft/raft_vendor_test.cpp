@@ -94,7 +94,7 @@ TEST_CASE("raft: the failure detector makes up for lost heartbeats and replies",
     while (s.now_ms() < 1000) {
         for (const char* kind : {"Heartbeat", "AppendEntries"}) {
             for (const PendingEvent& heartbeat : s.in_flight(kind)) {
-                s.touch("drop", heartbeat.message);
+                s.act_on_message("drop", heartbeat.message);
             }
         }
         s.for_ms(50);
