@@ -15,12 +15,12 @@ from electionlab.advice.prometheus import MAX_BYTES
 from electionlab.advice.result import Advice
 from electionlab.advice.systems import SYSTEMS
 from electionlab.cli.arguments import distribution, duration_ms, probability
-from electionlab.cli.options import AsJson, CsvFile, PlotFile, taken
+from electionlab.cli.options import AsJson, CsvFile, PlotFile, options_from
 from electionlab.cli.output import (
-    check_targets,
+    check_output_files,
     print_json,
     print_lines,
-    save_picture,
+    save_plot,
     write_table,
 )
 
@@ -32,7 +32,7 @@ _OPTIONS = {
     "api_slow": "api_slow_ms", "tolerate": "tolerated_per_month", "trials": "trials",
     "seed": "seed",
 }  # fmt: skip
-Measurements = Annotated[dict[str, Any], taken(advice.advise, **_OPTIONS)]
+Measurements = Annotated[dict[str, Any], options_from(advice.advise, **_OPTIONS)]
 RoundTrips = Annotated[
     list[str] | None,
     typer.Option(
@@ -78,7 +78,7 @@ def advise(
       electionlab advise consul --pause p50=50ms,p99=600ms --pauses-per-hour 2
       electionlab advise kubernetes --api-outage 5s:30s --api-outages-per-hour 0.01
     """  # noqa: D301
-    check_targets(plot=plot, csv=csv)
+    check_output_files(plot=plot, csv=csv)
     if system not in SYSTEMS:
         raise no_such("system", system, SYSTEMS)
     result = _advise(
@@ -96,7 +96,7 @@ def advise(
         print_lines(str(result))
     write_table(csv, result.to_frame)
     if plot is not None:
-        save_picture(result.plot, plot)
+        save_plot(result.plot, plot)
     if result.recommended is None:
         raise typer.Exit(1)
 

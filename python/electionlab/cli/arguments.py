@@ -107,21 +107,21 @@ def _node(text: str) -> int | str:
 
 
 def _node_at(name: str, text: str, extra: str) -> tuple[int | str, float, float | None]:
-    """NODE@TIME or NODE@TIME:DURATION, the latter where `extra` says what it is."""
+    """Parses NODE@TIME, and also NODE@TIME:DURATION if `extra` describes that form for errors."""
     node, at, when = text.partition("@")
-    time, colon, lasting = when.partition(":")
+    time, colon, duration = when.partition(":")
     if not at or not node or (colon and not extra):
         more = f", or {extra}" if extra else ""
         raise ValueError(f"{name} {text!r}: must be NODE@TIME such as leader@500ms or 3@2s{more}")
     return (
         _node(node),
         duration_ms(name, time),
-        duration_ms(name, lasting) if colon else None,
+        duration_ms(name, duration) if colon else None,
     )
 
 
 def _groups(name: str, text: str, example: str) -> tuple[list[list[int]], float]:
-    """GROUP/GROUP@TIME with two groups or more, each NODE,NODE."""
+    """Parses GROUP/GROUP@TIME with at least two groups, each written as NODE,NODE."""
     sides, at, time = text.partition("@")
     try:
         groups = [[int(node) for node in side.split(",")] for side in sides.split("/")]
@@ -133,7 +133,7 @@ def _groups(name: str, text: str, example: str) -> tuple[list[list[int]], float]
 
 
 def _option(protocol: str, text: str) -> tuple[str, Any]:
-    """NAME=VALUE of a protocol's option, read by the option's type; the engine checks the value."""
+    """Parses NAME=VALUE according to the option's type. The engine validates the value."""
     name, equals, value = text.partition("=")
     known = {o["name"]: o for o in PROTOCOLS[protocol].about["options"]}
     if not equals:
@@ -204,40 +204,40 @@ def byte_count(name: str, text: str) -> int:
     return number
 
 
-def _texts(metavar: str, text: str) -> Any:
+def _repeatable(metavar: str, text: str) -> Any:
     return typer.Option(metavar=metavar, help=text)
 
 
 @dataclasses.dataclass(frozen=True)
 class Faults:
-    """The scheduled faults and commands that `run` and `report` accept as options."""
+    """The scheduled faults and commands that `run` and `compare` accept as options."""
 
     crash: Annotated[
         list[str] | None,
-        _texts(
+        _repeatable(
             "NODE@TIME[:DOWN]",
             "Crash a node (a number, leader, follower or random), such as leader@500ms. If DOWN "
             "is given, restart it that much later.",
         ),
     ] = None
-    restart: Annotated[list[str] | None, _texts("NODE@TIME", "Restart a crashed node.")] = None
+    restart: Annotated[list[str] | None, _repeatable("NODE@TIME", "Restart a crashed node.")] = None
     pause: Annotated[
         list[str] | None,
-        _texts("NODE@TIME[:LASTING]", "Freeze a node; resume it after LASTING, if given."),
+        _repeatable("NODE@TIME[:LASTING]", "Freeze a node; resume it after LASTING, if given."),
     ] = None
-    resume: Annotated[list[str] | None, _texts("NODE@TIME", "Resume a paused node.")] = None
+    resume: Annotated[list[str] | None, _repeatable("NODE@TIME", "Resume a paused node.")] = None
     partition: Annotated[
         list[str] | None,
-        _texts("GROUPS@TIME", "Split the nodes into groups, such as 1,2/3,4,5@400ms."),
+        _repeatable("GROUPS@TIME", "Split the nodes into groups, such as 1,2/3,4,5@400ms."),
     ] = None
     cut: Annotated[
         list[str] | None,
-        _texts("FROM/TO@TIME", "Cut links in one direction, such as 1/2,3@400ms."),
+        _repeatable("FROM/TO@TIME", "Cut links in one direction, such as 1/2,3@400ms."),
     ] = None
-    heal: Annotated[list[str] | None, _texts("TIME", "Restore all cut links.")] = None
+    heal: Annotated[list[str] | None, _repeatable("TIME", "Restore all cut links.")] = None
     command: Annotated[
         list[str] | None,
-        _texts(
+        _repeatable(
             "'NODE@TIME NAME FIELD=VALUE...'",
             "Send a client's command, such as 'leader@1s Propose value=7'. By default the run "
             f"then continues for at least {_COMMAND_MS:g}ms.",
@@ -245,23 +245,29 @@ class Faults:
     ] = None
 
     def actions(self) -> list[tuple[float, float, Action]]:
-        """All of them as (time, end of what it starts, action), by time."""
+        """Returns (start in ms, end in ms, action) for each fault and command, sorted by start."""
         found: list[tuple[float, float, Action]] = []
 
-        def add(at_ms: float, action: Action, lasting: float | None = None) -> None:
-            found.append((at_ms, at_ms + (lasting or 0.0), actions.at(at_ms, action)))
+        def add(at_ms: float, action: Action, duration: float | None = None) -> None:
+            found.append((at_ms, at_ms + (duration or 0.0), actions.at(at_ms, action)))
 
-        makes: dict[str, tuple[str, Callable[[Any, float | None], Action]]] = {
-            "crash": ("DOWN", lambda node, back: actions.crash(node, restart_after_ms=back)),
+        builders: dict[str, tuple[str, Callable[[Any, float | None], Action]]] = {
+            "crash": (
+                "DOWN",
+                lambda node, after_ms: actions.crash(node, restart_after_ms=after_ms),
+            ),
             "restart": ("", lambda node, _: actions.restart(node)),
-            "pause": ("LASTING", lambda node, back: actions.pause(node, resume_after_ms=back)),
+            "pause": (
+                "LASTING",
+                lambda node, after_ms: actions.pause(node, resume_after_ms=after_ms),
+            ),
             "resume": ("", lambda node, _: actions.resume(node)),
         }
-        for name, (lasting, make) in makes.items():
-            extra = lasting and f"NODE@TIME:{lasting} such as 3@2s:300ms"
+        for name, (duration, make) in builders.items():
+            extra = duration and f"NODE@TIME:{duration} such as 3@2s:300ms"
             for text in getattr(self, name) or ():
-                node, at_ms, back = _node_at(f"--{name}", text, extra)
-                add(at_ms, make(node, back), back)
+                node, at_ms, after_ms = _node_at(f"--{name}", text, extra)
+                add(at_ms, make(node, after_ms), after_ms)
         for text in self.partition or ():
             groups, at_ms = _groups("--partition", text, "1,2/3,4,5@400ms")
             add(at_ms, actions.partition(*groups))
@@ -278,7 +284,7 @@ class Faults:
 
 
 def detectors_of(given: list[str] | None) -> dict[str, tuple[float, ...] | None] | None:
-    """NAME or NAME=VALUE,VALUE as detectors with the values to try; None: all, as by default."""
+    """Parses each NAME or NAME=VALUE,VALUE. Returns None, which means all, if none is given."""
     chosen: dict[str, tuple[float, ...] | None] = {}
     for text in given or []:
         name, equals, values = text.partition("=")

@@ -55,17 +55,17 @@ def audit(
 
     if not logs and not example and sys.stdin.isatty():
         raise ValueError("LOG: must name at least one log file; or try --example")
-    output.check_targets(plot=plot, html=html, csv=csv, save=save, debugger=debugger)
-    wait = duration_ms("--election-timeout", election_timeout) if election_timeout else None
+    output.check_output_files(plot=plot, html=html, csv=csv, save=save, debugger=debugger)
+    timeout_ms = duration_ms("--election-timeout", election_timeout) if election_timeout else None
     result = auditing.audit(
         logs or (() if example else "-"),
         example=example,
-        election_timeout_ms=wait,
+        election_timeout_ms=timeout_ms,
         heartbeat_ms=duration_ms("--heartbeat", heartbeat) if heartbeat else None,
         members=members,
     )
     if plot:
-        output.save_picture(result.plot, plot)
+        output.save_plot(result.plot, plot)
     if html:
         output.write_file("html", html, result.to_html)
     if save:

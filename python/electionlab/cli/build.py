@@ -13,7 +13,7 @@ import typer
 
 from electionlab import _core
 
-#: Where the wheel keeps headers, library and CMake package: beside the compiled engine.
+#: The wheel keeps the headers, the library and the CMake package beside the compiled engine.
 _FOLDER = Path(_core.__file__).parent
 
 
@@ -64,18 +64,18 @@ def build(
     if not compiler or shutil.which(compiler[0]) is None:
         raise ValueError(f"--cxx {cxx!r}: there is no such compiler; install g++ or clang++")
     target = output or source.with_suffix(".so")
-    # Renamed when it is done: a process that has loaded the old library goes on with it.
-    made = target.with_name(f".{target.name}.{os.getpid()}")
+    # Compile to a temporary name, so that a process that loaded the old library keeps working.
+    temporary = target.with_name(f".{target.name}.{os.getpid()}")
     result = subprocess.run(
         [
             *compiler, "-std=c++20", "-O2", "-Wall", "-Wextra", "-fPIC", "-fvisibility=hidden",
             "-ffp-contract=off", "-isystem", str(_FOLDER / "include"), str(source),
             str(_FOLDER / "lib/libelectionlab_protocol.a"), "-shared", "-Wl,-z,defs",
-            f"-Wl,--version-script={_FOLDER / 'lib/protocol.map'}", "-o", str(made),
+            f"-Wl,--version-script={_FOLDER / 'lib/protocol.map'}", "-o", str(temporary),
         ],
         check=False,
     )  # fmt: skip
     if result.returncode != 0:
         raise typer.Exit(1)
-    made.replace(target)
+    temporary.replace(target)
     typer.echo(target)

@@ -18,18 +18,18 @@ from electionlab.cli.options import (
     Quiet,
     SaveFile,
     Threads,
-    taken,
+    options_from,
 )
 from electionlab.cli.output import (
-    check_targets,
+    check_output_files,
     print_json,
-    save_picture,
+    save_plot,
     write_file,
 )
 
 _FAULTS = "crashes restarts reboots lost_disks losses duplicates pauses partitions one_way"
 _BOUNDS = "epoch elections depth messages copies states seconds"
-_HOW = "network initial_leader symmetry drop_stale reduction search exact runs seed"
+_SEARCH = "network initial_leader symmetry drop_stale reduction search exact runs seed"
 Commands = Annotated[
     list[str] | None,
     typer.Option(
@@ -64,13 +64,13 @@ def _timing(
 
 def check(
     protocol: ProtocolName,
-    faults: Annotated[Budget, taken(Budget, _FAULTS)],
-    bounds: Annotated[Bounds, taken(Bounds, _BOUNDS, memory="memory_bytes")],
+    faults: Annotated[Budget, options_from(Budget, _FAULTS)],
+    bounds: Annotated[Bounds, options_from(Bounds, _BOUNDS, memory="memory_bytes")],
     time: Annotated[
         dict[str, Any],
-        taken(_timing, "clock_drift", timing_delay="one_way_delay_ms", tick="tick_ms"),
+        options_from(_timing, "clock_drift", timing_delay="one_way_delay_ms", tick="tick_ms"),
     ],
-    how: Annotated[dict[str, Any], taken(explore, _HOW)],
+    settings: Annotated[dict[str, Any], options_from(explore, _SEARCH)],
     nodes: Nodes = 3,
     invariant: Annotated[
         list[str] | None,
@@ -78,13 +78,14 @@ def check(
             "--invariant",
             "-i",
             metavar="NAME",
-            help="An invariant to check: one_leader_per_epoch, one_leader_at_a_time, or a promise "
-            "or property of the protocol. By default, all of its invariants are checked.",
+            help="An invariant to check: one_leader_per_epoch, one_leader_at_a_time, or an "
+            "invariant or property of the protocol. "
+            "By default, all of its invariants are checked.",
         ),
     ] = None,
     option: NodeOptions = None,
     command: Commands = None,
-    every: Annotated[
+    check_all: Annotated[
         bool, typer.Option("--all", help="Continue after a violation, to check every invariant.")
     ] = False,
     threads: Threads = 0,
@@ -106,13 +107,13 @@ def check(
       electionlab check bully --timing-delay 5:20 --tick 5 --crashes 1 -i one_leader_at_a_time
       electionlab check raft -o 'mutations=["double_vote"]' --epoch 1 --copies 1 --save run.jsonl
     """  # noqa: D301
-    check_targets(plot=plot, save=save)
+    check_output_files(plot=plot, save=save)
     chosen, options = with_node_options(protocol, nodes, option)
     result = explore(
         chosen, invariant or None, options=options, faults=faults,
         commands=[command_of(text, timed=False)[1] for text in command or ()],
-        bounds=bounds, timing=_timing(**time), stop_at_first=not every,
-        threads=threads or None, progress=False if quiet else None, **how,
+        bounds=bounds, timing=_timing(**time), stop_at_first=not check_all,
+        threads=threads or None, progress=False if quiet else None, **settings,
     )  # fmt: skip
     run = result.counterexample
     if run is None and (plot is not None or save is not None):
@@ -120,7 +121,7 @@ def check(
     if run is not None and save is not None:
         write_file("save", save, run.save)
     if run is not None and plot is not None:
-        save_picture(run.plot, plot)
+        save_plot(run.plot, plot)
     if as_json:
         print_json(_document(result))
     else:
@@ -131,7 +132,7 @@ def check(
 
 
 def _document(result: CheckResult) -> dict[str, Any]:
-    def told(run: Run) -> dict[str, Any]:
+    def run_fields(run: Run) -> dict[str, Any]:
         return {"invariant": run.name, "steps": run.steps, "text": str(run)}
 
     fields = (
@@ -145,5 +146,5 @@ def _document(result: CheckResult) -> dict[str, Any]:
         "options": getattr(result.protocol, "options", {}),
         "verdict": result.verdict,
         **{name: getattr(result, name) for name in fields},
-        "counterexamples": [told(run) for run in result.counterexamples],
+        "counterexamples": [run_fields(run) for run in result.counterexamples],
     }

@@ -18,10 +18,10 @@ from electionlab.cli.options import (
     Quiet,
     Seed,
     Threads,
+    options_from,
     refuse_options,
-    taken,
 )
-from electionlab.cli.output import check_targets, print_json, save_picture, write_table
+from electionlab.cli.output import check_output_files, print_json, save_plot, write_table
 from electionlab.cli.start import FaultOptions, Links, MachineOptions, NetworkOptions
 from electionlab.studies.comparison import run as comparison
 from electionlab.studies.comparison.faults import FAULTS
@@ -48,16 +48,20 @@ def compare(
         ),
     ] = False,
     nodes: Nodes = 5,
-    settings: Annotated[dict[str, Any], taken(comparison.compare, "runs", timeout="timeout_ms")],
+    settings: Annotated[
+        dict[str, Any], options_from(comparison.compare, "runs", timeout="timeout_ms")
+    ],
     seed: Seed = 1,
     threads: Threads = 0,
     as_json: AsJson = False,
     csv: CsvFile = None,
     quiet: Quiet = False,
-    effort: Annotated[dict[str, Any], taken(comparison.compare, "trials hours"), _TRADE_OFFS],
+    effort: Annotated[
+        dict[str, Any], options_from(comparison.compare, "trials hours"), _TRADE_OFFS
+    ],
     plot: Annotated[PlotFile, _TRADE_OFFS] = None,
     option: Annotated[ProtocolOptions, _REQUIREMENTS] = None,
-    duration: Annotated[dict[str, Any], taken(requirements, "seconds"), _REQUIREMENTS],
+    duration: Annotated[dict[str, Any], options_from(requirements, "seconds"), _REQUIREMENTS],
     fault: Annotated[
         list[str] | None,
         typer.Option(metavar="KIND", help=f"Test only this kind of fault: {', '.join(FAULTS)}."),
@@ -84,7 +88,7 @@ def compare(
       electionlab compare raft --requirements --fault partition --fault pause
       electionlab compare raft --requirements --loss 0.05 --crash leader@5s:20s --json
     """  # noqa: D301
-    check_targets(plot=plot, csv=csv)
+    check_output_files(plot=plot, csv=csv)
     settings |= {"seed": seed, "threads": threads, "progress": False if quiet else None}
     if not against_requirements:
         refuse_options(context, "a comparison without --requirements", _REQUIREMENTS)
@@ -118,7 +122,7 @@ def _report_trade_offs(
 ) -> None:
     write_table(csv, result.to_frame)
     if plot is not None:
-        save_picture(lambda: result.plot()[0], plot)
+        save_plot(lambda: result.plot()[0], plot)
     if as_json:
         print_json({"seed": seed, "figures": result.to_frame().to_dict("records")})
         return
@@ -132,9 +136,9 @@ def _report_trade_offs(
 
 def _print_rows(table: pd.DataFrame) -> None:
     """Prints each row as a paragraph, with the row's name and then one line per column."""
-    wide = max(len(title) for title in table.columns) + 2
+    width = max(len(title) for title in table.columns) + 2
     for name, row in table.iterrows():
         typer.echo(f"{name}")
         for title, value in row.items():
             if value:
-                typer.echo(f"  {f'{title}:':<{wide}}{value}")
+                typer.echo(f"  {f'{title}:':<{width}}{value}")

@@ -8,7 +8,13 @@ from typing import Annotated
 import typer
 
 from electionlab.cli.options import AsJson, PlotFile
-from electionlab.cli.output import check_targets, print_json, print_lines, save_picture, write_file
+from electionlab.cli.output import (
+    check_output_files,
+    print_json,
+    print_lines,
+    save_plot,
+    write_file,
+)
 
 
 def conform(
@@ -23,7 +29,9 @@ def conform(
     ] = False,
     pattern: Annotated[
         str | None,
-        typer.Option(metavar="FILE", help="Describes a text log; by default the ready one, mit."),
+        typer.Option(
+            metavar="FILE", help="Describes a text log; by default the built-in one, mit."
+        ),
     ] = None,
     missing: Annotated[
         str | None,
@@ -55,14 +63,16 @@ def conform(
       electionlab conform test.log --pattern mine.pattern --servers 5
     """  # noqa: D301
     from electionlab.conformance import EXAMPLE
-    from electionlab.conformance import run as judgement
+    from electionlab.conformance import run as conformance
 
     if example == (trace is not None):
         raise ValueError("give either TRACE or --example")
-    check_targets(plot=plot, html=html)
-    result = judgement.conform(trace or EXAMPLE, pattern=pattern, missing=missing, servers=servers)
+    check_output_files(plot=plot, html=html)
+    result = conformance.conform(
+        trace or EXAMPLE, pattern=pattern, missing=missing, servers=servers
+    )
     if plot is not None:
-        save_picture(result.plot, plot)
+        save_plot(result.plot, plot)
     if html is not None:
         write_file("html", html, result.to_html)
     if as_json:

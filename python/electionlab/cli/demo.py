@@ -1,4 +1,4 @@
-"""The demo: elections and failovers, textbook examples, Figure 16 and pictures."""
+"""The demo: elections and failovers, textbook examples, Figure 16 and plots."""
 
 from __future__ import annotations
 
@@ -27,11 +27,11 @@ from electionlab.studies.comparison.settings import comparable
 from electionlab.sweeps.run import sweep
 
 WIDTH = 100
-#: Trials of the distribution that is drawn for each protocol.
+#: The number of trials behind each protocol's plotted distribution.
 ECDF_TRIALS = 2_000
 #: How long a cluster has to agree on a leader.
-PATIENCE_MS = 60_000.0
-#: Silence after which a leader is suspected [ms].
+DEADLINE_MS = 60_000.0
+#: How long a leader may be silent before it is suspected.
 TIMEOUT_MS = 1000.0
 #: Cluster sizes for the event-by-event runs. Five nodes show Raft's majority well. In Bully and
 #: Ring every node starts an election, so more than three would not fit on a screen.
@@ -39,13 +39,13 @@ CLUSTERS: dict[str, int] = {"raft": 5, "bully": 3, "ring": 3}
 
 
 def run_demo(out: Path, *, seed: int = 7, trials: int = 1000, threads: int = 0) -> bool:
-    """Runs everything, prints it, and writes the pictures.
+    """Runs everything, prints it, and saves the plots.
 
     Args:
-        out: Folder of the pictures; made if it is not there.
-        seed: Fixes the elections and failovers; Figure 16 and the textbooks' examples have theirs.
-        trials: Of each curve of Figure 16.
-        threads: For the trials; 0: all cores.
+        out: The folder for the plots. It is created if it does not exist.
+        seed: The seed of the elections and failovers. Figure 16 and the examples use fixed seeds.
+        trials: The number of trials per curve of Figure 16.
+        threads: The number of threads for the trials, or 0 for one per core.
 
     Returns:
         Whether every cluster found its leader, and another after the crash where the protocol
@@ -53,43 +53,45 @@ def run_demo(out: Path, *, seed: int = 7, trials: int = 1000, threads: int = 0) 
 
     Raises:
         ValueError: An argument is out of range.
-        OSError: The folder cannot be made, or a picture cannot be written.
+        OSError: The folder cannot be created, or a plot cannot be written.
     """
     seed = whole_number("seed", seed, 0, 2**63 - 1)
     trials = whole_number("trials", trials, 1, 100_000_000)
     threads = whole_number("threads", threads, 0, 1024)
     out.mkdir(parents=True, exist_ok=True)
-    _head("1. An election and a failover, event by event")
-    told = {name: elect_and_fail_over(name, seed=seed) for name in CLUSTERS}
-    good = [not failed(outcome_of(cluster)) and cluster.agreed for cluster in told.values()]
-    _head("2. An election with each protocol, and a failover if it supports one")
-    good += elect_with_each(seed)
-    _head("3. Textbook examples: nodes A, B and C, and the leader C fails")
-    good += [tell_example(example) for example in EXAMPLES]
-    _head("4. Figure 16 of the Raft paper: how long is a cluster without a leader?")
+    _print_heading("1. An election and a failover, event by event")
+    clusters = {name: elect_and_fail_over(name, seed=seed) for name in CLUSTERS}
+    passed = [not failed(outcome_of(cluster)) and cluster.agreed for cluster in clusters.values()]
+    _print_heading("2. An election with each protocol, and a failover if it supports one")
+    passed += elect_with_each(seed)
+    _print_heading("3. Textbook examples: nodes A, B and C, and the leader C fails")
+    passed += [print_example(example) for example in EXAMPLES]
+    _print_heading("4. Figure 16 of the Raft paper: how long is a cluster without a leader?")
     result = run_fig16(trials, threads)
-    _head("5. Pictures")
-    pictures = list(draw(out, told, result, seed=seed, threads=threads))
-    wide = max(len(str(path)) for path, _ in pictures)
-    for path, what in pictures:
-        print(f"  {path!s:<{wide}}  {what}")
+    _print_heading("5. Pictures")
+    plots = list(draw(out, clusters, result, seed=seed, threads=threads))
+    width = max(len(str(path)) for path, _ in plots)
+    for path, description in plots:
+        print(f"  {path!s:<{width}}  {description}")
     print()
-    print("Everything ended as it should." if all(good) else "Something did NOT end as it should.")
-    return all(good)
+    print(
+        "Everything ended as it should." if all(passed) else "Something did NOT end as it should."
+    )
+    return all(passed)
 
 
-def _head(text: str) -> None:
+def _print_heading(text: str) -> None:
     print(f"\n{text}\n{'=' * len(text)}\n")
     sys.stdout.flush()
 
 
-def _say(text: str) -> None:
+def _print_paragraph(text: str) -> None:
     """Prints a paragraph, with a hanging indent if it starts with "=> "."""
     inset = "   " if text.startswith(("=> ", "   ")) else ""
     print(textwrap.fill(text, WIDTH, subsequent_indent=inset))
 
 
-def _indented(lines: Iterable[str]) -> None:
+def _print_indented(lines: Iterable[str]) -> None:
     for line in lines:
         print(f"  {line}")
 
@@ -108,29 +110,31 @@ _RULES = {
 
 
 def elect_and_fail_over(name: str, *, seed: int) -> Cluster:
-    """Tells how a cold cluster elects a leader, loses it, and elects the next one."""
+    """Prints how a cold cluster elects a leader, loses it, and elects the next one."""
     protocol = make_protocol(name, CLUSTERS[name])
-    _say(f"{protocol.about['title']}: {protocol!r}, seed {seed}. {_RULES[name]}")
+    _print_paragraph(f"{protocol.about['title']}: {protocol!r}, seed {seed}. {_RULES[name]}")
     print()
     cluster = Cluster(protocol, seed=seed)
     first = cluster.run_until_leader(agreed=True)
     elected_at = cluster.events
-    _indented(tell(cluster.trace))
+    _print_indented(tell(cluster.trace))
     print()
     if isinstance(first, NoLeader):
-        _indented(outcome_lines(cluster))
+        _print_indented(outcome_lines(cluster))
         return cluster
     term = f" term {first.epoch}" if first.epoch else ""
-    _say(f"=> Node {first.node} leads{term}. After {first.at_ms:.1f} ms, every node follows it.")
+    _print_paragraph(
+        f"=> Node {first.node} leads{term}. After {first.at_ms:.1f} ms, every node follows it."
+    )
     print()
     cluster.run_for(100.0)
     cluster.crash("leader")
     second = cluster.run_until_leader(agreed=True)
-    _indented(tell(cluster.trace, from_step=elected_at + 1))
+    _print_indented(tell(cluster.trace, from_step=elected_at + 1))
     print()
     if second:
-        _say(_failover(cluster))
-    _indented(outcome_lines(cluster) + measure_lines(cluster))
+        _print_paragraph(_failover(cluster))
+    _print_indented(outcome_lines(cluster) + measure_lines(cluster))
     print()
     return cluster
 
@@ -142,7 +146,11 @@ def _failover(cluster: Cluster) -> str:
         "until_elected_ms": f"until node {last['successor']} became leader",
         "until_agreed_ms": "until every live node followed the same leader",
     }
-    took = [f"{last[k]:.1f} ms {what}" for k, what in stages.items() if last[k] is not None]
+    took = [
+        f"{last[k]:.1f} ms {description}"
+        for k, description in stages.items()
+        if last[k] is not None
+    ]
     when = f"=> Node {last['leader']} failed at {last['lost_ms']:.1f} ms"
     return f"{when}. It then took {', '.join(took)}." if took else f"{when}."
 
@@ -151,47 +159,49 @@ def _failover(cluster: Cluster) -> str:
 
 
 def fail_over(name: str, *, seed: int) -> tuple[Cluster, list[str]]:
-    """Elects a leader of five nodes, and crashes it a second later if another can follow.
+    """Elects a leader among five nodes, and crashes it after a second if the protocol fails over.
 
     Returns:
-        The cluster, and for each election who leads, after how long and how many messages.
+        The cluster, and one text per election with its winner, duration and message count.
     """
     protocol = comparable(name, 5, TIMEOUT_MS)
     cluster = Cluster(protocol, seed=seed)
-    told: list[str] = []
+    elections: list[str] = []
     for crash in (False, True) if protocol.about["fails_over"] else (False,):
         if crash:
             cluster.run_for(1000.0)
         began, before = cluster.now, cluster.metrics["messages"]["sent"]
         if crash:
             cluster.crash("leader")
-        leader = cluster.run_until_leader(PATIENCE_MS, agreed=True)
+        leader = cluster.run_until_leader(DEADLINE_MS, agreed=True)
         if isinstance(leader, NoLeader):
-            return cluster, [*told, "nobody"]
+            return cluster, [*elections, "nobody"]
         sent = cluster.metrics["messages"]["sent"] - before
-        told.append(f"node {leader.node} after {cluster.now - began:6.1f} ms, {sent:3} messages")
-    return cluster, told
+        elections.append(
+            f"node {leader.node} after {cluster.now - began:6.1f} ms, {sent:3} messages"
+        )
+    return cluster, elections
 
 
 def elect_with_each(seed: int) -> list[bool]:
-    """Prints a line for each protocol; returns whether each ended as it promises."""
-    _say(
+    """Prints a line for each protocol, and returns whether each one ended as expected."""
+    _print_paragraph(
         f"Each cluster has five nodes and seed {seed}. Timeouts, if any, are about {TIMEOUT_MS:g} "
         "ms. The left column shows the first leader that all nodes agree on, with the time and "
         "the messages that it took. Then that leader crashes. The right column shows its "
         "successor, counting from the crash. Message counts include heartbeats."
     )
     print()
-    good = []
+    passed = []
     for name in PROTOCOLS:
-        cluster, told = fail_over(name, seed=seed)
-        good.append(told[-1] != "nobody" and not cluster.violations)
-        if len(told) == 1:
-            told.append("elects once" if good[-1] else "")
-        line = f"{name:<{max(map(len, PROTOCOLS))}}  {';  '.join(told)}"
-        print(line if good[-1] else f"{line}  NOT as promised")
+        cluster, elections = fail_over(name, seed=seed)
+        passed.append(elections[-1] != "nobody" and not cluster.violations)
+        if len(elections) == 1:
+            elections.append("elects once" if passed[-1] else "")
+        line = f"{name:<{max(map(len, PROTOCOLS))}}  {';  '.join(elections)}"
+        print(line if passed[-1] else f"{line}  NOT as expected")
     print()
-    return good
+    return passed
 
 
 # --- the textbooks' examples ----------------------------------------------------------------------
@@ -200,16 +210,16 @@ NAMES: dict[int, str] = {1: "A", 2: "B", 3: "C"}
 
 
 class Example(NamedTuple):
-    """A worked example of the textbooks: C leads and fails, one node finds out first.
+    """A worked example from the textbooks, in which the leader C fails and one node notices.
 
     Attributes:
-        protocol: Its name.
+        protocol: The protocol's name.
         mistake: The number of the related misconception in `electionlab.museum.TEXTBOOK`.
         options: Timeouts so long that only the timer that the example fires will expire.
         timer: The node that notices the failure, and the name of its timer.
         for_ms: How long the election is watched.
-        leader: Who leads then.
-        sent: Messages by kind that are sent meanwhile.
+        leader: The expected leader at the end.
+        sent: The expected number of sent messages of each kind.
     """
 
     protocol: str
@@ -221,7 +231,7 @@ class Example(NamedTuple):
     sent: Mapping[str, int]
 
 
-#: Each is also a scenario, with all that happens: tests/scenarios/NAME/textbook.scenario.
+#: Each example is also a scenario with its full output: tests/scenarios/NAME/textbook.scenario.
 EXAMPLES: tuple[Example, ...] = (
     Example(
         "bully", 1, {"leader_timeout_ms": 10_000.0}, (2, "leader"), 100.0, 2,
@@ -239,7 +249,7 @@ EXAMPLES: tuple[Example, ...] = (
 
 
 def play(example: Example) -> Cluster:
-    """The example, played to its end; every message takes 10 ms."""
+    """Runs the example to its end, with a delay of 10 ms for every message."""
     cluster = Cluster(
         make_protocol(example.protocol, 3, dict(example.options)),
         network=Network(one_way_delay_ms=10.0),
@@ -254,7 +264,7 @@ def play(example: Example) -> Cluster:
 
 
 def differences(example: Example, cluster: Cluster) -> list[str]:
-    """What did not end as the textbook says; empty if all did."""
+    """Lists the ways in which the run differs from the textbook."""
     found = []
     outcome = outcome_of(cluster)
     if outcome["leader"] != example.leader or not outcome["agreed"]:
@@ -269,20 +279,22 @@ def differences(example: Example, cluster: Cluster) -> list[str]:
     return found + list(outcome["violations"])
 
 
-def tell_example(example: Example) -> bool:
-    """Tells an example and whether it ends as the textbook says."""
+def print_example(example: Example) -> bool:
+    """Prints an example, and returns whether it ends as the textbook says."""
     mistake = TEXTBOOK[example.mistake]
-    _say(f"{example.protocol.capitalize()}: C fails, and {NAMES[example.timer[0]]} finds out.")
+    _print_paragraph(
+        f"{example.protocol.capitalize()}: C fails, and {NAMES[example.timer[0]]} finds out."
+    )
     print()
     cluster = play(example)
-    # Before the crash nothing happens but the three starts.
-    _indented(tell(cluster.trace, names=NAMES, from_step=4))
+    # The first three steps only start the nodes.
+    _print_indented(tell(cluster.trace, names=NAMES, from_step=4))
     print()
-    _say(f"=> {NAMES[example.leader]} leads. {mistake.right} ({mistake.source})")
-    _say(f"   Lecture notes often claim: {mistake.claim}")
+    _print_paragraph(f"=> {NAMES[example.leader]} leads. {mistake.right} ({mistake.source})")
+    _print_paragraph(f"   Lecture notes often claim: {mistake.claim}")
     wrong = differences(example, cluster)
     for text in wrong:
-        _say(f"   NOT as in the textbook: {text}")
+        _print_paragraph(f"   NOT as in the textbook: {text}")
     if not wrong:
         counts = ", ".join(f"{count} {kind}" for kind, count in example.sent.items())
         print(f"   Checked: {NAMES[example.leader]} leads, A and B agree; {counts} sent.")
@@ -295,7 +307,7 @@ def tell_example(example: Example) -> bool:
 
 def run_fig16(trials: int, threads: int) -> fig16.Fig16:
     """Runs the experiment and prints it beside the published curves."""
-    _say(
+    _print_paragraph(
         "The leader of five servers crashes at a random moment between two heartbeats. Two of the "
         f"four survivors have logs that are too short to win. Each curve has {trials:,} trials, "
         "and a trial ends when all survivors follow a new leader. KS is the largest distance "
@@ -306,7 +318,7 @@ def run_fig16(trials: int, threads: int) -> fig16.Fig16:
     result = fig16.run(trials, threads=threads, progress=sys.stderr.isatty())
     print(result)
     print()
-    _say(
+    _print_paragraph(
         "The model of the servers and links was fitted to these curves; docs/validation/fig16.md "
         "explains each choice and its limits. Identical timeouts (150-150) cause repeated split "
         "votes, but a few milliseconds of randomness break the tie."
@@ -314,11 +326,11 @@ def run_fig16(trials: int, threads: int) -> fig16.Fig16:
     return result
 
 
-# --- pictures -------------------------------------------------------------------------------------
+# --- plots ----------------------------------------------------------------------------------------
 
 
 def downtimes(protocol: Protocol, *, seed: int, threads: int) -> npt.NDArray[np.float64]:
-    """Times from a leader's crash until all live nodes agree on the next, ms; NaN: not in 10 s."""
+    """The times in ms from the leader's crash to agreement. NaN means none within 10 s."""
     found = sweep(
         protocol,
         experiment=leader_crash(leader=protocol.nodes, horizon_ms=10_000.0),
@@ -330,12 +342,12 @@ def downtimes(protocol: Protocol, *, seed: int, threads: int) -> npt.NDArray[np.
 
 
 def draw(
-    out: Path, told: Mapping[str, Cluster], result: fig16.Fig16, *, seed: int, threads: int
+    out: Path, clusters: Mapping[str, Cluster], result: fig16.Fig16, *, seed: int, threads: int
 ) -> Iterable[tuple[Path, str]]:
-    """Writes the pictures; yields each path with what it shows, when it is there."""
-    for name, cluster in told.items():
+    """Saves the plots one by one, and yields the path and a description of each."""
+    for name, cluster in clusters.items():
         longer = cluster.fork()
-        longer.run_for(60.0)  # so that the last messages arrive in the picture
+        longer.run_for(60.0)  # so that the last messages arrive within the plot
         kinds = [kind for kind in longer.trace.message_kinds if kind != "HeartbeatReply"]
         yield (
             save(longer.trace.plot(kinds=kinds, zoom=True), out / f"space_time_{name}.png"),

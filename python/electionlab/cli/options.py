@@ -2,7 +2,7 @@
 
 A parameter of a command stands for several options if its annotation says so:
 
-    faults: Annotated[Budget, taken(Budget, "crashes losses")]
+    faults: Annotated[Budget, options_from(Budget, "crashes losses")]
 
 gives the command the options --crashes and --losses, and the function gets a `Budget`.
 
@@ -27,7 +27,7 @@ from electionlab.cli.arguments import byte_count, count, delay_like, distributio
 from electionlab.cli.output import reports_errors
 from electionlab.protocols.catalog import PROTOCOLS
 
-# --- options that several commands have -----------------------------------------------------------
+# --- options that several commands share ----------------------------------------------------------
 
 ProtocolName = Annotated[
     str, typer.Argument(metavar="PROTOCOL", help=f"One of {', '.join(PROTOCOLS)}.")
@@ -56,7 +56,7 @@ Threads = Annotated[int, typer.Option(help="Number of threads; 0 uses all cores.
 AsJson = Annotated[bool, typer.Option("--json", help="Print one JSON document instead of text.")]
 Quiet = Annotated[bool, typer.Option("--quiet", "-q", help="Hide the progress bar.")]
 PlotFile = Annotated[
-    Path | None, typer.Option("--plot", metavar="FILE", help="Save a picture (.png, .svg or .pdf).")
+    Path | None, typer.Option("--plot", metavar="FILE", help="Save a plot (.png, .svg or .pdf).")
 ]
 SaveFile = Annotated[
     Path | None, typer.Option("--save", metavar="FILE", help="Save the run as a trace file.")
@@ -69,20 +69,20 @@ CsvFile = Annotated[
 
 
 @dataclasses.dataclass(frozen=True)
-class _Read:
+class _Parser:
     """How an option's text becomes a parameter's value."""
 
     metavar: str
-    read: Callable[[str, str], Any]
+    parse: Callable[[str, str], Any]
 
 
-_TIME, _SPAN = _Read("TIME", duration_ms), _Read("TIME[:TIME]", delay_like)
-_DELAY = _Read("TIME[:TIME]", distribution)
-_BYTES, _COUNT = _Read("BYTES", byte_count), _Read("COUNT", count)
+_TIME, _SPAN = _Parser("TIME", duration_ms), _Parser("TIME[:TIME]", delay_like)
+_DELAY = _Parser("TIME[:TIME]", distribution)
+_BYTES, _COUNT = _Parser("BYTES", byte_count), _Parser("COUNT", count)
 
 
-def _reading(name: str, annotation: Any) -> _Read | None:
-    """How it is read; None: as the command line reads its type."""
+def _parser_for(name: str, annotation: Any) -> _Parser | None:
+    """Chooses a parameter's parser. None means that typer converts the text by its type."""
     if "Delay" in str(annotation):
         return _DELAY
     if name.endswith("_ms"):
@@ -96,21 +96,21 @@ def _time(value: float) -> str:
     return f"{value / 1000:g}s" if value >= 1000 else f"{value:g}ms"
 
 
-def _default(parameter: inspect.Parameter, reading: _Read | None) -> Any:
+def _default(parameter: inspect.Parameter, parser: _Parser | None) -> Any:
     value = parameter.default
-    if reading is None:
+    if parser is None:
         return value
-    if reading in (_TIME, _SPAN, _DELAY) and value is not None:
+    if parser in (_TIME, _SPAN, _DELAY) and value is not None:
         return ":".join(map(_time, value if isinstance(value, tuple) else (value,)))
     return "" if value is None else str(value)
 
 
-def _helps(source: Callable[..., Any]) -> dict[str, str]:
-    """What the documentation says of each parameter."""
+def _parameter_docs(source: Callable[..., Any]) -> dict[str, str]:
+    """Extracts each parameter's description from the docstring."""
     found: dict[str, str] = {}
-    for one in reversed(getattr(source, "__mro__", [source])):
+    for documented in reversed(getattr(source, "__mro__", [source])):
         entries = re.findall(
-            r"^ +(\w+): (.*(?:\n {8,}.*)*)", inspect.cleandoc(one.__doc__ or ""), re.M
+            r"^ +(\w+): (.*(?:\n {8,}.*)*)", inspect.cleandoc(documented.__doc__ or ""), re.M
         )
         found.update(entries)
     return {
@@ -119,56 +119,56 @@ def _helps(source: Callable[..., Any]) -> dict[str, str]:
     }
 
 
-class Taken:
-    """Parameters of a function, or fields of a class, as options; made by `taken`."""
+class OptionGroup:
+    """Options that stand for a function's parameters or a class's fields. See `options_from`."""
 
     def __init__(self, source: Callable[..., Any], names: dict[str, str]) -> None:
         self._source = source
         self._names = names
         known = inspect.signature(source, eval_str=True).parameters
-        self._readings = {
-            option: _reading(name, known[name].annotation) for option, name in names.items()
+        self._parsers = {
+            option: _parser_for(name, known[name].annotation) for option, name in names.items()
         }
-        helps = _helps(source)
-        self.options = [self._option(o, known[n], helps.get(n, "")) for o, n in names.items()]
+        docs = _parameter_docs(source)
+        self.options = [self._option(o, known[n], docs.get(n, "")) for o, n in names.items()]
 
     def _option(self, option: str, parameter: inspect.Parameter, text: str) -> inspect.Parameter:
-        if hasattr(parameter.annotation, "__metadata__"):  # it is an option already
+        if hasattr(parameter.annotation, "__metadata__"):  # already declared as an option
             return parameter.replace(kind=inspect.Parameter.KEYWORD_ONLY)
-        flag, reading = "--" + option.replace("_", "-"), self._readings[option]
-        metavar = reading.metavar if reading else None
+        flag, parser = "--" + option.replace("_", "-"), self._parsers[option]
+        metavar = parser.metavar if parser else None
         return inspect.Parameter(
             option,
             inspect.Parameter.KEYWORD_ONLY,
-            default=_default(parameter, reading),
+            default=_default(parameter, parser),
             annotation=Annotated[
-                str if reading else parameter.annotation,
+                str if parser else parameter.annotation,
                 typer.Option(flag, metavar=metavar, help=text),
             ],
         )
 
-    def made(self, given: dict[str, Any]) -> Any:
-        """The object of a class, or the arguments of a function; takes its options out."""
+    def build(self, given: dict[str, Any]) -> Any:
+        """Removes this group's options from `given`, and returns the object or the arguments."""
         values = {}
         for option, name in self._names.items():
-            value, reading = given.pop(option), self._readings[option]
-            if reading is None:
+            value, parser = given.pop(option), self._parsers[option]
+            if parser is None:
                 values[name] = value
             elif value:
-                values[name] = reading.read("--" + option.replace("_", "-"), value)
+                values[name] = parser.parse("--" + option.replace("_", "-"), value)
         return self._source(**values) if inspect.isclass(self._source) else values
 
 
-def taken(source: Callable[..., Any], names: str = "", **others: str) -> Taken:
-    """Options for some parameters.
+def options_from(source: Callable[..., Any], names: str = "", **others: str) -> OptionGroup:
+    """Declares options for some parameters of a library function or class.
 
     Args:
-        source: A function, whose arguments a command gets as a dictionary; or a class, of which it
-            gets an object.
-        names: Of parameters, which are those of the options.
-        others: Parameters whose options have other names: ``loss="loss_probability"``.
+        source: A function or a class. The command receives the function's arguments as a
+            dictionary, or an instance of the class.
+        names: The parameters whose options have the same name, separated by spaces.
+        others: Options with a name of their own, such as ``loss="loss_probability"``.
     """
-    return Taken(source, {**{name: name for name in names.split()}, **others})
+    return OptionGroup(source, {**{name: name for name in names.split()}, **others})
 
 
 @dataclasses.dataclass(frozen=True)
@@ -178,7 +178,7 @@ class Heading:
     text: str
 
 
-def _under(heading: Heading, parameter: inspect.Parameter) -> inspect.Parameter:
+def _with_heading(heading: Heading, parameter: inspect.Parameter) -> inspect.Parameter:
     kind, *metadata = get_args(parameter.annotation)
     # Several commands share one annotation, so change a copy.
     option = copy.copy(next(each for each in metadata if isinstance(each, OptionInfo)))
@@ -210,26 +210,26 @@ def refuse_options(context: typer.Context, target: str, *refused: str | Heading)
 
 
 def command(function: Callable[..., None]) -> Callable[..., None]:
-    """Wraps a function for typer, expanding each `taken` parameter into its options."""
-    groups: dict[str, Taken] = {}
+    """Wraps a function for typer, expanding each `options_from` parameter into its options."""
+    groups: dict[str, OptionGroup] = {}
     parameters = []
     # Not get_type_hints: in Python 3.10 it hides Annotated inside Optional if the default is None.
     for parameter in inspect.signature(function, eval_str=True).parameters.values():
-        more = getattr(parameter.annotation, "__metadata__", ())
-        group = next((each for each in more if isinstance(each, Taken)), None)
+        metadata = getattr(parameter.annotation, "__metadata__", ())
+        group = next((each for each in metadata if isinstance(each, OptionGroup)), None)
         if group is not None:
             groups[parameter.name] = group
             options = group.options
         else:
             options = [parameter.replace(kind=inspect.Parameter.KEYWORD_ONLY)]
-        heading = next((each for each in more if isinstance(each, Heading)), None)
-        parameters += [_under(heading, option) if heading else option for option in options]
+        heading = next((each for each in metadata if isinstance(each, Heading)), None)
+        parameters += [_with_heading(heading, option) if heading else option for option in options]
 
     @functools.wraps(function)
-    def called(**given: Any) -> None:
-        together = {name: group.made(given) for name, group in groups.items()}
-        function(**given, **together)
+    def wrapper(**given: Any) -> None:
+        grouped = {name: group.build(given) for name, group in groups.items()}
+        function(**given, **grouped)
 
-    called.__signature__ = inspect.Signature(parameters)  # type: ignore[attr-defined]
-    called.__annotations__ = {each.name: each.annotation for each in parameters}
-    return reports_errors(called)
+    wrapper.__signature__ = inspect.Signature(parameters)  # type: ignore[attr-defined]
+    wrapper.__annotations__ = {each.name: each.annotation for each in parameters}
+    return reports_errors(wrapper)

@@ -1,4 +1,4 @@
-"""What commands print and write: JSON, pictures, other files, and a run that is over."""
+"""The output of commands: errors, JSON, plots, other files, and the report of a finished run."""
 
 from __future__ import annotations
 
@@ -23,25 +23,25 @@ if TYPE_CHECKING:
 
 P = ParamSpec("P")
 
-#: Kinds of pictures that are written.
-PICTURES = (".png", ".svg", ".pdf")
+#: The file formats that --plot can write.
+PLOT_SUFFIXES = (".png", ".svg", ".pdf")
 
 
-def forget_stdout() -> None:
+def discard_stdout() -> None:
     """Discards further output, after the reader has closed the pipe."""
     os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
 
 
 def reports_errors(command: Callable[P, None]) -> Callable[P, None]:
-    """Turns what a user can get wrong into one line on stderr and exit code 2."""
+    """Turns a user's mistake into one line on stderr and exit code 2."""
 
     @functools.wraps(command)
     def wrapped(*args: P.args, **kwargs: P.kwargs) -> None:
         try:
             command(*args, **kwargs)
             sys.stdout.flush()
-        except BrokenPipeError:  # the reader of a pipe has seen enough
-            forget_stdout()
+        except BrokenPipeError:  # the reader, such as `head`, closed the pipe
+            discard_stdout()
             raise typer.Exit(0) from None
         except KeyboardInterrupt:
             typer.echo("interrupted", err=True)
@@ -57,20 +57,20 @@ def reports_errors(command: Callable[P, None]) -> Callable[P, None]:
     return wrapped
 
 
-def _clean(value: Any) -> Any:
-    """The same for JSON: what is not a number is null."""
+def _json_safe(value: Any) -> Any:
+    """Replaces NaN and infinity with None, because JSON has no such numbers."""
     if isinstance(value, float) and not math.isfinite(value):
         return None
     if isinstance(value, Mapping):
-        return {str(key): _clean(item) for key, item in value.items()}
+        return {str(key): _json_safe(item) for key, item in value.items()}
     if isinstance(value, (list, tuple)):
-        return [_clean(item) for item in value]
+        return [_json_safe(item) for item in value]
     return value
 
 
 def print_json(value: Any) -> None:
     """Prints one standard JSON document, with terminal control characters escaped."""
-    text = json.dumps(_clean(value), indent=2, ensure_ascii=False, allow_nan=False)
+    text = json.dumps(_json_safe(value), indent=2, ensure_ascii=False, allow_nan=False)
     if not text.replace("\n", "").isprintable():
         text = "".join(c if c.isprintable() or c == "\n" else json.dumps(c)[1:-1] for c in text)
     typer.echo(text)
@@ -82,10 +82,10 @@ def print_lines(text: str, *, err: bool = False) -> None:
         typer.echo("\t".join(shown(part, len(part)) for part in line.split("\t")), err=err)
 
 
-def check_targets(*, plot: Path | None = None, **others: Path | None) -> None:
-    """Refuses files that cannot be written before the work is done, not after."""
-    if plot is not None and plot.suffix.lower() not in PICTURES:
-        raise ValueError(f"--plot {str(plot)!r}: must end in one of {', '.join(PICTURES)}")
+def check_output_files(*, plot: Path | None = None, **others: Path | None) -> None:
+    """Checks the output paths before the work starts, so that a typo wastes no time."""
+    if plot is not None and plot.suffix.lower() not in PLOT_SUFFIXES:
+        raise ValueError(f"--plot {str(plot)!r}: must end in one of {', '.join(PLOT_SUFFIXES)}")
     for name, path in {"plot": plot, **others}.items():
         if path is not None and not path.parent.is_dir():
             raise ValueError(f"--{name} {str(path)!r}: there is no folder {str(path.parent)!r}")
@@ -105,18 +105,18 @@ def write_file(name: str, path: Path, write: Callable[[Path], object]) -> None:
 
 
 def write_table(path: Path | None, frame: Callable[[], pd.DataFrame]) -> None:
-    """Writes the table that --csv asked for, if it did."""
+    """Writes the table to the --csv file, if there is one."""
     if path is not None:
         write_file("csv", path, lambda to: _for_spreadsheets(frame()).to_csv(to, index=False))
 
 
 def _for_spreadsheets(frame: pd.DataFrame) -> pd.DataFrame:
-    """The same, without texts that a spreadsheet would take for formulas."""
+    """Escapes the cells that a spreadsheet would run as formulas."""
     return frame.map(lambda cell: for_spreadsheet(cell) if isinstance(cell, str) else cell)
 
 
-def save_picture(draw: Callable[[], Any], path: Path) -> None:
-    """Draws without a window, and writes the picture to a file."""
+def save_plot(draw: Callable[[], Any], path: Path) -> None:
+    """Draws without a window, and writes the plot to a file."""
     os.environ.setdefault("MPLBACKEND", "Agg")  # no window is opened, so none is needed
     from electionlab.plot.saving import save
 
@@ -124,23 +124,23 @@ def save_picture(draw: Callable[[], Any], path: Path) -> None:
 
 
 def report_run(
-    cluster: Cluster, *, as_json: bool, quiet: bool, everything: bool, plot: Path | None
+    cluster: Cluster, *, as_json: bool, quiet: bool, show_routine: bool, plot: Path | None
 ) -> NoReturn:
-    """Tells a run that is over, draws it if asked to, and ends the command."""
+    """Prints a finished run, plots it if requested, and exits with the matching code."""
     trace = cluster.trace
     outcome = outcome_of(cluster)
     if plot is not None:  # first, because the reader may close the pipe during the text
-        save_picture(lambda: trace.plot(zoom=True), plot)
+        save_plot(lambda: trace.plot(zoom=True), plot)
     try:
-        _print_run(cluster, outcome, as_json=as_json, quiet=quiet, everything=everything)
+        _print_run(cluster, outcome, as_json=as_json, quiet=quiet, show_routine=show_routine)
         sys.stdout.flush()
     except BrokenPipeError:
-        forget_stdout()
+        discard_stdout()
     raise typer.Exit(1 if failed(outcome) else 0)
 
 
 def _print_run(
-    cluster: Cluster, outcome: Mapping[str, Any], *, as_json: bool, quiet: bool, everything: bool
+    cluster: Cluster, outcome: Mapping[str, Any], *, as_json: bool, quiet: bool, show_routine: bool
 ) -> None:
     trace, logs = cluster.trace, cluster.logs
     if as_json:
@@ -157,13 +157,13 @@ def _print_run(
         }
         if any(logs.values()):
             document["logs"] = {n: [asdict(entry) for entry in log] for n, log in logs.items()}
-        if everything:
+        if show_routine:
             document["rows"] = [trace.row(i) for i in range(len(trace))]
         print_json(document)
     else:
         typer.echo(f"{cluster.protocol!r}, seed {cluster.seed}\n")
         if not quiet:
-            for line in tell(trace, routine=everything):
+            for line in tell(trace, routine=show_routine):
                 typer.echo(line)
             typer.echo()
         for line in outcome_lines(cluster) + measure_lines(cluster):

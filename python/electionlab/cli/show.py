@@ -11,8 +11,8 @@ import typer
 from electionlab._util.validation import no_such
 from electionlab.classroom.case_studies import Case, cases
 from electionlab.classroom.stories import STORIES, story_named, write_stories
-from electionlab.cli.options import AsJson, PlotFile, SaveFile, Seed, refuse_options, taken
-from electionlab.cli.output import check_targets, print_json, save_picture, write_file
+from electionlab.cli.options import AsJson, PlotFile, SaveFile, Seed, options_from, refuse_options
+from electionlab.cli.output import check_output_files, print_json, save_plot, write_file
 from electionlab.museum import EXHIBITS
 
 _CASE_FIELDS = "name kind title question story source"
@@ -38,7 +38,7 @@ def show(
         typer.Option(metavar="FILE", help="Write a web page that plays a story, or all stories."),
     ] = None,
     seed: Seed = 1,
-    settings: Annotated[dict[str, Any], taken(Case.run, "runs")],
+    settings: Annotated[dict[str, Any], options_from(Case.run, "runs")],
 ) -> None:
     """Show a story, a case study, or a documented bug from the museum.
 
@@ -75,7 +75,7 @@ def _fields(item: Any, names: str) -> dict[str, Any]:
 
 
 def _show_story(name: str, html: Path | None) -> None:
-    check_targets(html=html)
+    check_output_files(html=html)
     if html is None:
         typer.echo(str(story_named(name)))
     else:
@@ -84,10 +84,10 @@ def _show_story(name: str, html: Path | None) -> None:
 
 
 def _show_case(name: str, settings: dict[str, Any], as_json: bool, plot: Path | None) -> None:
-    check_targets(plot=plot)
+    check_output_files(plot=plot)
     result = cases[name].run(**settings)
     if plot is not None:
-        save_picture(lambda: result.plot()[0], plot)
+        save_plot(lambda: result.plot()[0], plot)
     if as_json:
         print_json({"case": name, **settings, "facts": result.facts})
     else:
@@ -95,10 +95,10 @@ def _show_case(name: str, settings: dict[str, Any], as_json: bool, plot: Path | 
 
 
 def _show_exhibit(name: str, as_json: bool, plot: Path | None, save: Path | None) -> None:
-    check_targets(plot=plot, save=save)
+    check_output_files(plot=plot, save=save)
     result = EXHIBITS[name].run()
     if plot is not None:
-        save_picture(lambda: result.plot()[0], plot)
+        save_plot(lambda: result.plot()[0], plot)
     if save is not None:
         write_file("save", save, result.save)
     if as_json:

@@ -12,7 +12,7 @@ from electionlab.cli.options import (
     Quiet,
     Seed,
     Threads,
-    taken,
+    options_from,
 )
 from electionlab.cli.output import print_json
 from electionlab.studies.soak_testing import run as soaking
@@ -20,7 +20,7 @@ from electionlab.studies.soak_testing.configurations import soaked
 
 
 def soak(
-    how: Annotated[dict[str, Any], taken(soaking.soak, "faults")],
+    settings: Annotated[dict[str, Any], options_from(soaking.soak, "faults")],
     protocols: Annotated[
         list[str] | None,
         typer.Argument(
@@ -60,7 +60,7 @@ def soak(
 
     soaked(
         protocols or (), each=report, seed=seed, threads=threads, save=save,
-        progress=False if quiet else None, **how,
+        progress=False if quiet else None, **settings,
     )  # fmt: skip
     if as_json:
         lines = [{"protocol": line, **result.figures} for line, result in found.items()]

@@ -23,11 +23,11 @@ from electionlab.cli.options import (
     PlotFile,
     Seed,
     Threads,
+    options_from,
     refuse_options,
-    taken,
 )
 from electionlab.cli.output import (
-    check_targets,
+    check_output_files,
     print_json,
     print_lines,
     report_run,
@@ -44,11 +44,11 @@ SETTLE_MS = 5_000.0
 _PROTOCOL = Heading("Options for a protocol")
 _SCENARIOS = Heading("Options for scenario files")
 
-Everything = Annotated[bool, typer.Option("--all", help="Also show routine steps (heartbeats).")]
+ShowRoutine = Annotated[bool, typer.Option("--all", help="Also show routine steps (heartbeats).")]
 Quiet = Annotated[bool, typer.Option("--quiet", "-q", help="Print only the summary.")]
 NetworkOptions = Annotated[
     Network,
-    taken(
+    options_from(
         Network,
         delay="one_way_delay_ms", loss="loss_probability", duplicate="duplicate_probability",
         retransmit="retransmission_timeout_ms",
@@ -63,22 +63,22 @@ Links = Annotated[
     ),
 ]
 MachineOptions = Annotated[
-    Machine, taken(Machine, write_delay="write_delay_ms", processing="processing_ms")
+    Machine, options_from(Machine, write_delay="write_delay_ms", processing="processing_ms")
 ]
 FaultOptions = Annotated[
-    Faults, taken(Faults, "crash restart pause resume partition cut heal command")
+    Faults, options_from(Faults, "crash restart pause resume partition cut heal command")
 ]
 
 
 def demo(
-    out: Annotated[Path, typer.Option(metavar="DIR", help="Folder for pictures.")] = Path("out"),
+    out: Annotated[Path, typer.Option(metavar="DIR", help="Folder for the plots.")] = Path("out"),
     seed: Seed = 7,
     trials: Annotated[int, typer.Option(help="Trials per curve of Figure 16.")] = 1000,
     threads: Threads = 0,
 ) -> None:
     """Take a tour of elections, failovers and textbook examples.
 
-    Also reproduces Figure 16 of the Raft paper and writes pictures of the results.
+    Also reproduces Figure 16 of the Raft paper and plots the results.
 
     \b
     Example:
@@ -130,7 +130,7 @@ def run(
         _PROTOCOL,
     ] = False,
     as_json: AsJson = False,
-    everything: Everything = False,
+    show_routine: ShowRoutine = False,
     quiet: Quiet = False,
     plot: PlotFile = None,
     trace: Annotated[
@@ -173,11 +173,11 @@ def run(
     (target,) = targets
     if _is_file_name(target):
         refuse_options(context, "a trace file", _PROTOCOL, _SCENARIOS)
-        check_targets(plot=plot)
+        check_output_files(plot=plot)
         replayed = load_cluster(target)
-        report_run(replayed, as_json=as_json, quiet=quiet, everything=everything, plot=plot)
+        report_run(replayed, as_json=as_json, quiet=quiet, show_routine=show_routine, plot=plot)
     refuse_options(context, "a protocol", _SCENARIOS)
-    check_targets(plot=plot, trace=trace)
+    check_output_files(plot=plot, trace=trace)
     actions = faults.actions()
     end_ms = duration_ms("--until", until) if until else None
     network = with_links(network, link)
@@ -194,7 +194,7 @@ def run(
         cluster.run_until_leader(SETTLE_MS, agreed=True)
     if trace is not None:
         write_file("trace", trace, cluster.trace.save)
-    report_run(cluster, as_json=as_json, quiet=quiet, everything=everything, plot=plot)
+    report_run(cluster, as_json=as_json, quiet=quiet, show_routine=show_routine, plot=plot)
 
 
 def _is_file_name(target: str) -> bool:
@@ -213,32 +213,32 @@ def _run_scenarios(files: Iterable[Path], quiet: bool, rewrite: bool) -> bool:
         text = data.decode()
         try:
             budget = ReplayLimit(len(data))
-            played = budget.run(run_scenario, text, budget.check)
+            actual = budget.run(run_scenario, text, budget.check)
         except ValueError as error:
             raise ValueError(f"{file}: {error}") from None
         if not quiet:
-            print_lines(played)
-        if played == text:
+            print_lines(actual)
+        if actual == text:
             verdict = "holds"
         elif rewrite:
-            file.write_text(played, encoding="utf-8")
+            file.write_text(actual, encoding="utf-8")
             verdict = "rewritten"
         else:
             differing = True
             verdict = "differs"
         typer.echo(f"{shown(file)}: {verdict}", err=True)
         if verdict == "differs":
-            for line in _difference(text.splitlines(), played.splitlines()):
+            for line in _difference(text.splitlines(), actual.splitlines()):
                 print_lines(f"  {line}", err=True)
     return not differing
 
 
-def _difference(written: list[str], played: list[str]) -> Iterator[str]:
+def _difference(written: list[str], actual: list[str]) -> Iterator[str]:
     """A unified diff that ends at most 500 lines after the first difference."""
-    pairs = enumerate(zip(written, played, strict=False))
-    last = 500 + next((i for i, (a, b) in pairs if a != b), min(len(written), len(played)))
+    pairs = enumerate(zip(written, actual, strict=False))
+    last = 500 + next((i for i, (a, b) in pairs if a != b), min(len(written), len(actual)))
     return difflib.unified_diff(
-        written[:last], played[:last], "written", "played", lineterm="", n=1
+        written[:last], actual[:last], "written", "played", lineterm="", n=1
     )
 
 

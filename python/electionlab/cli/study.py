@@ -20,10 +20,10 @@ from electionlab.cli.options import (
     Quiet,
     Seed,
     Threads,
+    options_from,
     refuse_options,
-    taken,
 )
-from electionlab.cli.output import check_targets, print_json, save_picture, write_table
+from electionlab.cli.output import check_output_files, print_json, save_plot, write_table
 from electionlab.model.network import Network
 from electionlab.real import Measured, NotInstalledError, ServerError
 from electionlab.real import calibrate as run_calibration
@@ -33,7 +33,7 @@ from electionlab.studies.detectors import curve as detection
 
 
 def fig16(
-    how: Annotated[dict[str, Any], taken(figure16.run, "trials")],
+    settings: Annotated[dict[str, Any], options_from(figure16.run, "trials")],
     curves: Annotated[
         str,
         typer.Option(
@@ -64,10 +64,10 @@ def fig16(
     """  # noqa: D301
     if model not in figure16.MODELS:
         raise no_such("--model", model, figure16.MODELS)
-    check_targets(plot=plot, csv=csv)
+    check_output_files(plot=plot, csv=csv)
     result = figure16.run(
         seed=seed, threads=threads, progress=False if quiet else None, model=figure16.MODELS[model],
-        curves=[curve.strip() for curve in curves.split(",")] if curves else None, **how,
+        curves=[curve.strip() for curve in curves.split(",")] if curves else None, **settings,
     )  # fmt: skip
     if result.interrupted:
         typer.echo("interrupted: showing only the finished trials", err=True)
@@ -80,14 +80,14 @@ def fig16(
         typer.echo(f"Raft, 5 nodes, model {model}, seed {seed}: time without a leader\n")
         typer.echo(result)
     if plot is not None and result.curves:
-        save_picture(lambda: result.plot()[0], plot)
+        save_plot(lambda: result.plot()[0], plot)
     raise typer.Exit(130 if result.interrupted else 0)
 
 
 def detectors(
-    how: Annotated[
+    settings: Annotated[
         dict[str, Any],
-        taken(
+        options_from(
             detection.detector_curve,
             "trials",
             heartbeat="heartbeat_interval_ms",
@@ -130,15 +130,15 @@ def detectors(
       electionlab study detectors -d fixed=100,200,400 -d phi=1,4,8 --loss 0.1 --csv detectors.csv
       electionlab study detectors -d nfd_s --delay 5:30 --heartbeat 100ms --trials 1000
     """  # noqa: D301
-    check_targets(plot=plot, csv=csv)
+    check_output_files(plot=plot, csv=csv)
     link = delay_like("--delay", delay) if delay else detection.JITTERY.one_way_delay_ms
     curve = detection.detector_curve(
         detectors_of(detector), network=Network(one_way_delay_ms=link, loss_probability=loss),
-        seed=seed, threads=threads, progress=False if quiet else None, **how,
+        seed=seed, threads=threads, progress=False if quiet else None, **settings,
     )  # fmt: skip
     write_table(csv, curve.to_frame)
     if plot is not None:
-        save_picture(curve.plot, plot)
+        save_plot(curve.plot, plot)
     if as_json:
         print_json({"seed": seed, "points": curve.to_frame().to_dict("records")})
     else:
@@ -146,7 +146,7 @@ def detectors(
 
 
 def matrix(
-    how: Annotated[dict[str, Any], taken(fault_matrix, "states")],
+    settings: Annotated[dict[str, Any], options_from(fault_matrix, "states")],
     rows: Annotated[
         list[str] | None,
         typer.Argument(metavar="ROW", help=f"Any of {', '.join(ROWS)}. Default: all."),
@@ -177,13 +177,13 @@ def matrix(
       electionlab study matrix bully raft --under pause --under partition
       electionlab study matrix --markdown --csv cells.csv
     """  # noqa: D301
-    check_targets(csv=csv)
+    check_output_files(csv=csv)
     found = fault_matrix(
         rows or None,
         under or None,
         threads=threads or None,
         progress=False if quiet else None,
-        **how,
+        **settings,
     )
     write_table(csv, found.to_frame)
     if as_json:
@@ -261,28 +261,28 @@ def calibrate(
     accepted = () if measured else inspect.signature(MEASURE[system]).parameters
     unused = [flag for flag, names in _SERVER_OPTIONS.items() if names.isdisjoint(accepted)]
     refuse_options(context, "a run with --measured" if measured else system, *unused)
-    check_targets(plot=plot)
+    check_output_files(plot=plot)
     os.environ.setdefault("MPLBACKEND", "Agg")
-    every: dict[str, Any] = {
+    values: dict[str, Any] = {
         "kills": kills, "nodes": nodes, "contenders": nodes, "pre_vote": pre_vote, "fault": fault,
         "heartbeat_ms": _whole_ms("--heartbeat", heartbeat), "tick_ms": _whole_ms("--tick", tick),
         "election_ms": _whole_ms("--election", election), "session_ms": _whole_ms("--ttl", ttl),
         "progress": False if quiet else None,
     }  # fmt: skip
-    every["ttl_s"] = every["session_ms"] / 1000
-    settings = {name: value for name, value in every.items() if name in accepted}
+    values["ttl_s"] = values["session_ms"] / 1000
+    settings = {name: value for name, value in values.items() if name in accepted}
     try:
-        before = None if measured is None else Measured.load(measured)
-        if before is not None and before.name != system:
+        recorded = None if measured is None else Measured.load(measured)
+        if recorded is not None and recorded.name != system:
             raise ValueError(
-                f"--measured {measured}: has measurements of {before.name!r}, not {system!r}"
+                f"--measured {measured}: has measurements of {recorded.name!r}, not {system!r}"
             )
-        result = run_calibration(before or system, trials=trials, seed=seed, **settings)
+        result = run_calibration(recorded or system, trials=trials, seed=seed, **settings)
     except (NotInstalledError, ServerError) as error:
         typer.echo(f"error: {error}", err=True)
         raise typer.Exit(2) from None
     if plot is not None:
-        save_picture(result.plot, plot)
+        save_plot(result.plot, plot)
     if as_json:
         print_json(result.summary())
     else:

@@ -17,12 +17,12 @@ from electionlab._util.optional import require
 from electionlab._util.untrusted import DEEPEST, UntrustedFileError, check_depth, read_text
 from electionlab._util.validation import meant, no_such, truth
 from electionlab.cli.arguments import links_between
-from electionlab.cli.options import AsJson, Heading, PlotFile, Threads, refuse_options, taken
+from electionlab.cli.options import AsJson, Heading, PlotFile, Threads, options_from, refuse_options
 from electionlab.cli.output import (
-    check_targets,
+    check_output_files,
     print_json,
     print_lines,
-    save_picture,
+    save_plot,
     write_file,
 )
 from electionlab.delays import Delay
@@ -33,13 +33,13 @@ from electionlab.sweeps.formulas import FORMULAS
 from electionlab.sweeps.result import Sweep
 from electionlab.sweeps.run import Precision, sweep
 
-#: Entries of a sweep's file, and of its tables.
+#: The top-level keys of a sweep file.
 _ENTRIES = (
     "protocol", "nodes", "options", "experiment", "network", "machine", "faults", "over", "points",
     "zipped", "latin_hypercube", "trials", "seed", "measures", "common_random_numbers", "until",
 )  # fmt: skip
-_SCENARIOS = ("cold_start", "leader_crash", "partition", "pause", "rolling_restart", "schedule")
-_WAYS = ("over", "points", "zipped", "latin_hypercube")
+_EXPERIMENTS = ("cold_start", "leader_crash", "partition", "pause", "rolling_restart", "schedule")
+_SAMPLERS = ("over", "points", "zipped", "latin_hypercube")
 _KEY_PART = r"""[\w-]+|"(?:[^"\\\n]|\\.)*"|'[^'\n]*'"""
 #: A key such as a.b.c with very many parts costs the TOML parser quadratic time and memory.
 _LONG_KEY = re.compile(rf"(?:\.[ \t]*(?:{_KEY_PART})[ \t]*){{{DEEPEST}}}")
@@ -73,7 +73,7 @@ def read_toml(path: Path) -> dict[str, Any]:
 
 
 def _setting(value: Any) -> Any:
-    """A value of the file as Python takes it: pairs, and tables that are distributions."""
+    """Converts a TOML value. Lists become tuples, and a table with a kind becomes a `Delay`."""
     if isinstance(value, Mapping):
         if "kind" in value:
             return _delay(value)
@@ -89,11 +89,11 @@ def _delay(value: Mapping[str, Any]) -> Delay:
         raise no_such("kind", kind, delays.DELAY_KINDS)
     given = {name: each for name, each in value.items() if name != "kind"}
     try:
-        made = getattr(delays, kind)(**given)
+        built = getattr(delays, kind)(**given)
     except TypeError as error:
         raise ValueError(f"kind={kind!r}: {error}") from None
-    assert isinstance(made, Delay)
-    return made
+    assert isinstance(built, Delay)
+    return built
 
 
 def _table(document: Mapping[str, Any], name: str) -> dict[str, Any]:
@@ -103,7 +103,7 @@ def _table(document: Mapping[str, Any], name: str) -> dict[str, Any]:
     return {key: _setting(each) for key, each in value.items()}
 
 
-def _made(name: str, cls: Any, given: Mapping[str, Any]) -> Any:
+def _construct(name: str, cls: Any, given: Mapping[str, Any]) -> Any:
     """Creates an object from keyword arguments, and reports an unknown one by name."""
     known = inspect.signature(cls).parameters
     for key, value in given.items():
@@ -123,8 +123,8 @@ def _network(table: dict[str, Any]) -> Any:
             raise ValueError(f"network.links={entry!r}: must be a table with sender and receiver")
         ends = [actions.nodes_of(end, entry.pop(end)) for end in ("sender", "receiver")]
         both_ways = truth("both_ways", entry.pop("both_ways", True))
-        links.update(links_between(ends, _made("network.links", Link, entry), both_ways))
-    return _made("network", Network, {**table, "links": links or None})
+        links.update(links_between(ends, _construct("network.links", Link, entry), both_ways))
+    return _construct("network", Network, {**table, "links": links or None})
 
 
 def _experiment(document: Mapping[str, Any]) -> experiments.Experiment | None:
@@ -134,22 +134,22 @@ def _experiment(document: Mapping[str, Any]) -> experiments.Experiment | None:
     if isinstance(table, str):
         table = {"kind": table}
     kind = table.get("kind") if isinstance(table, Mapping) else None
-    if kind not in _SCENARIOS:
-        known = meant(kind, _SCENARIOS, "its kind must be one of")
+    if kind not in _EXPERIMENTS:
+        known = meant(kind, _EXPERIMENTS, "its kind must be one of")
         raise ValueError(f"experiment={table!r}: {known}")
     given = {key: _setting(each) for key, each in table.items() if key != "kind"}
     if table["kind"] == "schedule":
         entries = table.get("actions", [])
         if not isinstance(entries, list):
             raise ValueError(f"experiment.actions={entries!r}: must be a list of tables")
-        given["actions"] = [_moment(entry) for entry in entries]
-    made = _made("experiment", getattr(experiments, table["kind"]), given)
-    assert isinstance(made, experiments.Experiment)
-    return made
+        given["actions"] = [_scheduled_action(entry) for entry in entries]
+    built = _construct("experiment", getattr(experiments, table["kind"]), given)
+    assert isinstance(built, experiments.Experiment)
+    return built
 
 
-def _moment(entry: Any) -> tuple[Any, Any]:
-    """{at_ms = 500, action = "crash", node = "leader"} of a schedule."""
+def _scheduled_action(entry: Any) -> tuple[Any, Any]:
+    """Reads one entry of a schedule, such as {at_ms = 500, action = "crash", node = "leader"}."""
     if not isinstance(entry, Mapping) or not {"at_ms", "action"} <= set(entry):
         raise ValueError(
             f"experiment.actions={entry!r}: must look like "
@@ -160,30 +160,30 @@ def _moment(entry: Any) -> tuple[Any, Any]:
 
 
 def _over(document: Mapping[str, Any]) -> Any:
-    """What is swept, in the one way that the file has chosen."""
-    chosen = [way for way in _WAYS if way in document]
+    """The points of the sweep, from the one sampler that the file names."""
+    chosen = [sampler for sampler in _SAMPLERS if sampler in document]
     if len(chosen) > 1:
         raise ValueError(f"{' and '.join(chosen)}: give only one of them")
     if not chosen:
         return ()
-    way = chosen[0]
-    if way == "points":
+    sampler = chosen[0]
+    if sampler == "points":
         points = document["points"]
         if not isinstance(points, list) or not all(isinstance(p, Mapping) for p in points):
             raise ValueError(f"points={points!r}: must be a list of tables, [[points]]")
         return [{key: _setting(value) for key, value in point.items()} for point in points]
-    table = document[way]
+    table = document[sampler]
     if not isinstance(table, Mapping):
-        raise ValueError(f"{way}={table!r}: must be a table, [{way}]")
-    if way == "latin_hypercube":
+        raise ValueError(f"{sampler}={table!r}: must be a table, [{sampler}]")
+    if sampler == "latin_hypercube":
         ranges = {k: _setting(v) for k, v in table.items() if k not in ("points", "seed")}
         return samplers.latin_hypercube(ranges, table.get("points", 0), seed=table.get("seed", 0))
     lists: dict[str, Any] = {}
     for name, values in table.items():
         if not isinstance(values, list):
-            raise ValueError(f"{way}.{name}={values!r}: must be a list of values")
+            raise ValueError(f"{sampler}.{name}={values!r}: must be a list of values")
         lists[name] = [_setting(value) for value in values]
-    return samplers.zipped(lists) if way == "zipped" else samplers.grid(lists)
+    return samplers.zipped(lists) if sampler == "zipped" else samplers.grid(lists)
 
 
 def sweep_arguments(document: Mapping[str, Any]) -> dict[str, Any]:
@@ -206,7 +206,7 @@ def sweep_arguments(document: Mapping[str, Any]) -> dict[str, Any]:
         "over": _over(document),
         "experiment": _experiment(document),
         "network": _network(_table(document, "network")),
-        "machine": _made("machine", Machine, _table(document, "machine")),
+        "machine": _construct("machine", Machine, _table(document, "machine")),
     }
     if "faults" in document:
         given = document["faults"]
@@ -217,7 +217,7 @@ def sweep_arguments(document: Mapping[str, Any]) -> dict[str, Any]:
         if name in document:
             arguments[name] = document[name]
     if "until" in document:
-        arguments["until"] = _made("until", Precision, _table(document, "until"))
+        arguments["until"] = _construct("until", Precision, _table(document, "until"))
     return arguments
 
 
@@ -308,7 +308,9 @@ def sweep_command(
     seed: Annotated[
         int | None, typer.Option(help="Random seed. Overrides the file."), _RUNNING
     ] = None,
-    style: Annotated[_Plot, taken(_Plot, "measure x y statistic formula pool log"), _PLOTTING],
+    style: Annotated[
+        _Plot, options_from(_Plot, "measure x y statistic formula pool log"), _PLOTTING
+    ],
 ) -> None:
     """Run a parameter sweep, or print and plot the results of one.
 
@@ -325,7 +327,7 @@ def sweep_command(
       electionlab sweep timeouts.parquet --plot p.png --x nodes -m split_votes --statistic share
       electionlab sweep timeouts.parquet --plot p.png --x nodes --y election_timeout_ms
     """  # noqa: D301
-    check_targets(plot=plot, out=out)
+    check_output_files(plot=plot, out=out)
     if plot is None:
         refuse_options(context, "a sweep without --plot", _PLOTTING)
     style.check(context)
@@ -338,7 +340,7 @@ def sweep_command(
         overrides = {"trials": trials, "seed": seed}
         result = _run_sweep(file, out, overrides, resume=resume, threads=threads, quiet=quiet)
     if plot is not None:
-        save_picture(lambda: style.draw(result), plot)
+        save_plot(lambda: style.draw(result), plot)
     if as_json:
         points = result.to_frame("all").to_dict("records")
         print_json({"seed": result.seed, "version": result.version, "points": points})
@@ -382,7 +384,7 @@ def _run_sweep(
 
 
 def table_of(result: Sweep) -> str:
-    """The points of a result as text for people: median and mean times, with their intervals."""
+    """A text table with one row per point: the median and the censored share, with intervals."""
     times = [name for name in ("agreed_ms", "elected_ms") if name in result.measures]
     others = [n for n in result.measures if n not in ("measured", "censored", "violated")]
     wanted = times[:1] or others[:1]
@@ -398,6 +400,6 @@ def table_of(result: Sweep) -> str:
         censored = f"{share.value:.3g} [{share.low:.2g}, {share.high:.2g}]"
         rows.append([*cells[: len(result.parameters)], f"{count:,}",
                      *cells[len(result.parameters) :], censored])  # fmt: skip
-    wide = [max(len(row[column]) for row in rows) for column in range(len(head))]
-    lines = ["  ".join(cell.ljust(w) for cell, w in zip(row, wide, strict=True)) for row in rows]
+    width = [max(len(row[column]) for row in rows) for column in range(len(head))]
+    lines = ["  ".join(cell.ljust(w) for cell, w in zip(row, width, strict=True)) for row in rows]
     return "\n".join(line.rstrip() for line in lines)

@@ -480,7 +480,7 @@ def test_each_student_has_a_seed(tmp_path: Path) -> None:
     said = call(folder, "-t", "two_leaders", "--seeds", seeds, code=1).stdout
     assert "NO  seed: 101; it must be 102" in said
     assert "NO  seed: this name is not in the list of seeds" in said
-    assert said.endswith("2 of 4 passed\nhanded in nothing: zoe\n")
+    assert said.endswith("2 of 4 passed\nsubmitted nothing: zoe\n")
     (ann,) = el.classroom.grade(folder / "ann.jsonl", "two_leaders", seeds={"ann": 101})
     assert ann.passed
 

@@ -52,7 +52,7 @@ def document(*arguments: str, code: int = 0) -> dict[str, Any]:
 
 
 def refused(*arguments: str) -> str:
-    """The one line that tells what is wrong."""
+    """Returns the error message, which must be a single line."""
     result = call(*arguments, code=2)
     assert result.stdout == ""
     (line,) = result.stderr.splitlines()
@@ -64,7 +64,7 @@ def refused(*arguments: str) -> str:
 
 
 @pytest.mark.parametrize("protocol", [protocol.name for protocol in ENGINE])
-def test_run_tells_an_election_and_a_failover(protocol: str) -> None:
+def test_run_prints_an_election_and_a_failover(protocol: str) -> None:
     out = call("run", protocol, "--nodes", "5", "--crash", "leader@500ms", "--seed", "7").stdout
     lines = out.splitlines()
     assert lines[0].endswith("(nodes=5), seed 7")
@@ -76,8 +76,8 @@ def test_run_tells_an_election_and_a_failover(protocol: str) -> None:
 
 @pytest.mark.parametrize("protocol", [protocol.name for protocol in ELECT_ONCE])
 def test_run_says_that_a_protocol_elects_only_once(protocol: str) -> None:
-    told = call("run", protocol, "--nodes", "5", "--seed", "7").stdout.splitlines()
-    assert "Every live node follows it." in told
+    output = call("run", protocol, "--nodes", "5", "--seed", "7").stdout.splitlines()
+    assert "Every live node follows it." in output
     crashed = document("run", protocol, "-n", "5", "--crash", "leader@500ms", code=1)
     assert crashed["metrics"]["leaderships"] == 1
     assert crashed["outcome"]["leader"] is None
@@ -112,7 +112,7 @@ def test_run_all_adds_routine_steps_and_rows() -> None:
     assert "rows" not in document("run", "raft")
 
 
-def test_run_quiet_leaves_the_story_out() -> None:
+def test_run_quiet_omits_the_events() -> None:
     assert "starts" not in call("run", "bully", "-q").stdout
 
 
@@ -179,19 +179,19 @@ def test_two_raft_nodes_cannot_lose_one() -> None:
     ("suffix", "starts"), [(".png", PNG), (".svg", b"<?xml"), (".pdf", b"%PDF")]
 )
 def test_run_plots(suffix: str, starts: bytes) -> None:
-    picture = Path(f"run{suffix}")
-    result = call("run", "ring", "-n", "3", "-q", "--plot", str(picture))
-    assert picture.read_bytes().startswith(starts)
-    assert picture.stat().st_size > 5_000
-    assert f"plot: {picture}" in result.stderr
+    plot = Path(f"run{suffix}")
+    result = call("run", "ring", "-n", "3", "-q", "--plot", str(plot))
+    assert plot.read_bytes().startswith(starts)
+    assert plot.stat().st_size > 5_000
+    assert f"plot: {plot}" in result.stderr
 
 
-# --- replay and scenario --------------------------------------------------------------------------
+# --- run with a file ------------------------------------------------------------------------------
 
 
-def test_replay_tells_the_same() -> None:
-    told = call("run", "ring", "--crash", "leader@500ms", "--trace", "ring.jsonl").stdout
-    assert call("run", "ring.jsonl").stdout == told
+def test_a_saved_trace_prints_the_same_run() -> None:
+    output = call("run", "ring", "--crash", "leader@500ms", "--trace", "ring.jsonl").stdout
+    assert call("run", "ring.jsonl").stdout == output
     run = document("run", "ring", "--crash", "leader@500ms")
     assert document("run", "ring.jsonl") == run
     call("run", "ring.jsonl", "-q", "--plot", "ring.png")
@@ -247,7 +247,7 @@ def test_bad_scenarios_are_refused() -> None:
     assert refused("run", "missing.scenario") == "missing.scenario: No such file or directory"
 
 
-# --- list and fig16 -------------------------------------------------------------------------------
+# --- list and study fig16 -------------------------------------------------------------------------
 
 
 def test_list_names_every_protocol_and_option() -> None:
@@ -262,9 +262,10 @@ def test_list_names_every_protocol_and_option() -> None:
     assert call("list", "raft").stdout == out[: out.index("\nbully: ") + 1]
 
 
-def test_fig16_json_table_csv_and_picture_equal_the_library() -> None:
+def test_fig16_json_table_csv_and_plot_equal_the_library() -> None:
     arguments = [
-        "study", "fig16", "--trials", "40", "--curves", "150-300, 12-24", "--seed", "5", "--threads", "1",
+        "study", "fig16", "--trials", "40", "--curves", "150-300, 12-24", "--seed", "5",
+        "--threads", "1",
     ]  # fmt: skip
     result = call(*arguments, "-q", "--csv", "trials.csv", "--plot", "fig.png")
     same = fig16.run(40, 5, ["150-300", "12-24"], 1)
@@ -360,12 +361,12 @@ def test_fig16_model_is_used() -> None:
         ("demo --seed -1", "seed=-1"),
     ],
 )
-def test_wrong_use_is_one_line_and_exit_2(arguments: str, said: str) -> None:
-    assert said in refused(*arguments.split())
+def test_wrong_use_is_one_line_and_exit_2(arguments: str, message: str) -> None:
+    assert message in refused(*arguments.split())
     assert not list(Path().iterdir())  # nothing half done is left
 
 
-def test_a_disk_that_is_full_is_told() -> None:
+def test_a_full_disk_is_reported() -> None:
     line = refused("study", "fig16", "--trials", "2", "--curves", "150-300", "--csv", "/dev/full")
     assert line == "--csv '/dev/full': No space left on device"
 
@@ -429,7 +430,7 @@ def test_program_exit_codes_and_no_traceback() -> None:
     assert done.stderr == f"error: protocol='rafft': did you mean 'raft'? Must be one of {names}\n"
 
 
-def test_a_reader_that_goes_away_is_no_error() -> None:
+def test_a_closed_pipe_is_no_error() -> None:
     with subprocess.Popen(
         [sys.executable, "-m", "electionlab", "run", "ring", "-n", "9", "--until", "5s", "--all"],
         stdout=subprocess.PIPE, stderr=subprocess.PIPE,
@@ -459,7 +460,7 @@ def test_ctrl_c_keeps_the_finished_trials() -> None:
         assert sum(1 for _ in file) == line["trials"] + 1
 
 
-def test_a_closed_pipe_loses_neither_picture_nor_exit_code() -> None:
+def test_a_closed_pipe_loses_neither_plot_nor_exit_code() -> None:
     with subprocess.Popen(
         [sys.executable, "-m", "electionlab", "run", "raft", "--loss", "1", "--plot", "p.png"],
         stdout=subprocess.PIPE, stderr=subprocess.PIPE,

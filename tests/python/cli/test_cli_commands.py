@@ -31,8 +31,8 @@ def test_appends_that_change_nothing_are_routine() -> None:
 
 @pytest.mark.parametrize("node", [2, 3])
 def test_a_run_gives_one_node_its_own_options(node: int) -> None:
-    told = call(f"run raft -n 3 -o {node}.election_timeout_ms=60:70").stdout
-    assert f"node {node} leads term 1" in told
+    output = call(f"run raft -n 3 -o {node}.election_timeout_ms=60:70").stdout
+    assert f"node {node} leads term 1" in output
 
 
 def test_a_check_takes_commands_and_options_for_one_node() -> None:

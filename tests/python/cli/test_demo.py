@@ -1,4 +1,4 @@
-"""The main job: elections and failovers, the textbooks' examples, Figure 16, pictures."""
+"""The demo: elections and failovers, the textbooks' examples, Figure 16 and plots."""
 
 from __future__ import annotations
 
@@ -14,13 +14,13 @@ from electionlab.protocols.catalog import PROTOCOLS
 from electionlab.studies.fig16 import CURVES
 from tests.support import ROOT
 
-PICTURES = (
+PLOTS = (
     "space_time_raft.png", "space_time_bully.png", "space_time_ring.png", "roles.png", "ring.png",
     "fig16.png", "ecdf.png",
 )  # fmt: skip
 
 
-def test_demo_tells_checks_and_draws(tmp_path: Path) -> None:
+def test_demo_prints_checks_and_draws(tmp_path: Path) -> None:
     out = tmp_path / "new" / "out"
     arguments = ["demo", "--out", str(out), "--trials", "20", "--threads", "1"]
     result = CliRunner().invoke(app, arguments)
@@ -36,10 +36,10 @@ def test_demo_tells_checks_and_draws(tmp_path: Path) -> None:
         assert line.endswith("elects once") != cls.about["fails_over"], line
     for curve in CURVES:
         assert f"\n{curve} " in result.stdout
-    assert sorted(path.name for path in out.iterdir()) == sorted(PICTURES)
-    for picture in PICTURES:
-        assert (out / picture).read_bytes().startswith(b"\x89PNG")
-        assert f"  {out / picture} " in result.stdout
+    assert sorted(path.name for path in out.iterdir()) == sorted(PLOTS)
+    for plot in PLOTS:
+        assert (out / plot).read_bytes().startswith(b"\x89PNG")
+        assert f"  {out / plot} " in result.stdout
     assert result.stdout.endswith("Everything ended as it should.\n")
 
 
@@ -55,7 +55,9 @@ def test_demo_exits_1_when_an_example_ends_otherwise(
 
 
 @pytest.mark.parametrize("name", demo.CLUSTERS)
-def test_every_seed_can_be_told(name: str, capsys: pytest.CaptureFixture[str]) -> None:
+def test_every_seed_gives_an_election_and_a_failover(
+    name: str, capsys: pytest.CaptureFixture[str]
+) -> None:
     for seed in range(25):
         cluster = demo.elect_and_fail_over(name, seed=seed)
         assert cluster.agreed, (name, seed)
@@ -65,30 +67,30 @@ def test_every_seed_can_be_told(name: str, capsys: pytest.CaptureFixture[str]) -
 @pytest.mark.parametrize("name", PROTOCOLS)
 def test_each_protocol_elects_and_fails_over(name: str) -> None:
     for seed in range(20):
-        cluster, told = demo.fail_over(name, seed=seed)
-        assert "nobody" not in told, (name, seed, told)
+        cluster, lines = demo.fail_over(name, seed=seed)
+        assert "nobody" not in lines, (name, seed, lines)
         assert cluster.violations == [], (name, seed)
-        assert len(told) == 1 + PROTOCOLS[name].about["fails_over"]
+        assert len(lines) == 1 + PROTOCOLS[name].about["fails_over"]
         nodes, took_ms, messages = zip(
-            *(re.findall(r"[\d.]+", line) for line in told), strict=True
+            *(re.findall(r"[\d.]+", line) for line in lines), strict=True
         )  # fmt: skip
         if PROTOCOLS[name].about["fails_over"]:
-            assert nodes[0] != nodes[1], (name, seed, told)
-            # Not sooner than the timeout, less what the last sign of life was ago.
-            assert 600 < float(took_ms[1]) < 5000, (name, seed, told)
-            assert int(messages[1]) > 0, (name, seed, told)
+            assert nodes[0] != nodes[1], (name, seed, lines)
+            # The failover takes at least the timeout, minus the age of the last heartbeat.
+            assert 600 < float(took_ms[1]) < 5000, (name, seed, lines)
+            assert int(messages[1]) > 0, (name, seed, lines)
 
 
-def test_a_protocol_that_elects_nobody_in_time_is_told(
+def test_a_protocol_that_elects_nobody_in_time_is_reported(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    monkeypatch.setattr(demo, "PATIENCE_MS", 1.0)
+    monkeypatch.setattr(demo, "DEADLINE_MS", 1.0)
     good = dict(zip(PROTOCOLS, demo.elect_with_each(7), strict=True))
     lines = capsys.readouterr().out.splitlines()
     for name in ("raft", "le_lann", "viewstamped"):  # the last begins with a leader
         assert not good[name]
         (line,) = (line for line in lines if line.startswith(f"{name} "))
-        assert line.endswith("NOT as promised")
+        assert line.endswith("NOT as expected")
 
 
 @pytest.mark.parametrize("example", demo.EXAMPLES, ids=lambda e: e.protocol)
@@ -103,5 +105,5 @@ def test_examples_end_as_the_textbooks_say(example: Any) -> None:
 def test_examples_are_the_textbook_scenarios(example: Any) -> None:
     path = ROOT / "tests" / "scenarios" / example.protocol / "textbook.scenario"
     output = path.read_text(encoding="utf-8").split("----\n", 1)[1]
-    told = [line for line in output.splitlines() if line.startswith("  ")]
-    assert told == list(demo.play(example).trace.lines())
+    lines = [line for line in output.splitlines() if line.startswith("  ")]
+    assert lines == list(demo.play(example).trace.lines())
