@@ -24,3 +24,4 @@ jobs:
         with:
           persist-credentials: false
       - run: bash dev/test.sh
+      - run: bash dev/test.sh full

@@ -2,11 +2,11 @@
 """Executes the notebooks, and compares their outputs with the committed ones, or writes them.
 
     dev/generate/notebooks.py                   executes and compares all
-    dev/generate/notebooks.py 05 12             only those whose names begin so
+    dev/generate/notebooks.py 05 12             only those whose names begin with 05 or 12
     dev/generate/notebooks.py --write [05 12]   executes and writes them
 
-Text must be the same to the letter. Of pictures the number, the kind and the size that is written
-beside them must be the same, as their bytes change with the version of matplotlib and the fonts.
+Text must match exactly. For images, only their number, format and stated size must match, because
+their bytes change with the version of matplotlib and with the fonts.
 """
 
 from __future__ import annotations
@@ -39,11 +39,13 @@ METADATA = {
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--write", action="store_true", help="write the outputs")
-    parser.add_argument("begins", nargs="*", help="beginnings of notebooks' names; none: all")
+    parser.add_argument(
+        "prefixes", nargs="*", help="prefixes of the notebooks' names (default: all)"
+    )
     given = parser.parse_args()
-    paths = [p for p in found() if not given.begins or p.name.startswith(tuple(given.begins))]
+    paths = [p for p in found() if not given.prefixes or p.name.startswith(tuple(given.prefixes))]
     if not paths:
-        parser.error(f"no notebook begins with {', '.join(given.begins)}")
+        parser.error(f"no notebook begins with {', '.join(given.prefixes)}")
     failed = 0
     for path in paths:
         start = time.monotonic()
@@ -54,10 +56,10 @@ def main() -> int:
             write(path, done)
             print(f"{path.name}: written, {path.stat().st_size / 1000:.0f} kB, {took}", flush=True)
             continue
-        said = differences(committed, done)
-        failed += bool(said)
-        verdict = "differs" if said else "the same"
-        print("\n".join([f"{path.name}: {verdict}, {took}", *said]), flush=True)
+        diff = differences(committed, done)
+        failed += bool(diff)
+        verdict = "differs" if diff else "the same"
+        print("\n".join([f"{path.name}: {verdict}, {took}", *diff]), flush=True)
     return 1 if failed else 0
 
 
@@ -71,7 +73,7 @@ def read(path: Path) -> NotebookNode:
 
 
 def _is_progress(output: NotebookNode) -> bool:
-    """Whether it is a bar that is shown while something takes long: "4/28 [00:02<00:12"."""
+    """Whether the output is a progress bar, such as "4/28 [00:02<00:12"."""
     return bool(re.search(r"\[\d\d:\d\d[<,]", output.get("data", {}).get("text/plain", "")))
 
 
@@ -86,7 +88,7 @@ def execute(notebook: NotebookNode) -> NotebookNode:
     for cell in copy.cells:
         if cell.cell_type == "code":
             cell.outputs, cell.execution_count = [], None
-    # A backend from outside would keep pictures out of the notebook.
+    # An inherited backend would keep the plots out of the notebook.
     env = {name: value for name, value in os.environ.items() if name != "MPLBACKEND"}
     resources = {"metadata": {"path": str(FOLDER)}}
     client = NotebookClient(
@@ -115,12 +117,12 @@ def write(path: Path, notebook: NotebookNode) -> None:
 
 
 def differences(committed: NotebookNode, done: NotebookNode) -> list[str]:
-    """What is another in the second notebook, as lines of a diff under the cell's number."""
+    """The differences between the outputs, as lines of a diff under each cell's number."""
     lines = []
     for number, (old, new) in enumerate(zip(committed.cells, done.cells, strict=True)):
         if old.cell_type != "code":
             continue
-        was, now = _told(old), _told(new)
+        was, now = _compared(old), _compared(new)
         if was != now:
             lines += [
                 f"cell {number}:",
@@ -129,8 +131,8 @@ def differences(committed: NotebookNode, done: NotebookNode) -> list[str]:
     return lines
 
 
-def _told(cell: NotebookNode) -> list[str]:
-    """What is compared of a cell, as lines."""
+def _compared(cell: NotebookNode) -> list[str]:
+    """The parts of a cell's output that are compared, as lines."""
     lines = [f"execution {cell.execution_count}"]
     for output in _merged(cell.outputs):
         if output.output_type == "stream":
@@ -144,7 +146,7 @@ def _told(cell: NotebookNode) -> list[str]:
 
 
 def _merged(outputs: list[NotebookNode]) -> list[NotebookNode]:
-    """Outputs with each stream in one piece: where it is cut depends on the time."""
+    """Joins the pieces of each stream, because timing decides where a stream is split."""
     merged: list[NotebookNode] = []
     for output in outputs:
         last = merged[-1] if merged else None
@@ -160,7 +162,7 @@ def _merged(outputs: list[NotebookNode]) -> list[NotebookNode]:
 
 
 def _small(output: NotebookNode) -> NotebookNode:
-    """The output with its picture in 256 colours, which is a third of the size."""
+    """Reduces the output's image to 256 colours, which makes it a third of the size."""
     data: dict[str, Any] = output.get("data", {})
     if "image/png" in data:
         picture = Image.open(io.BytesIO(base64.b64decode(data["image/png"])))

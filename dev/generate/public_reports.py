@@ -60,7 +60,7 @@ def filled(text: str) -> str:
 
 
 def runs_of(name: str) -> str:
-    """The hashes of the runs in an image. The file stores them, so a test can see if it is stale."""
+    """The hashes of the runs in an image. The file stores them, to reveal a stale image."""
     case, _, _, titles = SHOWN[name]
     return " ".join(CASES[case].run(setting).trace.hash for setting in titles)
 

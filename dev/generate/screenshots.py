@@ -1,10 +1,10 @@
 #!/usr/bin/env python3
-"""Tries the debugger by hand, so to speak, on every protocol, and keeps a picture of each.
+"""Clicks through the debugger with every protocol, and saves a screenshot of each.
 
-In build/debugger, for people to look at: dev/generate/screenshots.py [NAME...] [--nodes N] [--dark]
-[--width PIXELS] [--docs]. A protocol's picture is taken amid a change of leader: it has elected,
-the leader was crashed with a click, a message was dropped with another, and the survivors go on.
-With --docs those in docs/images are written instead.
+    dev/generate/screenshots.py [NAME...] [--nodes N] [--dark] [--width PIXELS] [--docs]
+
+The screenshots go to build/debugger. Each one shows a failover, after one click has crashed the
+leader and another has dropped a message. With --docs, it writes those in docs/images instead.
 """
 
 from __future__ import annotations
@@ -25,11 +25,11 @@ from tests.browser.pages import PICTURES, Watched, chromium  # noqa: E402
 DOCS = ROOT / "docs" / "images"
 
 
-def amid_a_change(name: str, nodes: int) -> Session:
-    """A run that has elected, with messages under way."""
+def session_in_progress(name: str, nodes: int) -> Session:
+    """A run that has elected a leader and has messages in flight."""
     kind = el.protocols.PROTOCOLS[name]
     cluster = el.Cluster(kind(nodes=nodes), seed=7)
-    if not kind.about["fails_over"]:  # it elects once: amid that
+    if not kind.about["fails_over"]:  # it elects only once, so stop during that election
         cluster.run(max_events=2 * nodes + 2)
         return Session(cluster)
     cluster.run_until_leader(agreed=True)
@@ -44,7 +44,7 @@ def click(page: Any, target: str, entry: str) -> None:
     page.wait_for_selector(".el-menu", state="detached")
 
 
-def tried(watched: Watched, session: Session) -> None:
+def cause_failover(watched: Watched, session: Session) -> None:
     """Clicks as a teacher would: crash the leader, drop a message, let the others find out."""
     page, cluster = watched.page, session.cluster
     leader = cluster.leader
@@ -56,9 +56,9 @@ def tried(watched: Watched, session: Session) -> None:
     elected = cluster.events + (6 if type(cluster.protocol).about["fails_over"] else 0)
 
     def busy(cluster: el.Cluster) -> bool:
-        stands = any(n.role == "candidate" for n in cluster.nodes)
-        flying = sum(p.kind == "message" for p in cluster.pending)
-        return stands and flying > 2 and cluster.events > elected
+        campaigning = any(n.role == "candidate" for n in cluster.nodes)
+        in_flight = sum(p.kind == "message" for p in cluster.pending)
+        return campaigning and in_flight > 2 and cluster.events > elected
 
     cluster.run(busy, max_events=400)
     if cluster.pending:
@@ -71,7 +71,7 @@ def tried(watched: Watched, session: Session) -> None:
 
 
 def write_docs(browser: Any) -> None:
-    """The pictures of docs/guides/debugger.md."""
+    """The screenshots of docs/guides/debugger.md."""
     with (
         tempfile.TemporaryDirectory() as folder,
         Watched(browser, viewport={"width": 1280, "height": 720}, color_scheme="light") as watched,
@@ -84,17 +84,17 @@ def write_docs(browser: Any) -> None:
         watched.page.screenshot(path=DOCS / "debugger_simple.png")
     view = {"width": 1440, "height": 900}
     with Watched(browser, viewport=view, color_scheme="light") as watched:
-        session = amid_a_change("raft", 5)
+        session = session_in_progress("raft", 5)
         watched.show(session)
-        tried(watched, session)
+        cause_failover(watched, session)
         watched.page.locator(".el-debugger").screenshot(path=DOCS / "debugger.png")
     with Watched(browser, viewport=view, color_scheme="light") as watched:
-        session = amid_a_change("zk_recipe", 4)
+        session = session_in_progress("zk_recipe", 4)
         watched.show(session)
-        tried(watched, session)
+        cause_failover(watched, session)
         watched.page.locator(".el-pane").first.screenshot(path=DOCS / "debugger_service.png")
     with Watched(browser, viewport=view, color_scheme="light") as watched:
-        session = amid_a_change("raft", 5)
+        session = session_in_progress("raft", 5)
         watched.show(session)
         page, cluster = watched.page, session.cluster
         page.click("[data-do=fork]")
@@ -115,7 +115,7 @@ def write_docs(browser: Any) -> None:
 
 
 def write_logs(browser: Any) -> None:
-    """The picture of replicated logs in docs/guides/debugger.md."""
+    """The screenshot of replicated logs in docs/guides/debugger.md."""
     cluster = el.Cluster(el.RaftLog(nodes=5, voters=[1, 2, 3]), seed=1, initial_leader=1)
     cluster.settle()
     cluster.command(1, "Propose", value=101)
@@ -149,11 +149,11 @@ def main() -> int:
             write_logs(browser)
             return 0
         for name in names:
-            session = amid_a_change(name, chosen.nodes)
+            session = session_in_progress(name, chosen.nodes)
             view = {"width": chosen.width, "height": 1000}
             with Watched(browser, viewport=view, color_scheme=scheme) as watched:
                 watched.show(session)
-                tried(watched, session)
+                cause_failover(watched, session)
                 watched.picture(f"{name}-{chosen.nodes}-{scheme}-{chosen.width}")
                 print(name, session.cluster, *watched.complaints)
                 if watched.complaints:

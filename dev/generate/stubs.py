@@ -28,7 +28,7 @@ ROOT = Path(__file__).resolve().parents[2]
 PACKAGE = Path("python/electionlab")
 HEADER = "# Written by dev/generate/stubs.py from the compiled engine: change the bindings, not this file.\n"
 
-# What the engine declares without arguments, as mypy --strict wants it.
+# Arguments for the engine's bare generic types, which mypy --strict requires.
 GENERIC = {
     "dict": "dict[str, typing.Any]",
     "frozenset": "frozenset[typing.Any]",
@@ -139,7 +139,7 @@ def protocols_stub(module: ModuleType) -> str:
 
 
 def generate(module: ModuleType) -> str:
-    """What pybind11-stubgen makes of the module."""
+    """The output of pybind11-stubgen for the module."""
     # Lets defaults such as Role.LEADER be written out.
     enums = [
         f"--enum-class-locations=^{found.__name__}$:{prefix}" for prefix, found in _enums(module)
@@ -170,7 +170,7 @@ def _enums(scope: object, prefix: str = "") -> Iterator[tuple[str, type[enum.Enu
 def correct(text: str, module: ModuleType) -> str:
     """The stub with enum members that have values, and no untyped or half-typed signature."""
     text = re.sub(r"[ \t]+$", "", text, flags=re.MULTILINE)
-    # Overloads are there to refuse what the first does not take.
+    # The later overloads only raise errors for arguments that the first one does not accept.
     text = re.sub(r" +@typing\.overload\n +def \w+\(self, \*args.*\n +\.\.\.\n", "", text)
     text = re.sub(r" +@typing\.overload\n", "", text)
     tree = ast.parse(text)
@@ -225,7 +225,7 @@ def correct(text: str, module: ModuleType) -> str:
     def members(node: ast.ClassDef, found: type[enum.Enum]) -> None:
         fields = [field for field in node.body if isinstance(field, ast.AnnAssign)]
         names = {ast.unparse(field.target) for field in fields}
-        # The generator sorts by name; the engine's own order says more.
+        # The generator sorts by name, but the engine's own order is easier to read.
         ordered = [item for name, item in found.__members__.items() if name in names]
         for field, item in zip(fields, ordered, strict=True):
             replace(field, f"{item.name} = {item.value!r}")

@@ -22,12 +22,12 @@ COMMITTED = ROOT / "python/electionlab/debugger/web/engine.wasm.gz"
 #: Each group is compiled as one unit, so that its headers are read once. The checker, sweeps and
 #: scenarios are left out. The ZooKeeper recipes use names that other protocols use too.
 UNITS = (
-    ("protocols/[a-y]*", "protocols/z[!k]*"),
+    ("protocols/*/[a-y]*", "protocols/*/z[!k]*"),
     ("core/*", "node/*", "sim/*", "debugger/*", "catalog/catalog", "catalog/entry",
      "../bindings/wasm/*"),
     ("detectors/*", "services/*"),
-    ("protocols/zk_lock",),
-    ("protocols/zk_recipe",),
+    ("protocols/leases/zk_lock",),
+    ("protocols/leases/zk_recipe",),
 )  # fmt: skip
 COMPILE = (
     "-std=c++20",

@@ -1,4 +1,4 @@
-"""The pictures of protocols: each page prints the command that draws its picture."""
+"""Each protocol's page that has a plot also prints the command that draws it."""
 
 from __future__ import annotations
 
@@ -19,13 +19,13 @@ TAUGHT = (
 )  # fmt: skip
 
 
-def test_the_most_taught_protocols_have_a_picture_and_no_picture_is_left_over() -> None:
+def test_the_most_taught_protocols_have_a_plot_and_no_plot_is_left_over() -> None:
     names = {path.stem.removeprefix("run_") for path in ROOT.glob("docs/images/run_*.png")}
     assert names == set(TAUGHT)
 
 
 @pytest.mark.parametrize("name", TAUGHT)
-def test_a_page_shows_its_picture_and_the_command_that_draws_it(name: str, tmp_path: Path) -> None:
+def test_a_page_shows_its_plot_and_the_command_that_draws_it(name: str, tmp_path: Path) -> None:
     text = (PAGES / f"{name}.md").read_text(encoding="utf-8")
     assert f"](../images/run_{name}.png)" in text
     assert (ROOT / f"docs/images/run_{name}.png").stat().st_size < 100_000
