@@ -78,9 +78,8 @@ def check(
             "--invariant",
             "-i",
             metavar="NAME",
-            help="An invariant to check: one_leader_per_epoch, one_leader_at_a_time, or an "
-            "invariant or property of the protocol. "
-            "By default, all of its invariants are checked.",
+            help="An invariant to check: one_leader_per_epoch, one_leader_at_a_time, or any "
+            "invariant or property of the protocol. By default, all of its invariants are checked.",
         ),
     ] = None,
     option: NodeOptions = None,

@@ -294,7 +294,7 @@ def test_fig16_model_is_used() -> None:
 
 
 @pytest.mark.parametrize(
-    ("arguments", "said"),
+    ("arguments", "message"),
     [
         ("run rafft", "protocol='rafft': did you mean 'raft'? Must be one of raft, bully, ring"),
         ("run raft -n 0", "nodes=0: must be a whole number from 1 to 10000"),
