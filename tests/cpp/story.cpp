@@ -65,7 +65,7 @@ Value at_path(const Value& value, std::string_view path) {
     return at;
 }
 
-std::int64_t whole_at(const Value& value, std::string_view path) {
+std::int64_t integer_at(const Value& value, std::string_view path) {
     const Value found = at_path(value, path);
     if (const auto* whole = found.get_if<std::int64_t>()) {
         return *whole;
@@ -100,8 +100,8 @@ Value Story::field(NodeId node, std::string_view path) const {
     return at_path(cluster_->node(node), path);
 }
 
-std::int64_t Story::whole(NodeId node, std::string_view path) const {
-    return whole_at(cluster_->node(node), path);
+std::int64_t Story::integer(NodeId node, std::string_view path) const {
+    return integer_at(cluster_->node(node), path);
 }
 
 std::int64_t Story::due_ns(NodeId node, std::string_view timer) const {
@@ -111,15 +111,15 @@ std::int64_t Story::due_ns(NodeId node, std::string_view timer) const {
 }
 
 std::int64_t Story::sent(std::string_view kind) const {
-    return whole_at(cluster_->traffic(), "by_kind." + std::string(kind) + ".sent");
+    return integer_at(cluster_->traffic(), "by_kind." + std::string(kind) + ".sent");
 }
 
 std::int64_t Story::delivered(std::string_view kind) const {
-    return whole_at(cluster_->traffic(), "by_kind." + std::string(kind) + ".delivered");
+    return integer_at(cluster_->traffic(), "by_kind." + std::string(kind) + ".delivered");
 }
 
 std::int64_t Story::dropped(std::string_view reason) const {
-    return whole_at(cluster_->traffic(), "dropped." + std::string(reason));
+    return integer_at(cluster_->traffic(), "dropped." + std::string(reason));
 }
 
 std::int64_t Story::asked(ActionKind kind) const {

@@ -102,7 +102,7 @@ class Story {
     [[nodiscard]] Epoch epoch(NodeId node) const { return cluster_->view(node).epoch; }
     /// A field of a node, given by a path such as "disk.voted_for" or "timers_due_ms.election".
     [[nodiscard]] Value field(NodeId node, std::string_view path) const;
-    [[nodiscard]] std::int64_t whole(NodeId node, std::string_view path) const;
+    [[nodiscard]] std::int64_t integer(NodeId node, std::string_view path) const;
     /// When a timer is due, in nanoseconds, or -1 if it is not armed.
     [[nodiscard]] std::int64_t due_ns(NodeId node, std::string_view timer) const;
     /// Counters from the cluster's reports, such as sent("VoteRequest") or dropped("loss").
@@ -130,6 +130,6 @@ class Story {
 /// The entry at a path through nested dictionaries, such as "by_kind.Ok.sent". Null if there is
 /// none.
 Value at_path(const Value& value, std::string_view path);
-std::int64_t whole_at(const Value& value, std::string_view path);
+std::int64_t integer_at(const Value& value, std::string_view path);
 
 }  // namespace story

@@ -50,8 +50,8 @@ class Incident:
     """
 
     def __init__(
-        self, record: ClusterLog, old: Term, won: LogEvent, span: tuple[float, float], settings: Settings,
-        clock_error: float,
+        self, record: ClusterLog, old: Term, won: LogEvent, span: tuple[float, float],
+        settings: Settings, clock_error: float,
     ) -> None:  # fmt: skip
         self.record, self.form, self.settings, self.won = record, record.form, settings, won
         self.old, self.term = old.leader, old.number

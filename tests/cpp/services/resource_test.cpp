@@ -35,7 +35,7 @@ Story pause_the_leader(const char* protocol, const char* fencing, std::int64_t s
 }
 
 std::int64_t at_resource(const Story& s, const char* field) {
-    return s.whole(s->actors(), std::string("disk.resource.") + field);
+    return s.integer(s->actors(), std::string("disk.resource.") + field);
 }
 
 void check_that_work_is_done_once(const Story& s) {

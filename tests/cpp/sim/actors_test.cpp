@@ -190,7 +190,7 @@ TEST_CASE("actors: members, a service and a resource share one cluster", "[sim][
     CHECK(s.role(service) == Role::service);
     CHECK(s->monitor().live_members() == 3);  // services are not members
     CHECK(s.leader() != no_node);
-    CHECK(s.whole(resource, "memory.accepted") > 0);
+    CHECK(s.integer(resource, "memory.accepted") > 0);
     CHECK(s.violations() == 0);
 }
 
@@ -199,9 +199,9 @@ TEST_CASE("actors: with fencing no stale write gets through, without it some do"
     for (std::uint64_t seed = 1; seed <= 20; ++seed) {
         CAPTURE(seed);
         const Story fenced = with_a_paused_holder(true, seed);
-        REQUIRE(fenced.whole(resource, "memory.stale") == 0);
-        refused += fenced.whole(resource, "memory.refused");
-        stale += with_a_paused_holder(false, seed).whole(resource, "memory.stale");
+        REQUIRE(fenced.integer(resource, "memory.stale") == 0);
+        refused += fenced.integer(resource, "memory.refused");
+        stale += with_a_paused_holder(false, seed).integer(resource, "memory.stale");
     }
     CHECK(refused > 0);
     CHECK(stale > 0);
@@ -219,12 +219,12 @@ TEST_CASE("actors: clients can be cut off from the service, and it can be down",
     s.crash(service);
     s.for_ms(300);
     CHECK(s.leader() == no_node);
-    const auto token = s.whole(service, "disk.last_token");
+    const auto token = s.integer(service, "disk.last_token");
     CHECK(token >= 2);
     s.restart(service);
     s.for_ms(200);
     CHECK(s.leader() != no_node);
-    CHECK(s.whole(service, "disk.last_token") > token);  // the token counter survives the crash
+    CHECK(s.integer(service, "disk.last_token") > token);  // the token counter survives the crash
     CHECK(s.violations() == 0);
 }
 

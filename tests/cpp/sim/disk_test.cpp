@@ -22,8 +22,8 @@ TEST_CASE("disk: a message leaves only when the write before it is done", "[sim]
     Story s = slow_disks(mode);
     s.until(10);
     s.fire(1, "election");  // writes its own vote until 18 ms, then sends the requests
-    CHECK(s.whole(1, "disk.current_term") == 1);
-    CHECK(s.whole(1, "durable.current_term") == 0);
+    CHECK(s.integer(1, "disk.current_term") == 1);
+    CHECK(s.integer(1, "durable.current_term") == 0);
     const auto requests = s.in_flight("VoteRequest");
     REQUIRE(requests.size() == 2);
     for (const PendingEvent& request : requests) {
@@ -35,8 +35,8 @@ TEST_CASE("disk: a message leaves only when the write before it is done", "[sim]
     const auto replies = s.in_flight("VoteReply");
     REQUIRE(replies.size() == 2);
     CHECK(replies[0].sent == Instant{} + ms(31));
-    CHECK(s.whole(2, "disk.voted_for") == 1);
-    CHECK(s.whole(2, "durable.voted_for") == 0);
+    CHECK(s.integer(2, "disk.voted_for") == 1);
+    CHECK(s.integer(2, "durable.voted_for") == 0);
     s.until(36);
     CHECK(s.leader() == 1);
 }
@@ -52,13 +52,13 @@ TEST_CASE("disk: a crash during the write loses the write and the message", "[si
     CHECK(s.faults().writes_lost == 1);
     CHECK(s.faults().unsent == 1);
     CHECK(s.dropped("sender_crashed") == 1);
-    CHECK(s.whole(2, "disk.voted_for") == 0);
-    CHECK(s.whole(2, "disk.current_term") == 0);
+    CHECK(s.integer(2, "disk.voted_for") == 0);
+    CHECK(s.integer(2, "disk.current_term") == 0);
     s.until(60);
     CHECK(s.delivered("VoteReply") == 1);  // only node 3's reply
     CHECK(s.leader() == 1);
     s.restart(2);
-    CHECK(s.whole(2, "disk.voted_for") == 0);
+    CHECK(s.integer(2, "disk.voted_for") == 0);
     CHECK(s.violations() == 0);
 }
 
@@ -72,7 +72,7 @@ TEST_CASE("disk: a crash after the write loses neither the write nor the message
     s.until(32);
     s.crash(2);
     CHECK(s.faults().writes_lost == 0);
-    CHECK(s.whole(2, "disk.voted_for") == 1);
+    CHECK(s.integer(2, "disk.voted_for") == 1);
     s.until(40);
     CHECK(s.delivered("VoteReply") == 2);
 }
@@ -87,15 +87,15 @@ TEST_CASE("disk: a blocked node handles nothing while it writes, a pipelined one
     // Both nodes write until 18 ms. Their requests arrive at 23 ms and are refused.
     s.fire(2, "election");
     s.until(14);
-    CHECK(s.whole(3, "disk.current_term") == 0);
+    CHECK(s.integer(3, "disk.current_term") == 0);
     s.fire(1, "election");  // in the middle of its write
     if (blocking) {
-        CHECK(s.whole(1, "disk.current_term") == 1);  // the timeout is queued
+        CHECK(s.integer(1, "disk.current_term") == 1);  // the timeout is queued
         s.until(18);
-        CHECK(s.whole(1, "disk.current_term") == 2);
+        CHECK(s.integer(1, "disk.current_term") == 2);
         CHECK(s.faults().held_by_load > 0);
     } else {
-        CHECK(s.whole(1, "disk.current_term") == 2);
+        CHECK(s.integer(1, "disk.current_term") == 2);
         // The second write starts after the first, so it ends at 18 + 8 ms.
         std::int64_t leave_last = 0;
         for (const PendingEvent& e : s.in_flight("VoteRequest")) {
@@ -116,11 +116,11 @@ TEST_CASE("disk: an older write never overwrites a newer one", "[sim][disk][cras
     s.until(20);
     s.act(Dict{{"action", "set_disk"}, {"node", 1}, {"write_delay_ms", 0}});
     s.fire(1, "election");  // term 2, durable immediately
-    CHECK(s.whole(1, "durable.current_term") == 2);
+    CHECK(s.integer(1, "durable.current_term") == 2);
     s.crash(1);
-    CHECK(s.whole(1, "disk.current_term") == 2);
+    CHECK(s.integer(1, "disk.current_term") == 2);
     s.restart(1);
-    CHECK(s.whole(1, "disk.current_term") == 2);
+    CHECK(s.integer(1, "disk.current_term") == 2);
     CHECK(s.violations() == 0);
 }
 

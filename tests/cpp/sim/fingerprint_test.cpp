@@ -294,7 +294,7 @@ TEST_CASE("fingerprint: a finished write is durable even if no event has followe
     s.until(1);
     fire_in(s, {"write"});
     s.until(8);
-    CHECK(s.whole(1, "durable.value") == 0);
+    CHECK(s.integer(1, "durable.value") == 0);
     s.until(9);
-    CHECK(s.whole(1, "durable.value") == 7);
+    CHECK(s.integer(1, "durable.value") == 7);
 }

@@ -180,7 +180,7 @@ TEST_CASE("inbox: a paused node holds back its unsent messages until it resumes"
     s.pause(1);
     s.until(40);
     CHECK(s.delivered("VoteRequest") == 0);
-    CHECK(s.whole(1, "durable.voted_for") == 1);  // the disk finished the write anyway
+    CHECK(s.integer(1, "durable.voted_for") == 1);  // the disk finished the write anyway
     s.resume(1);
     for (const PendingEvent& request : s.in_flight("VoteRequest")) {
         CHECK(request.sent == Instant{} + ms(40));
@@ -219,7 +219,7 @@ TEST_CASE("inbox: a paused node holds back its unsent messages until it resumes"
         CHECK(t.dropped("sender_crashed") == 2);
         t.until(60);
         CHECK(t.delivered("VoteRequest") == 0);
-        CHECK(t.whole(1, "durable.voted_for") == 1);
+        CHECK(t.integer(1, "durable.voted_for") == 1);
     }
 }
 

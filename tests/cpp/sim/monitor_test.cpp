@@ -424,8 +424,8 @@ TEST_CASE("measures: the leaders' share of the load counts both directions", "[s
     s.until(1040);
     // There are only heartbeats and replies, so the leader is at one end of every message.
     CHECK(at_path(s->traffic(), "leader_share") == Value(0.5));
-    CHECK(whole_at(s->traffic(), "sent") == 2 * 4 * 20);
-    CHECK(whole_at(s->traffic(), "delivered") == 2 * 4 * 20);
+    CHECK(integer_at(s->traffic(), "sent") == 2 * 4 * 20);
+    CHECK(integer_at(s->traffic(), "delivered") == 2 * 4 * 20);
     CHECK(at_path(s->traffic(), "by_node").get_if<List>()->at(0).to_json() ==
           R"({"node": 1, "sent": 80, "delivered": 80})");
 }

@@ -22,14 +22,14 @@ TEST_CASE("crash: memory, timers and unhandled messages are gone, the disk is ke
     Story s("raft", 3, Dict{}, Dict{{"network", network(5)}});
     REQUIRE(s.until_agreement(5000));
     const NodeId leader = s.leader();
-    const auto term = s.whole(leader, "disk.current_term");
+    const auto term = s.integer(leader, "disk.current_term");
     s.crash(leader);
     CHECK(s.role(leader) == Role::down);
     CHECK(s.leader_of(leader) == no_node);
     CHECK(s.field(leader, "timers_due_ms") == Value(Dict{}));
-    CHECK(s.whole(leader, "memory.leader") == 0);
-    CHECK(s.whole(leader, "disk.current_term") == term);
-    CHECK(s.whole(leader, "disk.voted_for") == leader);
+    CHECK(s.integer(leader, "memory.leader") == 0);
+    CHECK(s.integer(leader, "disk.current_term") == term);
+    CHECK(s.integer(leader, "disk.voted_for") == leader);
     s.until(s.now_ms() + 20);
     CHECK(s.dropped("receiver_down") == s.faults().receiver_down);
     s.crash(leader);  // a second crash has no effect
@@ -38,7 +38,7 @@ TEST_CASE("crash: memory, timers and unhandled messages are gone, the disk is ke
 
     s.restart(leader);
     CHECK(s.role(leader) == Role::follower);
-    CHECK(s.whole(leader, "disk.current_term") == term);
+    CHECK(s.integer(leader, "disk.current_term") == term);
     CHECK(s.due_ns(leader, "election") > 0);
     s.restart(leader);
     CHECK(s.effective(ActionKind::restart) == 1);
@@ -62,8 +62,8 @@ TEST_CASE("restart with a lost disk: the node forgets its term and its vote",
     const NodeId other = leader == 1 ? 2 : 1;
     s.crash(other);
     s.act(Dict{{"action", "restart"}, {"node", other}, {"lose_disk", true}});
-    CHECK(s.whole(other, "disk.current_term") == 0);
-    CHECK(s.whole(other, "disk.voted_for") == 0);
+    CHECK(s.integer(other, "disk.current_term") == 0);
+    CHECK(s.integer(other, "disk.voted_for") == 0);
     CHECK(s.faults().disks_lost == 1);
     // Losing the disk violates an invariant, which is reported as a result and not as an error.
     CHECK(s.violations() >= 1);

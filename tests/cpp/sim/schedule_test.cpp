@@ -389,6 +389,6 @@ TEST_CASE("faults: a fault without a matching node counts as asked, but not as e
     CHECK(s.effective(ActionKind::resume) == 0);
     CHECK(s.effective(ActionKind::restart) == 0);
     const Value report = faults_to_value(s.faults());
-    CHECK(whole_at(report, "actions.crash.asked") == 1);
-    CHECK(whole_at(report, "actions.crash.effective") == 0);
+    CHECK(integer_at(report, "actions.crash.asked") == 1);
+    CHECK(integer_at(report, "actions.crash.effective") == 0);
 }

@@ -28,7 +28,7 @@ Story elected(NodeId n, const Value& options, const Value& config) {
 
 Value seeded(std::int64_t seed) { return Dict{{"seed", seed}, {"network", network(1)}}; }
 
-std::int64_t rounds(const Story& s) { return s.whole(s.leader(), "memory.round"); }
+std::int64_t rounds(const Story& s) { return s.integer(s.leader(), "memory.round"); }
 
 /// Returns a started node whose random stream has the given key.
 ItaiRodehNode node_of(NodeId self, ItaiRodehOptions options = {}, std::uint64_t key = 1) {
@@ -89,7 +89,7 @@ TEST_CASE(
         early.until(0.5);
         std::int64_t greatest = 0, times = 0;
         for (NodeId node = 1; node <= n; ++node) {
-            const std::int64_t id = early.whole(node, "memory.id");
+            const std::int64_t id = early.integer(node, "memory.id");
             times = id > greatest ? 1 : times + (id == greatest ? 1 : 0);
             greatest = std::max(greatest, id);
         }
@@ -112,7 +112,7 @@ TEST_CASE("itai_rodeh: with only one possible id, nobody ever leads", "[itai_rod
     s.until(10'000);
     CHECK(s.measures().leaderships == 0);
     CHECK(s.in_flight("Election").size() == 4);
-    CHECK(s.whole(1, "memory.round") == 2500 + 1);  // each round takes four hops of 1 ms
+    CHECK(s.integer(1, "memory.round") == 2500 + 1);  // each round takes four hops of 1 ms
 }
 
 TEST_CASE(
@@ -167,7 +167,7 @@ TEST_CASE("itai_rodeh: random ids differ by node, seed and restart, and repeat f
             s.crash(node);
             s.restart(node);
         }
-        return s.whole(node, "memory.id");
+        return s.integer(node, "memory.id");
     };
     CHECK(id_of(1, 1, false) == id_of(1, 1, false));
     CHECK(id_of(1, 1, true) == id_of(1, 1, true));

@@ -278,12 +278,12 @@ TEST_CASE("multi_paxos: a chosen value outlives its leader, and a gap becomes a 
     CHECK(s.all_follow(3));
     CHECK(values(s, 3) == Value(List{Value(), 72}));
     CHECK(values(s, 2) == Value(List{Value(), 72}));
-    CHECK(s.whole(3, "memory.chosen") == 2);
+    CHECK(s.integer(3, "memory.chosen") == 2);
     s.act(propose(3, 73));
     s.restart(1);
     s.for_ms(200);
     CHECK(values(s, 1) == Value(List{Value(), 72, 73}));
-    CHECK(s.whole(1, "memory.chosen") == 3);
+    CHECK(s.integer(1, "memory.chosen") == 3);
     CHECK(s.violations() == 0);
 }
 
@@ -312,7 +312,7 @@ TEST_CASE("multi_paxos: every slot has one value despite loss, crashes and parti
         }
         REQUIRE(s.violations() == 0);
         for (NodeId node = 1; node <= n; ++node) {
-            max_chosen = std::max(max_chosen, s.whole(node, "memory.chosen"));
+            max_chosen = std::max(max_chosen, s.integer(node, "memory.chosen"));
         }
     }
     CHECK(max_chosen >= (seeds(150) == 150 ? 30 : 20));
@@ -327,7 +327,7 @@ TEST_CASE("multi_paxos: an acceptor that loses its disk lets a slot have two val
         s.partition(groups({{1, 2}, {3}}));
         s.act(propose(1, 71));
         s.until(25);
-        CHECK(s.whole(1, "memory.chosen") == 1);
+        CHECK(s.integer(1, "memory.chosen") == 1);
         s.crash(2);
         s.act(Dict{{"action", "restart"}, {"node", 2}, {"lose_disk", loses_disk}});
         s.act("heal");
@@ -393,7 +393,7 @@ TEST_CASE("multi_paxos: an uncontested election costs 2(n-1) messages and n-1 he
         s.until(40);
         CHECK(s.delivered("Accept") == n - 1);
         CHECK(s.delivered("AcceptReply") == n - 1);
-        CHECK(s.whole(candidate, "memory.chosen") == 1);
+        CHECK(s.integer(candidate, "memory.chosen") == 1);
     }
 }
 

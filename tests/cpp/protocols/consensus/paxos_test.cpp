@@ -366,7 +366,7 @@ TEST_CASE("paxos: with random back-off each round ends the duel with the chance 
         REQUIRE(s.until_agreement(2000));
         REQUIRE(s.violations() == 0);
         const Value first = (*s.field(3, "disk.history").get_if<List>())[0];
-        const std::int64_t round = whole_at(first, "ballot.round");
+        const std::int64_t round = integer_at(first, "ballot.round");
         for (std::int64_t r = 1; r < 4; ++r) {
             passed[static_cast<std::size_t>(r)] += round > r ? 1 : 0;
         }
@@ -584,7 +584,7 @@ TEST_CASE("paxos: with `values`, the nodes agree on a value and nobody leads", "
             Dict{{"network", network(10)}});
     s.until(1000);
     for (NodeId node = 1; node <= 3; ++node) {
-        CHECK(s.whole(node, "disk.chosen.value") == 70);
+        CHECK(s.integer(node, "disk.chosen.value") == 70);
         CHECK(s.leader_of(node) == no_node);
     }
     CHECK(s.leader() == no_node);

@@ -298,14 +298,14 @@ TEST_CASE("viewstamped: a committed operation outlives its primary", "[viewstamp
     s.until(1);
     s.act(request(1, 71));
     s.until(25);
-    CHECK(s.whole(1, "memory.committed") == 1);
-    CHECK(s.whole(2, "memory.committed") == 0);
+    CHECK(s.integer(1, "memory.committed") == 1);
+    CHECK(s.integer(2, "memory.committed") == 0);
     s.crash(1);
     s.until(400);
     CHECK(s.all_follow(2));
     for (NodeId node = 2; node <= 3; ++node) {
         CHECK(s.field(node, "memory.log") == nodes({71}));
-        CHECK(s.whole(node, "memory.committed") == 1);
+        CHECK(s.integer(node, "memory.committed") == 1);
     }
     s.restart(1);
     s.for_ms(100);
@@ -404,7 +404,7 @@ TEST_CASE("viewstamped: nodes that crash one after another each recover the whol
         s.for_ms(100);
         for (NodeId node = 1; node <= n; ++node) {
             REQUIRE(s.field(node, "memory.log") == nodes({0, 1, 2, 3, 4, 5}));
-            REQUIRE(s.whole(node, "memory.committed") == 6);
+            REQUIRE(s.integer(node, "memory.committed") == 6);
         }
         REQUIRE(s.violations() == 0);
     }
@@ -465,7 +465,7 @@ Story late_view_change(bool durable_view) {
         s.partition(groups({{1, 3}, {2}}));
         s.act(request(1, 71));
         s.for_ms(5);
-        CHECK(s.whole(1, "memory.committed") == 1);
+        CHECK(s.integer(1, "memory.committed") == 1);
         s.act("heal");
         s.partition(groups({{1}, {2, 3}}));
         CHECK(deliver("StartViewChange", 3, 2));
@@ -546,7 +546,7 @@ TEST_CASE("viewstamped: committed operations survive loss, crashes and partition
             }
         }
         for (NodeId node = 1; node <= n; ++node) {
-            most = std::max(most, s.whole(node, "memory.committed"));
+            most = std::max(most, s.integer(node, "memory.committed"));
         }
         REQUIRE(s.violations() == 0);
     }

@@ -104,9 +104,9 @@ TEST_CASE("zab: if all nodes are looking and connected, the best vote wins",
         REQUIRE(s.leader() == best.leader);
         // All nodes have the winner's history and its new epoch.
         for (NodeId node = 1; node <= n; ++node) {
-            REQUIRE(s.whole(node, "disk.last_zxid.epoch") == best.zxid.epoch);
-            REQUIRE(s.whole(node, "disk.last_zxid.counter") == best.zxid.counter);
-            REQUIRE(s.whole(node, "disk.current_epoch") == s.epoch(s.leader()));
+            REQUIRE(s.integer(node, "disk.last_zxid.epoch") == best.zxid.epoch);
+            REQUIRE(s.integer(node, "disk.last_zxid.counter") == best.zxid.counter);
+            REQUIRE(s.integer(node, "disk.current_epoch") == s.epoch(s.leader()));
             REQUIRE(s.epoch(node) > best.peer_epoch);
         }
         REQUIRE(s.violations() == 0);
@@ -584,7 +584,7 @@ TEST_CASE("zab: a node that accepted a higher epoch than the leader's cannot joi
           "[zab][discovery]") {
     Story s = zab(3);
     for (std::int64_t attempt = 1; attempt <= 2; ++attempt) {
-        while (s.whole(3, "disk.accepted_epoch") < attempt) {
+        while (s.integer(3, "disk.accepted_epoch") < attempt) {
             REQUIRE(s.now_ms() < 3000);
             s.for_ms(1);
         }

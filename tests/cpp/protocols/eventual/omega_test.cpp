@@ -13,7 +13,7 @@ using Timer = Omega::Timer;
 namespace {
 
 std::int64_t sent_by(const Value& by_node, NodeId node) {
-    return whole_at((*by_node.get_if<List>())[node - 1], "sent");
+    return integer_at((*by_node.get_if<List>())[node - 1], "sent");
 }
 
 }  // namespace
@@ -110,7 +110,7 @@ TEST_CASE("omega: a node that steps down voluntarily is not blamed for its silen
         s.until(1000);
         CAPTURE(seed);
         for (NodeId node = 1; node <= 6; ++node) {
-            REQUIRE(s.whole(node, "disk.accusations") == 0);
+            REQUIRE(s.integer(node, "disk.accusations") == 0);
         }
         REQUIRE(s.sent("Accusation") > 0);
         REQUIRE(s.all_follow(1));
@@ -153,7 +153,7 @@ TEST_CASE("omega: a node that comes back does not take the lead back", "[omega][
     s.for_ms(500);
     REQUIRE(s.all_follow(2));
     s.restart(1);
-    CHECK(s.whole(1, "disk.accusations") == 1);
+    CHECK(s.integer(1, "disk.accusations") == 1);
     s.for_ms(500);
     CHECK(s.all_follow(2));
     s.crash(2);

@@ -303,7 +303,7 @@ TEST_CASE("swim: views agree again after a partition, and a restarted node comes
         s.for_ms(3000);
         REQUIRE(s.all_follow(2));
         s.restart(1);
-        REQUIRE(s.whole(1, "disk.incarnation") >= 1);
+        REQUIRE(s.integer(1, "disk.incarnation") >= 1);
         s.for_ms(3000);
         REQUIRE(s.all_follow(1));
         REQUIRE(s.violations() == 0);

@@ -260,7 +260,7 @@ TEST_CASE("etcd_recipe: members lead in the order of their create revisions",
     s.until(1000);
     std::vector<std::pair<Epoch, NodeId>> line;
     for (NodeId node = 1; node <= 5; ++node) {
-        line.emplace_back(s.whole(node, "memory.member.revision"), node);
+        line.emplace_back(s.integer(node, "memory.member.revision"), node);
     }
     std::sort(line.begin(), line.end());
     Epoch last = 0;
@@ -392,7 +392,7 @@ TEST_CASE("etcd_recipe: a lost answer to the put makes no second key",
     CHECK(s.sent("Txn") == 2);
     CHECK(s.field(1, "memory.member.step") == Value("waiting"));
     CHECK(s.field(3, "disk.store.revision") == Value(3));
-    CHECK(s.whole(1, "memory.member.revision") == 3);
+    CHECK(s.integer(1, "memory.member.revision") == 3);
 }
 
 TEST_CASE("etcd_recipe: a lost answer to the grant leaves a lease without keys, until it is over",

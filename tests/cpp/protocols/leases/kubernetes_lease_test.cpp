@@ -408,11 +408,11 @@ TEST_CASE("kubernetes_lease: a retry writes the same bytes, so one lost reply ma
     s.until(6'000);
     s.act("heal");
     s.until(6'999);
-    CHECK(s.whole(3, "disk.resource_version") == 2);
+    CHECK(s.integer(3, "disk.resource_version") == 2);
     // At 7 s, the request of 2 s times out. The same attempt reads the record and writes its old
     // timestamp again.
     s.until(7'021);
-    CHECK(s.whole(3, "disk.resource_version") == 3);
+    CHECK(s.integer(3, "disk.resource_version") == 3);
     CHECK(s.field(3, "disk.record.renew_time") == Value(2'000.0));
     REQUIRE(s.due_ns(1, "retry") == ms(9'020).ns);
     s.cut(nodes({1}), nodes({3}), true);

@@ -233,7 +233,7 @@ NodeId service(const Story& s) { return s->members() + 1; }
 std::int64_t woken(const Story& s) {
     std::int64_t sum = 0;
     for (NodeId node = 1; node <= s->members(); ++node) {
-        sum += s.role(node) == Role::down ? 0 : s.whole(node, "memory.woken");
+        sum += s.role(node) == Role::down ? 0 : s.integer(node, "memory.woken");
     }
     return sum;
 }
@@ -242,7 +242,7 @@ std::size_t queue_length(const Story& s) {
     std::size_t length = 0;
     const Value znodes = s.field(service(s), "disk.service.znodes");
     for (const Value& znode : *znodes.get_if<List>()) {
-        length += whole_at(znode, "owner") != 0 ? 1 : 0;
+        length += integer_at(znode, "owner") != 0 ? 1 : 0;
     }
     return length;
 }
@@ -291,7 +291,7 @@ TEST_CASE("zk_recipe: the death of a waiting member wakes one member, and change
     s.crash(3);
     s.for_ms(600);
     CHECK(s.delivered("WatchEvent") == 1);
-    CHECK(s.whole(4, "memory.woken") == 1);
+    CHECK(s.integer(4, "memory.woken") == 1);
     CHECK(s.measures().candidacies == 0);
     s.crash(1);
     s.for_ms(600);
@@ -390,7 +390,7 @@ TEST_CASE("zk_recipe: nobody leads while the service is down, and the queue surv
     REQUIRE(s.until_agreement(300));
     CHECK(s.leader() == 2);
     CHECK(s.epoch(2) == 2);
-    CHECK(s.whole(2, "memory.client.session") == 4);  // node 2 has kept its original session
+    CHECK(s.integer(2, "memory.client.session") == 4);  // node 2 has kept its original session
     CHECK(s.violations() == 0);
 }
 

@@ -67,7 +67,7 @@ void isolate(Story& s, NodeId node) {
 }
 
 std::int64_t answered(const Story& s, NodeId node) {
-    return s.whole(node, "memory.extensions.reads.answered");
+    return s.integer(node, "memory.extensions.reads.answered");
 }
 
 }  // namespace

@@ -52,7 +52,7 @@ struct LogCluster : Story {
         }
         return text;
     }
-    [[nodiscard]] auto committed(NodeId node) const { return whole(node, "memory.commit_index"); }
+    [[nodiscard]] auto committed(NodeId node) const { return integer(node, "memory.commit_index"); }
     [[nodiscard]] bool has_timeout(NodeId node) const { return due_ns(node, "election") >= 0; }
     [[nodiscard]] bool has_note(const char* words) const {
         return trace_text().find(words) != std::string::npos;
@@ -212,7 +212,7 @@ TEST_CASE("raft_log: reads wait for the no-op", "[raft_log][safety][8]") {
     const std::string reads = GENERATE("confirmed", "lease", "unchecked");
     LogCluster s(3, R"({"max_entries": 1, "logs": [[1,1], [], []], "reads": ")" + reads + "\"}");
     s.ask(1, "Read", "{}", 35);
-    CHECK(s.whole(1, "memory.extensions.reads.answered") == 0);
+    CHECK(s.integer(1, "memory.extensions.reads.answered") == 0);
     s.until(reads == "lease" ? 51 : 40.5);
     CHECK(s.has_note("returns the state at entry 3"));
 }

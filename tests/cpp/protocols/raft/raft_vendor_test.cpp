@@ -45,7 +45,7 @@ TEST_CASE("raft: the timeout doubles after each failed election, up to the limit
             s.fire(3, "election");
             wait = std::max(wait, time_to_election(s, 3));
         }
-        CHECK(s.whole(3, "memory.extensions.timeouts") == 4);
+        CHECK(s.integer(3, "memory.extensions.timeouts") == 4);
         s.for_ms(50);  // The next heartbeat resets the backoff.
     }
     for (int i = 0; const int limit : {200, 400, 800, 1000, 1000}) {
@@ -59,7 +59,7 @@ TEST_CASE("raft: winning an election ends the backoff", "[raft]") {
     s.fire(3, "election");
     s.for_ms(20);
     CHECK(s.all_follow(3));
-    CHECK(s.whole(3, "memory.extensions.timeouts") == 0);
+    CHECK(s.integer(3, "memory.extensions.timeouts") == 0);
 }
 
 TEST_CASE("raft: a node of higher priority takes over, but one of equal priority does not",
@@ -83,7 +83,7 @@ TEST_CASE("raft: a node of higher priority does not take over while its log is b
     Story s = with_leader(
         "raft_log", merged(takeover, Dict{{"logs", List{log, log, List{}}}, {"max_entries", 1}}));
     // No transfer has started, so the leader still serves clients.
-    CHECK(s.whole(1, "memory.extensions.transfer_to") == 0);
+    CHECK(s.integer(1, "memory.extensions.transfer_to") == 0);
     s.until(1000);
     CHECK(s.all_follow(3));
 }
@@ -137,7 +137,7 @@ TEST_CASE("raft: a leader with a hung disk is replaced only if heartbeats wait f
     propose(s);
     s.until(1500);
     CHECK(s.all_follow(1) == !wait);
-    CHECK(s.whole(1, "memory.commit_index") == 1);
+    CHECK(s.integer(1, "memory.commit_index") == 1);
 }
 
 TEST_CASE("raft: a follower can answer heartbeats, but not vote, while it writes", "[raft]") {
