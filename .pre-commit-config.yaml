@@ -20,11 +20,22 @@ repos:
         language: system
         files: ^python/electionlab/.*\.pyi?$
         pass_filenames: false
-      - id: layers
-        name: who may import whom
+      - id: import-linter
+        name: Python layers
+        entry: .venv/bin/lint-imports
+        language: system
+        files: ^(python/electionlab/.*\.py|pyproject\.toml)$
+        pass_filenames: false
+      - id: clang-format
+        name: clang-format
+        entry: .venv/bin/clang-format -i
+        language: system
+        types: [c++]
+      - id: includes
+        name: C++ layers
         entry: .venv/bin/python dev/check_includes.py
         language: system
-        types_or: [python, c++]
+        types: [c++]
         pass_filenames: false
       - id: codespell
         name: codespell

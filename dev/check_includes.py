@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
-"""Checks who includes whom, in C++ and in Python, and prints every breach as file:line: rule.
+"""Checks the includes between the C++ folders, and prints each violation as file:line: rule.
 
-The two tables below are the rule; docs and reviews refer to them. Run without arguments it checks
-the checkout it stands in; with one argument it checks that tree.
+The table LAYERS holds the rule. The optional argument is the root of the tree to check; the default
+is this checkout. import-linter does the same for Python (see pyproject.toml).
 """
 
 from __future__ import annotations
@@ -14,8 +14,8 @@ import sys
 from collections.abc import Iterator
 from pathlib import Path
 
-# Room under cpp/electionlab -> the other rooms it may include. Protocols and sim are strangers.
-CPP_ROOMS: dict[str, set[str]] = {
+# Each folder of cpp/electionlab, with the other folders that it may include.
+LAYERS: dict[str, set[str]] = {
     "core": set(),
     "node": {"core"},
     "detectors": {"core", "node"},
@@ -31,11 +31,11 @@ CPP_ROOMS: dict[str, set[str]] = {
 }  # fmt: skip
 
 # C++ folders that are searched besides cpp/, if they exist.
-CPP_USERS = ("tests/cpp", "bench")
+OTHER_FOLDERS = ("tests/cpp", "bench")
 
-_CPP_SUFFIXES = {".h", ".hpp", ".hh", ".inl", ".ipp", ".inc", ".c", ".cc", ".cpp", ".cxx"}
+_SUFFIXES = {".h", ".hpp", ".hh", ".inl", ".ipp", ".inc", ".c", ".cc", ".cpp", ".cxx"}
 # Literals come first, so that a comment sign inside one is not taken for a comment.
-_CPP_TOKEN = re.compile(
+_TOKEN = re.compile(
     r"""R"([^()\\\s]{0,16})\(.*?\)\1" | "(?:\\.|[^"\\\n])*" | '(?:\\.|[^'\\\n])*'
         | //[^\n]* | /\*.*?(?:\*/|\Z)""",
     re.DOTALL | re.VERBOSE,
@@ -45,40 +45,33 @@ _INCLUDE = re.compile(r"^[ \t]*\#[ \t]*(?:include|include_next|import)\b[ \t]*(.
 
 def main() -> int:
     root = Path(sys.argv[1]) if len(sys.argv) > 1 else Path(__file__).resolve().parents[1]
-    breaches = check(root)
-    for breach in breaches:
-        print(breach)
-    return 1 if breaches else 0
+    violations = list(check(root))
+    for violation in violations:
+        print(violation)
+    return 1 if violations else 0
 
 
-def check(root: Path) -> list[str]:
-    """Returns every breach in the tree at `root`, sorted by file."""
-    return list(_check_cpp(root))
-
-
-# --- C++ ------------------------------------------------------------------------------------------
-
-
-def _check_cpp(root: Path) -> Iterator[str]:
+def check(root: Path) -> Iterator[str]:
+    """Yields every violation in the tree at `root`, sorted by file."""
     if not (root / "cpp/electionlab").is_dir():
         yield f"{root}: there is no cpp/electionlab here"
-    for folder in ("cpp", *CPP_USERS):
-        for path in _files(root / folder, _CPP_SUFFIXES):
+    for folder in ("cpp", *OTHER_FOLDERS):
+        for path in _files(root / folder):
             name = path.relative_to(root).as_posix()
-            own = _cpp_room(name)
-            if name.startswith("cpp/") and own != "bindings" and own not in CPP_ROOMS:
-                yield f"{name}:1: {_no_cpp_room(own)}"
+            own = _layer_of(name)
+            if name.startswith("cpp/") and own != "bindings" and own not in LAYERS:
+                yield f"{name}:1: {_unknown_layer(own)}"
                 continue
             for line, included in _includes(path.read_text(encoding="utf-8")):
-                rule = _cpp_rule(name, own, included)
+                rule = _broken_rule(name, own, included)
                 if rule:
                     yield f"{name}:{line}: {rule}"
 
 
-def _cpp_room(name: str) -> str:
-    """The room of a file, by its path from the root; "bindings" and "" for neither."""
+def _layer_of(name: str) -> str:
+    """The layer of a file, given its path from the root. It is "" if the file has none."""
     parts = name.split("/")
-    # bench/call is the minimal binding that ours are measured beside.
+    # bench/call is a minimal binding, the baseline for the cost of our calls.
     if parts[:2] in (["cpp", "bindings"], ["bench", "call"]):
         return "bindings"
     if parts[:2] == ["cpp", "electionlab"] and len(parts) > 3:
@@ -86,9 +79,9 @@ def _cpp_room(name: str) -> str:
     return ""
 
 
-def _no_cpp_room(room: str) -> str:
-    where = f"room {room} is" if room else "this file is in a room that is"
-    return f"{where} not in the table CPP_ROOMS of dev/check_includes.py: add it, or move the file"
+def _unknown_layer(layer: str) -> str:
+    where = f"layer {layer} is" if layer else "this file is in a folder that is"
+    return f"{where} not in the table LAYERS of dev/check_includes.py: add it, or move the file"
 
 
 def _includes(text: str) -> Iterator[tuple[int, str]]:
@@ -101,22 +94,20 @@ def _includes(text: str) -> Iterator[tuple[int, str]]:
         # A raw string may hold lines that look like includes.
         return token if "\n" not in token else re.sub(r"[^\n]", " ", token)
 
-    text = _CPP_TOKEN.sub(blank, text)
+    text = _TOKEN.sub(blank, text)
     for match in _INCLUDE.finditer(text):
         yield text.count("\n", 0, match.start()) + 1, match[1].strip()
 
 
-def _cpp_rule(name: str, own: str, included: str) -> str | None:
-    """The rule that an include in file `name` of room `own` breaks, if any."""
+def _broken_rule(name: str, own: str, included: str) -> str | None:
+    """The rule that an include in file `name` of layer `own` breaks, if any."""
     named = re.match(r'"([^"]+)"|<([^>]+)>', included)
     if not named:
         return f"an include must name its file, so that it can be checked: #include {included}"
     target = named[1] or named[2]
     parts = target.split("/")
     if own != "bindings":
-        # bench/call/ is a module of its own, which the calls of ours are measured against.
-        is_peer = name.startswith("bench/call/")
-        if not is_peer and (parts[0] == "pybind11" or parts[-1] == "Python.h"):
+        if parts[0] == "pybind11" or parts[-1] == "Python.h":
             return f"only cpp/bindings includes {target}"
         here = posixpath.normpath(posixpath.join(posixpath.dirname(name), target))
         if parts[0] == "bindings" or here.startswith("cpp/bindings/"):
@@ -127,23 +118,23 @@ def _cpp_rule(name: str, own: str, included: str) -> str | None:
     is_engine = "electionlab" in parts
     is_relative = own != "bindings" and (".." in parts or named[1] is not None)
     if (is_engine or is_relative) and (parts[0] != "electionlab" or ".." in parts):
-        return f'{target}: an include of the engine is written "electionlab/<room>/<file>.h"'
+        return f'{target}: an include of the engine is written "electionlab/<layer>/<file>.h"'
     if not is_engine:
         return None
-    room = _cpp_room("cpp/" + target)
-    if room not in CPP_ROOMS:
-        return f"{target}: {_no_cpp_room(room)}"
-    if own == "bindings" or room == own or room in CPP_ROOMS[own]:
+    layer = _layer_of("cpp/" + target)
+    if layer not in LAYERS:
+        return f"{target}: {_unknown_layer(layer)}"
+    if own == "bindings" or layer == own or layer in LAYERS[own]:
         return None
-    allowed = ", ".join(sorted(CPP_ROOMS[own])) or "no other room"
-    return f"{own} may not include {room} ({target}); it may include {allowed}"
+    allowed = ", ".join(sorted(LAYERS[own])) or "no other layer"
+    return f"{own} may not include {layer} ({target}); it may include {allowed}"
 
 
-def _files(folder: Path, suffixes: set[str]) -> Iterator[Path]:
+def _files(folder: Path) -> Iterator[Path]:
     for base, folders, names in os.walk(folder):
         folders[:] = sorted(name for name in folders if name not in ("__pycache__", ".git"))
         for name in sorted(names):
-            if Path(name).suffix in suffixes:
+            if Path(name).suffix in _SUFFIXES:
                 yield Path(base, name)
 
 

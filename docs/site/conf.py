@@ -6,6 +6,7 @@ the notebooks in place, so the same links work in a checkout and on the site.
 
 from __future__ import annotations
 
+import operator
 import re
 import sys
 from collections.abc import Iterator, Mapping
@@ -97,12 +98,16 @@ def add_runs(app: Any) -> None:
 
 
 def prepare(app: Any, page: str, source: list[str]) -> None:
-    """Turns the names in an ``{api}`` block into their descriptions, and anchors into targets."""
+    """Turns the names in an ``{api}`` block into their descriptions, and anchors into targets.
+
+    ``{api} actions`` lists names of that submodule.
+    """
 
     def entries(names: re.Match[str]) -> str:
         found = []
-        for name in names[1].split():
-            thing = getattr(el, name)
+        for word in names[2].split():
+            name = f"{names[1]}.{word}" if names[1] else word
+            thing = operator.attrgetter(name)(el)
             if isinstance(thing, type):
                 options = ":members:\n   :inherited-members: object, Exception, tuple, dict"
                 found.append(f".. autoclass:: electionlab.{name}\n   {options}\n")
@@ -113,7 +118,7 @@ def prepare(app: Any, page: str, source: list[str]) -> None:
         return "\n".join(["```{eval-rst}", *found, "```"])
 
     source[0] = re.sub(r'<a id="([\w-]+)"></a>', r"(\1)=", source[0])  # as MyST writes it
-    source[0] = re.sub(r"```\{api\}\n(.*?)```", entries, source[0], flags=re.S)
+    source[0] = re.sub(r"```\{api\} ?(\w*)\n(.*?)```", entries, source[0], flags=re.S)
 
 
 def show_run(app: Any, page: str, source: list[str]) -> None:

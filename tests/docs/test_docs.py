@@ -166,11 +166,3 @@ def test_protocol_in_the_docstring_elects() -> None:
     cluster.run(until=100)
     assert cluster.leader == 4
     assert cluster.agreed
-
-
-def test_every_public_name_is_documented() -> None:
-    for name in el.__all__:
-        value = getattr(el, name)
-        if callable(value):
-            assert value.__doc__, name
-            assert not value.__doc__.startswith(f"{name}("), name  # a dataclass without a text

@@ -1,4 +1,4 @@
-"""The rule of who includes whom, and that the script which checks it notices a breach."""
+"""The C++ folders keep their layers, and dev/check_includes.py reports each violation."""
 
 from __future__ import annotations
 
@@ -72,9 +72,9 @@ def test_tree_that_keeps_the_rules_passes(tree: Path) -> None:
         ("catalog/x.cpp", "#include <pybind11/stl.h>", 1, "only cpp/bindings includes pybind11"),
         ("core/x.h", "#include <Python.h>", 1, "only cpp/bindings includes Python.h"),
         ("core/x.h", '#include "../../bindings/casters.h"', 1, "nothing includes the bindings"),
-        ("core/x.h", '#include "electionlab/attic/y.h"', 1, "room attic is not in the table"),
-        ("attic/x.h", "", 1, "room attic is not in the table"),
-        ("x.h", "", 1, "in a room that is not in the table"),
+        ("core/x.h", '#include "electionlab/attic/y.h"', 1, "layer attic is not in the table"),
+        ("attic/x.h", "", 1, "layer attic is not in the table"),
+        ("x.h", "", 1, "in a folder that is not in the table"),
     ],
 )
 def test_wrong_include_is_reported(tree: Path, name: str, text: str, where: int, rule: str) -> None:
@@ -87,7 +87,7 @@ def test_wrong_include_is_reported(tree: Path, name: str, text: str, where: int,
 
 
 @pytest.mark.parametrize("name", ["tests/cpp/x_test.cpp", "bench/x.cpp"])
-def test_tests_and_benchmarks_see_no_python(tree: Path, name: str) -> None:
+def test_tests_and_benchmarks_may_not_include_pybind11(tree: Path, name: str) -> None:
     plant(tree, name, '#include "catch_shim.h"\n#include <pybind11/embed.h>\n')
     result = check(tree)
     assert result.returncode == 1
@@ -103,19 +103,18 @@ def test_tests_and_benchmarks_see_no_python(tree: Path, name: str) -> None:
         'const char* sample = R"(\n#include "electionlab/sim/y.h"\n)";',
     ],
 )
-def test_include_in_a_comment_or_text_is_none(tree: Path, text: str) -> None:
+def test_include_in_a_comment_or_string_is_ignored(tree: Path, text: str) -> None:
     plant(tree, "cpp/electionlab/core/x.h", text + "\n")
     assert check(tree).returncode == 0
 
 
-def test_comment_sign_in_a_text_hides_nothing(tree: Path) -> None:
+def test_comment_sign_in_a_string_hides_no_include(tree: Path) -> None:
     text = 'const char* sample = "/*";\n#include "electionlab/sim/y.h"\n'
     plant(tree, "cpp/electionlab/core/x.h", text)
     assert "cpp/electionlab/core/x.h:2: core may not include sim" in check(tree).stdout
 
 
-def test_empty_tree_is_no_pass(tmp_path: Path) -> None:
+def test_empty_tree_fails(tmp_path: Path) -> None:
     result = check(tmp_path)
     assert result.returncode == 1
     assert "there is no cpp/electionlab here" in result.stdout
-    assert "there is no python/electionlab here" in result.stdout

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import ast
 import importlib.metadata
+import inspect
 import json
 import re
 import subprocess
@@ -50,8 +52,61 @@ def test_an_import_loads_little() -> None:
     )
     assert "numpy" not in {*before, *after}
     own = [name for name in after if name.startswith("electionlab.")]
-    assert len(own) <= 12, own  # those of old names are among them, and empty
+    assert own == []
     assert len(after) <= 90
+
+
+def test_the_package_adds_no_import_hook_and_no_module_without_a_file() -> None:
+    hooks, modules = run(
+        """
+import json, sys
+before = [*sys.meta_path, *sys.path_hooks]
+import electionlab as el
+for name in el.__all__:
+    getattr(el, name)
+hooks = [repr(each) for each in [*sys.meta_path, *sys.path_hooks] if each not in before]
+modules = {
+    name: [type(module).__name__, module.__name__, bool(getattr(module, "__file__", None))]
+    for name, module in sys.modules.items() if name.partition(".")[0] == "electionlab"
+}
+print(json.dumps([hooks, modules]))
+"""
+    )
+    assert hooks == []
+    assert modules == {name: ["module", name, True] for name in modules}
+
+
+def test_using_a_public_name_changes_no_class_and_no_function() -> None:
+    assert run(
+        """
+import json
+from electionlab import actions
+from electionlab.cluster.cluster import Cluster
+before = dict(vars(Cluster)), actions.crash
+import electionlab as el
+for name in el.__all__:
+    getattr(el, name)
+print(json.dumps(before == (dict(vars(el.Cluster)), el.actions.crash)))
+"""
+    )
+
+
+def test_a_scipy_function_can_be_pickled_after_the_import() -> None:
+    assert run(
+        "import json, pandas, electionlab, pickle, scipy.special;"
+        "print(json.dumps(pickle.loads(pickle.dumps(scipy.special.erf)) is scipy.special.erf))"
+    )
+
+
+def test_properties_return_the_built_in_types() -> None:
+    cluster = el.Cluster(el.Raft(3), seed=1)
+    cluster.run_until_leader()
+    assert type(cluster.trace.hash) is str
+    assert type(cluster.config) is dict
+    for owner in (cluster, cluster.trace):
+        for name, _ in inspect.getmembers(type(owner), inspect.isdatadescriptor):
+            if not name.startswith("_") and name != "logs":  # Raft without a log has none
+                assert not callable(getattr(owner, name)), name
 
 
 def test_every_name_is_there_when_it_is_asked_for() -> None:
@@ -147,6 +202,40 @@ print(json.dumps(said))
         name: f"this needs {name}: pip install 'electionlab[{EXTRAS[name]}]'"
         for name in ("matplotlib", "pandas", "scipy", "pyarrow")
     }
+
+
+def test_every_module_imports_or_names_the_extra(small: Path) -> None:
+    errors = run(
+        """
+import importlib, json, pkgutil
+import electionlab as el
+
+errors = {}
+for info in pkgutil.walk_packages(el.__path__, "electionlab."):
+    try:
+        if not info.name.endswith(".__main__"):
+            importlib.import_module(info.name)
+    except ModuleNotFoundError as error:
+        errors[info.name] = [error.name, str(error)]
+print(json.dumps(errors))
+""",
+        "-S",
+        PYTHONPATH=str(small),
+    )
+    assert "electionlab.plot" in errors
+    for module, (library, message) in errors.items():
+        assert message.endswith(f"pip install 'electionlab[{EXTRAS[library]}]'"), module
+
+
+def test_a_function_requires_each_optional_library_that_it_imports() -> None:
+    for path in Path(el.__file__).parent.rglob("*.py"):
+        text = path.read_text(encoding="utf-8")
+        lines = text.split("\n")
+        for function in ast.walk(ast.parse(text)):
+            if isinstance(function, ast.FunctionDef):
+                code = "\n".join(lines[function.lineno : function.end_lineno])
+                for library in {*re.findall(r"(?m)^ +(?:from|import) (\w+)", code)} & {*EXTRAS}:
+                    assert f'require("{library}")' in code, f"{path}:{function.lineno}"
 
 
 def test_it_runs_the_first_example_of_the_readme(small: Path) -> None:

@@ -5,6 +5,7 @@ import importlib
 #: The extra in pyproject.toml that installs each library.
 EXTRAS = {
     "anywidget": "notebook",
+    "kazoo": "real",
     "matplotlib": "plot",
     "pandas": "sweep",
     "pyarrow": "parquet",

@@ -1,1 +1,1 @@
-"""The simulated cluster, its settings, its faults and its traces."""
+"""`Cluster`, which runs one simulation, with its outcomes, its replay and its narration."""

@@ -1,1 +1,1 @@
-"""What is simulated: protocols, presets, the network and the actions."""
+"""What a cluster is built from: links, machines, quorums, and protocols written in Python."""

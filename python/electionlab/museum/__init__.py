@@ -12,10 +12,7 @@ from collections.abc import Sequence
 
 from electionlab._util.call_errors import explained
 from electionlab._util.validation import Named
-from electionlab.museum import classics as classics
-from electionlab.museum import raft as raft
-from electionlab.museum import raft_log as raft_log
-from electionlab.museum import services as services
+from electionlab.museum import classics, raft, raft_log, services
 from electionlab.museum.exhibit import Beside, Exhibit, Shown
 from electionlab.museum.textbook import TEXTBOOK, Mistake
 

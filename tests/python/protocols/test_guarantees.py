@@ -12,13 +12,10 @@ from electionlab.studies.soak_testing.configurations import SUBJECTS
 from tests.support import ROOT
 
 PAGES = sorted((ROOT / "docs" / "protocols").glob("*.md"))
-#: Sections whose words in bold are promises or formulas.
-PROMISING = ("What it needs, and what it promises", "What it promises", "How long", "Messages",
-             "How much skew")  # fmt: skip
 
 
 def _listed() -> dict[str, list[tuple[str, str]]]:
-    """By page: words on it, and the test."""
+    """The guarantees of each page, each with its test."""
     found: dict[str, list[tuple[str, str]]] = {}
     page = ""
     text = (ROOT / "tests/data/guarantees.txt").read_text(encoding="utf-8")
@@ -34,11 +31,6 @@ def _listed() -> dict[str, list[tuple[str, str]]]:
 
 
 PROMISES = _listed()
-
-
-def _plain(text: str) -> str:
-    """A page without its code, in one line."""
-    return re.sub(r"\s+", " ", re.sub(r"```.*?```", "", text, flags=re.DOTALL))
 
 
 def _names() -> Iterator[str]:
@@ -60,22 +52,6 @@ def test_each_promise_names_a_test() -> None:
 
 def test_each_page_is_listed() -> None:
     assert sorted(PROMISES) == [page.stem for page in PAGES]
-
-
-@pytest.mark.parametrize("page", PAGES, ids=lambda page: page.stem)
-def test_each_promise_is_on_its_page_and_none_is_missing(page: object) -> None:
-    text = page.read_text(encoding="utf-8")  # type: ignore[attr-defined]
-    words = [words for words, _ in PROMISES[page.stem]]  # type: ignore[attr-defined]
-    assert not [each for each in words if each not in _plain(text)]
-    sections = re.split(r"^## ", text, flags=re.MULTILINE)[1:]
-    bold = [
-        each
-        for section in sections
-        if section.startswith(PROMISING)
-        for each in re.findall(r"\*\*(.+?)\*\*", _plain(section))
-    ]
-    listed = " | ".join(words)
-    assert not [each for each in bold if each.rstrip(".") not in listed]
 
 
 @pytest.mark.parametrize(

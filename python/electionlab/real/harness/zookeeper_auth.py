@@ -13,6 +13,8 @@ import ssl
 from collections.abc import Sequence
 from typing import Any
 
+from electionlab._util.optional import require
+
 TLS = "tls://"
 NAMES = ("ZK_CACERT", "ZK_CERT", "ZK_KEY", "ZK_AUTH")
 
@@ -46,6 +48,7 @@ def kazoo_arguments(endpoints: Sequence[str]) -> dict[str, Any]:
         arguments |= {"use_ssl": True, "verify_certs": True, **files}
     scheme, _, credential = os.environ.get("ZK_AUTH", "").partition(":")
     if scheme:
+        require("kazoo")
         from kazoo.security import CREATOR_ALL_ACL
 
         arguments |= {"auth_data": [(scheme, credential)], "default_acl": CREATOR_ALL_ACL}

@@ -14,6 +14,10 @@ from __future__ import annotations
 import contextlib
 from typing import Any
 
+from electionlab._util.optional import require
+
+require("kazoo")
+
 from kazoo.exceptions import ConnectionLoss, KazooException, SessionExpiredError
 from kazoo.handlers.threading import KazooTimeoutError
 

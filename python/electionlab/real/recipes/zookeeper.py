@@ -22,6 +22,10 @@ import uuid
 from collections.abc import Sequence
 from typing import Any
 
+from electionlab._util.optional import require
+
+require("kazoo")
+
 from kazoo.client import KazooClient, KazooState
 from kazoo.exceptions import ConnectionLoss, KazooException, NoNodeError, SessionExpiredError
 from kazoo.handlers.threading import KazooTimeoutError
