@@ -10,6 +10,8 @@ from electionlab.auditing.result import Audit
 from electionlab.cluster.cluster import Leader, Metrics, Node, NoLeader
 from electionlab.cluster.outcomes import LogEntry
 from electionlab.conformance.run import Conformance
+from electionlab.logs.roles import RealLeader
+from electionlab.traces.observed import ObservedTrace
 from electionlab.traces.trace import TraceError
 
 __all__ = [
@@ -22,6 +24,8 @@ __all__ = [
     "Metrics",
     "NoLeader",
     "Node",
+    "ObservedTrace",
     "PendingEvent",
+    "RealLeader",
     "TraceError",
 ]

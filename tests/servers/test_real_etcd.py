@@ -69,7 +69,7 @@ def descendants() -> list[int]:
     return supervisors + [child for pid in supervisors for child in children_of(pid)]
 
 
-def assert_one_leader_per_epoch(trace: el.real.ObservedTrace) -> None:
+def assert_one_leader_per_epoch(trace: el.types.ObservedTrace) -> None:
     leads: dict[int, set[int]] = {}
     for row in map(trace.row, range(len(trace))):
         if row["kind"] == "leader":
@@ -78,7 +78,7 @@ def assert_one_leader_per_epoch(trace: el.real.ObservedTrace) -> None:
     assert all(len(nodes) == 1 for nodes in leads.values()), leads
 
 
-def assert_keeps_to_the_schema(trace: el.real.ObservedTrace, path: Path) -> None:
+def assert_keeps_to_the_schema(trace: el.types.ObservedTrace, path: Path) -> None:
     """Every line of the file: a header without a recipe, rows as of simulated runs, an end."""
     trace.save(path)
     lines = [json.loads(line) for line in path.read_text(encoding="utf-8").splitlines()]
@@ -130,12 +130,12 @@ def test_leaders_are_killed_paused_and_cut_off(tmp_path: Path) -> None:
     path = tmp_path / "real.jsonl"
     assert_keeps_to_the_schema(trace, path)
     again = el.Trace.load(path)
-    assert isinstance(again, el.real.ObservedTrace)
+    assert isinstance(again, el.types.ObservedTrace)
     assert again.hash == trace.hash
     assert again.to_frame().equals(trace.to_frame())
     path.write_text(path.read_text().replace('"leader"', '"follower"', 1))
     with pytest.raises(el.types.TraceError, match="checksum"):
-        el.real.ObservedTrace.load(path)
+        el.types.ObservedTrace.load(path)
     with pytest.raises(ValueError, match="cannot be replayed"):
         trace.replay()
 

@@ -3,32 +3,6 @@
 Importing this package starts nothing. It looks for the servers when you create a cluster.
 """
 
-from electionlab.logs.roles import RealLeader
-from electionlab.real.calibration.result import Calibration, Formula, Measured
-from electionlab.real.calibration.run import calibrate
-from electionlab.real.cluster import RealCluster
-from electionlab.real.contest import Contest, Storage, Write
-from electionlab.real.etcd import EtcdCluster
-from electionlab.real.harness.install import NotInstalledError
-from electionlab.real.harness.processes import ServerError
-from electionlab.real.hashicorp import HashicorpCluster
-from electionlab.real.zookeeper import ZooKeeperEnsemble
-from electionlab.traces.observed import ObservedTrace
+import lazy_loader
 
-__all__ = [
-    "Calibration",
-    "Contest",
-    "EtcdCluster",
-    "Formula",
-    "HashicorpCluster",
-    "Measured",
-    "NotInstalledError",
-    "ObservedTrace",
-    "RealCluster",
-    "RealLeader",
-    "ServerError",
-    "Storage",
-    "Write",
-    "ZooKeeperEnsemble",
-    "calibrate",
-]
+__getattr__, __dir__, __all__ = lazy_loader.attach_stub(__name__, __file__)

@@ -12,17 +12,7 @@ import logging
 import signal
 import sys
 import time
-import types
-from pathlib import Path
 from typing import Any
-
-if __name__ == "__main__":
-    # Skip the package's __init__, because tables and pictures take a second to import.
-    _HERE = Path(__file__).resolve().parent
-    for _name, _folder in (("electionlab", _HERE.parent), ("electionlab.real", _HERE)):
-        _package = types.ModuleType(_name)
-        _package.__path__ = [str(_folder)]
-        sys.modules[_name] = _package
 
 
 def say(what: str, *, at_ns: int | None = None, **more: Any) -> None:

@@ -53,7 +53,7 @@ def _scenario(path: Path) -> None:
 READERS: dict[str, Callable[[Path], object]] = {
     "trace": el.Trace.load,
     "cluster": el.Cluster.load,
-    "observed": el.real.ObservedTrace.load,
+    "observed": el.types.ObservedTrace.load,
     "grade": _grade,
     "task": el.classroom.Task.load,
     "seeds": read_seeds,

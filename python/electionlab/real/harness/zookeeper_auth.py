@@ -1,8 +1,7 @@
 """Reads TLS settings and credentials for ZooKeeper from the environment.
 
 ``ZK_CACERT``, ``ZK_CERT`` and ``ZK_KEY`` name PEM files. ``ZK_AUTH`` is "scheme:credentials", such
-as "digest:name:password". They are never stored in a trace. This module imports only the standard
-library.
+as "digest:name:password". They are never stored in a trace.
 """
 
 from __future__ import annotations
