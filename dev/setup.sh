@@ -193,7 +193,7 @@ if [ "${BASH_SOURCE[0]}" = "$0" ]; then
     if [ "${1:-}" = --edit ]; then
         say "building electionlab (the first time, this takes a few minutes)"
         pip_install --no-build-isolation -e ".[plot,sweep]" codespell hypothesis jsonschema mypy nox \
-            pandas-stubs pre-commit pybind11-stubgen pytest pytest-rerunfailures pytest-timeout \
+            pandas-stubs pre-commit pybind11-stubgen pytest pytest-timeout \
             pytest-xdist ruff scipy-stubs types-jsonschema types-tqdm zizmor
         say "try: .venv/bin/nox -s tests -- tests/python/traces/test_trace.py"
     else

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import Any
 
 import pytest
 from hypothesis import HealthCheck, settings
@@ -21,21 +20,6 @@ settings.register_profile(
 )
 settings.load_profile("electionlab")
 
-#: What they wait for is done by other processes (servers, a browser, workers that are killed),
-#: and a machine that is busy with something else may make them wait longer than they allow.
-WITH_OTHER_PROCESSES = {
-    "test_check_tools",
-    "test_debugger_browser",
-    "test_first_sight",
-    "test_real_drills",
-    "test_real_etcd",
-    "test_real_existing",
-    "test_real_zookeeper",
-    "test_reality",
-    "test_sweep_executors",
-    "test_sweep_journal",
-}
-
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption(
@@ -50,25 +34,3 @@ def only_the_catalogue_afterwards() -> Iterator[None]:
     yield
     el.protocols.PROTOCOLS.clear()
     el.protocols.PROTOCOLS.update(known)
-
-
-@pytest.fixture(scope="session")
-def browser() -> Iterator[Any]:
-    """Chromium; a process can drive only one at a time."""
-    from tests.browser.pages import chromium
-
-    with chromium() as started:
-        yield started
-
-
-def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """Marks what a test needs, and retries tests that wait for other processes up to twice."""
-    # This one compiles for two minutes. At the end, it would leave the other workers idle.
-    items.sort(key=lambda item: item.name != "test_a_rebuilt_module_matches_the_native_engine")
-    for item in items:
-        if "browser" in getattr(item, "fixturenames", ()):
-            item.add_marker(pytest.mark.browser)
-        if item.path.stem in ("test_real_etcd", "test_real_existing", "test_real_zookeeper"):
-            item.add_marker(pytest.mark.server)
-        if item.path.stem in WITH_OTHER_PROCESSES:
-            item.add_marker(pytest.mark.flaky(reruns=2, reruns_delay=2))

@@ -1,9 +1,9 @@
-"""Makes the pictures of docs/validation/calibration.md: real elections on real servers, and measured downtimes.
+"""Draws the figures of docs/validation/calibration.md.
 
     python bench/accuracy/calibration.py [NAME...]
 
-Without names all are made. Those of elections need etcd and ZooKeeper; those of downtimes need the
-measurements in bench/accuracy/data, and simulate.
+Without names, it draws all of them. The figures of elections need etcd and ZooKeeper. The figures
+of downtimes compare the measurements in bench/accuracy/data with the simulation.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ from electionlab.plot.style import write_title
 from electionlab.real.calibration.plot import plot_calibration, plot_formula
 
 ROOT = Path(__file__).resolve().parents[2]
-PICTURES = ROOT / "docs" / "images"
+IMAGES = ROOT / "docs" / "images"
 MEASURED = ROOT / "bench/accuracy/data"
 
 Contest = el.real.Contest
@@ -35,19 +35,19 @@ def one_etcd() -> el.real.EtcdCluster:
     return el.real.EtcdCluster(1, heartbeat_ms=20, election_ms=200, partitions=False)
 
 
-def held(contest: Contest, play: Callable[[Contest], None], rest_s: float = 0.5) -> Any:
-    """The trace of a contest from when all are there."""
+def run_contest(contest: Contest, scenario: Callable[[Contest], None], rest_s: float = 0.5) -> Any:
+    """Runs a scenario once all contenders have started, and returns the trace."""
     with contest:
         contest.wait_leader()
-        contest.wait_waiting()
+        contest.wait_ready()
         time.sleep(rest_s)
-        play(contest)
+        scenario(contest)
         time.sleep(rest_s)
         return contest.trace
 
 
 def save(trace: Any, name: str, title: str, *, around: str = "") -> None:
-    """From just before the first leader, or the first action of that name, on."""
+    """Plots a trace, starting just before the action ``around`` or else the first leader."""
     rows = [trace.row(number) for number in range(len(trace))]
     first = next(
         r for r in rows if (r.get("action") == around if around else r["kind"] == "leader")
@@ -56,7 +56,7 @@ def save(trace: Any, name: str, title: str, *, around: str = "") -> None:
     start_ms = max(0.0, first["time_ns"] / 1e6 - before_ms)
     ax = trace.plot(start_ms=start_ms, late_after_ms=1000)
     write_title(ax, title)
-    ax.figure.savefig(PICTURES / f"{name}.png", dpi=100, bbox_inches="tight")
+    ax.figure.savefig(IMAGES / f"{name}.png", dpi=100, bbox_inches="tight")
     plt.close(ax.figure)
 
 
@@ -86,7 +86,7 @@ def cut_off(contest: Contest) -> None:
 
 def three_contenders() -> None:
     with one_etcd() as cluster:
-        trace = held(Contest(cluster, ttl_s=1, work_ms=150), crash_and_resign)
+        trace = run_contest(Contest(cluster, ttl_s=1, work_ms=150), crash_and_resign)
     save(trace, "calibration_contenders", "three contenders on etcd: kill -9, then a resignation")
 
 
@@ -94,7 +94,7 @@ def paused_leader() -> None:
     for fenced in (False, True):
         with one_etcd() as cluster:
             contest = Contest(cluster, contenders=2, ttl_s=1, work_ms=150, fenced=fenced)
-            trace = held(contest, pause_past_the_ttl)
+            trace = run_contest(contest, pause_past_the_ttl)
         how = "with tokens: its write is refused" if fenced else "no tokens: its write lands"
         name = "calibration_fenced" if fenced else "calibration_unfenced"
         save(trace, name, f"SIGSTOP past the TTL, {how}", around="pause")
@@ -103,13 +103,13 @@ def paused_leader() -> None:
 def partition() -> None:
     with one_etcd() as cluster:
         contest = Contest(cluster, ttl_s=1, work_ms=150, partitions=True)
-        trace = held(contest, cut_off)
+        trace = run_contest(contest, cut_off)
     save(trace, "calibration_cut_off", "the leader is cut off from etcd by the proxy")
 
 
 def zookeeper() -> None:
     with el.real.ZooKeeperEnsemble(1, tick_ms=200, partitions=False) as ensemble:
-        trace = held(Contest(ensemble, ttl_s=1, work_ms=150), crash_and_resign)
+        trace = run_contest(Contest(ensemble, ttl_s=1, work_ms=150), crash_and_resign)
     save(trace, "calibration_zookeeper", "ZooKeeper's recipe: kill -9, then a resignation")
 
 
@@ -131,10 +131,14 @@ def servers() -> None:
         time.sleep(0.5)
         assert last.node != after.node
         trace = cluster.trace
-    save(trace, "calibration_servers", "etcd's own leader: kill -9, restart, partition by proxy, heal")
+    save(
+        trace,
+        "calibration_servers",
+        "etcd's own leader: kill -9, restart, partition by proxy, heal",
+    )
 
 
-def late_comer(contest: Contest) -> None:
+def late_put(contest: Contest) -> None:
     late = next(n for n in (1, 2) if n not in contest.leaders[:1])
     contest.crash(late)
     contest.restart(late)
@@ -146,12 +150,12 @@ def vanishing(contest: Contest) -> None:
     client.start()
     waiter = next(n for n in (1, 2) if n not in contest.leaders)
     contest.crash(waiter)
-    while len(client.get_children(contest.place)) > 1:
+    while len(client.get_children(contest.path)) > 1:
         time.sleep(0.01)
     contest.restart(waiter)
-    while len(client.get_children(contest.place)) < 2:
+    while len(client.get_children(contest.path)) < 2:
         time.sleep(0.01)
-    contest.resign()  # it has looked at the line, and has not asked for the predecessor
+    contest.resign()  # the waiter has listed the queue, but does not watch its predecessor yet
     client.stop()
     client.close()
     time.sleep(2.0)
@@ -162,19 +166,19 @@ def mistakes() -> None:
         contest = Contest(
             cluster, contenders=2, ttl_s=1, work_ms=150, recipe="unconditional_put", fenced=False
         )
-        save(held(contest, late_comer), "calibration_unconditional_put",
+        save(run_contest(contest, late_put), "calibration_unconditional_put",
              "unconditional_put: whoever puts last leads, and the first as well")  # fmt: skip
         contest = Contest(
             cluster, contenders=2, ttl_s=1, work_ms=150, recipe="unread_renewal", fenced=False
         )
-        save(held(contest, pause_past_the_ttl, 1.2), "calibration_unread_renewal",
+        save(run_contest(contest, pause_past_the_ttl, 1.2), "calibration_unread_renewal",
              "unread_renewal: after a pause it leads on, beside the new leader",
              around="pause")  # fmt: skip
     with el.real.ZooKeeperEnsemble(1, tick_ms=200, partitions=False) as ensemble:
         contest = Contest(
             ensemble, contenders=2, ttl_s=1, work_ms=150, recipe="ignored_vanishing", rest_s=0.1
         )
-        save(held(contest, vanishing), "calibration_ignored_vanishing",
+        save(run_contest(contest, vanishing), "calibration_ignored_vanishing",
              "ignored_vanishing: the leader has resigned, and nobody leads")  # fmt: skip
 
 
@@ -184,7 +188,7 @@ def downtimes(name: str, rows: list[tuple[str, str]], draw: Any) -> None:
         draw(el.real.calibrate(MEASURED / f"{measured}.json"), ax=ax)
         write_title(ax, None, title)
     figure.tight_layout()
-    figure.savefig(PICTURES / f"{name}.png", dpi=100)
+    figure.savefig(IMAGES / f"{name}.png", dpi=100)
     plt.close(figure)
 
 

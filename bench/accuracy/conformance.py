@@ -2,7 +2,7 @@
 
 python bench/accuracy/conformance.py lab 440    # storms of the lab's own Raft
 python bench/accuracy/conformance.py text 60    # such storms as text logs
-python bench/accuracy/conformance.py etcd 200   # runs of etcd's library; needs the extra "go"
+python bench/accuracy/conformance.py etcd 200   # runs of etcd's library; needs Go
 python bench/accuracy/conformance.py bugs 50    # the same, with bugs planted in a copy of it
 python bench/accuracy/conformance.py cuts 1     # recorded runs without each single line in turn
 python bench/accuracy/conformance.py museum 10  # the exhibits, with lines left out
@@ -220,7 +220,7 @@ def _drive(program: Path, folder: Path, runs: int, bug: str = "") -> list[Path]:
 def _with_bugs(folder: Path) -> Path:
     """Builds the driver with a copy of the library, in which the variable BUG chooses a bug."""
     source = Path(shutil.copytree(DRIVER, folder / "driver"))
-    subprocess.run([Path(sys.executable).with_name("go"), "mod", "vendor"], cwd=source, check=True)
+    subprocess.run([golang.compiler()[0], "mod", "vendor"], cwd=source, check=True)
     library = (source / "vendor/go.etcd.io/raft/v3").rename(source / "raft")
     shutil.rmtree(source / "vendor")
     (library / "go.mod").write_text("module go.etcd.io/raft/v3\ngo 1.26\n")

@@ -1,6 +1,6 @@
 """Puts real etcd and the simulated Raft under the same load; see etcd_load.md.
 
-python bench/accuracy/etcd_load.py measure   # measures real etcd again, which takes about seven minutes
+python bench/accuracy/etcd_load.py measure   # measures real etcd again, in about seven minutes
 python bench/accuracy/etcd_load.py           # compares the stored measurements with the simulation
 """
 

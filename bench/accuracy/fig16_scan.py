@@ -1,4 +1,4 @@
-"""Which constant latencies come closest to Figure 16: see docs/validation/fig16.md."""
+"""Finds the constant latencies that come closest to Figure 16; see docs/validation/fig16.md."""
 
 from __future__ import annotations
 
@@ -15,10 +15,10 @@ def scan_constant(
     """Looks for constant latencies that come closest to the top panel without 150-150.
 
     Args:
-        trials: How many for each curve and point of the grid; 600 need about half a minute.
+        trials: The number of trials per curve and grid point. 600 take about half a minute.
         seed: Fixes every trial.
         timeout_policy: How timeouts are drawn; see ``Raft``.
-        threads: How many; 0: all cores.
+        threads: The number of threads, or 0 for all cores.
 
     Returns:
         A line for each point: one_way_delay_ms, write_delay_ms, processing_ms, worst (the largest

@@ -5,7 +5,7 @@
 no leader for 20 s
 with five managers: 163 ms
 
-`python dev/generate/public_reports.py` runs all of them, and writes the numbers and pictures of the page.
+`python dev/generate/public_reports.py` runs all of them, and updates the page and its figures.
 """
 
 from __future__ import annotations
@@ -38,7 +38,7 @@ PATIENT: Options = {
 }
 CHECKED: Options = {"pre_vote": True, "check_quorum": True}
 PAUSE: Options = {"partition_handling": "pause_minority"}
-#: Ends of logs. In the first node 2 lacks an entry, in the second node 3 lacks seven.
+#: Last log entries. In the first case node 2 lacks one entry, and in the second node 3 lacks seven.
 BEHIND = [(1, 5), (1, 4), (1, 5)]
 OLD = [(1, 9), (1, 9), (1, 2)]
 #: Kubernetes' API server, the actor after two members.

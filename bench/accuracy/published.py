@@ -46,7 +46,7 @@ _X_NAMES = {
     "range": "range of the timeouts (one-way latencies)",
     "nodes": "members, the crashed one included",
 }
-#: A trial that lasts longer is given up, ms; an election timeout here has a tenth of a second.
+#: The time limit of a trial in ms. Election timeouts here are about a tenth of a second.
 _HORIZON_MS = 60_000.0
 #: Range of the election timeout in most experiments: from one unit to two.
 _UNIT_MS = 100.0
@@ -112,7 +112,7 @@ class Reproduction:
         ax.set_ylabel(self.quantity)
         if self.limit is None:
             ax.set_ylim(bottom=0)
-        else:  # what matters is how far it still is
+        else:  # the figure must show the distance from the limit
             least = float(frame.low.min())
             ax.set_ylim(
                 least - 0.15 * (self.limit - least), self.limit + 0.1 * (self.limit - least)
@@ -126,7 +126,7 @@ class Reproduction:
 
 
 def _fail(failed: int, at_ms: float | tuple[float, float] = 0.0) -> list[Any]:
-    """The leader fails, and from the start as many others as make up the number."""
+    """Crashes the leader, and the rest of the failed servers at the start."""
     others = [(0.0, actions.crash(node)) for node in range(2, failed + 1)]
     return [(at_ms, actions.crash("leader")), *others]
 
@@ -162,7 +162,7 @@ def first_timeouts(
 ) -> Reproduction:  # fmt: skip
     """How far into the range of the timeouts the first of s servers times out: 1 / (s + 1).
 
-    All have just heard the leader, which fails at that moment.
+    The leader fails just after all servers have received its heartbeat.
 
     Args:
         servers: How many survive, each 2 and up.
@@ -245,8 +245,8 @@ def terms_needed(
 ) -> Reproduction:  # fmt: skip
     """How many terms an election takes, beside 1 / (1 - share of split first terms).
 
-    That is what it would be if terms were alike. They are not: after a split the timers start at
-    different moments, so that later terms are split less often.
+    That formula assumes that all terms are alike. But after a split vote the timers start at
+    different moments, so later terms are split less often.
 
     Args:
         latencies: The message delays to try, as fractions of the timeout range.

@@ -18,11 +18,11 @@ class Case:
     """The runs that reproduce a report.
 
     Attributes:
-        told: A template for the result. Its fields are the keys of `Cluster.metrics` and
+        template: A template for the result. Its fields are the keys of `Cluster.metrics` and
             `Cluster.resource`, `failover_ms` (from the first loss of a leader to the next leader),
             `leader` (who leads at the end), `epoch` (the highest) and `committed` (how many values
             every live member has committed). A name stands for the median of all runs, and with
-            `most_` before it for the largest.
+            `max_` before it for the largest.
         settings: The variants to compare, by their label on the page. Each is the arguments of
             `Cluster`, or only the protocol. The first is what was reported and has no name.
         actions: The actions that all variants share.
@@ -31,7 +31,7 @@ class Case:
         cluster: More arguments of `Cluster` that all share.
     """
 
-    told: str
+    template: str
     settings: Mapping[str, Any]
     actions: Sequence[el.actions.Action] = ()
     run_ms: float = 21_000.0
@@ -50,19 +50,21 @@ class Case:
 
     def measured(self) -> str:
         """Returns one line of results per setting, as shown on the page."""
-        figures_only = self.told[self.told.index("{") : self.told.rindex("}") + 1]
+        figures_only = self.template[self.template.index("{") : self.template.rindex("}") + 1]
         return "\n".join(
-            f"{name}: {self._tell(figures_only, name)}" if name else self._tell(self.told, name)
+            f"{name}: {self._describe(figures_only, name)}"
+            if name
+            else self._tell(self.template, name)
             for name in self.settings
         )
 
-    def _tell(self, text: str, setting: str) -> str:
+    def _describe(self, text: str, setting: str) -> str:
         found = [_figures(self.run(setting, seed, record=False)) for seed in range(self.runs)]
         values = {}
         for name in found[0]:
             column = sorted(figures[name] for figures in found)
             values[name] = _short(name, column[len(column) // 2])
-            values[f"most_{name}"] = _short(name, column[-1])
+            values[f"max_{name}"] = _short(name, column[-1])
         return text.format(**values)
 
 

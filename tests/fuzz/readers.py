@@ -268,11 +268,11 @@ def _read_logs(data: bytes) -> bool:
     taken = False
     for kind in (EtcdCluster, ZooKeeperEnsemble):
         cluster = kind.__new__(kind)
-        cluster.nodes, cluster.exists = 3, False
+        cluster.nodes, cluster.external = 3, False
         cluster._ids, cluster._quorum, cluster._read = {"1f": 1}, {2888: 1}, {}
-        cluster._children = type("Children", (), {"log": lambda self, name: log})()
+        cluster._processes = type("Processes", (), {"log": lambda self, name: log})()
         recorder = Recorder("x", 3, {})
-        for sight in cluster._seen(1):
+        for sight in cluster._observations(1):
             assert isinstance(sight, RoleObservation)
             taken = True
             recorder.view(sight.wall_ns, 1, sight.role, sight.leader, sight.epoch)

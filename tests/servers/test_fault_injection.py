@@ -5,35 +5,35 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
-from audit_faults.drill import Cluster, capture
+from audit_faults.injector import Cluster, capture
 from audit_faults.score import score
 
 from electionlab.real import EtcdCluster, HashicorpCluster, ZooKeeperEnsemble
+from tests.support import rows
 
-pytestmark = [pytest.mark.server, pytest.mark.slow]
+#: Long enough that an overloaded machine causes no second election while the fault lasts.
+TIMEOUT_MS = 3000
 
 
 def assert_explained(cluster: Cluster, fault: str, folder: Path) -> None:
-    drill = capture(cluster, [fault], folder / fault, seed=1)
-    # A busy machine may cause elections of its own.
+    injector = capture(cluster, [fault], folder / fault, seed=1)
+    # An election that the fault did not cause is not the subject here.
     findings = [finding for finding in score(folder / fault) if finding.verdict != "unprovoked"]
     assert [finding.verdict for finding in findings] == ["right"], findings
-    trace = cluster.trace
-    rows = (trace.row(number) for number in range(len(trace)))
-    logged = {(row["node"], row["epoch"]) for row in rows if row.get("role") == "leader"}
-    assert (drill.leader, drill.term) in logged
+    assert rows(cluster.trace, role="leader", node=injector.leader, epoch=injector.term)
 
 
-def test_the_disk_of_an_etcd_leader_stalls(tmp_path: Path) -> None:
-    assert_explained(EtcdCluster(write_delay_ms=0, partitions=False), "disk", tmp_path)
+def test_the_audit_explains_a_stalled_disk_in_etcd(tmp_path: Path) -> None:
+    cluster = EtcdCluster(election_ms=TIMEOUT_MS, write_delay_ms=0, partitions=False)
+    assert_explained(cluster, "disk", tmp_path)
 
 
-@pytest.mark.timeout(600)  # the first run compiles the server
-def test_a_hashicorp_leader_is_killed(tmp_path: Path) -> None:
-    assert_explained(HashicorpCluster(write_delay_ms=0), "kill", tmp_path)
+@pytest.mark.timeout(1200)  # the first run compiles the server
+def test_the_audit_explains_a_killed_hashicorp_leader(tmp_path: Path) -> None:
+    assert_explained(HashicorpCluster(election_ms=TIMEOUT_MS, write_delay_ms=0), "kill", tmp_path)
     logs = "".join(log.read_text() for log in tmp_path.glob("kill/*.log"))
     assert "connection refused" in logs  # the proxy does not answer for a dead member
 
 
-def test_a_zookeeper_leader_is_isolated(tmp_path: Path) -> None:
-    assert_explained(ZooKeeperEnsemble(tick_ms=400), "isolate", tmp_path)
+def test_the_audit_explains_an_isolated_zookeeper_leader(tmp_path: Path) -> None:
+    assert_explained(ZooKeeperEnsemble(tick_ms=TIMEOUT_MS // 5), "isolate", tmp_path)

@@ -1,1 +1,1 @@
-"""Breaks real clusters on purpose, and compares what `audit` says with what really happened."""
+"""Injects faults into real clusters, and compares the audit of their logs with the truth."""

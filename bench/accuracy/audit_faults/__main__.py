@@ -1,4 +1,7 @@
-"""The command ``python -m audit_faults``; see docs/validation/audit_accuracy.md."""
+"""The command ``python -m audit_faults``, which runs in bench/accuracy.
+
+See docs/validation/audit_accuracy.md.
+"""
 
 import collections
 import itertools
@@ -13,7 +16,7 @@ from audit_faults import partial, plan
 from audit_faults.score import CORRECT, JUDGED, Finding, outage_table, score, table
 from electionlab.real import NotInstalledError, ServerError
 
-app = typer.Typer(help="Breaks real clusters, and checks what the audit makes of their logs.")
+app = typer.Typer(help="Injects faults into real clusters, and scores the audit of their logs.")
 Folder = Annotated[Path, typer.Argument(help="Where the captures go.", file_okay=False)]
 
 
@@ -50,7 +53,7 @@ def run(
     def work(system: str) -> None:
         seeds = itertools.count(seed)
         while sum(effective) < faults:
-            effective.append(plan.break_cluster(system, next(seeds), folder, brief))
+            effective.append(plan.inject_all(system, next(seeds), folder, brief))
             typer.echo(f"{sum(effective)} of {faults} faults", err=True)
 
     _for_each_system(work)

@@ -6,7 +6,7 @@ import random
 from pathlib import Path
 from typing import Any
 
-from audit_faults.drill import Cluster, capture
+from audit_faults.injector import Cluster, capture
 from audit_faults.score import CAUSES
 from electionlab.real.etcd import EtcdCluster
 from electionlab.real.hashicorp import HashicorpCluster
@@ -43,12 +43,12 @@ def cluster_for(system: str, seed: int, brief: bool = False) -> Cluster:
     return cluster
 
 
-def break_cluster(system: str, seed: int, folder: Path, brief: bool = False) -> int:
+def inject_all(system: str, seed: int, folder: Path, brief: bool = False) -> int:
     """Injects every fault once into a new cluster, and returns how many changed the leader."""
     folder /= f"{system}-{seed}"
     faults = [fault for fault in faults_for(system, seed) if not brief or fault != "short_timeout"]
-    drill = capture(cluster_for(system, seed, brief), faults, folder, seed, brief=brief)
-    return sum(fault["term_after"] > fault["term_before"] for fault in drill.faults)
+    injector = capture(cluster_for(system, seed, brief), faults, folder, seed, brief=brief)
+    return sum(fault["term_after"] > fault["term_before"] for fault in injector.faults)
 
 
 def watch_healthy(system: str, minutes: float, folder: Path) -> None:

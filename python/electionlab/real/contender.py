@@ -1,7 +1,7 @@
-"""One contender of a `Contest`, a process of its own, started as a script.
+"""The script that runs one contender of a `Contest` in its own process.
 
-It campaigns, works as long as it leads, and says what happens, one JSON line each, with the
-machine's monotonic clock, which all processes share. SIGUSR1 makes it resign, SIGTERM end.
+It campaigns, and then works for as long as it leads. It prints each event as a JSON line, with the
+time on the monotonic clock that all processes share. SIGUSR1 makes it resign, and SIGTERM ends it.
 """
 
 from __future__ import annotations
@@ -14,40 +14,50 @@ import sys
 import time
 from typing import Any
 
+if __name__ == "__main__":
+    # Skip the package's __init__, because the contender needs none of its slow imports.
+    _HERE = Path(__file__).resolve().parent
+    for _name, _folder in (("electionlab", _HERE.parent), ("electionlab.real", _HERE)):
+        _package = types.ModuleType(_name)
+        _package.__path__ = [str(_folder)]
+        sys.modules[_name] = _package
 
-def say(what: str, *, at_ns: int | None = None, **more: Any) -> None:
-    """Notes what happens, or happened."""
+
+def log(kind: str, *, at_ns: int | None = None, **fields: Any) -> None:
+    """Prints an event that happened at ``at_ns``, which is now by default."""
     mono_ns = time.monotonic_ns() if at_ns is None else at_ns
-    print(json.dumps({"mono_ns": mono_ns, "what": what, **more}), flush=True)
+    # One write for the whole line, because the thread that renews the lease also logs.
+    sys.stdout.write(json.dumps({"mono_ns": mono_ns, "kind": kind, **fields}) + "\n")
+    sys.stdout.flush()
 
 
-class KazooTells(logging.Handler):
-    """Says whenever kazoo sends something: that is what keeps its session alive."""
+class KazooRenewalLogger(logging.Handler):
+    """Logs a renewal whenever kazoo sends a request, because any request renews the session."""
 
     def emit(self, record: logging.LogRecord) -> None:
-        """Looks for what kazoo notes before it sends, pings as well."""
+        """Matches the line that kazoo logs before each request, including pings."""
         if str(record.msg).startswith("Sending request"):
-            say("renews")
+            log("renews")
 
 
 def make_election(plan: dict[str, Any]) -> Any:
-    """The recipe that the plan names."""
+    """Creates the election object for the plan's recipe."""
     recipe, endpoints = plan["recipe"], plan["endpoints"]
     if recipe in ("zookeeper", "kazoo", "ignored_vanishing"):
         from electionlab.real.recipes import flawed
         from electionlab.real.recipes.kazoo_builtin import KazooElection
         from electionlab.real.recipes.zookeeper import ZooKeeperElection
 
-        log = logging.getLogger("kazoo.client")
-        log.addHandler(KazooTells())
-        log.setLevel(5)  # kazoo's own level for pings
-        log.propagate = False
-        of_zookeeper: dict[str, Any] = {
+        logger = logging.getLogger("kazoo.client")
+        logger.addHandler(KazooRenewalLogger())
+        logger.setLevel(5)  # kazoo's own level for pings
+        logger.propagate = False
+        zookeeper_recipes: dict[str, Any] = {
             "zookeeper": ZooKeeperElection,
             "kazoo": KazooElection,
             "ignored_vanishing": flawed.ignored_vanishing,
         }
-        return of_zookeeper[recipe](endpoints, plan["place"], plan["name"], plan["ttl_s"])
+        return zookeeper_recipes[recipe](endpoints, plan["path"], plan["name"], plan["ttl_s"])
     from electionlab.real.harness.etcd_client import Gateway
     from electionlab.real.recipes import flawed
     from electionlab.real.recipes.etcd import EtcdElection
@@ -58,20 +68,20 @@ def make_election(plan: dict[str, Any]) -> Any:
         "unread_renewal": flawed.UnreadRenewal,
     }
 
-    class Telling(Gateway):
+    class RenewalLogger(Gateway):
         def call(self, path: str, body: Any, *, timeout_s: float | None = None) -> dict[str, Any]:
             sent = time.monotonic_ns()
             answer = super().call(path, body, timeout_s=timeout_s)
             if path in ("lease/grant", "lease/keepalive"):
-                say("renews", at_ns=sent)
+                log("renews", at_ns=sent)
             return answer
 
-    gateway = Telling(endpoints, timeout_s=max(0.5, plan["ttl_s"] / 3))
-    return recipes[recipe](gateway, plan["place"] + "/", plan["name"], int(plan["ttl_s"]))
+    gateway = RenewalLogger(endpoints, timeout_s=max(0.5, plan["ttl_s"] / 3))
+    return recipes[recipe](gateway, plan["path"] + "/", plan["name"], int(plan["ttl_s"]))
 
 
 def write(storage: str, name: str, token: int) -> bool:
-    """One write to the storage with the fencing token; whether it was taken."""
+    """Writes to the storage with a fencing token, and returns whether the write was accepted."""
     link = http.client.HTTPConnection(storage, timeout=5)
     body = {"name": name, "token": token, "sent_ns": time.monotonic_ns()}
     try:
@@ -81,45 +91,54 @@ def write(storage: str, name: str, token: int) -> bool:
         link.close()
 
 
+def describe(error: Exception, endpoints: list[str]) -> str:
+    """An error as text for the trace, which must not reveal the servers' addresses."""
+    text = f"{type(error).__name__} {error}".strip()
+    for number, endpoint in enumerate(endpoints, start=1):
+        text = text.replace(endpoint, f"server {number}")
+    return text
+
+
 def contend(plan: dict[str, Any]) -> None:
-    """Campaigns and works until told to end."""
-    wishes: list[str] = []
-    signal.signal(signal.SIGUSR1, lambda *_: wishes.append("resign"))
+    """Campaigns and works until the process receives SIGTERM."""
+    requests: list[str] = []
+    signal.signal(signal.SIGUSR1, lambda *_: requests.append("resign"))
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(0))
     election = make_election(plan)
     try:
         while True:
-            say("waits")
+            log("waits")
             try:
                 token = election.campaign()
-            except Exception as error:  # the servers are away, or the session is over
-                say("trouble", error=f"{type(error).__name__} {error}".strip())
+            except Exception as error:  # the servers are unreachable, or the session expired
+                log("error", error=describe(error, plan["endpoints"]))
                 election.abandon()
                 time.sleep(0.1)
                 continue
-            say("leads", token=token, granted_s=getattr(election, "granted_s", None))
-            while election.leads and "resign" not in wishes:
-                say("works")
-                time.sleep(plan["work_ms"] / 1e3)  # between the look and the write
+            log("leads", token=token, granted_s=getattr(election, "granted_s", None))
+            while election.leads and "resign" not in requests:
+                log("works")
+                time.sleep(plan["work_ms"] / 1e3)  # between the check and the write
+                log("writes")
                 try:
-                    taken = write(plan["storage"], plan["name"], token)
+                    accepted = write(plan["storage"], plan["name"], token)
                 except OSError as error:
-                    say("trouble", error=str(error))
+                    log("error", error=str(error))
                     continue
-                if not taken:
-                    say("refused", token=token)
+                if not accepted:
+                    log("refused", token=token)
                     election.abandon()
                     break
-            if "resign" in wishes:
-                wishes.clear()
-                say("resigns")
+            if "resign" in requests:
+                requests.clear()
+                log("resigns")
                 election.resign()
-                say("stops")
+                log("stops")
                 time.sleep(plan["rest_s"])
             else:
-                say("stops")
+                log("stops")
     finally:
-        say("ends")
+        log("ends")
         election.close()
 
 

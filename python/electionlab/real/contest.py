@@ -11,14 +11,14 @@ import threading
 import time
 from collections.abc import Callable, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, TypeVar
 
 from electionlab._util.untrusted import new_lines, parse_json
 from electionlab._util.validation import no_such, whole_number
 from electionlab.real.cluster import RealCluster
 from electionlab.real.harness import discovery
 from electionlab.real.harness.discovery import check_endpoints
-from electionlab.real.harness.processes import Children, ServerError, free_ports
+from electionlab.real.harness.processes import Processes, ServerError, free_ports
 from electionlab.real.harness.proxy_client import ProxiedLinks
 from electionlab.traces.observed import ObservedTrace, Recorder
 
@@ -27,6 +27,7 @@ if TYPE_CHECKING:
 
     from typing_extensions import Self
 
+T = TypeVar("T")
 _CONTENDER = Path(__file__).with_name("contender.py")
 #: The recipes, and the service that each needs.
 RECIPES = {
@@ -94,10 +95,10 @@ class Storage:
                 name, token = str(write["name"]), int(write["token"])
                 sent_ns = int(write["sent_ns"])
                 with lock:
-                    taken = not storage.fenced or token >= storage.highest_token_seen
+                    accepted = not storage.fenced or token >= storage.highest_token_seen
                     storage.highest_token_seen = max(token, storage.highest_token_seen)
-                    storage.seen.append((sent_ns, time.monotonic_ns(), name, token, taken))
-                self.send_response(200 if taken else 409)
+                    storage.seen.append((sent_ns, time.monotonic_ns(), name, token, accepted))
+                self.send_response(200 if accepted else 409)
                 self.send_header("Content-Length", "0")
                 self.end_headers()
 
@@ -119,12 +120,21 @@ class Storage:
 
 
 @dataclasses.dataclass(frozen=True)
-class Said:
-    """What a contender said: "waits", "leads", "works", "refused", "resigns", "stops" and so on."""
+class ContenderEvent:
+    """One line of a contender's log.
+
+    Attributes:
+        mono_ns: When it happened, on the machine's monotonic clock.
+        node: The contender.
+        kind: "waits", "renews", "leads", "works", "writes", "refused", "resigns", "stops", "error"
+            or "ends".
+        token: The fencing token of "leads" and "refused", and otherwise 0.
+        text: The message of "error", and otherwise empty.
+    """
 
     mono_ns: int
     node: int
-    what: str
+    kind: str
     token: int
     text: str
 
@@ -147,7 +157,7 @@ class Contest:
         rest_s: How long a contender rests after it has resigned, before it campaigns again.
         partitions: Whether contenders reach the servers through proxies, so that `cut_off` works.
         endpoints: "host:port" of existing servers, when there is no cluster.
-        place: The election's key prefix or znode path. By default a unique one is generated.
+        path: The election's key prefix or znode path. By default a unique one is generated.
 
     Raises:
         ValueError: An argument is out of range.
@@ -165,7 +175,7 @@ class Contest:
         rest_s: float = 1.0,
         partitions: bool = False,
         endpoints: Sequence[str] | None = None,
-        place: str | None = None,
+        path: str | None = None,
     ) -> None:
         if (cluster is None) == (endpoints is None):
             raise ValueError(
@@ -189,20 +199,22 @@ class Contest:
         self._cluster = cluster
         if endpoints is not None:
             check_endpoints(endpoints)
-        self._given = list(endpoints) if endpoints is not None else []
+        self._external_endpoints = list(endpoints) if endpoints is not None else []
         if partitions and any("://" in endpoint for endpoint in self.endpoints):
             raise ValueError("partitions=True: endpoints must be host:port on this machine")
         self._partitions = bool(partitions)
-        self.place = place or f"/electionlab-{time.time_ns():x}"
-        self._children: Children | None = None
-        self._happened: list[tuple[int, str, int, dict[str, Any] | None]] = []
+        self.path = path or f"/electionlab-{time.time_ns():x}"
+        self._processes: Processes | None = None
+        self._actions: list[tuple[int, str, int, dict[str, Any] | None]] = []
 
     @property
     def endpoints(self) -> list[str]:
         """The servers' own addresses, "host:port"."""
-        return list(self._cluster.endpoints) if self._cluster is not None else self._given
+        return (
+            list(self._cluster.endpoints) if self._cluster is not None else self._external_endpoints
+        )
 
-    # --- start and end ----------------------------------------------------------------------------
+    # --- start and stop ---------------------------------------------------------------------------
 
     def start(self) -> Self:
         """Starts all contenders.
@@ -210,19 +222,19 @@ class Contest:
         Raises:
             NotInstalledError: The client library is missing.
         """
-        if self._children is not None:
+        if self._processes is not None:
             raise ServerError("the contest is already running")
         if RECIPES[self.recipe] == "zookeeper":
-            discovery.need_kazoo()
+            discovery.require_kazoo()
         endpoints = self.endpoints
-        self._children = Children()
+        self._processes = Processes()
         self._launched: dict[int, int] = {}
-        self._read: dict[int, tuple[int, list[Said]]] = {}
+        self._read: dict[int, tuple[int, list[ContenderEvent]]] = {}
         self._began_ns = time.monotonic_ns()
         self.storage = Storage(self._fenced)
         self._links: ProxiedLinks | None = None
         try:
-            self._reach = dict.fromkeys(range(1, self.nodes + 1), endpoints)
+            self._endpoints_of = dict.fromkeys(range(1, self.nodes + 1), endpoints)
             if self._partitions:
                 self._set_links(endpoints)
             for node in range(1, self.nodes + 1):
@@ -236,46 +248,46 @@ class Contest:
         ports = iter(free_ports(self.nodes * len(endpoints)))
         listen = []
         service = self.nodes + 1
-        for node in self._reach:
+        for node in self._endpoints_of:
             own = []
             for endpoint in endpoints:
                 port = next(ports)
                 own.append(f"127.0.0.1:{port}")
                 target = int(endpoint.rpartition(":")[2])
-                listen.append({"listen": port, "port": target, "target": service, "dialler": node})
-            self._reach[node] = own
-        self._links = ProxiedLinks(self.children, listen)
+                listen.append({"listen": port, "port": target, "target": service, "source": node})
+            self._endpoints_of[node] = own
+        self._links = ProxiedLinks(self.processes, listen)
 
     def _launch(self, node: int) -> None:
         plan = {
-            "recipe": self.recipe, "endpoints": self._reach[node], "place": self.place,
+            "recipe": self.recipe, "endpoints": self._endpoints_of[node], "path": self.path,
             "name": f"contender{node}", "ttl_s": self.ttl_s, "work_ms": self.work_ms,
             "rest_s": self.rest_s, "storage": self.storage.address,
         }  # fmt: skip
         self._launched[node] = time.monotonic_ns()
         # The client library's path, and the credentials for existing servers.
         env = {"PYTHONPATH": ":".join(p for p in sys.path if p)} | discovery.credentials()
-        self.children.start(
+        self.processes.start(
             f"contender{node}", [sys.executable, str(_CONTENDER), json.dumps(plan)], env=env
         )
-        self._note("start", node)
+        self._record("start", node)
 
     def stop(self) -> None:
         """Kills all contenders but keeps the trace. It is safe to call this more than once."""
-        if self._children is None:
+        if self._processes is None:
             return
         try:
-            self._kept, self._kept_writes = self.trace, self.writes
-            self._kept_crashes = self.crash_takeovers
+            self._final_trace, self._final_writes = self.trace, self.writes
+            self._final_takeovers = self.crash_takeovers
         finally:
-            self._children.close()
-            self._children = None
+            self._processes.close()
+            self._processes = None
             if self._links is not None:
                 self._links.close()
             self.storage.close()
 
     def __enter__(self) -> Self:
-        return self if self._children is not None else self.start()
+        return self if self._processes is not None else self.start()
 
     def __exit__(
         self,
@@ -286,26 +298,26 @@ class Contest:
         self.stop()
 
     @property
-    def children(self) -> Children:
+    def processes(self) -> Processes:
         """The processes.
 
         Raises:
             ServerError: The contest is not running.
         """
-        if self._children is None:
+        if self._processes is None:
             raise ServerError(
                 "the contest is not running: use it as `with Contest(...) as contest:`"
             )
-        return self._children
+        return self._processes
 
     # --- faults -----------------------------------------------------------------------------------
 
-    def _note(
+    def _record(
         self, action: str, node: int = 0, at_ns: int | None = None, fields: Any = None
     ) -> None:
-        self._happened.append((at_ns or time.monotonic_ns(), action, node, fields))
+        self._actions.append((at_ns or time.monotonic_ns(), action, node, fields))
 
-    def _chosen(self, node: int | str) -> int:
+    def _resolve(self, node: int | str) -> int:
         if node == "leader":
             leaders = self.leaders
             if not leaders:
@@ -315,45 +327,61 @@ class Contest:
 
     def crash(self, node: int | str = "leader") -> int:
         """Kills a contender with SIGKILL and returns its number."""
-        node = self._chosen(node)
-        self._note("crash", node, at_ns=self.children.kill(f"contender{node}")["mono_ns"])
+        node = self._resolve(node)
+        self._record("crash", node, at_ns=self.processes.kill(f"contender{node}")["mono_ns"])
         return node
 
     def restart(self, node: int) -> None:
         """Starts a contender that crashed."""
         node = whole_number("node", node, 1, self.nodes)
         self._launch(node)
-        self._note("restart", node)
+        self._record("restart", node)
 
     def pause(self, node: int | str = "leader", *, before_write: bool = True) -> int:
         """Freezes a contender with SIGSTOP and returns its number.
 
         Args:
             node: Its number, or "leader".
-            before_write: Wait until it has checked that it leads but has not written yet.
+            before_write: Freeze it after it has checked that it leads, but before it writes.
+
+        Raises:
+            ServerError: ``before_write`` is true, and it is not seen working within 30 s.
         """
-        node = self._chosen(node)
-        if before_write:
-            before = sum(s.what == "works" for s in self._said(node))
-            self._wait(
-                lambda: sum(s.what == "works" for s in self._said(node)) > before,
-                10.0, f"contender {node} did no work", every_s=0.002,
-            )  # fmt: skip
-        when = self.children.signal(f"contender{node}", signal.SIGSTOP)
-        self._note("pause", node, at_ns=when["mono_ns"])
-        return node
+        paused = 0
+
+        def is_working(contender: int) -> bool:
+            kinds = (e.kind for e in reversed(self._events_of(contender)) if e.kind != "renews")
+            return next(kinds, "") == "works"
+
+        def try_to_pause() -> bool:
+            nonlocal paused
+            # The leader may change while we wait for it to work.
+            for contender in self.leaders[-1:] if node == "leader" else [paused]:
+                if before_write and not is_working(contender):
+                    continue
+                when = self.processes.signal(f"contender{contender}", signal.SIGSTOP)
+                if not before_write or is_working(contender):
+                    paused = contender
+                    self._record("pause", paused, at_ns=when["mono_ns"])
+                    return True
+                self.processes.signal(f"contender{contender}", signal.SIGCONT)  # it was too late
+            return False
+
+        paused = self._resolve(node)
+        self._wait(try_to_pause, 30.0, f"contender {paused} did no work", every_s=0.002)
+        return paused
 
     def resume(self, node: int) -> None:
         """Resumes a paused contender."""
         node = whole_number("node", node, 1, self.nodes)
-        when = self.children.signal(f"contender{node}", signal.SIGCONT)
-        self._note("resume", node, at_ns=when["mono_ns"])
+        when = self.processes.signal(f"contender{node}", signal.SIGCONT)
+        self._record("resume", node, at_ns=when["mono_ns"])
 
     def resign(self, node: int | str = "leader") -> int:
         """Makes a leader step down and returns its number."""
-        node = self._chosen(node)
-        when = self.children.signal(f"contender{node}", signal.SIGUSR1)
-        self._note("command", node, when["mono_ns"], {"command": "Resign"})
+        node = self._resolve(node)
+        when = self.processes.signal(f"contender{node}", signal.SIGUSR1)
+        self._record("command", node, when["mono_ns"], {"command": "Resign"})
         return node
 
     def cut_off(self, node: int | str = "leader") -> int:
@@ -364,9 +392,9 @@ class Contest:
         """
         if self._links is None:
             raise ValueError("partitions=False: contenders are cut off only with partitions=True")
-        node, service = self._chosen(node), self.nodes + 1
+        node, service = self._resolve(node), self.nodes + 1
         self._links.set_cut(self._links.cut | {(node, service), (service, node)})
-        self._note("cut", fields={"from": [node], "to": [service], "both_ways": True})
+        self._record("cut", fields={"from": [node], "to": [service], "both_ways": True})
         return node
 
     def heal(self) -> None:
@@ -374,59 +402,61 @@ class Contest:
         if self._links is None:
             raise ValueError("partitions=False: there is nothing to heal")
         self._links.set_cut(())
-        self._note("heal")
+        self._record("heal")
 
-    # --- watching ---------------------------------------------------------------------------------
+    # --- observing --------------------------------------------------------------------------------
 
-    def _said(self, node: int) -> list[Said]:
-        """What a contender said so far; each line of its log is read once."""
+    def _events_of(self, node: int) -> list[ContenderEvent]:
+        """A contender's events so far. Each line of its log is parsed only once."""
         read, found = self._read.get(node, (0, []))
-        lines, read = new_lines(self.children.log(f"contender{node}"), read)
+        lines, read = new_lines(self.processes.log(f"contender{node}"), read)
         for line in lines:
             try:
-                said = parse_json(line)
-                mono_ns, what = int(said["mono_ns"]), str(said["what"])
-                token = int(said.get("token") or 0)
+                event = parse_json(line)
+                mono_ns, kind = int(event["mono_ns"]), str(event["kind"])
+                token = int(event.get("token") or 0)
             except (ValueError, TypeError, KeyError, AttributeError):
-                continue  # a library's own words, or what a killed process left unfinished
-            found.append(Said(mono_ns, node, what, token, str(said.get("error", ""))))
+                continue  # a library printed this line, or a killed process left it unfinished
+            found.append(ContenderEvent(mono_ns, node, kind, token, str(event.get("error", ""))))
         self._read[node] = (read, found)
         return found
 
     @property
-    def said(self) -> list[Said]:
+    def events(self) -> list[ContenderEvent]:
         """Everything that the contenders have logged so far, in time order."""
-        every = [said for node in range(1, self.nodes + 1) for said in self._said(node)]
-        return sorted(every, key=lambda said: said.mono_ns)
+        every = [event for node in range(1, self.nodes + 1) for event in self._events_of(node)]
+        return sorted(every, key=lambda event: event.mono_ns)
 
     @property
     def leaders(self) -> list[int]:
         """The contenders that consider themselves leader, even if paused, ordered by token."""
-        codes = self.children.codes()
+        codes = self.processes.exit_codes()
         tokens: dict[int, int] = {}
         for node in range(1, self.nodes + 1):
             if codes.get(f"contender{node}") is not None:
                 continue
             states = [
-                said
-                for said in self._said(node)
-                if said.mono_ns > self._launched[node]  # since its last start
-                and said.what in ("waits", "leads", "resigns", "stops", "ends")
+                event
+                for event in self._events_of(node)
+                if event.mono_ns > self._launched[node]  # since its last start
+                and event.kind in ("waits", "leads", "resigns", "stops", "ends")
             ]
-            if states and states[-1].what == "leads":
+            if states and states[-1].kind == "leads":
                 tokens[node] = states[-1].token
         return sorted(tokens, key=lambda node: tokens[node])
 
     def _wait(
-        self, done: Callable[[], bool], within_s: float, else_: str, every_s: float = 0.01
-    ) -> None:
+        self, condition: Callable[[], T], within_s: float, failure: str, every_s: float = 0.01
+    ) -> T:
+        """Polls a condition, and returns its first true value."""
         deadline = time.monotonic() + within_s
-        while not done():
+        while not (result := condition()):
             if time.monotonic() > deadline:
                 raise ServerError(
-                    f"{else_} within {within_s:g} s; last log entries: {self.said[-5:]}"
+                    f"{failure} within {within_s:g} s; last log entries: {self.events[-5:]}"
                 )
             time.sleep(every_s)
+        return result
 
     def wait_leader(self, within_s: float = 30.0, *, other_than: int = 0) -> int:
         """Waits until a contender other than ``other_than`` leads, and returns its number.
@@ -434,43 +464,45 @@ class Contest:
         Raises:
             ServerError: No such leader appears within ``within_s`` seconds.
         """
-        self._wait(lambda: any(node != other_than for node in self.leaders), within_s, "no leader")
-        return next(node for node in reversed(self.leaders) if node != other_than)
+        others = self._wait(
+            lambda: [node for node in self.leaders if node != other_than], within_s, "no leader"
+        )
+        return others[-1]
 
-    def wait_waiting(self, within_s: float = 30.0) -> None:
+    def wait_ready(self, within_s: float = 30.0) -> None:
         """Waits until every running contender leads or waits.
 
         Raises:
             ServerError: That takes longer than ``within_s`` seconds.
         """
 
-        def all_there() -> bool:
-            codes = self.children.codes()
+        def all_started() -> bool:
+            codes = self.processes.exit_codes()
             return all(
                 any(
-                    s.what in ("waits", "leads") and s.mono_ns > self._launched[node]
-                    for s in self._said(node)
+                    e.kind in ("waits", "leads") and e.mono_ns > self._launched[node]
+                    for e in self._events_of(node)
                 )
                 for node in range(1, self.nodes + 1)
                 if codes.get(f"contender{node}") is None
             )
 
-        self._wait(all_there, within_s, "some contender did not start")
+        self._wait(all_started, within_s, "some contender did not start")
 
     @property
     def writes(self) -> list[Write]:
         """The writes that reached the storage, in order."""
-        if self._children is None and hasattr(self, "_kept_writes"):
-            return self._kept_writes
+        if self._processes is None and hasattr(self, "_final_writes"):
+            return self._final_writes
         return [
             Write(
                 (sent - self._began_ns) / 1e6,
                 (at - self._began_ns) / 1e6,
                 int(name.removeprefix("contender")),
                 token,
-                taken,
+                accepted,
             )
-            for sent, at, name, token, taken in list(self.storage.seen)
+            for sent, at, name, token, accepted in list(self.storage.seen)
         ]
 
     @property
@@ -481,17 +513,17 @@ class Contest:
     @property
     def crash_takeovers(self) -> list[Takeover]:
         """The leader crashes after which another contender took over."""
-        if self._children is None and hasattr(self, "_kept_crashes"):
-            return self._kept_crashes
-        said = self.said
+        if self._processes is None and hasattr(self, "_final_takeovers"):
+            return self._final_takeovers
+        event = self.events
         found = []
-        for at, action, node, _ in self._happened:
+        for at, action, node, _ in self._actions:
             if action != "crash":
                 continue
-            own = [s for s in said if s.node == node and s.mono_ns < at]
-            states = [s.what for s in own if s.what in ("waits", "leads", "stops")]
-            renewals = [s.mono_ns for s in own if s.what == "renews"]
-            after = [s.mono_ns for s in said if s.what == "leads" and s.mono_ns > at]
+            own = [e for e in event if e.node == node and e.mono_ns < at]
+            states = [e.kind for e in own if e.kind in ("waits", "leads", "stops")]
+            renewals = [e.mono_ns for e in own if e.kind == "renews"]
+            after = [e.mono_ns for e in event if e.kind == "leads" and e.mono_ns > at]
             if states and states[-1] == "leads" and renewals and after:
                 found.append(Takeover(renewals[-1], at, after[0]))
         return found
@@ -499,10 +531,10 @@ class Contest:
     @property
     def trace(self) -> ObservedTrace:
         """The events observed so far. The trace's epochs are the fencing tokens."""
-        if self._children is None:
-            if not hasattr(self, "_kept"):
+        if self._processes is None:
+            if not hasattr(self, "_final_trace"):
                 raise ServerError("the contest was never started")
-            return self._kept
+            return self._final_trace
         end_ns = time.monotonic_ns()
         about = self._cluster.system if self._cluster is not None else {"server": "existing"}
         system = {**about, "recipe": self.recipe, "ttl_s": self.ttl_s, "fenced": self._fenced}
@@ -514,10 +546,10 @@ class Contest:
         for service in (self.nodes + 1, storage):
             recorder.view(0, service, "service")
         for node in range(1, self.nodes + 1):
-            self._tell_node(recorder, node)
-        for at, action, _, fields in (h for h in self._happened if not h[2]):
+            self._add_rows(recorder, node)
+        for at, action, _, fields in (h for h in self._actions if not h[2]):
             recorder.add(at - self._began_ns, "action", action=action, fields=fields)
-        refusals = [said for said in self.said if said.what == "refused"]
+        refusals = [event for event in self.events if event.kind == "refused"]
         for number, write in enumerate(self.writes):
             sent, at = round(write.sent_ms * 1e6), round(write.at_ms * 1e6)
             one: dict[str, Any] = {
@@ -525,33 +557,33 @@ class Contest:
             }  # fmt: skip
             recorder.add(sent, "send", node=write.node, peer=storage, other_ns=at, **one)
             recorder.add(at, "deliver", node=storage, peer=write.node, other_ns=sent, **one)
-            told = [s.mono_ns - self._began_ns for s in refusals if s.node == write.node]
-            if not write.accepted and (late := [t for t in told if t >= at]):
+            logged = [e.mono_ns - self._began_ns for e in refusals if e.node == write.node]
+            if not write.accepted and (late := [t for t in logged if t >= at]):
                 one |= {"message": 2 * number + 1, "message_kind": "Refused"}
                 recorder.add(at, "send", node=storage, peer=write.node, other_ns=late[0], **one)
                 recorder.add(late[0], "deliver", node=write.node, peer=storage, other_ns=at, **one)
         return recorder.trace(end_ns - self._began_ns)
 
-    def _tell_node(self, recorder: Recorder, node: int) -> None:
+    def _add_rows(self, recorder: Recorder, node: int) -> None:
         events: list[tuple[int, str, int, Any]] = [
-            (said.mono_ns, said.what, said.token, said.text) for said in self._said(node)
+            (event.mono_ns, event.kind, event.token, event.text) for event in self._events_of(node)
         ]
-        events += [(at, what, -1, fields) for at, what, n, fields in self._happened if n == node]
+        events += [(at, kind, -1, fields) for at, kind, n, fields in self._actions if n == node]
         role, token, away = "follower", 0, "down"
-        for mono_ns, what, given, more in sorted(events, key=lambda event: event[:3]):
+        for mono_ns, kind, given, more in sorted(events, key=lambda event: event[:3]):
             at = mono_ns - self._began_ns
-            if given < 0 and what != "start":
-                recorder.add(at, "action", node=node, action=what, fields=more)
-            if what in ("crash", "pause"):
-                away = {"crash": "down", "pause": "paused"}[what]
-            elif what in ("start", "restart", "resume"):
+            if given < 0 and kind != "start":
+                recorder.add(at, "action", node=node, action=kind, fields=more)
+            if kind in ("crash", "pause"):
+                away = {"crash": "down", "pause": "paused"}[kind]
+            elif kind in ("start", "restart", "resume"):
                 away = ""
-                role = role if what == "resume" else "follower"
-            elif what == "leads":
+                role = role if kind == "resume" else "follower"
+            elif kind == "leads":
                 role, token = "leader", given
-            elif what in ("waits", "resigns", "stops", "ends"):
+            elif kind in ("waits", "resigns", "stops", "ends"):
                 role = "follower"
-            elif what == "trouble":
+            elif kind == "error":
                 recorder.add(at, "note", node=node, text=more)
             leader = node if role == "leader" and not away else 0
             recorder.view(at, node, away or role, leader, token)

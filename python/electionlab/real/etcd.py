@@ -22,14 +22,15 @@ class EtcdCluster(RealCluster):
         nodes: The number of members, from 1 to 9.
         heartbeat_ms: etcd's --heartbeat-interval, one tick of its Raft.
         election_ms: etcd's --election-timeout, T; at least five heartbeats.
-        pre_vote: etcd's --pre-vote.
+        pre_vote: etcd's --pre-vote. It is always passed, because etcd 3.4 has it off by default.
         durable: Whether members sync their writes to disk. If false, elections do not depend on
             disk speed, and data still survives a process crash, though not a power failure.
         write_delay_ms: If given, each sync of the write-ahead log is replaced by a wait of this
             length, which `set_disk` can change. It overrides ``durable`` and needs Linux.
         partitions: Whether links between members go through proxies, so that they can be cut. This
             adds a few tenths of a millisecond to each message.
-        program: The path of the etcd program. By default `electionlab.real.harness.discovery.etcd` finds it.
+        program: The path of etcd 3.4 or newer. The default is $ELECTIONLAB_ETCD, or else the
+            etcd on the PATH.
         endpoints: Existing members to observe, as "host:port" or "https://host:port". All other
             arguments are then ignored. For TLS and credentials, see
             `electionlab.real.harness.etcd_client`.
@@ -61,40 +62,40 @@ class EtcdCluster(RealCluster):
         super().__init__(nodes, partitions, endpoints, write_delay_ms)
         self._ids: dict[str, int] = {}
         self._gateways: dict[int, Gateway] = {}
-        if self.exists:
+        if self.external:
             return
         self.heartbeat_ms = whole_number("heartbeat_ms", heartbeat_ms, 1, 10_000)
         self.election_ms = whole_number("election_ms", election_ms, 5 * self.heartbeat_ms, 50_000)
         self.pre_vote = bool(pre_vote)
         self.durable = bool(durable)
         self.server = discovery.etcd(program)
-        # Older ones always wait for the disk.
-        can = [int(n) for n in re.findall(r"\d+", self.server.version)[:2]] >= [3, 5]
+        # Versions before 3.4.10 lack the flag, so they always wait for the disk.
+        has_flag = [int(n) for n in re.findall(r"\d+", self.server.version)[:3]] >= [3, 4, 10]
         syncs = self.durable or write_delay_ms is not None
-        self._fast = ("--unsafe-no-fsync",) if can and not syncs else ()
+        self._no_fsync = ("--unsafe-no-fsync",) if has_flag and not syncs else ()
         self.system |= {
             "server": f"etcd {self.server.version}",
             "heartbeat_ms": self.heartbeat_ms,
             "election_ms": self.election_ms,
             "pre_vote": self.pre_vote,
-            "durable": not self._fast and write_delay_ms is None,
+            "durable": not self._no_fsync and write_delay_ms is None,
             "partitions": self._partitions,
         }
 
     @property
-    def least_ttl_s(self) -> int:
+    def min_ttl_s(self) -> int:
         """The shortest lease that the servers grant, in s: 1.5 election timeouts, rounded up.
 
         Raises:
             ServerError: The servers were not started here, so their settings are unknown.
         """
-        if self.exists:
+        if self.external:
             raise ServerError("these servers were not started here, so their election timeout is "
                               "not known")  # fmt: skip
         ticks = self.election_ms // self.heartbeat_ms
         return -(-(3 * ticks // 2) * self.heartbeat_ms // 1000)
 
-    def _ports_each(self) -> int:
+    def _ports_per_member(self) -> int:
         return 3
 
     def _prepare(self) -> Sequence[dict[str, int]]:
@@ -107,12 +108,12 @@ class EtcdCluster(RealCluster):
         self._advertised = proxies[:n] if self._partitions else self._peer
         self.endpoints = [f"127.0.0.1:{port}" for port in self._client]
         return [
-            {"listen": self._advertised[i], "port": self._peer[i], "target": i + 1, "dialler": 0}
+            {"listen": self._advertised[i], "port": self._peer[i], "target": i + 1, "source": 0}
             for i in range(n)
         ]
 
     def _argv(self, node: int) -> Sequence[str]:
-        folder = self.children.folder / f"data{node}"
+        folder = self.processes.folder / f"data{node}"
         folder.mkdir(mode=0o700, exist_ok=True)
         url = "http://127.0.0.1:{}".format
         members = (f"member{i + 1}={url(port)}" for i, port in enumerate(self._advertised))
@@ -129,11 +130,11 @@ class EtcdCluster(RealCluster):
             "--initial-advertise-peer-urls", url(self._advertised[node - 1]),
             "--initial-cluster", ",".join(members),
             "--initial-cluster-state", "new",
-            "--initial-cluster-token", self.children.folder.name,
+            "--initial-cluster-token", self.processes.folder.name,
             "--heartbeat-interval", str(self.heartbeat_ms),
             "--election-timeout", str(self.election_ms),
             f"--pre-vote={str(self.pre_vote).lower()}",
-            *self._fast,
+            *self._no_fsync,
         ]  # fmt: skip
 
     def is_ready(self, node: int) -> bool:
@@ -149,7 +150,7 @@ class EtcdCluster(RealCluster):
         status = gateway.call("maintenance/status", {})
         own, leads = int(status["header"]["member_id"]), int(status.get("leader", 0))
         self._ids[f"{own:x}"] = node
-        if self.exists:
+        if self.external:
             self.system["server"] = f"etcd {status['version']}"
         role = "leader" if own == leads else "follower"
         # The leader is unknown if its endpoint was not given.
@@ -166,5 +167,7 @@ class EtcdCluster(RealCluster):
         request = {"targetID": str(target)}
         self._gateways[leader].call("maintenance/transfer-leadership", request, timeout_s=10)
 
-    def _sight(self, node: int, event: LogEvent, before: RoleObservation) -> RoleObservation | None:
+    def _observe(
+        self, node: int, event: LogEvent, before: RoleObservation
+    ) -> RoleObservation | None:
         return observation_of(event, before, node, self._ids.get(event.peer, 0))

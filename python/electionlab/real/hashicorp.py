@@ -19,8 +19,9 @@ _SOURCE = golang.PROGRAMS / "hashicorp"
 class HashicorpCluster(RealCluster):
     """Servers built on hashicorp/raft and BoltDB, on loopback. See `RealCluster` for the methods.
 
-    The first use compiles the server, which needs the extra "go". Followers do not log their term
-    or their leader, so in the `trace` each member keeps the last term that it ran in.
+    The first use compiles the server, which needs Go 1.26 or newer on the PATH. Followers do not
+    log their term or their leader, so in the `trace` each member keeps the last term that it ran
+    in.
 
     Args:
         nodes: The number of members, from 1 to 9.
@@ -34,7 +35,7 @@ class HashicorpCluster(RealCluster):
 
     Raises:
         ValueError: An argument is out of range.
-        NotInstalledError: Go is not installed, or it could not build the server.
+        NotInstalledError: Go is missing or too old, or it could not build the server.
     """
 
     protocol = "raft"
@@ -63,7 +64,7 @@ class HashicorpCluster(RealCluster):
             "partitions": self._partitions,
         }
 
-    def _ports_each(self) -> int:
+    def _ports_per_member(self) -> int:
         return 3
 
     def _prepare(self) -> Sequence[dict[str, int]]:
@@ -73,12 +74,12 @@ class HashicorpCluster(RealCluster):
         self.endpoints = [f"127.0.0.1:{port}" for port in self._client]
         self.system["addresses"] = " ".join(f"127.0.0.1:{port}" for port in self._advertised)
         return [
-            {"listen": proxies[i], "port": self._peer[i], "target": i + 1, "dialler": 0}
+            {"listen": proxies[i], "port": self._peer[i], "target": i + 1, "source": 0}
             for i in range(n)
         ]
 
     def _argv(self, node: int) -> Sequence[str]:
-        folder = self.children.folder / f"data{node}"
+        folder = self.processes.folder / f"data{node}"
         folder.mkdir(mode=0o700, exist_ok=True)
         return [
             str(self._program), f"-name=member{node}", f"-data={folder}",
@@ -117,5 +118,7 @@ class HashicorpCluster(RealCluster):
         """Asks the leader to hand over to another member. Raises OSError if that fails."""
         self._ask(leader, f"transfer member{to}", 10)
 
-    def _sight(self, node: int, event: LogEvent, before: RoleObservation) -> RoleObservation | None:
+    def _observe(
+        self, node: int, event: LogEvent, before: RoleObservation
+    ) -> RoleObservation | None:
         return observation_of(event, before, node, 0)

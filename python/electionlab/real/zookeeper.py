@@ -40,8 +40,8 @@ class ZooKeeperEnsemble(RealCluster):
         write_delay_ms: If given, each sync is replaced by a wait of this length, which `set_disk`
             can change. It overrides ``durable`` and needs Linux.
         partitions: Whether links between members go through proxies, so that they can be cut.
-        folder: The folder of ZooKeeper's jars. By default `electionlab.real.harness.discovery.zookeeper`
-            finds it.
+        folder: The folder of ZooKeeper's jars. For the default, see
+            `electionlab.real.harness.discovery.zookeeper`.
         endpoints: Existing members to observe with the srvr command, as "host:port" or
             "tls://host:port". All other arguments are then ignored. For TLS and credentials, see
             `electionlab.real.harness.zookeeper_auth`.
@@ -68,7 +68,7 @@ class ZooKeeperEnsemble(RealCluster):
         endpoints: Sequence[str] | None = None,
     ) -> None:
         super().__init__(nodes, partitions, endpoints, write_delay_ms)
-        if self.exists:
+        if self.external:
             return
         self.tick_ms = whole_number("tick_ms", tick_ms, 10, 60_000)
         self.init_limit = whole_number("init_limit", init_limit, 1, 1000)
@@ -87,7 +87,7 @@ class ZooKeeperEnsemble(RealCluster):
         }
 
     @property
-    def least_session_ms(self) -> int:
+    def min_session_ms(self) -> int:
         """The shortest session that the servers grant: two ticks."""
         return 2 * self.tick_ms
 
@@ -102,14 +102,14 @@ class ZooKeeperEnsemble(RealCluster):
             read, end = -1, 0
             while end != read:
                 read = end
-                lines, end = new_lines(self.children.log(f"member{node}"), read)
+                lines, end = new_lines(self.processes.log(f"member{node}"), read)
                 for line in lines:
                     for event in ZOOKEEPER.events(line.decode(errors="replace")):
                         if event.kind == "expires" and (at := event.wall_ns - ahead) > after_ns:
                             found.append(at)
         return min(found, default=None)
 
-    def _ports_each(self) -> int:
+    def _ports_per_member(self) -> int:
         return 5
 
     def _prepare(self) -> Sequence[dict[str, int]]:
@@ -119,7 +119,7 @@ class ZooKeeperEnsemble(RealCluster):
         )
         self.endpoints = [f"127.0.0.1:{port}" for port in client]
         self._quorum = {port: i % n + 1 for i, port in enumerate([*quorum, *quorum_proxy])}
-        folder = self.children.folder
+        folder = self.processes.folder
         (folder / "logback.xml").write_text(_LOGBACK, encoding="utf-8")
         for node in range(1, n + 1):
             data = folder / f"data{node}"
@@ -140,13 +140,13 @@ class ZooKeeperEnsemble(RealCluster):
             lines = "".join(f"{key}={value}\n" for key, value in settings.items())
             (folder / f"member{node}.cfg").write_text(lines, encoding="utf-8")
         return [
-            {"listen": proxy[i], "port": real[i], "target": i + 1, "dialler": 0}
+            {"listen": proxy[i], "port": real[i], "target": i + 1, "source": 0}
             for real, proxy in ((quorum, quorum_proxy), (election, election_proxy))
             for i in range(n)
         ]
 
     def _argv(self, node: int) -> Sequence[str]:
-        folder = self.children.folder
+        folder = self.processes.folder
         return [
             self.server.java, "-Xmx128m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1",
             "-XX:-UsePerfData", f"-Dlogback.configurationFile={folder / 'logback.xml'}",
@@ -162,15 +162,15 @@ class ZooKeeperEnsemble(RealCluster):
             return False
 
     def status(self, node: int) -> tuple[str, int, int]:
-        """Asks a member for its role and epoch. A follower does not name its leader."""
+        """Asks a member for its role and epoch. A follower does not report its leader."""
         with connect(self.endpoints[node - 1], 2.0) as link:
             link.sendall(b"srvr")
             with link.makefile("rb") as answer:
-                said = answer.read(10_000).decode(errors="replace")
-        found = dict(re.findall(r"^(Zookeeper version|Mode|Zxid): (\S+)", said, re.MULTILINE))
-        if not said:
+                text = answer.read(10_000).decode(errors="replace")
+        found = dict(re.findall(r"^(Zookeeper version|Mode|Zxid): (\S+)", text, re.MULTILINE))
+        if not text:
             raise ConnectionError("no answer")
-        if self.exists and "Zookeeper version" in found:
+        if self.external and "Zookeeper version" in found:
             version = found["Zookeeper version"].partition("-")[0]
             self.system["server"] = f"ZooKeeper {version}"
         modes = {"leader": "leader", "standalone": "leader", "follower": "follower"}
@@ -178,7 +178,9 @@ class ZooKeeperEnsemble(RealCluster):
         epoch = int(found.get("Zxid", "0x0"), 16) >> 32
         return role, node if role == "leader" else 0, epoch
 
-    def _sight(self, node: int, event: LogEvent, before: RoleObservation) -> RoleObservation | None:
+    def _observe(
+        self, node: int, event: LogEvent, before: RoleObservation
+    ) -> RoleObservation | None:
         if self.nodes == 1:  # standalone: no peers, no elections, no epochs
             return (
                 RoleObservation(event.wall_ns, "leader", 1, 0) if event.kind == "listens" else None

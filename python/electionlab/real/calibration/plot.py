@@ -32,7 +32,7 @@ def plot_calibration(
         size: The format of a new figure: "screen" (the default), "paper" or "slide".
 
     Returns:
-        The axes; downtime in ms to the right, share of the runs upwards.
+        The axes, which show the share of runs (y) with at most a given downtime in ms (x).
     """
     models = (result.simulated_ms, result.naive_ms)
     curves = {
@@ -41,8 +41,8 @@ def plot_calibration(
         f"naive: KS {result.naive_distance:.3f}": result.naive_ms,
     }
     ax = plot_ecdf(curves, ax=ax, quantity="downtime")
-    most = max(float(result.real_ms.max()), *(float(np.quantile(v, 0.995)) for v in models))
-    ax.set_xlim(0, 1.05 * most)
+    longest = max(float(result.real_ms.max()), *(float(np.quantile(v, 0.995)) for v in models))
+    ax.set_xlim(0, 1.05 * longest)
     fault = {"crash": "killed", "pause": "paused"}[result.measured.fault]
     real, simulated = (style.digits(np.median(v)) for v in (result.real_ms, result.simulated_ms))
     style.write_title(
@@ -63,7 +63,7 @@ def plot_formula(result: Calibration, *, ax: Axes | None = None, size: Size | No
         size: The format of a new figure: "screen" (the default), "paper" or "slide".
 
     Returns:
-        The axes; time since the last renewal in ms to the right, share of the runs upwards.
+        The axes, which show the share of runs (y) by the time since the last renewal in ms (x).
 
     Raises:
         ValueError: The calibration has no formula.
@@ -84,8 +84,8 @@ def plot_formula(result: Calibration, *, ax: Axes | None = None, size: Size | No
     ]
     style.show_legend(ax, entries)
     span = rule.high_ms - rule.low_ms
-    most = max(float(result.measured.since_renewal_ms.max()), rule.high_ms)
-    ax.set_xlim(rule.low_ms - 0.2 * span, min(most, rule.high_ms + 2 * span) + 0.2 * span)
+    longest = max(float(result.measured.since_renewal_ms.max()), rule.high_ms)
+    ax.set_xlim(rule.low_ms - 0.2 * span, min(longest, rule.high_ms + 2 * span) + 0.2 * span)
     verdict = "match" if result.formula_distance <= result.limit else "deviate from"
     caption = f"{result.name}: {rule.text}; {_chance(result)}"
     style.write_title(ax, f"The measured times {verdict} the formula", caption)

@@ -16,9 +16,9 @@ if TYPE_CHECKING:
     from matplotlib.axes import Axes
 
 Floats = npt.NDArray[np.float64]
-#: What is told of a distribution: the least, the median, 90 %, the most.
+#: The reported quantiles: the minimum, the median, the 90th percentile and the maximum.
 QUANTILES = (0.0, 0.5, 0.9, 1.0)
-#: What was done to a leader, and how it is said.
+#: The word for each fault in the printed result.
 FAULTS = {"crash": "killed", "pause": "paused"}
 
 
@@ -203,7 +203,9 @@ class Calibration:
         for name, values in every[1:]:
             d = _distance(self.real_ms, values)
             low, high = self.interval(values)
-            lines.append(f"KS distance of {name}: {d:.3f} [{low:.3f}, {high:.3f}], {self._says(d)}")
+            lines.append(
+                f"KS distance of {name}: {d:.3f} [{low:.3f}, {high:.3f}], {self._verdict(d)}"
+            )
         lines.append(f"naive: {self.naive}")
         if about.real_epochs:
             real, simulated = map(share_above_one, (about.real_epochs, self.simulated_epochs))
@@ -219,11 +221,11 @@ class Calibration:
                 f"{'formula':28}" + "".join(f"{x:8.0f}" for x in uniform),
                 f"formula: {rule.text}",
                 f"KS distance of formula: {self.formula_distance:.3f}, "
-                f"{self._says(self.formula_distance)}",
+                f"{self._verdict(self.formula_distance)}",
             ]
         return "\n".join(lines)
 
-    def _says(self, distance: float) -> str:
+    def _verdict(self, distance: float) -> str:
         return f"{'within' if distance <= self.limit else 'beyond'} {self.limit:.3f}"
 
     def plot(self, *, ax: Axes | None = None) -> Axes:
@@ -241,5 +243,5 @@ def _distance(one: Floats, other: Floats) -> float:
 
 
 def share_above_one(epochs: tuple[int, ...]) -> float:
-    """Which share of the elections raised the epoch by more than one; NaN when there are none."""
+    """The share of elections that raised the epoch by more than one, or NaN without elections."""
     return float(np.mean(np.array(epochs) > 1)) if epochs else float("nan")

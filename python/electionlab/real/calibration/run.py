@@ -1,4 +1,4 @@
-"""Real systems against their simulation: leaders are killed, and the downtimes compared.
+"""Kills the leaders of real systems, and compares the downtimes with those of the simulation.
 
 The simulation's parameters are derived from the servers' settings, without any fitting. Each
 comparison also includes a naive model, which is what you would expect from the timeout alone.
@@ -27,17 +27,17 @@ from electionlab.sweeps.failover import simulate_failovers
 
 #: Simulated runs per calibration: enough that the real runs dominate the sampling error.
 TRIALS = 20_000
-#: How often etcd looks for leases that are over.
-LEASE_LOOK_MS = 500.0
+#: How often etcd checks for expired leases.
+LEASE_CHECK_MS = 500.0
 
 
 # --- real -----------------------------------------------------------------------------------------
 
 
-def _break_leaders(
+def _fail_leaders(
     cluster: RealCluster, kills: int, settle_ms: float, spread_ms: float, seed: int, fault: str
 ) -> Iterator[tuple[float, int]]:
-    """Breaks the leader again and again: downtimes, and by how much epochs rose."""
+    """Injects a fault into one leader after another. Yields the downtime and the epoch's rise."""
     moments = random.Random(seed)
     for _ in range(kills):
         before = cluster.wait_leader()
@@ -61,7 +61,7 @@ def _kill_contenders(
     seed: int,
     ended: Callable[[int], int | None],
 ) -> Iterator[tuple[float, float]]:
-    """Kills the leading contender again and again, not before it has renewed some times.
+    """Kills one leading contender after another, each after it has renewed a few times.
 
     Leases and sessions expire at the server's ticks. So a new leader starts at a tick, and its
     first renewals are aligned with them. Random waits before kills and restarts remove that bias.
@@ -74,9 +74,9 @@ def _kill_contenders(
     moments = random.Random(seed)
     for _ in range(kills):
         leader = contest.wait_leader()
-        contest.wait_waiting()
+        contest.wait_ready()
         time.sleep((settle_ms + moments.uniform(0, spread_ms)) / 1e3)
-        leader = contest.wait_leader()  # on a busy machine it may be another by now
+        leader = contest.wait_leader()  # on a busy machine, the leader may have changed
         began = len(contest.crash_takeovers)
         contest.crash(leader)
         contest.wait_leader(120, other_than=leader)
@@ -90,13 +90,13 @@ def _kill_contenders(
 
 
 def _collect(found: Iterator[tuple[float, Any]], kills: int, progress: bool | None) -> list[Any]:
-    """What was measured, by columns; Ctrl-C ends it early with what there is."""
+    """Collects the measurements as columns. Ctrl-C stops early and keeps the finished ones."""
     rows: list[tuple[float, Any]] = []
-    with counted(progress, "kill") as told:
+    with counted(progress, "kill") as report:
         try:
             for row in found:
                 rows.append(row)
-                told(len(rows), kills)
+                report(len(rows), kills)
         except KeyboardInterrupt:
             if len(rows) < 2:
                 raise
@@ -123,14 +123,14 @@ def measure_etcd(
     )  # fmt: skip
     settle, spread = 3.0 * election_ms, 2.0 * heartbeat_ms
     with cluster:
-        breaking = _break_leaders(cluster, kills, settle, spread, seed, "crash")
-        real, rises = _collect(breaking, kills, progress)
+        failovers = _fail_leaders(cluster, kills, settle, spread, seed, "crash")
+        real, rises = _collect(failovers, kills, progress)
     about = cluster.system | {"nodes": nodes}
     return Measured("etcd", "crash", about, np.array(real), tuple(rises))
 
 
 def compare_etcd(measured: Measured, *, trials: int = TRIALS, seed: int = 1) -> Calibration:
-    """Simulates what was measured.
+    """Simulates the measured configuration, and compares the downtimes.
 
     A follower's timeout is T to 2T - 1 ticks of the heartbeat interval, and votes are withheld by
     ticks. The naive model draws the timeout uniformly from one to two election timeouts, and counts
@@ -157,7 +157,7 @@ def measure_zookeeper(
     *, nodes: int = 3, kills: int = 50, tick_ms: int = 200, sync_limit: int = 5,
     fault: str = "crash", seed: int = 1, progress: bool | None = None,
 ) -> Measured:  # fmt: skip
-    """Breaks the leader of a real ZooKeeper ensemble again and again.
+    """Kills or pauses the leader of a real ZooKeeper ensemble again and again.
 
     A killed process closes its connections, so its peers notice immediately. A paused process goes
     silent, like a machine that loses power.
@@ -171,14 +171,14 @@ def measure_zookeeper(
         raise ValueError(f"fault={fault!r}: must be 'pause' or 'crash'")
     cluster = ZooKeeperEnsemble(nodes, tick_ms=tick_ms, sync_limit=sync_limit, partitions=False)
     with cluster:
-        breaking = _break_leaders(cluster, kills, 10.0 * tick_ms, 2.0 * tick_ms, seed, fault)
-        real, rises = _collect(breaking, kills, progress)
+        failovers = _fail_leaders(cluster, kills, 10.0 * tick_ms, 2.0 * tick_ms, seed, fault)
+        real, rises = _collect(failovers, kills, progress)
     about = cluster.system | {"nodes": nodes}
     return Measured("zookeeper", fault, about, np.array(real), tuple(rises))
 
 
 def compare_zookeeper(measured: Measured, *, trials: int = TRIALS, seed: int = 1) -> Calibration:
-    """Simulates what was measured.
+    """Simulates the measured configuration, and compares the downtimes.
 
     The naive model elects instantly after a crash, or after syncLimit ticks of silence.
     """
@@ -213,17 +213,17 @@ def measure_etcd_lease(
     cluster = EtcdCluster(
         1, heartbeat_ms=max(1, election_ms // 10), election_ms=election_ms, partitions=False
     )
-    granted = max(ttl_s, cluster.least_ttl_s)
+    granted = max(ttl_s, cluster.min_ttl_s)
     contest = Contest(cluster, contenders=contenders, ttl_s=ttl_s, work_ms=250)
     with cluster, contest:
-        killing = _kill_contenders(contest, kills, 0.0, 1000.0 * granted, seed, lambda _: None)
-        real, since = _collect(killing, kills, progress)
+        takeovers = _kill_contenders(contest, kills, 0.0, 1000.0 * granted, seed, lambda _: None)
+        real, since = _collect(takeovers, kills, progress)
     about = cluster.system | {"contenders": contenders, "ttl_s": ttl_s, "granted_s": granted}
     return Measured("etcd-lease", "crash", about, np.array(real), (), np.array(since))
 
 
 def compare_etcd_lease(measured: Measured, *, trials: int = TRIALS, seed: int = 1) -> Calibration:
-    """Simulates what was measured.
+    """Simulates the measured configuration, and compares the downtimes.
 
     A lease expires one granted TTL after its last renewal, and etcd checks for expired leases every
     half second. A renewal is sent a third of the TTL after the last reply. The naive model counts
@@ -232,12 +232,12 @@ def compare_etcd_lease(measured: Measured, *, trials: int = TRIALS, seed: int = 
     granted = 1000.0 * measured.system["granted_s"]
     protocol = catalog.EtcdRecipe(
         nodes=measured.system["contenders"], session_ttl_ms=granted, keep_alive_poll_ms=1,
-        server_poll_ms=LEASE_LOOK_MS,
+        server_poll_ms=LEASE_CHECK_MS,
     )  # fmt: skip
     simulated, _ = simulate_failovers(
         protocol, 2 * granted, granted, seed, trials, contenders=measured.system["contenders"]
     )
-    rule = Formula("granted TTL + U(0, 500 ms)", granted, granted + LEASE_LOOK_MS)
+    rule = Formula("granted TTL + U(0, 500 ms)", granted, granted + LEASE_CHECK_MS)
     naive = np.full(trials, granted)
     return Calibration(measured, simulated, naive, "the granted TTL after the kill", (), rule)
 
@@ -261,16 +261,16 @@ def measure_zk_session(
     cluster = ZooKeeperEnsemble(1, tick_ms=tick_ms, partitions=False)
     contest = Contest(cluster, contenders=contenders, ttl_s=session_ms / 1e3, work_ms=250)
     with cluster, contest:
-        killing = _kill_contenders(
+        takeovers = _kill_contenders(
             contest, kills, 1.5 * session_ms, float(session_ms), seed, cluster.expired_ns
         )
-        real, since = _collect(killing, kills, progress)
+        real, since = _collect(takeovers, kills, progress)
     about = cluster.system | {"contenders": contenders, "session_ms": session_ms}
     return Measured("zk-session", "crash", about, np.array(real), (), np.array(since))
 
 
 def compare_zk_session(measured: Measured, *, trials: int = TRIALS, seed: int = 1) -> Calibration:
-    """Simulates what was measured.
+    """Simulates the measured configuration, and compares the downtimes.
 
     A session expires at the first server tick after one timeout of silence. kazoo draws a jitter of
     10 to 400 ms, and pings after a third of the timeout minus the jitter, or after the jitter if
@@ -292,7 +292,7 @@ def compare_zk_session(measured: Measured, *, trials: int = TRIALS, seed: int = 
     return Calibration(measured, simulated, naive, text, (), rule)
 
 
-#: By name: how downtimes are measured, and how they are compared.
+#: For each system, the function that measures its downtimes and the one that simulates them.
 MEASURE: dict[str, Callable[..., Measured]] = {
     "etcd": measure_etcd,
     "zookeeper": measure_zookeeper,

@@ -1,4 +1,4 @@
-"""etcd's v3 calls as JSON over HTTP: the gateway that every etcd server has built in.
+"""A client for etcd's v3 API, through the JSON gateway that every etcd server has.
 
 This module imports only the standard library. It reads the same environment variables as etcdctl:
 ``ETCDCTL_CACERT``, ``ETCDCTL_CERT``, ``ETCDCTL_KEY`` and ``ETCDCTL_USER`` ("name:password"). They
@@ -22,27 +22,27 @@ class GatewayError(ConnectionError):
     """No server answered, or one refused the request. It may still have taken effect."""
 
 
-class _TokenOverError(GatewayError):
+class _TokenExpiredError(GatewayError):
     """The credentials' token is no longer valid."""
 
 
 def to_json(text: str) -> str:
-    """Keys and values travel in base64."""
+    """Encodes a key or a value in base64, as the gateway requires."""
     return base64.b64encode(text.encode()).decode()
 
 
 def from_json(text: str) -> str:
-    """What `to_json` made."""
+    """Decodes a key or a value from base64."""
     return base64.b64decode(text).decode()
 
 
 def prefix_end(prefix: str) -> str:
-    """The first key after all with this prefix (ASCII)."""
+    """The end of the key range that holds all keys with this ASCII prefix."""
     return prefix[:-1] + chr(ord(prefix[-1]) + 1)
 
 
 class Gateway:
-    """Calls to whichever endpoint answers.
+    """Sends requests to the first endpoint that answers.
 
     Args:
         endpoints: "host:port", or "https://host:port" for TLS.
@@ -68,15 +68,18 @@ class Gateway:
     def _headers(self) -> dict[str, str]:
         user, _, password = os.environ.get("ETCDCTL_USER", "").partition(":")
         if user and not self._token:
-            self._token = "-"  # this call needs none itself
-            answer = self.call("auth/authenticate", {"name": user, "password": password})
-            self._token = str(answer["token"])
+            self._token, token = "-", ""  # the request for a token carries none
+            try:
+                answer = self.call("auth/authenticate", {"name": user, "password": password})
+                token = str(answer["token"])
+            finally:
+                self._token = token  # after a failure, the next call authenticates again
         return {"Authorization": self._token} if self._token not in ("", "-") else {}
 
     def call(
         self, path: str, body: Mapping[str, Any], *, timeout_s: float | None = None
     ) -> dict[str, Any]:
-        """One request and its answer.
+        """Sends one request and returns the reply.
 
         Args:
             path: Such as "kv/range".
@@ -88,12 +91,12 @@ class Gateway:
         """
         try:
             return self._call(path, body, timeout_s or self.timeout_s)
-        except _TokenOverError:  # tokens expire after some minutes
+        except _TokenExpiredError:  # tokens expire after some minutes
             self._token = ""
             return self._call(path, body, timeout_s or self.timeout_s)
 
     def _call(self, path: str, body: Mapping[str, Any], timeout_s: float) -> dict[str, Any]:
-        trouble = ""
+        problem = ""
         for endpoint in list(self.endpoints):
             headers = self._headers()
             link = self._connect(endpoint, timeout_s)
@@ -104,26 +107,26 @@ class Gateway:
                 if response.status == 200:
                     answer: dict[str, Any] = json.loads(body_text)
                     return answer
-                trouble = f"{endpoint}: {response.status} {body_text.strip()[:300]}"
+                problem = f"{endpoint}: {response.status} {body_text.strip()[:300]}"
                 if response.status == 401 and headers:
-                    raise _TokenOverError(trouble)
-                if response.status in (400, 401, 403, 404):  # it answered, and so will the others
+                    raise _TokenExpiredError(problem)
+                if response.status in (400, 401, 403, 404):  # the others would refuse it too
                     break
-            except _TokenOverError:
+            except _TokenExpiredError:
                 raise
             except (OSError, http.client.HTTPException, ValueError) as error:
-                trouble = f"{endpoint}: {str(error) or type(error).__name__}"
+                problem = f"{endpoint}: {str(error) or type(error).__name__}"
             finally:
                 link.close()
-            # The next call begins with another.
+            # The next call tries another endpoint first.
             self.endpoints.append(self.endpoints.pop(0))
-        raise GatewayError(trouble)
+        raise GatewayError(problem)
 
     @contextlib.contextmanager
     def watch(
         self, key: str, from_revision: int, *, idle_s: float
     ) -> Iterator[Iterator[dict[str, Any]]]:
-        """The changes of one key, from a revision on, as they happen.
+        """Provides an iterator over the changes of one key, starting at a revision.
 
         Args:
             key: The key to watch.

@@ -1,8 +1,9 @@
-"""Installs ZooKeeper's jars from Maven Central: ``python -m electionlab.real.harness.install zookeeper``.
+"""Installs ZooKeeper's jars from Maven Central.
 
-It downloads them with Ivy (Debian and Ubuntu: ``apt-get install ivy``, small and quick), or else
-Maven. It imports the standard library only, so that it can run as a script before anything is
-built.
+    python -m electionlab.real.harness.install zookeeper
+
+It downloads them with Ivy (``apt-get install ivy`` on Debian and Ubuntu), or else with Maven. It
+imports only the standard library, so it can run as a script before the package is built.
 """
 
 from __future__ import annotations
@@ -14,8 +15,8 @@ import sys
 import tempfile
 from pathlib import Path
 
-#: What ZooKeeper's server needs: group, name and version.
 ZOOKEEPER_VERSION = "3.9.5"
+#: The group, name and version of each Maven artifact that the server needs.
 ZOOKEEPER_JARS = (
     ("org.apache.zookeeper", "zookeeper", ZOOKEEPER_VERSION),
     ("io.dropwizard.metrics", "metrics-core", "4.1.12.1"),
@@ -57,19 +58,19 @@ def zookeeper() -> Path:
         raise NotInstalledError("Java is not installed: apt-get install default-jre-headless")
     folder.parent.mkdir(parents=True, exist_ok=True)
     with tempfile.TemporaryDirectory(dir=folder.parent, prefix=".zookeeper-") as scratch:
-        _bring(java, Path(scratch))
+        _download(java, Path(scratch))
         jars = Path(scratch, "jars")
         if not any(jars.glob(f"zookeeper-{ZOOKEEPER_VERSION}.jar")):
             raise NotInstalledError("the download does not contain ZooKeeper")
         try:
             os.rename(jars, folder)
         except OSError:
-            if not folder.is_dir():  # somebody else was faster
+            if not folder.is_dir():  # otherwise another process has just installed it
                 raise
     return folder
 
 
-def _bring(java: str, scratch: Path) -> None:
+def _download(java: str, scratch: Path) -> None:
     """Puts the jars into scratch/jars."""
     maven = shutil.which("mvn")
     if _IVY.is_file():

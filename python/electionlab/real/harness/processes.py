@@ -21,17 +21,17 @@ if TYPE_CHECKING:
 
     from typing_extensions import Self
 
-_KEEPER = Path(__file__).with_name("supervisor.py")
-#: What children get of the caller's environment: no proxies, no credentials, no Java options.
-_PASSED = ("PATH", "LANG", "LC_ALL", "TZ", "JAVA_HOME", "VIRTUAL_ENV")
+_SUPERVISOR = Path(__file__).with_name("supervisor.py")
+#: Children inherit only these variables, so proxies, credentials and Java options stay out.
+_INHERITED = ("PATH", "LANG", "LC_ALL", "TZ", "JAVA_HOME", "VIRTUAL_ENV")
 
 
 class ServerError(RuntimeError):
     """A real server did not start or cannot be reached; the message says why."""
 
 
-class Children:
-    """Starts and stops named processes through a keeper, which ends when this process does.
+class Processes:
+    """Starts and stops named processes through a supervisor, which exits with this process.
 
     Leaving the context kills them all and removes the folder. That also happens when this process
     is killed: see `electionlab.real.harness.supervisor`. Safe to use from several threads.
@@ -43,8 +43,8 @@ class Children:
     def __init__(self) -> None:
         self.folder = Path(tempfile.mkdtemp(prefix="electionlab-"))  # 0700
         self._lock = threading.Lock()
-        self._keeper = subprocess.Popen(
-            [sys.executable, "-I", "-S", str(_KEEPER), str(self.folder)],
+        self._supervisor = subprocess.Popen(
+            [sys.executable, "-I", "-S", str(_SUPERVISOR), str(self.folder)],
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
             start_new_session=True,
@@ -52,13 +52,13 @@ class Children:
 
     def _ask(self, do: str, **command: Any) -> dict[str, Any]:
         with self._lock:
-            if self._keeper.stdin is None or self._keeper.stdin.closed:
+            if self._supervisor.stdin is None or self._supervisor.stdin.closed:
                 raise ServerError("the servers have already been stopped")
-            assert self._keeper.stdout is not None
+            assert self._supervisor.stdout is not None
             try:
-                self._keeper.stdin.write(json.dumps({"do": do, **command}).encode() + b"\n")
-                self._keeper.stdin.flush()
-                line = self._keeper.stdout.readline()
+                self._supervisor.stdin.write(json.dumps({"do": do, **command}).encode() + b"\n")
+                self._supervisor.stdin.flush()
+                line = self._supervisor.stdout.readline()
             except BrokenPipeError:
                 line = b""
         if not line:
@@ -72,9 +72,9 @@ class Children:
         """Starts a program, without a shell.
 
         Args:
-            name: What it is called from now on.
+            name: The name by which the other methods refer to it.
             argv: The program and its arguments.
-            env: Added to the few variables that children get.
+            env: Environment variables, in addition to the few that it inherits.
 
         Returns:
             Its process id.
@@ -82,28 +82,28 @@ class Children:
         Raises:
             ServerError: It cannot be started, or runs already.
         """
-        passed = {key: os.environ[key] for key in _PASSED if key in os.environ}
+        inherited = {key: os.environ[key] for key in _INHERITED if key in os.environ}
         answer = self._ask(
             "start",
             name=name,
             argv=[str(part) for part in argv],
-            env={**passed, **(env or {})},
+            env={**inherited, **(env or {})},
             log=str(self.log(name)),
         )
         return int(answer["pid"])
 
     def log(self, name: str) -> Path:
-        """Where a child's output goes."""
+        """The file that receives a child's output."""
         return self.folder / f"{name}.log"
 
     def signal(self, name: str, number: int) -> dict[str, int]:
-        """Sends a signal; after SIGKILL the child is gone.
+        """Sends a signal. After SIGKILL, it also waits for the child to exit.
 
         Returns:
-            When, as ``wall_ns`` and ``mono_ns``.
+            The time of the signal, as ``wall_ns`` and ``mono_ns``.
 
         Raises:
-            ServerError: It does not run.
+            ServerError: The child is not running.
         """
         return self._ask("signal", name=name, number=int(number))
 
@@ -115,26 +115,26 @@ class Children:
         """Stops a child with SIGTERM, followed by SIGKILL if it is still running after 3 s."""
         self._ask("stop", name=name)
 
-    def codes(self) -> dict[str, int | None]:
-        """Exit codes by name; None: it runs."""
+    def exit_codes(self) -> dict[str, int | None]:
+        """Each child's exit code by name, or None if it is still running."""
         codes: dict[str, int | None] = self._ask("state")["codes"]
         return codes
 
     def close(self) -> None:
         """Kills all children and removes the folder. It is safe to call this more than once."""
         with self._lock:
-            if self._keeper.stdin is None or self._keeper.stdin.closed:
+            if self._supervisor.stdin is None or self._supervisor.stdin.closed:
                 return
             with contextlib.suppress(BrokenPipeError):
-                self._keeper.stdin.close()
+                self._supervisor.stdin.close()
             try:
-                self._keeper.wait()
-            except BaseException:  # Ctrl-C meanwhile: the keeper goes on and ends by itself
-                self._keeper.poll()
+                self._supervisor.wait()
+            except BaseException:  # after Ctrl-C, the supervisor still cleans up and exits
+                self._supervisor.poll()
                 raise
             finally:
-                assert self._keeper.stdout is not None
-                self._keeper.stdout.close()
+                assert self._supervisor.stdout is not None
+                self._supervisor.stdout.close()
 
     def __enter__(self) -> Self:
         return self
@@ -153,10 +153,10 @@ class Children:
 
 
 def free_ports(count: int) -> list[int]:
-    """Ports on loopback that nobody listens on, all different.
+    """Returns distinct loopback ports that are not in use.
 
-    They lie below the range from which the system takes ports for outgoing connections, so that a
-    member that restarts finds its port free.
+    They are below the ephemeral range, which the system uses for outgoing connections, so a member
+    that restarts finds its port free.
     """
     ports: list[int] = []
     while len(ports) < count:

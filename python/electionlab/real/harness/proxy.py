@@ -1,9 +1,9 @@
-"""A small TCP proxy between members: links that can be cut without any privilege.
+"""A small TCP proxy between members, which can cut links without any privileges.
 
-Started as a script. It reads from a file who may be reached where, listens on loopback, and takes
-commands, one JSON line each, on a Unix socket. A cut link is silent, as a cable that is pulled out:
-bytes wait, connections neither close nor open. When the link is healed, the connections that had to
-wait are reset, so that both ends begin anew. Imports the standard library only.
+It runs as a script. It reads the ports to forward from a file, and accepts commands as JSON lines
+on a Unix socket. A cut link behaves like an unplugged cable: data waits, and connections neither
+close nor open. When the link heals, the stalled connections are reset, so both ends reconnect. The
+script imports only the standard library.
 """
 
 from __future__ import annotations
@@ -50,16 +50,16 @@ def _inode(port: int, to_port: int) -> str:
 
 
 class Connection:
-    """One connection: who dialled whom, and whether bytes had to wait."""
+    """A connection from a source to a target. `waited` says whether a cut has stalled it."""
 
-    def __init__(self, dialler: int, target: int) -> None:
-        self.dialler = dialler
+    def __init__(self, source: int, target: int) -> None:
+        self.source = source
         self.target = target
         self.waited = False
         self.writers: list[asyncio.StreamWriter] = []
 
     def reset(self) -> None:
-        """Closes both ends at once, with nothing of what waited sent."""
+        """Resets both ends, and discards the data that was held back."""
         for writer in self.writers:
             with contextlib.suppress(OSError, RuntimeError):
                 end = writer.get_extra_info("socket")
@@ -80,11 +80,11 @@ class Proxy:
         self.connections: set[Connection] = set()
 
     def is_cut(self, sender: int, receiver: int) -> bool:
-        """Whether bytes may not go from sender to receiver."""
+        """Whether the link from sender to receiver is cut."""
         return (sender, receiver) in self.cut
 
-    def who_dialled(self, port: int, to_port: int) -> int:
-        """The member whose process holds the other end of a connection; 0 when nobody known."""
+    def find_source(self, port: int, to_port: int) -> int:
+        """The member whose process holds the other end of a connection, or 0 if it is unknown."""
         inode = _inode(port, to_port)
         for pid, member in self.pids.items():
             with contextlib.suppress(OSError):
@@ -96,22 +96,22 @@ class Proxy:
         return 0
 
     async def serve(self, ends: dict[str, Any]) -> None:
-        """Forwards one port to `target`. Identifies the caller unless `dialler` is given."""
+        """Forwards one port to `target`. Identifies the caller unless `source` is given."""
 
         async def handle(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
             port = writer.get_extra_info("peername")[1]
-            dialler = ends.get("dialler") or self.who_dialled(port, ends["listen"])
-            link = Connection(dialler, ends["target"])
+            source = ends.get("source") or self.find_source(port, ends["listen"])
+            link = Connection(source, ends["target"])
             link.writers.append(writer)
             self.connections.add(link)
             try:
-                await self.wait(link, dialler, link.target)
-                await self.wait(link, link.target, dialler)
+                await self.wait(link, source, link.target)
+                await self.wait(link, link.target, source)
                 up_reader, up_writer = await asyncio.open_connection("127.0.0.1", ends["port"])
                 link.writers.append(up_writer)
                 pumps = [
-                    asyncio.ensure_future(self.pump(link, reader, up_writer, dialler, link.target)),
-                    asyncio.ensure_future(self.pump(link, up_reader, writer, link.target, dialler)),
+                    asyncio.ensure_future(self.pump(link, reader, up_writer, source, link.target)),
+                    asyncio.ensure_future(self.pump(link, up_reader, writer, link.target, source)),
                 ]
                 await asyncio.wait(pumps, return_when=asyncio.FIRST_EXCEPTION)
                 for pump in pumps:
@@ -137,7 +137,7 @@ class Proxy:
                 await self.serve(ends)
 
     async def wait(self, link: Connection, sender: int, receiver: int) -> None:
-        """Waits until bytes may go from sender to receiver."""
+        """Waits while the link from sender to receiver is cut."""
         while self.is_cut(sender, receiver):
             link.waited = True
             await self.changed.wait()
@@ -150,7 +150,7 @@ class Proxy:
         sender: int,
         receiver: int,
     ) -> None:
-        """Carries bytes one way until the sender closes; then tells the receiver so."""
+        """Forwards data in one direction until the sender closes, and then forwards the EOF."""
         while data := await reader.read(_CHUNK):
             if self.jitter_s:
                 await asyncio.sleep(random.uniform(0, self.jitter_s))
@@ -172,8 +172,8 @@ class Proxy:
                     return b"%b%d%b" % (data[: match.start(1)], ends["listen"], data[match.end() :])
         return data
 
-    def obey(self, command: dict[str, Any]) -> None:
-        """Takes the processes' numbers, the jitter, or the links that are cut from now on."""
+    def apply(self, command: dict[str, Any]) -> None:
+        """Applies a command that sets process ids, the jitter, or the set of cut links."""
         self.jitter_s = command.get("jitter_s", self.jitter_s)
         self.pids.update({int(pid): member for pid, member in command.get("pids", {}).items()})
         if "cut" not in command:
@@ -181,7 +181,7 @@ class Proxy:
         before, self.cut = self.cut, {(a, b) for a, b in command["cut"]}
         if healed := before - self.cut:
             for link in list(self.connections):
-                ends = {(link.dialler, link.target), (link.target, link.dialler)}
+                ends = {(link.source, link.target), (link.target, link.source)}
                 if link.waited and ends & healed and not ends & self.cut:
                     link.reset()
         self.changed.set()
@@ -193,7 +193,7 @@ class Proxy:
         async def handle(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
             while line := await reader.readline():
                 command = json.loads(line)
-                self.obey(command)
+                self.apply(command)
                 await self.switch_ports(command)
                 writer.write(b"{}\n")
                 await writer.drain()
@@ -204,7 +204,7 @@ class Proxy:
 
 
 async def run(path: str) -> None:
-    """Serves what the file says."""
+    """Runs the proxy that a JSON file describes."""
     plan = json.loads(Path(path).read_text(encoding="utf-8"))
     proxy = Proxy(plan["listen"])
     for ends in plan["listen"]:

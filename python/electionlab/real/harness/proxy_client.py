@@ -1,4 +1,4 @@
-"""The caller's side of the proxy: which links are cut."""
+"""Starts the proxy, and tells it which links to cut."""
 
 from __future__ import annotations
 
@@ -11,28 +11,29 @@ from pathlib import Path
 from typing import Any
 
 from electionlab._util.untrusted import last_words
-from electionlab.real.harness.processes import Children, ServerError
+from electionlab.real.harness.processes import Processes, ServerError
 
 _PROXY = Path(__file__).with_name("proxy.py")
-Way = tuple[int, int]
+Direction = tuple[int, int]
 
 
 class ProxiedLinks:
-    """Links between actors, each through a proxy, that can be cut and healed.
+    """Links between actors that go through a proxy, so that they can be cut and healed.
 
     Args:
-        children: Who starts the proxy.
-        listen: One entry a link: "listen" (the proxy's port), "port" (where it leads), "target"
-            (the actor there), "dialler" (who dials; 0: the proxy finds out by the process).
+        processes: Starts and stops the proxy.
+        listen: One entry per link, with the keys "listen" (the proxy's port), "port" (the port to
+            forward to), "target" (the actor at that port) and "source" (the actor that connects,
+            or 0 to identify it by its process id).
     """
 
-    def __init__(self, children: Children, listen: Sequence[Mapping[str, int]]) -> None:
-        path = children.folder / "proxy.sock"
-        plan = children.folder / "proxy.json"
+    def __init__(self, processes: Processes, listen: Sequence[Mapping[str, int]]) -> None:
+        path = processes.folder / "proxy.sock"
+        plan = processes.folder / "proxy.json"
         plan.write_text(json.dumps({"listen": list(listen), "socket": str(path)}))
-        children.start("proxy", [sys.executable, "-I", "-S", str(_PROXY), str(plan)])
-        self.cut: frozenset[Way] = frozenset()
-        deadline = time.monotonic() + 20
+        processes.start("proxy", [sys.executable, "-I", "-S", str(_PROXY), str(plan)])
+        self.cut: frozenset[Direction] = frozenset()
+        deadline = time.monotonic() + 60
         while True:
             self._socket = socket.socket(socket.AF_UNIX)
             try:
@@ -40,24 +41,24 @@ class ProxiedLinks:
                 break
             except OSError:
                 self._socket.close()
-                if time.monotonic() > deadline or children.codes()["proxy"] is not None:
-                    said = last_words(children.log("proxy"))
-                    raise ServerError(f"the proxy did not start: {said}") from None
+                if time.monotonic() > deadline or processes.exit_codes()["proxy"] is not None:
+                    output = last_words(processes.log("proxy"))
+                    raise ServerError(f"the proxy did not start: {output}") from None
                 time.sleep(0.01)
         self._answers = self._socket.makefile("rb")
 
-    def tell(self, command: Mapping[str, Any]) -> None:
-        """Sends a command and waits until it is obeyed."""
+    def send(self, command: Mapping[str, Any]) -> None:
+        """Sends a command and waits until the proxy has applied it."""
         self._socket.sendall(json.dumps(command).encode() + b"\n")
         if not self._answers.readline():
             raise ServerError("the proxy has ended")
 
-    def set_cut(self, ways: Iterable[Way]) -> None:
-        """From now on exactly these ways (sender, receiver) are cut."""
-        self.cut = frozenset(ways)
-        self.tell({"cut": sorted(self.cut)})
+    def set_cut(self, directions: Iterable[Direction]) -> None:
+        """Cuts exactly these pairs of sender and receiver, and heals all others."""
+        self.cut = frozenset(directions)
+        self.send({"cut": sorted(self.cut)})
 
     def close(self) -> None:
-        """Lets go of the proxy, which its keeper ends."""
+        """Disconnects from the proxy. The supervisor kills its process."""
         self._answers.close()
         self._socket.close()

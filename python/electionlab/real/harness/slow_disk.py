@@ -1,6 +1,6 @@
 """Runs a program on a disk that can be slowed down or stalled, without any privileges.
 
-    python disk.py DELAY_FILE SUFFIX PROGRAM [ARGUMENT ...]
+    python slow_disk.py DELAY_FILE SUFFIX PROGRAM [ARGUMENT ...]
 
 The script installs a seccomp filter and then becomes the program, which keeps its process id. The
 filter hands every fsync and fdatasync to a forked supervisor (see seccomp_unotify(2)). If the

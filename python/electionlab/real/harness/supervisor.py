@@ -1,10 +1,10 @@
 """A supervisor that starts real servers and kills them when its caller ends.
 
-Started as a script by `children.Children`. It reads one JSON command a line from its standard
-input and answers each with one line. Whatever ends the caller (an exception, Ctrl-C, kill -9 of a
-notebook's kernel), the input ends or the parent changes; then every child is killed and the
-temporary folder removed. And whatever ends the keeper, the system kills the children: on Linux each
-asks for that before it becomes the server (PR_SET_PDEATHSIG). It imports the standard library only.
+`Processes` starts it as a script. It reads commands as JSON lines from its standard input, and
+answers each with one line. When the caller exits for any reason, even kill -9, the input closes or
+the parent process changes. The supervisor then kills every child and removes the temporary folder.
+If the supervisor itself is killed, Linux kills the children (PR_SET_PDEATHSIG). The script imports
+only the standard library.
 """
 
 from __future__ import annotations
@@ -24,15 +24,15 @@ from typing import Any
 
 _PR_SET_PDEATHSIG = 1
 _POLL_S = 0.2
-_ORDERLY_S = 3.0
+_GRACE_PERIOD_S = 3.0
 
 
-class Keeper:
-    """The children by name, and what a caller may have done to them."""
+class Supervisor:
+    """Owns the child processes. A command names one of these methods."""
 
     def __init__(self, folder: str) -> None:
         self.folder = folder
-        self.children: dict[str, subprocess.Popen[bytes]] = {}
+        self.processes: dict[str, subprocess.Popen[bytes]] = {}
         self.parent = os.getppid()
         libc = ctypes.CDLL(None, use_errno=True)
         self._prctl = getattr(libc, "prctl", None)
@@ -40,17 +40,17 @@ class Keeper:
         _set_group_priority(self._priority)
 
     def _before_exec(self) -> None:
-        """Runs in the child. The keeper has one thread, so that nothing can be locked here."""
+        """Runs in the forked child. The supervisor has one thread, so no lock can be held here."""
         if self._prctl is not None:
             self._prctl(_PR_SET_PDEATHSIG, signal.SIGKILL)
-        if os.getppid() == 1:  # the keeper died in between
+        if os.getppid() == 1:  # the supervisor died in between
             os._exit(1)
         resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
         _set_group_priority(self._priority)
 
     def start(self, name: str, argv: list[str], env: dict[str, str], log: str) -> dict[str, Any]:
         """Starts a program; its output is appended to a file."""
-        old = self.children.get(name)
+        old = self.processes.get(name)
         if old is not None and old.poll() is None:
             return {"error": f"{name} is already running"}
         flags = os.O_WRONLY | os.O_CREAT | os.O_APPEND
@@ -62,15 +62,15 @@ class Keeper:
                 stdin=subprocess.DEVNULL,
                 stdout=out,
                 stderr=subprocess.STDOUT,
-                start_new_session=True,  # the terminal's Ctrl-C is the caller's affair
+                start_new_session=True,  # only the caller should receive the terminal's Ctrl-C
                 preexec_fn=self._before_exec,
             )
-        self.children[name] = child
+        self.processes[name] = child
         return {"pid": child.pid}
 
     def signal(self, name: str, number: int) -> dict[str, Any]:
-        """Sends a signal, and says when; a killed child is also waited for."""
-        child = self.children.get(name)
+        """Sends a signal and returns its time. After SIGKILL, it waits for the child to exit."""
+        child = self.processes.get(name)
         if child is None or child.poll() is not None:
             return {"error": f"{name} is not running"}
         wall_ns, mono_ns = time.time_ns(), time.monotonic_ns()
@@ -80,18 +80,18 @@ class Keeper:
         return {"wall_ns": wall_ns, "mono_ns": mono_ns}
 
     def state(self) -> dict[str, Any]:
-        """Exit codes by name; None: it runs."""
-        return {"codes": {name: child.poll() for name, child in self.children.items()}}
+        """Each child's exit code by name, or None if it is still running."""
+        return {"codes": {name: child.poll() for name, child in self.processes.items()}}
 
     def stop(self, name: str) -> dict[str, Any]:
         """Stops a child gracefully, and kills it if that takes too long."""
-        child = self.children.get(name)
+        child = self.processes.get(name)
         if child is None or child.poll() is not None:
             return {"code": None if child is None else child.returncode}
         child.send_signal(signal.SIGCONT)
         child.send_signal(signal.SIGTERM)
         try:
-            child.wait(_ORDERLY_S)
+            child.wait(_GRACE_PERIOD_S)
         except subprocess.TimeoutExpired:
             child.kill()
             child.wait()
@@ -99,10 +99,10 @@ class Keeper:
 
     def end(self) -> None:
         """Kills all children, stopped ones too, and removes the folder."""
-        for child in self.children.values():
+        for child in self.processes.values():
             with contextlib.suppress(OSError):
                 child.kill()
-        for child in self.children.values():
+        for child in self.processes.values():
             child.wait()
         shutil.rmtree(self.folder, ignore_errors=True)
 
@@ -131,7 +131,7 @@ class Keeper:
 
 
 def _group_priority(pid: int) -> str:
-    """Linux weighs sessions against each other (autogroups); the caller's weight, or nothing.
+    """The nice value of a process's autogroup, by which Linux schedules sessions, or "".
 
     The file is empty for a process that is in no autogroup, as in some containers.
     """
@@ -141,23 +141,23 @@ def _group_priority(pid: int) -> str:
 
 
 def _set_group_priority(priority: str) -> None:
-    """Gives this session, which is new, the weight of the caller's."""
+    """Gives this new session the same priority as the caller's session."""
     if priority not in ("", "0"):
         with contextlib.suppress(OSError), open("/proc/self/autogroup", "w") as file:
             file.write(priority)
 
 
 def main() -> None:
-    """Keeps the folder named on the command line, until standard input ends."""
+    """Serves commands until the caller exits, and then removes the folder in the first argument."""
     for number in (signal.SIGINT, signal.SIGHUP, signal.SIGQUIT):
         signal.signal(number, signal.SIG_IGN)
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(0))
-    keeper = Keeper(sys.argv[1])
+    supervisor = Supervisor(sys.argv[1])
     try:
         with contextlib.suppress(BrokenPipeError):
-            keeper.serve()
+            supervisor.serve()
     finally:
-        keeper.end()
+        supervisor.end()
 
 
 if __name__ == "__main__":

@@ -39,7 +39,7 @@ def connect(endpoint: str, timeout_s: float) -> socket.socket:
 
 
 def kazoo_arguments(endpoints: Sequence[str]) -> dict[str, Any]:
-    """What kazoo's client needs to reach these servers."""
+    """The arguments of `KazooClient` for these servers, including TLS and credentials."""
     arguments: dict[str, Any] = {"hosts": ",".join(e.removeprefix(TLS) for e in endpoints)}
     if any(endpoint.startswith(TLS) for endpoint in endpoints):
         names = {"ca": "ZK_CACERT", "certfile": "ZK_CERT", "keyfile": "ZK_KEY"}

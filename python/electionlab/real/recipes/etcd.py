@@ -30,7 +30,7 @@ from electionlab.real.harness.etcd_client import (
 )
 
 
-class SessionOverError(Exception):
+class SessionLostError(Exception):
     """The lease has expired, so the contender has lost its place and must start again."""
 
 
@@ -39,7 +39,7 @@ class EtcdElection:
 
     Args:
         gateway: The servers.
-        prefix: The election: the start of its keys, such as "/elections/backup/".
+        prefix: The common prefix of the election's keys, such as "/elections/backup/".
         name: The contender's value, by which others know it.
         ttl_s: The lease's time to live in s; servers may grant more.
     """
@@ -57,7 +57,7 @@ class EtcdElection:
         self._wins = False
         self._renewing: threading.Event | None = None
 
-    # --- what a program asks before each step of its work -----------------------------------------
+    # --- checks before each step of the leader's work ---------------------------------------------
 
     @property
     def leads(self) -> bool:
@@ -66,7 +66,7 @@ class EtcdElection:
 
     @property
     def in_session(self) -> bool:
-        """Whether the lease lives, by this contender's own clock."""
+        """Whether the lease is still valid by this contender's own clock."""
         return time.monotonic() < self._deadline
 
     # --- the session ------------------------------------------------------------------------------
@@ -97,10 +97,10 @@ class EtcdElection:
             if stop.is_set():
                 return
             granted_s = int(answer["result"].get("TTL", 0))
-            if granted_s <= 0:  # (2) the lease is gone, however well the call went
+            if granted_s <= 0:  # (2) the call succeeded, but the lease has expired
                 self._deadline = 0.0
                 return
-            self._deadline = sent + granted_s  # (3) the servers counted from then or later
+            self._deadline = sent + granted_s  # (3) the servers start counting no earlier
             pause_s = granted_s / 3
 
     # --- the election -----------------------------------------------------------------------------
@@ -112,7 +112,7 @@ class EtcdElection:
             Its fencing token.
 
         Raises:
-            SessionOverError: The lease ended while waiting.
+            SessionLostError: The lease ended while waiting.
             GatewayError: No server answers.
         """
         self._wins = False
@@ -121,7 +121,7 @@ class EtcdElection:
             self._open_session()
         self._key = f"{self.prefix}{int(self._lease):x}"
         put = {"key": to_json(self._key), "value": to_json(self.name), "lease": self._lease}
-        answer = self.gateway.call(  # (1) a second try finds the key of the first
+        answer = self.gateway.call(  # (1) a retry finds the key that the first try put
             "kv/txn",
             {
                 "compare": [self._created(0)],
@@ -133,7 +133,7 @@ class EtcdElection:
             self.token = int(answer["header"]["revision"])
         else:
             self.token = int(answer["responses"][0]["response_range"]["kvs"][0]["create_revision"])
-        while (before := self._one_before()) is not None:
+        while (before := self._predecessor()) is not None:
             self._wait_for_deletion(*before)
         self._wins = True
         return self.token
@@ -147,11 +147,11 @@ class EtcdElection:
             "create_revision": str(revision),
         }
 
-    def _one_before(self) -> tuple[str, int] | None:
+    def _predecessor(self) -> tuple[str, int] | None:
         """The key before ours and the revision of this read, or None if ours is first."""
         if not self.in_session:
-            raise SessionOverError
-        look = {
+            raise SessionLostError
+        query = {
             "key": to_json(self.prefix),
             "range_end": to_json(prefix_end(self.prefix)),
             "max_create_revision": str(self.token - 1),
@@ -161,18 +161,18 @@ class EtcdElection:
         }
         answer = self.gateway.call(
             "kv/txn",
-            {"compare": [self._created(self.token)], "success": [{"request_range": look}]},
+            {"compare": [self._created(self.token)], "success": [{"request_range": query}]},
         )
         if not answer.get("succeeded"):  # (4) our own key is gone
             self._deadline = 0.0
-            raise SessionOverError
+            raise SessionLostError
         keys = answer["responses"][0]["response_range"].get("kvs", [])
         return (from_json(keys[0]["key"]), int(answer["header"]["revision"])) if keys else None
 
     def _wait_for_deletion(self, key: str, seen_at: int) -> None:
         idle_s = self.granted_s / 2
         with (
-            contextlib.suppress(GatewayError),  # then look again
+            contextlib.suppress(GatewayError),  # the caller checks again
             self.gateway.watch(key, seen_at + 1, idle_s=idle_s) as events,
         ):
             for event in events:
@@ -188,17 +188,17 @@ class EtcdElection:
             self.gateway.call("kv/txn", body)
 
     def abandon(self) -> None:
-        """Forgets the session without telling anybody."""
+        """Stops renewing the lease, without revoking it."""
         self._wins = False
         self._deadline = 0.0
         if self._renewing is not None:
             self._renewing.set()
 
     def close(self) -> None:
-        """Ends the session: the lease, and what is tied to it, is gone at once."""
-        lease, lives = self._lease, self.in_session
+        """Revokes the lease, which deletes its keys immediately."""
+        lease, valid = self._lease, self.in_session
         self.abandon()
-        if lives:
+        if valid:
             with contextlib.suppress(GatewayError):
                 self.gateway.call("lease/revoke", {"ID": lease})
 

@@ -27,7 +27,7 @@ from electionlab.real.harness.etcd_client import (
 
 
 class _OneKey:
-    """What the snippets for etcd share: one key, and a lease whose renewal is never looked at."""
+    """The base of the etcd snippets, which use one key and ignore the replies to renewals."""
 
     def __init__(self, gateway: Gateway, prefix: str, name: str, ttl_s: int) -> None:
         self.gateway, self.prefix, self.name, self.ttl_s = gateway, prefix, name, ttl_s
@@ -57,7 +57,7 @@ class UnconditionalPut(_OneKey):
     """Puts its name under a key, overwriting any other, and leads if it reads that name back.
 
     Two contenders whose put and get interleave as put, get, put, get both lead, and neither ever
-    looks again.
+    checks again.
     """
 
     def campaign(self) -> int:
@@ -85,7 +85,7 @@ class UnreadRenewal(_OneKey):
     """
 
     def campaign(self) -> int:
-        """Tries to create the key, again and again."""
+        """Retries until it has created the key."""
         key, lease = self.key, self._renewed_lease()
         absent = {"key": key, "target": "CREATE", "result": "EQUAL", "create_revision": "0"}
         put = {"request_put": {"key": key, "value": to_json(self.name), "lease": lease}}
@@ -118,14 +118,14 @@ def ignored_vanishing(endpoints: Sequence[str], path: str, name: str, session_s:
             self._create()
             while True:
                 names = sorted(self.client.get_children(self.path), key=_number)
-                place = names.index(self._own)
-                if place == 0:
+                position = names.index(self._own)
+                if position == 0:
                     self.token = self.client.exists(f"{self.path}/{self._own}").czxid
                     self._wins = True
                     return self.token
                 self._changed.clear()
-                time.sleep(0.5)  # anything that takes time: a log line, a busy machine
-                self.client.exists(f"{self.path}/{names[place - 1]}", watch=self._on_event)
+                time.sleep(0.5)  # stands for any delay, such as logging or a busy machine
+                self.client.exists(f"{self.path}/{names[position - 1]}", watch=self._on_event)
                 self._changed.wait()
 
     return IgnoredVanishing(endpoints, path, name, session_s)

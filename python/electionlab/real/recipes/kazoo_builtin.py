@@ -21,11 +21,11 @@ require("kazoo")
 from kazoo.exceptions import ConnectionLoss, KazooException, SessionExpiredError
 from kazoo.handlers.threading import KazooTimeoutError
 
-from electionlab.real.recipes.zookeeper import SessionOverError, ZooKeeperElection
+from electionlab.real.recipes.zookeeper import SessionLostError, ZooKeeperElection
 
 
 class KazooElection(ZooKeeperElection):
-    """One contender; session, client and `leads` are those of `ZooKeeperElection`."""
+    """One contender. It inherits the session, the client and `leads` from `ZooKeeperElection`."""
 
     _lock: Any = None
 
@@ -36,18 +36,21 @@ class KazooElection(ZooKeeperElection):
             Its fencing token.
 
         Raises:
-            SessionOverError: The session ended while waiting.
+            SessionLostError: The session ended while waiting.
         """
         self._wins = False
         try:
             self._start()
-            self._lock = self.client.Lock(self.path, self.name)  # a lock of a lost session is void
+            # After SUSPENDED, the session may still hold the old lock, which would block a new one.
+            if self._lock is not None:
+                self._lock.release()
+            self._lock = self.client.Lock(self.path, self.name)
             self._lock.acquire()
             stat = self.client.exists(f"{self.path}/{self._lock.node}")
         except (ConnectionLoss, SessionExpiredError, KazooTimeoutError):
-            raise SessionOverError from None
+            raise SessionLostError from None
         if stat is None:
-            raise SessionOverError
+            raise SessionLostError
         self.token = stat.czxid
         self._wins = True
         return self.token

@@ -9,7 +9,7 @@ its reply is lost. (2) Sort by number, not by name. (3) If `exists` returns noth
 has just disappeared, so check again. (4) Stop acting when SUSPENDED, because another contender may
 already lead. (5) Your own znode may be gone. (6) Resign by deleting it.
 
-kazoo has its own recipe, shown in kazoo_election.py. Use that if you do not need a token.
+kazoo has its own recipe, shown in kazoo_builtin.py. Use that if you do not need a token.
 
 Source: ZooKeeper Recipes and Solutions, Leader Election and Locks; kazoo 2.11.
 """
@@ -33,7 +33,7 @@ from kazoo.handlers.threading import KazooTimeoutError
 from electionlab.real.harness.zookeeper_auth import kazoo_arguments
 
 
-class SessionOverError(Exception):
+class SessionLostError(Exception):
     """The session has expired and its znode is gone, so the contender must start again."""
 
 
@@ -58,7 +58,7 @@ class ZooKeeperElection:
         self.client.add_listener(self._on_state)
         self._started = False
 
-    # --- what a program asks before each step of its work -----------------------------------------
+    # --- checks before each step of the leader's work ---------------------------------------------
 
     @property
     def leads(self) -> bool:
@@ -80,7 +80,7 @@ class ZooKeeperElection:
             Its fencing token.
 
         Raises:
-            SessionOverError: The session ended while waiting.
+            SessionLostError: The session ended while waiting.
         """
         self._wins = False
         try:
@@ -93,20 +93,20 @@ class ZooKeeperElection:
                 names = sorted(self.client.get_children(self.path), key=_number)  # (2)
                 if self._own not in names:  # (5)
                     self._own = ""
-                    raise SessionOverError
-                place = names.index(self._own)
-                if place == 0:
+                    raise SessionLostError
+                position = names.index(self._own)
+                if position == 0:
                     break
-                before = f"{self.path}/{names[place - 1]}"
+                before = f"{self.path}/{names[position - 1]}"
                 if self.client.exists(before, watch=self._on_event) is None:
                     continue  # (3)
                 self._changed.wait()
                 self._wait_connected()
             stat = self.client.exists(f"{self.path}/{self._own}")
         except (ConnectionLoss, SessionExpiredError, KazooTimeoutError):
-            raise SessionOverError from None
+            raise SessionLostError from None
         if stat is None:
-            raise SessionOverError
+            raise SessionLostError
         self.token = stat.czxid
         self._wins = True
         return self.token
@@ -136,7 +136,7 @@ class ZooKeeperElection:
     def _wait_connected(self) -> None:
         while self.client.state != KazooState.CONNECTED:
             if not self._own and self.client.state == KazooState.LOST:
-                raise SessionOverError
+                raise SessionLostError
             self._changed.clear()
             self._changed.wait(0.1)
 
@@ -151,7 +151,7 @@ class ZooKeeperElection:
         """Does nothing, because the state of a lost session has already been cleared."""
 
     def close(self) -> None:
-        """Ends the session: the znode is gone at once."""
+        """Closes the session, which deletes its znode immediately."""
         self._wins = False
         with contextlib.suppress(KazooException, KazooTimeoutError):
             self.client.stop()

@@ -22,7 +22,7 @@ Cluster = EtcdCluster | HashicorpCluster | ZooKeeperEnsemble
 _POLL_S, _WRITE_EVERY_S, _SETTLE_WITHIN_S = 0.3, 0.5, 120
 
 
-class Drill:
+class FaultInjector:
     """A running cluster whose members are asked, through their API, who leads in which term.
 
     Each fault is a method that injects it, holds it for a random time and repairs it.
@@ -70,13 +70,13 @@ class Drill:
 
     def settle(self) -> None:
         """Waits until all members have agreed on one leader for two timeouts."""
-        began = calm_since = time.monotonic()
-        while time.monotonic() - calm_since < 2 * self.timeout_s:
+        began = stable_since = time.monotonic()
+        while time.monotonic() - stable_since < 2 * self.timeout_s:
             time.sleep(_POLL_S)
             term = self.term
             if not self._poll() or term != self.term:
-                calm_since = time.monotonic()
-            if calm_since - began > _SETTLE_WITHIN_S:
+                stable_since = time.monotonic()
+            if stable_since - began > _SETTLE_WITHIN_S:
                 raise ServerError(f"the members agreed on no leader within {_SETTLE_WITHIN_S} s")
 
     def inject(self, fault: str) -> None:
@@ -106,7 +106,7 @@ class Drill:
             self.watch(self.random.uniform(0.2, 4))
         self.faults[-1] |= {"repaired": time.time(), "term_at_repair": self.term}
 
-    def _take_away(self, nodes: list[int], how: Callable[[int], int], timeouts: float = 30) -> None:
+    def _disable(self, nodes: list[int], how: Callable[[int], int], timeouts: float = 30) -> None:
         for node in nodes:
             how(node)
         self._frozen = nodes
@@ -115,26 +115,26 @@ class Drill:
         for node in nodes:
             (self.cluster.resume if how == self.cluster.pause else self.cluster.restart)(node)
 
-    def _cut(self, ways: Iterable[tuple[int, int]], timeouts: float = 5) -> None:
-        for sender, receiver in ways:
+    def _cut(self, directions: Iterable[tuple[int, int]], timeouts: float = 5) -> None:
+        for sender, receiver in directions:
             self.cluster.cut(sender, receiver)
         self._hold(timeouts)
         self.cluster.heal()
 
     def _kill(self, leader: int, followers: list[int]) -> None:
-        self._take_away([leader], self.cluster.crash)
+        self._disable([leader], self.cluster.crash)
 
     def _stop(self, leader: int, followers: list[int]) -> None:
-        self._take_away([leader], self.cluster.terminate)
+        self._disable([leader], self.cluster.terminate)
 
     def _pause(self, leader: int, followers: list[int]) -> None:
-        self._take_away([leader], self.cluster.pause)
+        self._disable([leader], self.cluster.pause)
 
     def _kill_majority(self, leader: int, followers: list[int]) -> None:
-        self._take_away(followers[: len(self.members) // 2 + 1], self.cluster.crash, 2.5)
+        self._disable(followers[: len(self.members) // 2 + 1], self.cluster.crash, 2.5)
 
     def _pause_majority(self, leader: int, followers: list[int]) -> None:
-        self._take_away(followers[: len(self.members) // 2 + 1], self.cluster.pause, 2.5)
+        self._disable(followers[: len(self.members) // 2 + 1], self.cluster.pause, 2.5)
 
     def _disk(self, leader: int, followers: list[int]) -> None:
         self.cluster.set_disk(leader, 3_600_000)
@@ -211,7 +211,7 @@ class Drill:
     def save(self, folder: Path) -> None:
         """Copies the members' logs into a folder, and writes truth.json beside them."""
         for node in self.members:
-            log = self.cluster.children.log(f"member{node}")
+            log = self.cluster.processes.log(f"member{node}")
             # ZooKeeper logs our status requests, which would tell the audit when it was alive.
             lines = log.read_bytes().splitlines(keepends=True)
             kept = (line for line in lines if b"Processing srvr command" not in line)
@@ -227,7 +227,7 @@ def _client(cluster: Cluster) -> Iterator[Callable[[int], object]]:
     if not isinstance(cluster, ZooKeeperEnsemble):
         yield cluster.write
         return
-    discovery.need_kazoo()
+    discovery.require_kazoo()
     from kazoo.client import KazooClient
 
     client = KazooClient(
@@ -251,7 +251,7 @@ def capture(
     healthy_s: float = 0,
     *,
     brief: bool = False,
-) -> Drill:
+) -> FaultInjector:
     """Starts a cluster, leaves it alone for ``healthy_s``, injects the faults and saves the result.
 
     Raises:
@@ -259,13 +259,13 @@ def capture(
         ServerError: The cluster did not start or recover. What happened until then is saved.
     """
     folder.mkdir(parents=True)
-    drill = Drill(cluster, seed, brief)
-    with cluster, drill.writing():
+    injector = FaultInjector(cluster, seed, brief)
+    with cluster, injector.writing():
         try:
-            drill.settle()
-            drill.watch(healthy_s, every_s=10)
+            injector.settle()
+            injector.watch(healthy_s, every_s=10)
             for fault in faults:
-                drill.inject(fault)
+                injector.inject(fault)
         finally:
-            drill.save(folder)
-    return drill
+            injector.save(folder)
+    return injector

@@ -1,0 +1,170 @@
+"""Connects to servers that `electionlab.real` did not start, with TLS and a password."""
+
+from __future__ import annotations
+
+import subprocess
+from pathlib import Path
+
+import pytest
+
+import electionlab as el
+from electionlab.real.harness import discovery
+from electionlab.real.harness.etcd_client import Gateway, GatewayError
+from electionlab.real.harness.processes import Processes, free_ports
+from electionlab.real.recipes import flawed
+from tests.support import rows
+from tests.waiting import DEADLINE_S, wait_until
+
+PASSWORD = "correct-horse"
+
+
+def make_certificate(folder: Path) -> tuple[str, str]:
+    """Creates a self-signed certificate for 127.0.0.1, and its key.
+
+    It has no common name, because etcd's gateway refuses one if authentication is enabled.
+    """
+    certificate, key = str(folder / "own.pem"), str(folder / "own.key")
+    subprocess.run(
+        ["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256",
+         "-nodes", "-days", "2", "-subj", "/O=electionlab test", "-keyout", key,
+         "-out", certificate, "-addext", "subjectAltName=IP:127.0.0.1",
+         "-addext", "extendedKeyUsage=serverAuth,clientAuth"],
+        check=True, capture_output=True,
+    )  # fmt: skip
+    return certificate, key
+
+
+def start_error(endpoint: str) -> str:
+    """Why one attempt to connect to an etcd fails, or "" if it succeeds."""
+    cluster = el.real.EtcdCluster(endpoints=[endpoint])
+    cluster.start_within_s = 0
+    try:
+        with cluster:
+            return ""
+    except el.real.ServerError as error:
+        return str(error)
+
+
+def test_etcd_is_reached_with_tls_and_a_password(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    certificate, key = make_certificate(tmp_path)
+    client, peer = free_ports(2)
+    url = f"https://127.0.0.1:{client}"
+    with Processes() as processes:
+        processes.start(
+            "secure",
+            [discovery.etcd().program, "--name", "secure",
+             "--data-dir", str(processes.folder / "data"),
+             "--listen-client-urls", url, "--advertise-client-urls", url,
+             "--listen-peer-urls", f"http://127.0.0.1:{peer}",
+             "--initial-advertise-peer-urls", f"http://127.0.0.1:{peer}",
+             "--initial-cluster", f"secure=http://127.0.0.1:{peer}",
+             "--cert-file", certificate, "--key-file", key, "--client-cert-auth",
+             "--trusted-ca-file", certificate, "--heartbeat-interval", "20",
+             "--election-timeout", "200", "--bcrypt-cost", "4"],
+        )  # fmt: skip
+        wait_until(lambda: "certificate" in start_error(url), "the certificate is rejected")
+        monkeypatch.setenv("ETCDCTL_CACERT", certificate)
+        monkeypatch.setenv("ETCDCTL_CERT", certificate)
+        monkeypatch.setenv("ETCDCTL_KEY", key)
+        wait_until(lambda: not start_error(url), "the certificate is accepted")
+        with el.real.EtcdCluster(endpoints=[url]) as cluster:
+            gateway = Gateway([url], timeout_s=DEADLINE_S)
+            gateway.call("auth/user/add", {"name": "root", "password": PASSWORD})
+            gateway.call("auth/user/grant", {"user": "root", "role": "root"})
+            gateway.call("auth/enable", {})
+            with pytest.raises(GatewayError, match=r"denied|user name is empty"):
+                flawed.keys_left(gateway, "/")
+            monkeypatch.setenv("ETCDCTL_USER", f"root:{PASSWORD}")
+            assert cluster.wait_leader().node == 1
+            with pytest.raises(el.real.ServerError, match="not started here"):
+                cluster.crash("leader")
+            with el.real.Contest(cluster, contenders=2) as contest:
+                first = contest.crash(contest.wait_leader(DEADLINE_S))
+                contest.wait_leader(DEADLINE_S, other_than=first)
+            wait_until(lambda: not flawed.keys_left(gateway, contest.path), "its keys are gone")
+            gateway._token = "expired.token"
+            assert flawed.keys_left(gateway, contest.path) == []  # it gets a new token
+        for trace in (cluster.trace, contest.trace):
+            path = tmp_path / "trace.jsonl"
+            trace.save(path)
+            text = path.read_text()
+            assert "etcd 3." in text
+            for secret in (PASSWORD, "own.key", "own.pem", f":{client}"):
+                assert secret not in text
+        assert rows(cluster.trace, role="leader")
+
+
+SETTINGS = """\
+tickTime=2000
+dataDir={folder}
+secureClientPort={port}
+secureClientPortAddress=127.0.0.1
+serverCnxnFactory=org.apache.zookeeper.server.NettyServerCnxnFactory
+ssl.keyStore.location={both}
+ssl.keyStore.type=PEM
+ssl.trustStore.location={certificate}
+ssl.trustStore.type=PEM
+admin.enableServer=false
+4lw.commands.whitelist=srvr
+forceSync=no
+"""
+
+
+def test_zookeeper_is_reached_with_tls_and_a_password(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    certificate, key = make_certificate(tmp_path)
+    (port,) = free_ports(1)
+    server = discovery.zookeeper()
+    with Processes() as processes:
+        both = processes.folder / "both.pem"
+        both.write_text(Path(key).read_text() + Path(certificate).read_text())
+        settings = processes.folder / "zoo.cfg"
+        settings.write_text(
+            SETTINGS.format(
+                folder=processes.folder / "data", port=port, both=both, certificate=certificate
+            )
+        )
+        processes.start(
+            "secure",
+            [server.java, "-Xmx128m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-cp",
+             server.classpath, "org.apache.zookeeper.server.ZooKeeperServerMain", str(settings)],
+        )  # fmt: skip
+        monkeypatch.setenv("ZK_CACERT", certificate)
+        monkeypatch.setenv("ZK_CERT", certificate)
+        monkeypatch.setenv("ZK_KEY", key)
+        monkeypatch.setenv("ZK_AUTH", f"digest:lab:{PASSWORD}")
+        ensemble = el.real.ZooKeeperEnsemble(endpoints=[f"tls://127.0.0.1:{port}"])
+        wait_until(lambda: ensemble.is_ready(1), "the server has started")
+        with ensemble:
+            assert ensemble.wait_leader().node == 1
+            with el.real.Contest(ensemble, contenders=2, ttl_s=40) as contest:
+                first = contest.resign(contest.wait_leader(DEADLINE_S))
+                contest.wait_leader(DEADLINE_S, other_than=first)
+        for trace in (ensemble.trace, contest.trace):
+            path = tmp_path / "trace.jsonl"
+            trace.save(path)
+            text = path.read_text()
+            assert "ZooKeeper 3." in text
+            for secret in (PASSWORD, "own.key", "own.pem", f":{port}"):
+                assert secret not in text
+
+
+def test_an_observer_sees_a_crash_and_the_next_leader() -> None:
+    def both_report_the_same_leader() -> bool:
+        logged, polled = own.leader, observer.leader
+        return bool(
+            logged and polled and (logged.node, logged.epoch) == (polled.node, polled.epoch)
+        )
+
+    with (
+        el.real.EtcdCluster(heartbeat_ms=50, election_ms=500, partitions=False) as own,
+        el.real.EtcdCluster(endpoints=own.endpoints) as observer,
+    ):
+        wait_until(both_report_the_same_leader, "the observer sees the leader")
+        crashed = own.crash(own.wait_leader().node)
+        wait_until(both_report_the_same_leader, "the observer sees the next leader")
+        wait_until(lambda: rows(observer.trace, role="down", node=crashed), "it sees the crash")
+    assert observer.system["server"] == own.system["server"]
