@@ -74,7 +74,7 @@ def test_a_killed_paused_or_isolated_leader_is_replaced(pre_vote: bool, tmp_path
     assert isinstance(again, el.real.ObservedTrace)
     assert again.to_frame().equals(trace.to_frame())
     path.write_text(path.read_text().replace('"leader"', '"follower"', 1))
-    with pytest.raises(el.TraceError, match="checksum"):
+    with pytest.raises(el.types.TraceError, match="checksum"):
         el.real.ObservedTrace.load(path)
     with pytest.raises(ValueError, match="cannot be replayed"):
         trace.replay()
@@ -153,8 +153,9 @@ def test_members_exit_when_their_supervisor_is_killed() -> None:
 
 
 def test_calibrate_measures_every_kill() -> None:
-    arguments = ["calibrate", "etcd", "--heartbeat", "50ms", "--election", "500ms", "--kills", "2"]
-    result = CliRunner().invoke(app, [*arguments, "--trials", "50", "--json", "--quiet"])
+    arguments = ["etcd", "--heartbeat", "50ms", "--election", "500ms", "--kills", "2"]
+    arguments += ["--trials", "50", "--json", "--quiet"]
+    result = CliRunner().invoke(app, ["study", "calibrate", *arguments])
     assert result.exit_code == 0, result.output
     found = json.loads(result.output)
     assert found["real"]["runs"] == 2

@@ -71,7 +71,7 @@ def test_invalid_settings_are_refused() -> None:
         el.real.Contest(endpoints=["127.0.0.1:1"], recipe="etcd", ttl_s=1.5)
     with pytest.raises(el.real.ServerError, match="election timeout is not known"):
         _ = el.real.EtcdCluster(endpoints=["127.0.0.1:2379"]).min_ttl_s
-    result = CliRunner().invoke(app, ["calibrate", "consul"])
+    result = CliRunner().invoke(app, ["study", "calibrate", "consul"])
     assert result.exit_code == 2
     assert "consul" in result.output
 
