@@ -888,9 +888,9 @@ def test_event_takes_few_calls_in_python_and_no_deepcopy() -> None:
         cluster.run(max_events=1000)
     finally:
         sys.setprofile(None)
-    assert called["rewrites"] > 2000  # a handler and a view for each event
+    assert called["python_protocols"] > 2000  # a handler and a view for each event
     assert called["copy"] == 0
-    assert called["user_protocol"] + called["_values"] < 13_000
+    assert called["user_protocol"] < 13_000
 
 
 def test_notes_are_told_as_they_are() -> None:

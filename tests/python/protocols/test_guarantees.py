@@ -11,7 +11,11 @@ import electionlab as el
 from electionlab.studies.soak_testing.configurations import SUBJECTS
 from tests.support import ROOT
 
-PAGES = sorted((ROOT / "docs" / "protocols").glob("*.md"))
+PAGES = sorted(
+    page
+    for page in (ROOT / "docs" / "protocols").glob("*.md")
+    if page.stem not in ("compare", "coordination", "matrix", "rings")  # overviews of several
+)
 
 
 def _listed() -> dict[str, list[tuple[str, str]]]:
