@@ -58,13 +58,13 @@ def pids_of(cluster: el.real.RealCluster) -> list[int]:
     return process_tree(cluster.processes._supervisor.pid)
 
 
-def assert_one_leader_per_epoch(trace: el.real.ObservedTrace) -> None:
+def assert_one_leader_per_epoch(trace: el.types.ObservedTrace) -> None:
     leaders = {(row["epoch"], row["node"]) for row in rows(trace, kind="leader")}
     assert leaders
     assert len(leaders) == len(dict(leaders)), leaders
 
 
-def assert_matches_schema(trace: el.real.ObservedTrace, path: Path) -> None:
+def assert_matches_schema(trace: el.types.ObservedTrace, path: Path) -> None:
     """Saves a trace, validates every line of the file, and loads it again."""
     trace.save(path)
     lines = [json.loads(line) for line in path.read_text(encoding="utf-8").splitlines()]

@@ -71,11 +71,11 @@ def test_a_killed_paused_or_isolated_leader_is_replaced(pre_vote: bool, tmp_path
     path = tmp_path / "real.jsonl"
     assert_matches_schema(trace, path)
     again = el.Trace.load(path)
-    assert isinstance(again, el.real.ObservedTrace)
+    assert isinstance(again, el.types.ObservedTrace)
     assert again.to_frame().equals(trace.to_frame())
     path.write_text(path.read_text().replace('"leader"', '"follower"', 1))
     with pytest.raises(el.types.TraceError, match="checksum"):
-        el.real.ObservedTrace.load(path)
+        el.types.ObservedTrace.load(path)
     with pytest.raises(ValueError, match="cannot be replayed"):
         trace.replay()
 

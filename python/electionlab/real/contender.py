@@ -14,14 +14,6 @@ import sys
 import time
 from typing import Any
 
-if __name__ == "__main__":
-    # Skip the package's __init__, because the contender needs none of its slow imports.
-    _HERE = Path(__file__).resolve().parent
-    for _name, _folder in (("electionlab", _HERE.parent), ("electionlab.real", _HERE)):
-        _package = types.ModuleType(_name)
-        _package.__path__ = [str(_folder)]
-        sys.modules[_name] = _package
-
 
 def log(kind: str, *, at_ns: int | None = None, **fields: Any) -> None:
     """Prints an event that happened at ``at_ns``, which is now by default."""
