@@ -27,7 +27,7 @@ PLACES = (
 )
 # Words that leave the page, that lie on other words, or that are too small to read.
 FAULTS = """() => {
-    const seen = [...document.querySelectorAll(".el-sight :is(button, p, h2, text, .el-clock)")].filter(
+    const seen = [...document.querySelectorAll(".el-scene :is(button, p, h2, text, .el-clock)")].filter(
         (x) => x.textContent.trim() && x.getClientRects().length && getComputedStyle(x).visibility !== "hidden" &&
             !x.closest("[opacity='0'], .el-message"));
     const faults = [], boxes = seen.map((x) => x.getBoundingClientRect());
@@ -183,7 +183,7 @@ def test_every_sentence_of_every_story_fits(browser: Any, stories: Path, place: 
             page.click("text=A+")
         faults, told = [], 0
         for chapter, tell in enumerate(el.classroom.stories.STORIES.values(), 1):
-            title = page.inner_text(".el-sight h2")
+            title = page.inner_text(".el-scene h2")
             for number in range(1, 12):
                 told += 1
                 faults += [f"{title} {number}: {fault}" for fault in page.evaluate(FAULTS)]
@@ -197,7 +197,7 @@ def test_every_sentence_of_every_story_fits(browser: Any, stories: Path, place: 
                 assert page.inner_text(".el-main").startswith("Next: ")
                 page.click(".el-main")
                 page.wait_for_function(
-                    "old => document.querySelector('.el-sight h2').textContent !== old", arg=title
+                    "old => document.querySelector('.el-scene h2').textContent !== old", arg=title
                 )
         assert page.inner_text(".el-main") == "Start again"
         assert told > 60

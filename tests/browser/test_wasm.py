@@ -82,7 +82,7 @@ def cases() -> dict[str, tuple[str, list[Any], list[Any]]]:
         converse(
             f"{about['name']}, session", el.protocols.make_protocol(about["name"], 4), REQUESTS
         )
-    converse("film", el.Raft(3), [{"do": "settle"}, {"do": "film", "event": 2}])
+    converse("animation", el.Raft(3), [{"do": "settle"}, {"do": "animation", "event": 2}])
     converse("large Raft", el.Raft(70), [])
     # Hashes include numbers as text, and the module formats those with code of its own. An error
     # message shows that text.

@@ -172,8 +172,8 @@ Session::Session(std::shared_ptr<Cluster> first, const Value& options, Host host
     : host_(std::move(host)), by_hand_(options["by_hand"] == Value(true)), about_(about(*first)) {
     branches_.push_back({"branch 1", std::move(first)});
     about_.emplace_back("by_hand", by_hand_);
-    if (const auto* look = options["look"].get_if<Dict>()) {
-        about_.insert(about_.end(), look->begin(), look->end());
+    if (const auto* appearance = options["appearance"].get_if<Dict>()) {
+        about_.insert(about_.end(), appearance->begin(), appearance->end());
     }
     if (const auto* marks = options["bookmarks"].get_if<List>()) {
         for (const Value& mark : *marks) {
@@ -186,7 +186,7 @@ Session::Session(std::shared_ptr<Cluster> first, const Value& options, Host host
 Value Session::answer(const Value& request) {
     using S = Session;
     static constexpr std::pair<const char*, Dict (S::*)(const Value&)> handlers[] = {
-        {"hello", &S::hello},     {"state", &S::state},   {"film", &S::animation},
+        {"hello", &S::hello},     {"state", &S::state},   {"animation", &S::animation},
         {"step", &S::step},       {"seek", &S::seek},     {"advance", &S::advance},
         {"run_to", &S::run_to},   {"settle", &S::settle}, {"act", &S::act},
         {"undo", &S::undo},       {"fork", &S::fork},     {"switch", &S::switch_to},

@@ -60,7 +60,7 @@ class Session {
     /// `cluster` becomes the first branch, and must record its history. The keys of `options` are:
     /// - `by_hand`: if true, no event happens automatically after the recorded run.
     /// - `bookmarks`: a list of {event, label}.
-    /// - `look`: entries that are passed on to the page in `about`.
+    /// - `appearance`: entries that are passed on to the page in `about`.
     Session(std::shared_ptr<Cluster> cluster, const Value& options, Host host = {});
 
     /// Carries out the request that the key `do` names. If it is invalid, the reply has the key

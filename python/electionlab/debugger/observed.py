@@ -11,7 +11,7 @@ import json
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
-from electionlab.debugger.page import SavedRun, look_of
+from electionlab.debugger.page import SavedRun, appearance_of
 from electionlab.debugger.session import Positions, checked_bookmarks, checked_positions
 from electionlab.traces.observed import ObservedTrace
 
@@ -39,7 +39,7 @@ def saved_run(
         "actors": trace.actors, "seed": None, "quorum": trace.nodes // 2 + 1, "timers": [],
         "kinds": ["member"] * trace.nodes + trace.recipe["observed"]["services"], "commands": [],
         "chunk": 256, "by_hand": False, "positions": checked_positions(positions, trace.actors),
-        **look_of(trace.message_kinds),
+        **appearance_of(trace.message_kinds),
     }  # fmt: skip
     marks = [{"branch": 0, **mark} for mark in checked_bookmarks(bookmarks, len(events))]
     head = {"about": about, "events": len(events), "key": 1, "timeline": _timeline(rows)}

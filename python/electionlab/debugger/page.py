@@ -82,12 +82,12 @@ def name_of(trace: Trace) -> str:
     return f"{name[:1].upper()}{name[1:]}, {trace.nodes} nodes, seed {trace.seed}"
 
 
-def look_of(messages: Sequence[str]) -> dict[str, Any]:
+def appearance_of(messages: Sequence[str]) -> dict[str, Any]:
     """The colours of roles, terms and message kinds, which are the same as in the plots."""
     return {
         "messages": [
-            {"name": name, "colour": look.colour, "routine": look.marker in ("o", "d")}
-            for name, look in zip(messages, kind_styles(messages), strict=True)
+            {"name": name, "colour": kind.colour, "routine": kind.marker in ("o", "d")}
+            for name, kind in zip(messages, kind_styles(messages), strict=True)
         ],
         "roles": {name: {"colour": s.colour, "text": s.text} for name, s in ROLES.items()},
         "terms": list(TERMS),
@@ -100,17 +100,17 @@ def page_of(title: str, runs: Sequence[SavedRun], view: View = "simple") -> str:
     blocks = "".join(map(_run_block, runs)) + (_engine_blocks() if live else "")
     # The browser runs only this script and this style, whatever the data contain.
     # 'wasm-unsafe-eval' lets that script compile WebAssembly. It does not allow eval().
-    code, look = script() + "\nstartPage(document);\n", style()
+    code, css = script() + "\nstartPage(document);\n", style()
     scripts = f"'{_digest(code)}'" + (" 'wasm-unsafe-eval'" if live else "")
     policy = (
-        f"default-src 'none'; script-src {scripts}; style-src '{_digest(look)}'; "
+        f"default-src 'none'; script-src {scripts}; style-src '{_digest(css)}'; "
         "img-src data:; base-uri 'none'; form-action 'none'"
     )
     return (
         '<!doctype html>\n<html lang="en">\n<head>\n<meta charset="utf-8">\n'
         f'<meta http-equiv="Content-Security-Policy" content="{policy}">\n'
         '<meta name="viewport" content="width=device-width, initial-scale=1">\n'
-        f"<title>{html.escape(title)}</title>\n<style>{look}</style>\n</head>\n"
+        f"<title>{html.escape(title)}</title>\n<style>{css}</style>\n</head>\n"
         f'<body class="el-page">\n<div id="debugger" data-view="{checked_view(view)}"></div>\n'
         f"<noscript>This page needs JavaScript.</noscript>\n{blocks}"
         f'<script type="module">{code}</script>\n</body>\n</html>\n'
@@ -124,12 +124,12 @@ def _run_block(run: SavedRun) -> str:
 
 
 def _engine_blocks() -> str:
-    looks = {  # for trace files that the reader opens
-        protocol["name"]: look_of([message["name"] for message in protocol["messages"]])
+    appearances = {  # for trace files that the reader opens
+        protocol["name"]: appearance_of([message["name"] for message in protocol["messages"]])
         for protocol in (*_core.catalog(), *_core.catalog_with_workload())
     }
     engine = _block({"id": "engine"}, ENGINE.read_bytes())
-    return engine + _block({"id": "looks"}, _packed(json.dumps(looks)))
+    return engine + _block({"id": "appearances"}, _packed(json.dumps(appearances)))
 
 
 def _packed(text: str) -> bytes:

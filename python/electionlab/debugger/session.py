@@ -14,7 +14,7 @@ from typing import Any
 from electionlab import _core
 from electionlab._util.validation import whole_number
 from electionlab.cluster.cluster import Cluster
-from electionlab.debugger.page import SavedRun, look_of, name_of, page_of
+from electionlab.debugger.page import SavedRun, appearance_of, name_of, page_of
 from electionlab.traces.trace import Trace
 
 #: The actions that a page may request.
@@ -52,7 +52,7 @@ class Session:
         options = {
             "by_hand": by_hand,
             "bookmarks": checked_bookmarks(bookmarks, cluster.last_event),
-            "look": look_of(cluster.trace.message_kinds) | {"positions": places},
+            "appearance": appearance_of(cluster.trace.message_kinds) | {"positions": places},
         }
         self._core = _core.make_session(cluster, options)
 

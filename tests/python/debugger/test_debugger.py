@@ -168,26 +168,26 @@ def test_time_passes_over_what_is_recorded_first_and_then_goes_on() -> None:
 
 def test_what_the_page_foresees_comes_true_and_changes_nothing() -> None:
     s = session()
-    film = ask(s, "film", event=0)
+    animation = ask(s, "animation", event=0)
     assert s.cluster.events == 0
-    assert film["ahead"]
-    assert film["states"][0] == ask(s, "state")["snapshot"]
-    state, states = film["states"][0], [film["states"][0]]
-    for change in film["states"][1:]:
+    assert animation["ahead"]
+    assert animation["states"][0] == ask(s, "state")["snapshot"]
+    state, states = animation["states"][0], [animation["states"][0]]
+    for change in animation["states"][1:]:
         state = patched(state, change)
         states.append(state)
     s.cluster.run(max_events=len(states) - 1)
     assert ask(s, "state")["snapshot"] == states[-1]
-    rows = film["rows"]
+    rows = animation["rows"]
     assert [row["line"] for row in rows] == list(s.cluster.trace.lines())[: len(rows)]
-    more = ask(s, "film", event=states[-1]["event"])
+    more = ask(s, "animation", event=states[-1]["event"])
     assert more["states"][0] == states[-1]
 
 
 def test_a_click_counts_at_the_moment_that_is_shown() -> None:
     s = session()
-    film = ask(s, "film", event=0)
-    begins = next(row for row in film["rows"] if row["kind"] == "leader")
+    animation = ask(s, "animation", event=0)
+    begins = next(row for row in animation["rows"] if row["kind"] == "leader")
     shown, leader, at = begins["step"], begins["node"], begins["time_ns"] / 1e6 + 0.125
     crash = {"action": "crash", "node": leader}
     reply = ask(s, "act", event=shown, at_ms=at, actions=[crash])
@@ -206,29 +206,29 @@ def test_what_was_done_can_be_taken_back(recorded: bool) -> None:
     s = session()
     if recorded:
         s.cluster.run(max_events=40)
-    future = ask(s, "film", event=8)
+    future = ask(s, "animation", event=8)
     ask(s, "act", event=8, at_ms=0, actions=[{"action": "crash", "node": 2}])
-    assert ask(s, "film", event=8)["rows"] != future["rows"]
+    assert ask(s, "animation", event=8)["rows"] != future["rows"]
     reply = ask(s, "undo", event=8)
     assert reply["snapshot"]["nodes"]["2"]["role"] == "follower"
-    again = ask(s, "film", event=8)
+    again = ask(s, "animation", event=8)
     assert (again["states"], again["rows"]) == (future["states"], future["rows"])
 
 
 def test_a_second_undo_does_not_bring_back_the_first_crash() -> None:
     s = session()
-    future = ask(s, "film", event=8)
+    future = ask(s, "animation", event=8)
     for node in (2, 3):
         ask(s, "act", event=8, at_ms=0, actions=[{"action": "crash", "node": node}])
         ask(s, "undo", event=8)
-        assert ask(s, "film", event=8) == future
+        assert ask(s, "animation", event=8) == future
 
 
 def test_observers_see_each_new_event_once_and_cannot_reenter() -> None:
     s = session()
     seen = []
     s.cluster.observe(lambda event: seen.append((event.step, "error" in s.answer({"do": "fork"}))))
-    ask(s, "film", event=0)
+    ask(s, "animation", event=0)
     ask(s, "run_to", what="leader")
     ask(s, "act", actions=[{"action": "crash", "node": 1}])
     assert seen == [(step, True) for step in range(1, s.cluster.events + 1)]

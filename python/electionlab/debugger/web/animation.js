@@ -1,22 +1,24 @@
-// A run as a film: what is seen at any moment, and how fast time passes.
+// Turns a run into an animation, which decides what is drawn at each moment and how fast time
+// passes.
 //
-// Every picture is a function of the moment, so going back is exact. The film's own time is
-// in seconds. Silence passes quickly and an election slowly, and every sentence can be read.
+// Every frame is a function of the simulated time, so going back is exact. The animation has its
+// own clock, in seconds. It runs fast through silence and slowly through an election, and it leaves
+// enough time to read every sentence.
 
-// Seconds of film for a simulated millisecond, when a message takes USUAL_FLIGHT ms.
+// Seconds of animation per simulated millisecond, if a message takes TYPICAL_FLIGHT_MS to arrive.
 const PACE = { silence: 0.0135, routine: 0.045, election: 0.25 };
-const USUAL_FLIGHT = 7.5;
-const LONGEST_WAIT = 15; // seconds of film between two sentences of a recorded run
+const TYPICAL_FLIGHT_MS = 7.5;
+const MAX_WAIT = 15; // the most seconds between two sentences of a recorded run
 const readingTime = (text) => Math.max(2.5, 0.8 + text.split(/\s+/).length / 3.6);
-// Timers that only repeat something: nobody waits for them to run out.
-const REPEATS = new Set(["heartbeat", "retry", "ask", "beat", "ping", "tick", "alive", "period",
+// Periodic timers. They are not timeouts, so the ring shows no countdown for them.
+const PERIODIC = new Set(["heartbeat", "retry", "ask", "beat", "ping", "tick", "alive", "period",
     "keep_alive", "notification", "look", "observe", "transfer", "round"]);
 
-class Film {
+class RunAnimation {
     constructor(about, bookmarks, freeFrom) {
         this.about = about;
-        this.bookmarks = bookmarks; // a teacher's sentences, by event
-        this.freeFrom = freeFrom; // from this event on, the page finds its own
+        this.bookmarks = bookmarks; // a teacher's sentences, each attached to an event
+        this.freeFrom = freeFrom; // the page generates its own sentences after this event
         this.states = [];
         this.rows = [];
         this.complete = false;
@@ -29,7 +31,7 @@ class Film {
         return this.states[0].now;
     }
 
-    // The states after events that follow each other, the first whole and the others as changes.
+    // Appends the states after consecutive events. The first is complete, and the others are diffs.
     add({ states, rows, complete, ahead }) {
         let state = this.states.pop() || null;
         states.forEach((given, i) => {
@@ -38,11 +40,11 @@ class Film {
         });
         this.rows.push(...rows);
         this.complete = complete;
-        this.ahead = ahead; // it will go on like this unless somebody interferes
-        this.work();
+        this.ahead = ahead; // true if these events are a preview, which an action would change
+        this.analyse();
     }
 
-    // Forgets what came after an event: something else was done.
+    // Discards everything after an event, because the user has changed the run there.
     cutAfter(event) {
         while (this.states.length > 1 && this.last > event) this.states.pop();
         this.rows = this.rows.filter((row) => row.step <= event);
@@ -51,9 +53,9 @@ class Film {
         this.complete = false;
     }
 
-    // --- what is worked out once for each stretch that arrives -----------------------------------
+    // --- data that is recomputed whenever new events arrive --------------------------------------
 
-    work() {
+    analyse() {
         const { actors } = this.about, lists = () => Array.from({ length: actors + 1 }, () => []);
         this.roles = lists();
         this.heard = lists();
@@ -61,7 +63,7 @@ class Film {
         this.lost = [];
         this.cuts = [];
         this.reads = [];
-        this.waits = new Map(); // by timer: the longest that anybody waited
+        this.waits = new Map(); // the longest duration of each timer on any node
         const due = new Map(), flights = [];
         let before = null;
         for (const state of this.states) {
@@ -73,7 +75,7 @@ class Film {
                 if (node === before?.nodes[n]) continue;
                 if (node.role !== before?.nodes[n].role) this.roles[n].push({ at: state.now,
                     role: node.role });
-                this.hearReads(n, readsOf(node), readsOf(before?.nodes[n]), state.now);
+                this.recordReads(n, readsOf(node), readsOf(before?.nodes[n]), state.now);
                 for (const [timer, at] of Object.entries(node.timers)) {
                     const key = `${n} ${timer}`;
                     if (due.get(key) === at || at - state.now > FAR_MS) continue;
@@ -85,7 +87,7 @@ class Film {
         }
         for (const row of this.rows) {
             row.fields ??= {};
-            const at = row.time_ns / 1e6, says = row.message_kind ? saying(row) : "";
+            const at = row.time_ns / 1e6, says = row.message_kind ? categoryOf(row) : "";
             const flight = row.other_ns / 1e6 - at;
             if (row.kind === "send" && flight > 0 && flight < FAR_MS && flights.length < 400) {
                 flights.push(flight);
@@ -100,12 +102,12 @@ class Film {
             }
         }
         flights.sort((a, b) => a - b);
-        this.flight = flights.length ? flights[flights.length >> 1] : USUAL_FLIGHT;
+        this.flight = flights.length ? flights[flights.length >> 1] : TYPICAL_FLIGHT_MS;
         this.sentences = sentencesOf(this);
-        this.warp();
+        this.computePace();
     }
 
-    hearReads(node, now, then, at) {
+    recordReads(node, now, then, at) {
         if (!now || !then) return;
         if (now.waiting > then.waiting) this.reads.push({ at, node, says: "ask" });
         if (now.answered > then.answered) this.reads.push({ at, node, says: "yes" });
@@ -126,7 +128,7 @@ class Film {
         const role = node.role === "down" && `start${n}` in state.pending ? "absent" : node.role;
         let left = 0, soonest = Infinity;
         for (const [timer, due] of Object.entries(node.timers)) {
-            if (REPEATS.has(timer.split(" ")[0]) || due - t > FAR_MS || due >= soonest) continue;
+            if (PERIODIC.has(timer.split(" ")[0]) || due - t > FAR_MS || due >= soonest) continue;
             soonest = due;
             left = clip((due - t) / this.waits.get(timer), 0, 1);
         }
@@ -141,34 +143,34 @@ class Film {
             no = new Set(refused.map((x) => x.from)).size;
         } else if (seated && role === "leader" && this.heard[n].some((x) => x.says === "ack" &&
             x.at <= t)) {
-            // Who still answers: since the heartbeat before the last one.
+            // Count the voters that have answered during the last three heartbeats.
             const beats = [...new Set(this.beats[n].filter((at) => at <= t))];
             const from = beats[beats.length - 3] ?? -Infinity;
             const behind = this.heard[n].filter((x) => x.at > from && x.at <= t && x.says !== "no");
             yes = voters.filter((k) => k === n || behind.some((x) => x.from === k)).length;
         }
         return { role, since, left, yes, no, seated: yes > 0, node, for: node.votes?.for ?? n,
-            voters: voters.length, standing: standingOf(n, state) };
+            voters: voters.length, membership: membershipOf(n, state) };
     }
 
-    // Messages as {key, from, to, says, share of the way, faded}.
+    // Returns the visible messages. `share` is the fraction of its path that a message has covered.
     messagesAt(t, s) {
         const found = [];
         for (const [key, p] of Object.entries(this.stateAt(t).pending)) {
             if (p.kind !== "message" || p.at === null) continue;
             const share = p.at > p.sent ? clip((t - p.sent) / (p.at - p.sent), 0, 1) : 1;
-            // A list or a number that travels is written on its message.
+            // A message that carries a list of visited nodes or an id is labelled with it.
             const carries = p.fields?.visited?.join(" ") ?? (Number.isInteger(p.fields?.id)
                 ? String(p.fields.id) : "");
-            found.push({ key, from: p.peer, to: p.node, says: saying(p), share, faded: 0,
+            found.push({ key, from: p.peer, to: p.node, says: categoryOf(p), share, faded: 0,
                 carries });
         }
         for (const { key, from, to, says, sent, at } of this.lost) {
-            // One that is lost as it leaves is seen for a moment, and fades before
-            // it is half there.
+            // A message that is dropped when it is sent appears briefly, and fades before it is
+            // halfway.
             const end = at > sent ? at : at + 0.8 * this.flight;
             if (t < at || t - end > 100 * this.flight) continue;
-            const late = clip((s - this.film(end)) / 0.5, 0, 1);
+            const late = clip((s - this.secondsAt(end)) / 0.5, 0, 1);
             if (late < 1) found.push({ key, from, to, says, faded: late, share: at > sent ? 1
                 : (0.42 * Math.min(t - at, end - at)) / (end - at) });
         }
@@ -176,10 +178,10 @@ class Film {
     }
 
     // The sides of a partitioned network, and how far they have drifted apart, 0 to 1.
-    partedAt(t, s) {
+    partitionAt(t, s) {
         const i = bisect(this.cuts.length, (k) => this.cuts[k].at > t) - 1;
         const now = this.cuts[i], before = this.cuts[i - 1];
-        const passed = now ? ease((s - this.film(now.at)) / 0.8) : 0;
+        const passed = now ? ease((s - this.secondsAt(now.at)) / 0.8) : 0;
         if (now?.sides) return { sides: now.sides, gap: before?.sides ? 1 : passed };
         return before?.sides && passed < 1 ? { sides: before.sides, gap: 1 - passed } : null;
     }
@@ -188,24 +190,24 @@ class Film {
 
     get to() {
         const { now } = this.states.at(-1), last = this.sentences?.at(-1);
-        // When a run has ended, the film continues until its last sentence has been shown.
+        // When a run has ended, the animation continues until its last sentence has been shown.
         return this.complete && last ? Math.max(now, last.at + this.flight) : now;
     }
 
-    // Nothing is being decided: one node leads, and all that are alive follow it.
+    // True if no election is in progress: one node leads, and all live voters follow it.
     settled(state) {
         const live = Object.values(state.nodes).slice(0, this.about.members)
-            .filter((x, i) => x.role !== "down" && standingOf(i + 1, state) === "voter");
+            .filter((x, i) => x.role !== "down" && membershipOf(i + 1, state) === "voter");
         const leads = live.filter((x) => x.role === "leader").length;
         const starting = Object.values(state.pending)
             .some((p) => p.kind === "start" && p.at <= state.now);
         return leads === 1 && !starting && live.every((x) => x.leader === live[0].leader);
     }
 
-    warp() {
+    computePace() {
         const span = Math.max(this.to - this.from, this.flight);
         const grid = Math.max(this.flight / 30, span / 1e5), count = Math.ceil(span / grid);
-        const scale = (grid * USUAL_FLIGHT) / this.flight;
+        const scale = (grid * TYPICAL_FLIGHT_MS) / this.flight;
         const weight = new Float64Array(count).fill(PACE.silence * scale);
         const slot = (t) => clip(Math.round((t - this.from) / grid), 0, count);
         const calm = this.states.map((state) => this.settled(state));
@@ -213,7 +215,7 @@ class Film {
             if (row.kind !== "deliver" && row.kind !== "drop") continue;
             const at = row.time_ns / 1e6, sent = row.other_ns === undefined ? at
                 : row.other_ns / 1e6;
-            const says = saying(row), routine = says === "beat" || says === "ack" ||
+            const says = categoryOf(row), routine = says === "beat" || says === "ack" ||
                 calm[row.step - this.states[0].event];
             const pace = (routine ? PACE.routine : PACE.election) * scale;
             for (let i = slot(sent); i < slot(at); i++) if (weight[i] < pace) weight[i] = pace;
@@ -223,12 +225,12 @@ class Film {
                 until = slot(next ? next.at : this.to);
             let sum = 0;
             for (let k = from; k < until; k++) sum += weight[k];
-            const least = readingTime(text), most = next || this.complete ? LONGEST_WAIT : Infinity;
+            const least = readingTime(text), most = next || this.complete ? MAX_WAIT : Infinity;
             const stretch = sum < least ? least / sum : sum > most ? most / sum : 1;
             if (stretch !== 1) for (let k = from; k < until; k++) weight[k] *= stretch;
         });
-        // The pace changes by a factor of e in a third of a second at most, and only
-        // towards slower.
+        // Smooth the pace by slowing down the neighbours of slow parts. It then changes by at most
+        // a factor of e in a third of a second.
         const soften = (i, beside) => {
             weight[i] = Math.max(weight[i], weight[beside] * Math.exp(-3 * weight[beside]));
         };
@@ -243,21 +245,21 @@ class Film {
         return this.seconds[this.seconds.length - 1];
     }
 
-    film(t) {
+    secondsAt(t) {
         const count = this.seconds.length - 1, x = clip((t - this.from) / this.grid, 0, count);
         const i = Math.min(Math.floor(x), count - 1);
         return this.seconds[i] + (this.seconds[i + 1] - this.seconds[i]) * (x - i);
     }
 
-    moment(s) {
+    timeAt(s) {
         const i = clip(bisect(this.seconds.length, (k) => this.seconds[k] > s) - 1, 0,
             this.seconds.length - 2);
         const part = (s - this.seconds[i]) / (this.seconds[i + 1] - this.seconds[i]);
         return Math.min(this.from + this.grid * (i + clip(part, 0, 1)), this.to);
     }
 
-    // Who led and when, for the time line.
-    reigns() {
+    // Returns the periods in which each node was leader, for the timeline.
+    tenures() {
         const found = [];
         for (let n = 1; n <= this.about.members; n++) {
             this.roles[n].forEach(({ at, role }, i) => {

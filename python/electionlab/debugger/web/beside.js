@@ -1,7 +1,7 @@
 // Another branch beside the one that is shown: its ring, what differs, and both logs since they
 // diverged.
 
-class Beside extends Pane {
+class BranchComparison extends Pane {
     constructor(page) {
         super(page);
         this.other = null;

@@ -1,8 +1,9 @@
 // Replicated logs as rows of coloured cells, with the controls that add to them. Both views use it.
 
 const NEWEST_CELLS = 8, MAX_CELLS = 40;
-// The command that gives a node each standing.
-const STANDINGS = { voter: "AddVoter", learner: "AddLearner", "not a member": "RemoveMember" };
+// The command that gives a node each kind of membership.
+const MEMBERSHIP_COMMANDS =
+    { voter: "AddVoter", learner: "AddLearner", "not a member": "RemoveMember" };
 
 // A node's latest configuration, or undefined if the protocol's members are fixed.
 const configurationOf = ({ disk }) => (disk.election ?? disk).configurations?.at?.(-1)?.members;
@@ -21,7 +22,7 @@ const votersOf = (configuration, { members }) => (configuration
     ? [...new Set([...configuration.old_voters, ...configuration.voters])]
     : Array.from({ length: members }, (_, i) => i + 1));
 
-function standingOf(n, snapshot) {
+function membershipOf(n, snapshot) {
     const configuration = snapshot.nodes[n].log && newestConfiguration(snapshot);
     if (!configuration || votersOf(configuration, {}).includes(n)) return "voter";
     return configuration.learners.includes(n) ? "learner" : "not a member";
@@ -36,13 +37,14 @@ function quorumOf(configuration, { quorum, members }) {
 
 const isConfiguration = (entry) => entry.label.startsWith("{");
 
-// The newest indexes and those at which a log changes its look. A gap that begins at i is -i.
+// Returns the log indexes to draw: the newest ones, and those at which the style of a cell changes.
+// A gap that begins at index i is returned as -i.
 function shownIndexes(logs) {
     const last = Math.max(...logs.map((log) => log.length)), kept = [];
-    const look = (i) => String(logs.map(({ [i - 1]: e }) =>
+    const style = (i) => String(logs.map(({ [i - 1]: e }) =>
         e && [e.term, e.committed, e.snapshot, isConfiguration(e)]));
     for (let i = last; i > 0 && kept.length < MAX_CELLS; i--) {
-        const isEdge = look(i) !== look(i - 1) || look(i) !== look(i + 1);
+        const isEdge = style(i) !== style(i - 1) || style(i) !== style(i + 1);
         if (i > last - NEWEST_CELLS || isEdge) kept.unshift(i);
     }
     return kept.flatMap((i, k) => {
@@ -74,9 +76,9 @@ class LogCells {
     buildRow(n) {
         const item = { n, name: make("span", { text: `node ${n}` }) };
         item.picker = make("select", { "aria-label": `membership of node ${n}`, onchange: () => {
-            this.command(STANDINGS[item.picker.value], { member: n });
-            item.picker.value = item.standing; // until the leader has made the change
-        } }, ...Object.keys(STANDINGS).map((text) => make("option", { text })));
+            this.command(MEMBERSHIP_COMMANDS[item.picker.value], { member: n });
+            item.picker.value = item.membership; // until the leader has made the change
+        } }, ...Object.keys(MEMBERSHIP_COMMANDS).map((text) => make("option", { text })));
         item.row = make("tr", { "data-log": n },
             make("th", { scope: "row" }, item.name, item.picker));
         return item;
@@ -101,8 +103,8 @@ class LogCells {
         };
         fill(this.head, indexes.map((i) => make("td", { text: i > 0 ? i : "" })));
         this.rows.forEach((item, k) => {
-            const standing = standingOf(item.n, snapshot);
-            if (standing !== item.standing) item.picker.value = item.standing = standing;
+            const membership = membershipOf(item.n, snapshot);
+            if (membership !== item.membership) item.picker.value = item.membership = membership;
             Object.assign(item.picker, { hidden: fixed, disabled: this.propose.disabled });
             item.name.className = `el-log-of-${nodes[k].role}`;
             fill(item.row, indexes.map((i) => this.cell(logs[k][Math.abs(i) - 1], i < 0)));

@@ -1,8 +1,8 @@
 // The debugger's page is one module. Python joins these files in the order in which `page.py` names
 // them, so a file uses what the files before it define. There is no bundler and nothing to install.
 //
-// This file: what every part of the page uses to build elements and to write numbers.
-// All text from a run goes through textContent or through attributes that cannot run anything.
+// This file has the helpers that build elements and format numbers. All text from a run goes
+// through textContent or through attributes that cannot run anything.
 
 const SVG_NS = "http://www.w3.org/2000/svg";
 const FAR_MS = 1e7; // an event that is further away only happens if the user triggers it
@@ -52,7 +52,7 @@ function bisect(size, after) {
     return low;
 }
 
-// The tree after a change, as `difference` in snapshot.cpp writes it.
+// Applies a diff, in the format of `difference` in snapshot.cpp, and returns the new tree.
 function patched(before, change) {
     const after = { ...before, ...(change["="] || {}) };
     for (const key of change["-"] || []) delete after[key];
@@ -71,7 +71,8 @@ function download(name, text, type) {
     setTimeout(() => URL.revokeObjectURL(address), 1000);
 }
 
-// Places of the nodes around 0, 0: as given, or on a ring with the services in its middle.
+// Returns the coordinates of the nodes around (0, 0). Unless `positions` is given, the members lie
+// on a ring and the services in its middle.
 function placesOf({ members, actors, positions }, radius) {
     const places = [null];
     if (positions) {
@@ -87,7 +88,7 @@ function placesOf({ members, actors, positions }, radius) {
         }
         return places;
     }
-    // Four nodes stand in a square, so that no two of them hide a third.
+    // Four nodes are placed in an upright square, so that no two of them hide a third.
     const turn = members === 4 ? 0.5 : 0;
     for (let n = 0; n < members; n++) {
         const angle = (2 * Math.PI * (n + turn)) / members;
@@ -101,9 +102,10 @@ function placesOf({ members, actors, positions }, radius) {
     return places;
 }
 
-// What a message says, by which it is drawn: a heartbeat and its answer ("beat", "ack"), a question
-// ("ask"), a yes, a no, new log entries, or the news who leads ("lead").
-const SAYS = {
+// The category of a message decides its symbol. The categories are a heartbeat and its answer
+// ("beat", "ack"), a request ("ask"), "yes", "no", new log "entries", and a leader's announcement
+// ("lead").
+const CATEGORIES = {
     yes: ["Promise", "Accepted", "AcceptReply", "PrepareOk", "AckEpoch", "DoViewChange", "Reply",
         "WriteReply", "AckProposal",
         "LeaseGrantReply", "RangeReply", "GetReply", "Connected", "Ready"],
@@ -114,21 +116,21 @@ const SAYS = {
     beat: ["Heartbeat", "RoundHeartbeat", "Ping", "Alive", "Commit", "LeaseKeepAlive"],
     ack: ["HeartbeatReply", "RoundHeartbeatReply", "Pong", "Ack", "LeaseKeepAliveReply"],
 };
-const SAYING = new Map(Object.entries(SAYS)
+const CATEGORY_OF_KIND = new Map(Object.entries(CATEGORIES)
     .flatMap(([says, names]) => names.map((name) => [name, says])));
 
 // True if a message says yes, false if it says no, and undefined if it says neither.
 const answerIn = (fields) => ["granted", "accepted", "yes", "ok", "written", "succeeded"]
     .map((name) => fields?.[name]).find((value) => typeof value === "boolean");
 
-function saying({ message_kind: kind, fields, node }) {
+function categoryOf({ message_kind: kind, fields, node }) {
     if (kind === "AppendEntries" && fields?.entries) return fields.entries[0] ? "entries" : "beat";
     if (kind === "AppendReply" && fields?.index >= 0) return fields.success ? "ack" : "no";
     const answer = answerIn(fields);
     if (answer !== undefined) return answer ? "yes" : "no";
     if (kind === "Answer" && fields?.holder !== undefined) return fields.holder === node ? "yes"
         : "no";
-    return SAYING.get(kind) || "ask";
+    return CATEGORY_OF_KIND.get(kind) || "ask";
 }
 
 const family = (about) => about.protocol.replace(/_with_workload$/, "");

@@ -1,4 +1,4 @@
-// A node's state by field, and what may happen next.
+// Shows the fields of a node's state, and the list of pending events.
 
 class Inspector extends Pane {
     constructor(page) {
@@ -109,7 +109,8 @@ class Inspector extends Pane {
         clear(this.fields, head, make("table", { class: "el-fields" }, ...rows));
     }
 
-    // What it is in one line, and what it carries in a few; all of it is in the tooltip.
+    // Renders a pending event. A message gets one line for its kind and a few for its fields, and
+    // the tooltip has the full text.
     entryText(p) {
         if (p.kind !== "message") return make("span",
             { class: "el-what", text: this.page.describe(p) });

@@ -1,4 +1,4 @@
-// The log, and the rows behind it. Only what is visible is drawn, and rows are fetched as needed.
+// The event log. Only the visible rows are drawn, and rows are fetched in chunks as needed.
 
 class Log extends Pane {
     constructor(page) {
@@ -14,7 +14,7 @@ class Log extends Pane {
         return this.page.frame.large ? 28 : 20;
     }
 
-    // Rows from `first` to before `last` that are there; asks for those that are not.
+    // Returns the loaded rows in [first, last), and requests the missing ones.
     rowsIn(first, last) {
         const size = this.about.chunk, found = [];
         const version = String(this.state.version);
@@ -48,7 +48,7 @@ class Log extends Pane {
         });
     }
 
-    // Row at which an event begins: exact once its chunk is there, else where the chunk begins.
+    // Returns the first row of an event, or the first row of its chunk if that is not loaded yet.
     rowOf(event) {
         const { starts } = this.state.timeline;
         const chunk = Math.max(bisect(starts.length, (i) => starts[i][0] >= event) - 1, 0);

@@ -1,6 +1,6 @@
-// What can be done to a node or a message, as a menu beside it.
+// The context menus with the actions on a node or a message.
 
-// What the user typed: a number, a boolean or a list if it looks like one, and otherwise text.
+// Parses the user's input as a number, a boolean or a list if possible, and otherwise as text.
 function typedValue(text) {
     try {
         return JSON.parse(text.replace(/^(True|False)$/, (word) => word.toLowerCase()));
@@ -88,7 +88,7 @@ class Menus extends Pane {
         anchor = this.page.ring.svg.querySelector(`[data-node='${node}']`) ?? anchor;
         const { role } = this.state.snapshot.nodes[node];
         const title = `${this.page.nodeName(node)}: ${role}`;
-        if (this.page.source.readOnly) return undefined; // its state is shown
+        if (this.page.source.readOnly) return undefined; // the inspector shows its state
         const down = role === "down", paused = role === "paused";
         const timers = Object.values(this.state.snapshot.pending)
             .filter((p) => p.kind === "timer" && p.node === node);

@@ -1,6 +1,6 @@
 // The full view: every event, every field, every fault, and branches side by side.
 
-const SPEEDS = [1, 5, 10, 20, 50, 100, 200, 500, 1000, 5000]; // simulated ms a second
+const SPEEDS = [1, 5, 10, 20, 50, 100, 200, 500, 1000, 5000]; // simulated ms per second
 
 class Page {
     constructor(root, source, frame) {
@@ -13,7 +13,7 @@ class Page {
         this.unseen = false; // the run has gone further than the page shows
         this.wanted = null;
         this.closed = false;
-        source.onNews = (reply) => this.hear(reply);
+        source.onUpdate = (reply) => this.handleUpdate(reply);
     }
 
     // The simple view passes its `moment`, which usually lies between two events.
@@ -26,7 +26,7 @@ class Page {
         this.log = new Log(this);
         this.inspector = new Inspector(this);
         this.service = new Service(this);
-        this.beside = new Beside(this);
+        this.beside = new BranchComparison(this);
         this.menus = new Menus(this);
         this.cells = new LogCells(this.about, this.source.readOnly ? null : (a) => this.act(a));
         this.build(Boolean(reply.snapshot.nodes[1].log));
@@ -43,7 +43,7 @@ class Page {
     close() {
         this.closed = true;
         this.playing = false;
-        this.source.onNews = () => {};
+        this.source.onUpdate = () => {};
         this.watchSize?.disconnect();
     }
 
@@ -53,7 +53,7 @@ class Page {
         return reply;
     }
 
-    hear(reply) {
+    handleUpdate(reply) {
         if (!this.state || !reply.snapshot) return;
         const same = String(reply.version) === String(this.state.version);
         if (same || reply.timeline) this.take(reply);
@@ -212,7 +212,8 @@ class Page {
                 selected: value === this.speed })));
         this.slider = make("input", { type: "range", min: 0, max: 1, step: 1, value: 0,
             "aria-label": "event", class: "el-slider", oninput: (e) => {
-                const event = Number(e.target.value); // a pause draws the slider where it was
+                // read first, because pause() resets the slider
+                const event = Number(e.target.value);
                 this.pause();
                 this.seek(event);
             } });
@@ -361,7 +362,7 @@ class Page {
         } }).click();
     }
 
-    // Both pictures in one file, one beside the other.
+    // Downloads the ring and the space-time diagram side by side in one SVG file.
     exportSvg() {
         const theme = this.colours(), gap = 20, high = 480;
         const whole = draw("svg", { xmlns: SVG_NS, "font-family": "sans-serif" });

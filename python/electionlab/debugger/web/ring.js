@@ -1,6 +1,6 @@
 // The full view's ring: nodes with their roles, votes and timers, links, and messages in flight.
 
-const SMALLEST = [-135, -130, 135, 130]; // of the picture of the nodes
+const SMALLEST = [-135, -130, 135, 130]; // the initial bounds of the ring's SVG
 
 class Ring extends Pane {
     constructor(page) {
@@ -13,8 +13,8 @@ class Ring extends Pane {
         this.listen();
     }
 
-    // The picture may be redrawn between the press of a button and its release. So the whole
-    // picture listens, and it identifies the pressed element by its key.
+    // The ring may be redrawn between the press of a button and its release. So the listeners are
+    // on the whole SVG, and they identify the pressed element by its key.
     listen() {
         const ring = this.svg;
         const keyOf = (e) => e.target.closest("[role=button]")?.getAttribute("data-key") ?? null;
@@ -53,7 +53,8 @@ class Ring extends Pane {
         ring.addEventListener("pointerup", end);
         ring.addEventListener("pointercancel", end);
         ring.addEventListener("click", (e) => {
-            if (e.detail === 0 && keyOf(e) !== null) this.activate(keyOf(e)); // not by a pointer
+            // detail is 0 if the click did not come from a pointer
+            if (e.detail === 0 && keyOf(e) !== null) this.activate(keyOf(e));
         });
         ring.addEventListener("keydown", (e) => {
             if ((e.key !== "Enter" && e.key !== " ") || keyOf(e) === null) return;
@@ -65,7 +66,7 @@ class Ring extends Pane {
 
     activate(key) {
         const anchor = this.svg.querySelector(`[data-key="${CSS.escape(key)}"]`);
-        if (!anchor) return undefined; // it has just happened
+        if (!anchor) return undefined; // the message has just been delivered
         const [, what, rest] = /^(\w+) (.*)$/.exec(key);
         if (what === "node") return this.page.menus.ofNode(Number(rest), anchor);
         if (what === "message") return this.page.menus.ofMessage(rest, anchor);
@@ -90,7 +91,8 @@ class Ring extends Pane {
         if (!crossed.length) return this.page.say("the line crosses no link");
         const left = [], right = [];
         for (let i = 1; i <= n; i++) (side(a, b, this.places[i]) < 0 ? left : right).push(i);
-        // A line right across splits the network in two; a shorter one cuts single links.
+        // A line that crosses every link between its two sides partitions the network. A shorter
+        // line cuts single links.
         if (crossed.length === left.length * right.length) {
             return this.page.act({ action: "partition", groups: [left, right] });
         }
@@ -131,7 +133,8 @@ class Ring extends Pane {
                 }
             }
         }
-        // An arc round a node is the time left as a share of the longest among all nodes.
+        // An arc around a node shows a timer's remaining time, relative to the longest of all
+        // nodes.
         const lefts = Object.values(snapshot.nodes).flatMap((node) => Object.values(node.timers))
             .map((due) => this.left(due, snapshot.now)).filter((left) => left !== null);
         const most = Math.max(...lefts, 1e-6);
@@ -149,7 +152,7 @@ class Ring extends Pane {
         if (focused !== null) svg.querySelector(`[data-key="${CSS.escape(focused)}"]`)?.focus();
     }
 
-    // The picture is as large as its labels need. It only grows, so that nothing jumps about.
+    // Enlarges the view box to fit the labels. It never shrinks, so that the ring does not jump.
     fit(svg, ...parts) {
         const next = [...this.extent];
         for (const box of parts.map((part) => part.getBBox())) {
@@ -160,14 +163,14 @@ class Ring extends Pane {
             next[3] = Math.max(next[3], box.y + box.height + 4);
         }
         this.extent = next;
-        for (const picture of [this.svg, this.page.beside.svg, svg]) {
-            picture.setAttribute("viewBox",
+        for (const ring of [this.svg, this.page.beside.svg, svg]) {
+            ring.setAttribute("viewBox",
                 [next[0], next[1], next[2] - next[0], next[3] - next[1]].map((v) => v.toFixed(1))
                 .join(" "));
         }
     }
 
-    // For a projector all that is written in the pictures is larger too.
+    // In projector mode, the text inside the diagrams is enlarged too.
     textScale() {
         return this.page.frame.large ? 1.35 : 1;
     }
@@ -226,11 +229,12 @@ class Ring extends Pane {
         const theme = this.page.colours(), node = snapshot.nodes[n], place = this.places[n];
         // A node that is about to start is drawn as a pale follower, and not as a crashed one.
         const role = startsSoon(snapshot, n) ? "follower" : node.role;
-        const look = this.about.roles[role] || this.about.roles.follower;
+        const style = this.about.roles[role] || this.about.roles.follower;
         const big = r > 8, service = this.about.kinds[n - 1] !== "member";
         const chosen = active && this.page.inspector.selected === n;
         const few = this.about.members <= 9; // with more, words would overlap
-        const standing = standingOf(n, snapshot), lines = standing === "voter" ? [] : [standing];
+        const membership = membershipOf(n, snapshot),
+            lines = membership === "voter" ? [] : [membership];
         if (service) {
             lines.push(this.about.kinds[n - 1]);
             for (const { title, rows } of holdings(node, now)) {
@@ -281,7 +285,7 @@ class Ring extends Pane {
         const move = `translate(${place.x} ${place.y})`;
         label.setAttribute("transform", move);
         return [label, draw("g", { transform: move, "data-key": `node ${n}`,
-            "data-standing": standing,
+            "data-membership": membership,
             class: "el-node", ...(active ? { "data-node": n, role: "button", tabindex: 0,
                 "aria-label": title } : {}) },
             draw("title", { text: title }),
@@ -290,12 +294,12 @@ class Ring extends Pane {
             ...arcs,
             draw("circle", { r: r + 3, fill: "transparent" }),
             draw("path", { d: this.page.signs.shape(role, r), opacity: role === node.role ? 1
-            : 0.55, fill: look.colour,
+            : 0.55, fill: style.colour,
                 stroke: down ? "#767676" : "#000000",
                 "stroke-width": node.role === "leader" ? 2 : 1.1,
                 "stroke-dasharray": node.role === "paused" ? "3 2" : null }),
             draw("text", { "font-size": Math.max(r * 0.95, 5), "text-anchor": "middle",
-                dy: "0.35em", fill: down ? "#000000" : look.text, "font-weight": "bold",
+                dy: "0.35em", fill: down ? "#000000" : style.text, "font-weight": "bold",
                 "pointer-events": "none", text: n,
                 ...(down ? { "paint-order": "stroke", stroke: "#ffffff", "stroke-width": 3 }
                 : {}) })), box];
@@ -303,7 +307,7 @@ class Ring extends Pane {
 
     paintMessages(snapshot, now, r, active, taken) {
         const theme = this.page.colours(), group = draw("g", {}), labels = draw("g", {});
-        const ways = draw("g", { "pointer-events": "none" }); // below all that can be clicked
+        const ways = draw("g", { "pointer-events": "none" }); // drawn below the clickable elements
         const flying = Object.entries(snapshot.pending).filter(([, p]) => p.kind === "message");
         const named = flying.length <= 14, crowded = flying.length > 40;
         const lanes = new Map();
@@ -317,15 +321,15 @@ class Ring extends Pane {
             const from = { x: a.x + ux * gap + uy * 3, y: a.y + uy * gap - ux * 3 };
             const to = { x: b.x - ux * gap + uy * 3, y: b.y - uy * gap - ux * 3 };
             const far = p.at === null || p.at - now > FAR_MS;
-            // Those that come by hand only wait on the way, one behind the other.
+            // Messages that wait for manual delivery are lined up along their link.
             const share = far || p.sent === null || p.at <= p.sent ? clip(0.62 - 0.13 * same, 0.1,
                 0.62)
                 : clip((now - p.sent) / (p.at - p.sent), 0, 1);
             const x = from.x + share * (to.x - from.x), y = from.y + share * (to.y - from.y);
             const colour = this.page.signs.colour(p.message_kind);
-            const says = saying(p), answered = says === "yes" || says === "no";
+            const says = categoryOf(p), answered = says === "yes" || says === "no";
             const text = this.page.describe(p) + (far ? "" : `, arrives at ${ms(p.at)}`);
-            const label = named && !this.page.signs.looks.get(p.message_kind)?.routine
+            const label = named && !this.page.signs.styles.get(p.message_kind)?.routine
                 ? this.messageLabel(p.message_kind, { x, y }, { x: uy, y: -ux }, colour, taken)
                 : null;
             ways.append(draw("line", { x1: from.x, y1: from.y, x2: to.x, y2: to.y, stroke: colour,
@@ -344,7 +348,7 @@ class Ring extends Pane {
         return draw("g", {}, ways, group, labels);
     }
 
-    // Beside its message, on whichever side nothing is yet; left out where there is no place.
+    // Places a label beside its message, on a side that is free. Returns null if neither is free.
     messageLabel(text, at, side, colour, taken) {
         const size = 7 * this.textScale(), width = 0.56 * size * text.length, height = 1.1 * size;
         for (const way of [1, -1]) {
@@ -371,31 +375,32 @@ class Ring extends Pane {
         const theme = this.page.colours();
         const roles = new Set(Object.values(this.state.snapshot.nodes).map((n) => n.role));
         const roleEntry = (role) => {
-            const look = this.about.roles[role];
+            const style = this.about.roles[role];
             return make("span", {}, draw("svg", { viewBox: "-8 -8 16 16", "aria-hidden": true },
-                draw("path", { d: this.page.signs.shape(role, 5.5), fill: look.colour,
+                draw("path", { d: this.page.signs.shape(role, 5.5), fill: style.colour,
                 stroke: theme.grey })),
                 role);
         };
         const kindEntry = (name) => make("span", {},
             draw("svg", { viewBox: "-8 -8 16 16", "aria-hidden": true },
             this.page.signs.ofKind(name, 4.5)), name);
-        // Only kinds that this run has: some protocols know many more.
+        // List only the message kinds that occur in this run, because some protocols have many
+        // more.
         const kinds = new Set(this.state.timeline.kinds);
         for (const p of Object.values(this.state.snapshot.pending)) kinds.add(p.message_kind);
         clear(this.legend, ...Object.keys(this.about.roles).filter((r) => roles.has(r))
             .map(roleEntry),
-            ...[...this.page.signs.looks.keys()].filter((name) => kinds.has(name)).map(kindEntry));
+            ...[...this.page.signs.styles.keys()].filter((name) => kinds.has(name)).map(kindEntry));
     }
 }
 
 const startsSoon = (snapshot, n) => snapshot.nodes[n].role === "down" &&
     `start${n}` in snapshot.pending;
 
-// A crashed node has the number that is on its disk.
+// Returns a node's epoch. For a crashed node, that is the term on its disk.
 const numberOf = (node) => (node.role === "down" ? node.disk?.current_term ?? 0 : node.epoch);
 
-// One way to count votes, everywhere: those that a node has, of all voters.
+// Formats a node's votes as "2 of 5 votes", where 5 is the number of voters.
 const votesOf = (node, n, about) =>
     `${node.votes.count} of ${votersOf(configurationOf(node), about).length} votes` +
     (node.votes.for === n ? "" : ` for ${node.votes.for}`);

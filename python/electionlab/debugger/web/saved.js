@@ -12,7 +12,7 @@ async function packed(text) {
     return btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join(""));
 }
 
-// Adds the last line of a trace file.
+// Appends the checksum, which is the last line of a trace file.
 async function withChecksum(text) {
     if (!crypto.subtle) {
         throw new Error("Browsers compute no checksums on http:// pages. Save this run as HTML, " +
@@ -38,8 +38,8 @@ class SavedPage {
         return Engine.start(await this.module);
     }
 
-    async lookOf(protocol) {
-        return (await unpacked(this.html.querySelector("#looks")).json())[protocol];
+    async appearanceOf(protocol) {
+        return (await unpacked(this.html.querySelector("#appearances")).json())[protocol];
     }
 
     // The text of this page with another run in place of its own.
@@ -75,13 +75,13 @@ class SavedSource {
         this.player.ask({ do: "seek", event });
     }
 
-    // Returns the reason if that fails.
+    // Starts the engine on the recorded run. Returns "" on success, and otherwise the reason.
     async goLive({ head, header, bookmarks }) {
         const { by_hand, messages, roles, terms, positions } = head.about;
         try {
             const engine = await this.page.startEngine();
             const { error } = engine.open(header,
-                { by_hand, bookmarks, look: { messages, roles, terms, positions } });
+                { by_hand, bookmarks, appearance: { messages, roles, terms, positions } });
             if (error) {
                 console.warn(error);
                 return "its engine does not match the one that recorded it";
@@ -111,7 +111,8 @@ class SavedSource {
         }
         if (events > lines.length) throw new Error("it is truncated"); // every event has a row
         const engine = await this.page.startEngine();
-        const { error } = engine.open(lines[0], { look: await this.page.lookOf(protocol.name) });
+        const { error } = engine.open(lines[0],
+            { appearance: await this.page.appearanceOf(protocol.name) });
         if (error) throw new Error(error);
         const rows = (all) => all.slice(1, -1).join("\n");
         if (rows(engine.ask({ do: "export" }).text.split("\n")) !== rows(lines)) {

@@ -9,7 +9,7 @@ const capital = (text) => text[0].toUpperCase() + text.slice(1);
 const nodesOf = (list) => (list.length === 1 ? `node ${list[0]}`
     : `nodes ${list.slice(0, -1).join(", ")} and ${list[list.length - 1]}`);
 
-// The rule of each protocol, told before anything has happened.
+// The main rule of each protocol, which is shown before the first event.
 const RULES = {
     raft: "Each node waits for a random time, its timeout. Its ring shows how much is left.",
     raft_log: "The leader copies its log to the others. An entry turns solid once committed.",
@@ -43,8 +43,8 @@ const RULES = {
     omega: "Each node counts accusations. The node that was accused least leads.",
 };
 
-// What the tellers below know of the run so far.
-class Told {
+// The facts about the run so far that the narrators below need.
+class NarrationState {
     constructor(about) {
         this.about = about;
         this.n = about.members;
@@ -52,12 +52,12 @@ class Told {
         this.leader = 0;
         this.lastLeader = 0;
         this.lostAt = null;
-        this.lessons = new Set();
+        this.shownKeys = new Set();
     }
-    // A lesson is told once.
+    // Returns the text only the first time that its key is seen, and null afterwards.
     once(key, text) {
-        if (this.lessons.has(key)) return null;
-        this.lessons.add(key);
+        if (this.shownKeys.has(key)) return null;
+        this.shownKeys.add(key);
         return text;
     }
     get up() {
@@ -71,7 +71,7 @@ class Told {
     }
 }
 
-// --- by protocol: a row, and the sentence for it or nothing --------------------------------------
+// --- one narrator per protocol: it returns the sentence for a row, or null -----------------------
 
 function raft(run) {
     const asks = new Map(), yes = new Map(), won = new Set();
@@ -167,7 +167,7 @@ function lease(run) {
     };
 }
 
-// Any other protocol: the reasons that its nodes give, each kind of reason once.
+// The narrator for all other protocols. It shows the nodes' notes, and each kind of note once.
 function reasons(run) {
     return (row) => {
         if (row.kind === "leader") return run.once(`leads ${row.node} ${row.epoch}`,
@@ -187,11 +187,11 @@ function raftLog(run) {
     };
 }
 
-const TELLERS = { raft, raft_log: raftLog, bully, lease };
+const NARRATORS = { raft, raft_log: raftLog, bully, lease };
 
-// --- what is done to the nodes and the network ---------------------------------------------------
+// --- actions on the nodes and the network --------------------------------------------------------
 
-function deed(run, row, film) {
+function describeAction(run, row, animation) {
     const { node, action } = row, majority = run.about.quorum > 0;
     const left = `The other ${count(run.up)} are still a majority`;
     const who = node > run.n ? `The ${run.about.kinds[node - 1]}` : `Node ${node}`;
@@ -214,12 +214,13 @@ function deed(run, row, film) {
     if (action === "pause") return `${who} freezes. From outside, that looks like a crash.`;
     if (action === "resume") return `${who} wakes up. It does not know how long it slept.`;
     if (action === "heal") {
-        return film.states[row.step - film.states[0].event]?.cuts?.length
+        return animation.states[row.step - animation.states[0].event]?.cuts?.length
             ? "Some links work again, but others are still cut."
             : "The network heals, so every node can reach every other again.";
     }
     if (action === "partition" || action === "cut") {
-        const sides = sidesOf(film.states[row.step - film.states[0].event]?.cuts ?? [], run.n);
+        const sides =
+            sidesOf(animation.states[row.step - animation.states[0].event]?.cuts ?? [], run.n);
         if (!sides) return "Some links are cut. The messages on them are lost.";
         const [few, many] = sides.sort((a, b) => a.length - b.length);
         return `The network splits: ${nodesOf(few)} cannot reach ${nodesOf(many)}.`;
@@ -227,22 +228,22 @@ function deed(run, row, film) {
     return null;
 }
 
-// --- all sentences of a film ---------------------------------------------------------------------
+// --- all sentences of an animation ---------------------------------------------------------------
 
-function sentencesOf(film) {
-    const { about, rows, states, bookmarks, freeFrom } = film, first = states[0].event;
-    const found = bookmarks.filter((mark) => mark.event >= first && mark.event <= film.last)
+function sentencesOf(animation) {
+    const { about, rows, states, bookmarks, freeFrom } = animation, first = states[0].event;
+    const found = bookmarks.filter((mark) => mark.event >= first && mark.event <= animation.last)
         .sort((a, b) => a.event - b.event)
         .map((mark) => ({ at: states[mark.event - first].now, text: mark.label }));
-    const run = new Told(about), tell = (TELLERS[family(about)] || reasons)(run);
+    const run = new NarrationState(about), narrate = (NARRATORS[family(about)] || reasons)(run);
     run.roles = new Map();
     run.live = () => Array.from({ length: run.n }, (_, i) => i + 1).filter((n) => !run.down.has(n));
     for (let n = 1; n <= run.n; n++) run.roles.set(n, states[0].nodes[n].role);
     run.leader = run.lastLeader = [...run.roles].find(([, role]) => role === "leader")?.[0] ?? 0;
     const say = (at, text) => { if (text) found.push({ at, text }); };
-    // Said a while later, unless something else has happened by then.
+    // Schedules a sentence a little later. It is dropped if another sentence comes first.
     const later = (at,
-        text) => { if (text) found.push({ at: at + 10 * film.flight, since: at, text }); };
+        text) => { if (text) found.push({ at: at + 10 * animation.flight, since: at, text }); };
 
     if (!found.length && first === 0) {
         say(0, `${capital(count(run.n))} computers need one leader.`);
@@ -251,7 +252,7 @@ function sentencesOf(film) {
         say(states[0].now, run.leader ? `Node ${run.leader} leads, and the others follow it.`
             : "Nobody leads at this moment.");
     }
-    let agreed = film.settled(states[0]);
+    let agreed = animation.settled(states[0]);
     rows.forEach((row, i) => {
         const at = row.time_ns / 1e6, free = row.step > freeFrom;
         if (row.action) run.configuration = newestConfiguration(states[row.step - first]);
@@ -262,9 +263,9 @@ function sentencesOf(film) {
             run.leader = 0;
             run.lostAt = at;
         }
-        const text = row.kind === "action" ? deed(run, row, film)
+        const text = row.kind === "action" ? describeAction(run, row, animation)
             : row.kind === "violation" ? `This must never happen: ${row.text || row.line.trim()}.`
-            : tell(row);
+            : narrate(row);
         if (row.kind === "view") run.roles.set(row.node, row.role);
         if (row.kind === "leader") run.leader = run.lastLeader = row.node;
         if (free) say(at, text);
@@ -273,7 +274,7 @@ function sentencesOf(film) {
             later(at, "No heartbeats arrive any more, so the followers will time out.");
         }
         if (row.step === rows[i + 1]?.step) return;
-        const state = states[row.step - first], calm = film.settled(state);
+        const state = states[row.step - first], calm = animation.settled(state);
         // Several nodes may have claimed to lead, and the last one to do so need not have won.
         if (calm) {
             run.leader = run.lastLeader =
@@ -284,7 +285,7 @@ function sentencesOf(film) {
                 : `, ${Math.round(at - run.lostAt)} ms after the crash`;
             const who = newestConfiguration(state) ? "voter" : "node";
             say(at, `Every live ${who} follows node ${run.leader}${after}.`);
-            if (film.ahead) later(at,
+            if (animation.ahead) later(at,
                 run.once("calm",
                 "Nothing changes now until something breaks. Click a node to crash it."));
             run.lostAt = null;
@@ -296,13 +297,12 @@ function sentencesOf(film) {
         !Object.keys(end.pending).length) {
         say(end.now, "No timer is running, so nobody notices, and no new leader is elected.");
     }
-    return inTurn(found, film);
+    return scheduled(found, animation);
 }
 
-// Sentences in the order of their moments. Those that belong to one moment share the time until
-// something else happens.
-function inTurn(found, film) {
-    const { states } = film;
+// Sorts the sentences by time. Simultaneous sentences share the time until the next event.
+function scheduled(found, animation) {
+    const { states } = animation;
     const spoken = found.filter((one) => one.since === undefined ||
         !found.some((other) => other !== one && other.at > one.since && other.at <= one.at));
     spoken.sort((a, b) => a.at - b.at);
@@ -311,9 +311,9 @@ function inTurn(found, film) {
         const at = spoken[i].at;
         let together = 1;
         while (i + together < spoken.length && spoken[i + together].at <= at +
-            0.01 * film.flight) together++;
+            0.01 * animation.flight) together++;
         const after = states[bisect(states.length, (k) => states[k].now > at +
-            0.01 * film.flight)]?.now ?? at + 10 * film.flight;
+            0.01 * animation.flight)]?.now ?? at + 10 * animation.flight;
         const until = Math.min(after, spoken[i + together]?.at ?? Infinity);
         for (let k = 0; k < together; k++) {
             sentences.push({ at: at + ((until - at) * k) / together,

@@ -1,10 +1,10 @@
-// What a service holds: znodes and sessions, keys and leases, a record.
+// Shows the data of a coordination service: znodes and sessions, keys and leases, or a record.
 
 const MAX_HELD = 120;
-const saidBy = ({ name, owner, notes }) => JSON.stringify([name, owner, notes]);
+const contentOf = ({ name, owner, notes }) => JSON.stringify([name, owner, notes]);
 
-// What a service holds, as parts with rows: {key, name, depth, owner, notes, left, share}. It
-// looks at the fields, so a user's own service with the same fields is shown too.
+// Returns a service's data as tables with rows {key, name, depth, owner, notes, left, share}. It
+// goes by the field names, so a user's own service with the same fields is shown too.
 function holdings(node, now) {
     const disk = node.disk || {}, memory = node.memory || {};
     const parts = [];
@@ -99,7 +99,7 @@ class Service extends Pane {
             const node = snapshot.nodes[n], parts = node.role === "down" ? []
                 : holdings(node, snapshot.now);
             const old = new Map((before ? holdings(before.nodes[n], before.now) : []).flatMap(
-                ({ rows }) => rows.map((row) => [row.key, saidBy(row)])));
+                ({ rows }) => rows.map((row) => [row.key, contentOf(row)])));
             cards.push(make("h3",
                 { text: `${this.page.nodeName(n)}${node.role === "down" ? ": down" : ""}` }),
                 ...parts.map(({ title, rows }) => make("div",
@@ -107,7 +107,7 @@ class Service extends Pane {
                     make("div", { class: "el-held-title", text: rows.length ? title
                     : `no ${title}` }),
                     ...rows.map((row) => this.heldRow(row,
-                    before && old.get(row.key) !== saidBy(row))))));
+                    before && old.get(row.key) !== contentOf(row))))));
             const now = new Set(parts.flatMap(({ rows }) => rows.map((row) => row.key)));
             const gone = [...old.keys()].filter((key) => !now.has(key));
             if (gone.length && parts.length) {

@@ -1,6 +1,7 @@
-// How roles and kinds of messages look in the full view's pictures.
+// The colours and shapes of roles and message kinds in the full view.
 
-// After Okabe and Ito (2008) and Tol: told apart by colour-blind people, on paper and on black.
+// The palettes follow Okabe and Ito (2008) and Tol, so that colour-blind people can tell the
+// colours apart on light and dark backgrounds.
 const THEMES = {
     light: { ink: "#111111", paper: "#fbfaf7", grey: "#6b6b6b", light: "#d8d8d8", alarm: "#c04a00",
         now: "#0072b2", vote: "#4d4d4d", yes: "#0b6e63", no: "#b3261e", kinds: null,
@@ -10,7 +11,7 @@ const THEMES = {
         kinds: ["#f08cc4", "#7fd48f", "#e0b45c", "#b3a8ff", "#ff8f73", "#6cd3e3", "#d3d36c"] },
 };
 
-// A part of the full view. All parts show the state that the page has.
+// The base class of the full view's panes, which all show the page's current state.
 class Pane {
     constructor(page) {
         this.page = page;
@@ -26,36 +27,36 @@ class Pane {
 class Signs extends Pane {
     constructor(page) {
         super(page);
-        this.looks = this.looksOfKinds();
+        this.styles = this.stylesOfKinds();
     }
 
-    // No two kinds have both the same colour and the same glyph: colours come round every seven
-    // kinds, and each time round the glyphs are turned by one.
-    looksOfKinds() {
-        const looks = new Map(), seen = new Map();
+    // Gives each message kind a unique pair of colour and glyph. The colours repeat after seven
+    // kinds, and each repetition shifts the glyphs by one.
+    stylesOfKinds() {
+        const styles = new Map(), seen = new Map();
         let place = 0, grey = 0;
         for (const { name, colour, routine } of this.about.messages) {
             const round = seen.get(colour) || 0;
             seen.set(colour, round + 1);
-            looks.set(name, { colour, routine, place: routine ? 0 : place,
+            styles.set(name, { colour, routine, place: routine ? 0 : place,
                 glyph: routine ? [4, 7][grey++ % 2] : (place++ + round) % 7 });
         }
-        return looks;
+        return styles;
     }
 
     colour(name) {
-        const theme = this.page.colours(), look = this.looks.get(name);
-        if (!look) return theme.grey;
-        if (!theme.kinds) return look.colour;
-        return look.routine ? theme.routine : theme.kinds[look.place % theme.kinds.length];
+        const theme = this.page.colours(), style = this.styles.get(name);
+        if (!style) return theme.grey;
+        if (!theme.kinds) return style.colour;
+        return style.routine ? theme.routine : theme.kinds[style.place % theme.kinds.length];
     }
 
     ofKind(name, size) {
-        return this.glyph(this.looks.get(name)?.glyph ?? 0, size, this.colour(name),
+        return this.glyph(this.styles.get(name)?.glyph ?? 0, size, this.colour(name),
             this.page.colours().paper);
     }
 
-    // An answer that says yes or no looks so at once: a tick in a circle, a cross in a square.
+    // Draws a yes as a tick in a circle, and a no as a cross in a square.
     answer(yes, x, y, size) {
         const theme = this.page.colours(), colour = yes ? theme.yes : theme.no;
         return draw("g", { transform: `translate(${x} ${y}) scale(${size / 11})`,

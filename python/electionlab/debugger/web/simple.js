@@ -1,13 +1,13 @@
-// The first screen: one sentence, one button, one ring that is alive.
+// The simple view, which opens first. It shows one sentence, one button and the animated ring.
 //
-// It plays by itself and looks ahead without touching the run. Only a click on a node, or "More",
-// takes the run to the moment that is shown.
+// It plays a preview of the coming events without changing the run. Only a click on a node, or on
+// "More", advances the run to the moment on screen.
 
 const ICONS = {
     back: "M4 5h2.6v14H4zM20 5v14L8 12z", skip: "M4 5v14l12-7zM17.4 5H20v14h-2.6z",
     play: "M7 4v16l12-8z", pause: "M6 4h4v16H6zM14 4h4v16h-4z",
 };
-const LONGEST_CALM = 180; // the film pauses after this many seconds without a new sentence
+const MAX_IDLE_SECONDS = 180; // playback pauses after this many seconds without a new sentence
 
 const iconButton = (name, title, action) => make("button",
     { type: "button", class: `el-${name}`, "aria-label": title, title, onclick: action },
@@ -30,14 +30,15 @@ class SimpleView {
         return this.chapters[this.chapter].source;
     }
     get t() {
-        return this.film.moment(this.seconds);
+        return this.animation.timeAt(this.seconds);
     }
 
     // --- the page --------------------------------------------------------------------------------
 
     build() {
         const several = this.chapters.length > 1;
-        const number = ({ title }, i) => make("button", { type: "button", class: "el-chapter", title,
+        const number = ({ title }, i) => make("button",
+            { type: "button", class: "el-chapter", title,
             "aria-label": `Chapter ${i + 1}: ${title}`, "data-of": this.chapters.length,
             text: i + 1, onclick: () => this.open(i) });
         this.numbers = several ? this.chapters.map(number) : [];
@@ -48,19 +49,19 @@ class SimpleView {
         this.hint = make("p", { class: "el-hint" });
         this.ring = new SimpleRing(this);
         this.playButton = iconButton("play", "Play", () => this.play(!this.playing));
-        this.reigns = make("div", { class: "el-reigns" });
+        this.tenures = make("div", { class: "el-tenures" });
         this.head = make("div", { class: "el-playhead" });
         this.slider = make("input", { type: "range", min: 0, max: 1000, step: 1,
             "aria-label": "Time", oninput: (e) => {
                 this.play(false);
-                this.seconds = Math.min((this.axis * e.target.value) / 1000, this.film.length);
+                this.seconds = Math.min((this.axis * e.target.value) / 1000, this.animation.length);
                 this.render();
             } });
-        this.line = make("div", { class: "el-line" }, this.reigns, this.head, this.slider);
+        this.line = make("div", { class: "el-line" }, this.tenures, this.head, this.slider);
         this.clock = make("span", { class: "el-clock" });
         const text = (label, title, action, name) => make("button",
             { type: "button", class: name, title, text: label, onclick: action });
-        clear(this.root, make("div", { class: "el-sight" },
+        clear(this.root, make("div", { class: "el-scene" },
             make("nav", { class: "el-top", "aria-label": "Chapters" }, ...this.numbers,
                 make("span", { class: "el-gap" }),
                 text("A+", "Enlarge for a projector", () => this.frame.enlarge(), "el-enlarge"),
@@ -72,17 +73,17 @@ class SimpleView {
                 this.playButton, iconButton("skip", "Next sentence (→)", () => this.sentence(1)),
                 this.line, this.clock)));
         this.root.addEventListener("keydown", (e) => this.onKey(e));
-        this.watchSize = new ResizeObserver(() => this.film && this.drawReigns());
+        this.watchSize = new ResizeObserver(() => this.animation && this.drawTenures());
         this.watchSize.observe(this.line);
-        this.watchSight =
+        this.watchVisibility =
             new IntersectionObserver(([entry]) => { this.hidden = !entry.isIntersecting; });
-        this.watchSight.observe(this.root);
+        this.watchVisibility.observe(this.root);
     }
 
     close() {
         this.closed = true;
         this.watchSize.disconnect();
-        this.watchSight.disconnect();
+        this.watchVisibility.disconnect();
     }
 
     onKey(event) {
@@ -93,13 +94,13 @@ class SimpleView {
         const does = { ArrowLeft: () => this.sentence(-1), ArrowRight: () => this.sentence(1),
             n: () => this.next(),
             " ": () => this.play(!this.playing) }[key];
-        if (!does || !this.film?.states.length) return;
+        if (!does || !this.animation?.states.length) return;
         event.preventDefault();
         event.stopPropagation();
         does();
     }
 
-    // --- chapters and their films ----------------------------------------------------------------
+    // --- chapters and their animations -----------------------------------------------------------
 
     async open(chapter, moment) {
         this.chapter = (chapter + this.chapters.length) % this.chapters.length;
@@ -117,50 +118,54 @@ class SimpleView {
         const holds = this.chapters.length > 1 && !this.source.changed;
         const lastMark = Math.max(-1, ...marks.map((mark) => mark.event));
         const freeFrom = !this.story || this.source.changed ? lastMark : reply.last;
-        this.film = new Film(this.about, marks, this.story && holds ? Infinity : freeFrom);
-        // A run that has gone far is shown from where it stands, with some of its past.
+        this.animation =
+            new RunAnimation(this.about, marks, this.story && holds ? Infinity : freeFrom);
+        // A run that is in progress opens at its current event, with up to 150 earlier events
+        // loaded.
         const now = this.story || this.source.readOnly ? 0 : reply.snapshot.event;
         const wanted = moment ?? (now ? reply.snapshot.now : 0);
         await this.load(Math.max(now - 150, 0));
-        const short = () => this.film.to < wanted || this.film.last < lastMark;
-        for (let more = 0; more < 50 && !this.film.complete && short(); more++) await this.load();
-        if (this.turn !== turn || this.closed || !this.film.states.length) return;
+        const short = () => this.animation.to < wanted || this.animation.last < lastMark;
+        for (let more = 0; more < 50 && !this.animation.complete && short(); more++)
+            await this.load();
+        if (this.turn !== turn || this.closed || !this.animation.states.length) return;
         this.axis = 0;
         this.ring.build();
         this.cells?.root.remove();
         this.cells = new LogCells(this.about, this.source.readOnly ? null : (a) => this.act(a));
         if (reply.snapshot.nodes[1].log) this.ring.svg.after(this.cells.root);
-        const shown = Math.max(wanted, this.film.from);
-        this.seconds = this.film.film(shown);
+        const shown = Math.max(wanted, this.animation.from);
+        this.seconds = this.animation.secondsAt(shown);
         this.play(moment === undefined && !this.quiet);
         this.tick(turn);
     }
 
-    // The next stretch of the run; the first one from a given event.
+    // Loads the next batch of events, or the batch that begins at the event `from`.
     async load(from) {
         if (this.loading) return;
         this.loading = true;
-        const film = this.film, t = film.states.length ? this.t : null;
-        const reply = await this.source.ask({ do: "film", event: from ?? film.last });
+        const animation = this.animation, t = animation.states.length ? this.t : null;
+        const reply = await this.source.ask({ do: "animation", event: from ?? animation.last });
         this.loading = false;
         if (reply.error) {
             this.say(reply.error);
-            film.complete = true;
+            animation.complete = true;
         }
-        if (reply.error || film !== this.film || this.closed) return;
-        film.add(reply);
+        if (reply.error || animation !== this.animation || this.closed) return;
+        animation.add(reply);
         if (t === null) return;
-        this.seconds = film.film(t); // the film may be slower now; the moment is the same
-        this.drawReigns();
+        // The pace may have changed, so keep the simulated time and recompute the seconds.
+        this.seconds = animation.secondsAt(t);
+        this.drawTenures();
     }
 
     // --- playing ---------------------------------------------------------------------------------
 
     play(on) {
-        const { film } = this;
+        const { animation } = this;
         this.playing = on;
         this.stopAt = Infinity;
-        if (on && film.complete && this.seconds >= film.length - 0.01) this.seconds = 0;
+        if (on && animation.complete && this.seconds >= animation.length - 0.01) this.seconds = 0;
         put(this.playButton, { title: on ? "Pause (space)" : "Play (space)",
             "aria-label": on ? "Pause" : "Play" }, []);
         this.playButton.querySelector("path").setAttribute("d", ICONS[on ? "pause" : "play"]);
@@ -181,52 +186,54 @@ class SimpleView {
     }
 
     advance(passed) {
-        const { film } = this, before = this.sentenceNow();
-        this.seconds = Math.min(this.seconds + passed, film.length, this.stopAt);
-        if (!film.complete && this.seconds > film.length - 8) this.load();
+        const { animation } = this, before = this.sentenceNow();
+        this.seconds = Math.min(this.seconds + passed, animation.length, this.stopAt);
+        if (!animation.complete && this.seconds > animation.length - 8) this.load();
         if (this.sentenceNow() !== before) this.spoken = this.seconds;
-        const over = film.complete && this.seconds >= film.length;
+        const over = animation.complete && this.seconds >= animation.length;
         if (over || this.seconds >= this.stopAt ||
-            this.seconds - this.spoken > LONGEST_CALM) this.play(false);
+            this.seconds - this.spoken > MAX_IDLE_SECONDS) this.play(false);
         else this.render();
     }
 
     sentenceNow() {
-        const { sentences } = this.film, t = this.t + 1e-6;
+        const { sentences } = this.animation, t = this.t + 1e-6;
         return Math.max(bisect(sentences.length, (i) => sentences[i].at > t) - 1, 0);
     }
 
-    // To the sentence before or after. While it is paused, the next one is played and then held.
+    // Moves to the previous or next sentence. If playback is paused, it plays the next sentence and
+    // pauses again.
     sentence(way) {
-        const { film } = this, now = this.sentenceNow(),
-            starts = (i) => film.film(film.sentences[i].at) + 0.002;
+        const { animation } = this, now = this.sentenceNow(),
+            starts = (i) => animation.secondsAt(animation.sentences[i].at) + 0.002;
         const begun = this.seconds - starts(now) > 1.2;
         if (way < 0 && !begun && now === 0 && this.chapter > 0) return this.open(this.chapter - 1);
-        const to = clip(way < 0 && begun ? now : now + way, 0, film.sentences.length - 1);
-        if (to === now && way > 0) this.seconds = film.length;
+        const to = clip(way < 0 && begun ? now : now + way, 0, animation.sentences.length - 1);
+        if (to === now && way > 0) this.seconds = animation.length;
         else this.seconds = starts(to);
-        if (way > 0 && to === now && !film.complete) this.load();
+        if (way > 0 && to === now && !animation.complete) this.load();
         if (way < 0 || (this.playing && this.stopAt === Infinity) ||
             this.quiet) return this.render();
         this.play(true);
-        this.stopAt = to + 1 < film.sentences.length ? starts(to + 1) - 0.01 : film.length;
+        this.stopAt =
+            to + 1 < animation.sentences.length ? starts(to + 1) - 0.01 : animation.length;
         return undefined;
     }
 
     // --- the one button --------------------------------------------------------------------------
 
-    // What comes next, as [label, action].
+    // Returns the main button's current [label, action].
     nextStep() {
-        const { film } = this, last = this.sentenceNow() >= film.sentences.length - 1;
-        const leader = film.stateAt(this.t), following = this.chapters[this.chapter + 1];
+        const { animation } = this, last = this.sentenceNow() >= animation.sentences.length - 1;
+        const leader = animation.stateAt(this.t), following = this.chapters[this.chapter + 1];
         if (last && following) return [`Next: ${following.title}`,
             () => this.open(this.chapter + 1)];
         if (last && this.chapter > 0) return ["Start again", () => this.open(0)];
         const leads = Object.keys(leader.nodes).find((n) => leader.nodes[n].role === "leader");
         if (!this.source.readOnly && leads && (!this.story || last)) return ["Crash the leader",
-            () => this.strike(Number(leads))];
-        if (last && film.complete) return ["Start again", () => { this.seconds = 0; this.play(true);
-            }];
+            () => this.toggleCrash(Number(leads))];
+        if (last && animation.complete) return ["Start again",
+            () => { this.seconds = 0; this.play(true); }];
         return ["Next", () => this.sentence(1)];
     }
 
@@ -234,18 +241,18 @@ class SimpleView {
         this.nextStep()[1]();
     }
 
-    // --- breaking it -----------------------------------------------------------------------------
+    // --- injecting faults ------------------------------------------------------------------------
 
-    // A click crashes a node, and a second one starts it again: at the moment shown, and not later.
-    strike(node) {
-        const { role } = this.film.nodeAt(node, this.t);
+    // Crashes a live node, or restarts a crashed one, at the moment on screen.
+    toggleCrash(node) {
+        const { role } = this.animation.nodeAt(node, this.t);
         this.act({ action: role === "down" || role === "absent" ? "restart" : "crash", node });
     }
 
     async act(action) {
         if (this.source.readOnly || this.acting) return;
-        const { film, t } = this, { event } = film.stateAt(t);
-        const before = { event, t, bookmarks: film.bookmarks, freeFrom: film.freeFrom };
+        const { animation, t } = this, { event } = animation.stateAt(t);
+        const before = { event, t, bookmarks: animation.bookmarks, freeFrom: animation.freeFrom };
         const done = await this.change({ do: "act", event, at_ms: t, actions: [action] }, before);
         if (!done) return;
         this.undone.push(before);
@@ -258,18 +265,18 @@ class SimpleView {
         this.play(true);
     }
 
-    // Asks for something that gives the run another future, and shows that.
+    // Sends a request that changes the run, and reloads the animation from that event on.
     async change(request, { event, t, bookmarks, freeFrom }) {
-        const { film } = this;
+        const { animation } = this;
         this.acting = true;
         const reply = await this.source.ask(request);
         if (reply.error) this.say(reply.error);
         else {
             while (this.loading) await new Promise(requestAnimationFrame);
-            film.cutAfter(event);
-            if (request.do === "undo") Object.assign(film, { bookmarks, freeFrom });
+            animation.cutAfter(event);
+            if (request.do === "undo") Object.assign(animation, { bookmarks, freeFrom });
             await this.load(event);
-            this.seconds = film.film(t);
+            this.seconds = animation.secondsAt(t);
         }
         this.acting = false;
         return !reply.error;
@@ -278,7 +285,7 @@ class SimpleView {
     async more() {
         this.play(false);
         const t = this.t;
-        await this.source.ask({ do: "seek", event: this.film.stateAt(t).event, at_ms: t });
+        await this.source.ask({ do: "seek", event: this.animation.stateAt(t).event, at_ms: t });
         this.frame.open("full", this.chapter, t);
     }
 
@@ -289,25 +296,26 @@ class SimpleView {
     // --- drawing ---------------------------------------------------------------------------------
 
     render() {
-        const { film, seconds } = this;
-        if (!film?.states.length || !this.ring.nodes) return;
-        const t = this.t, sentence = film.sentences[this.sentenceNow()]?.text ?? "";
+        const { animation, seconds } = this;
+        if (!animation?.states.length || !this.ring.nodes) return;
+        const t = this.t, sentence = animation.sentences[this.sentenceNow()]?.text ?? "";
         if (this.caption.textContent !== sentence) this.caption.textContent = sentence;
         const [words] = this.nextStep();
         if (this.main.textContent !== words) this.main.textContent = words;
-        this.main.classList.toggle("el-ready", this.sentenceNow() >= film.sentences.length - 1);
+        this.main.classList.toggle("el-ready",
+            this.sentenceNow() >= animation.sentences.length - 1);
         this.ring.draw(t, seconds);
-        this.cells.render(film.stateAt(t));
-        // The time line hides the future, and leaves room for the run to continue.
-        if (film.complete) this.axis = film.length;
+        this.cells.render(animation.stateAt(t));
+        // The timeline hides the future, and leaves room for the run to continue.
+        if (animation.complete) this.axis = animation.length;
         else if (!(this.axis > 1.1 * seconds)) this.axis = Math.max(30, 1.6 * seconds);
         const share = 100 * clip(seconds / this.axis, 0, 1);
         this.head.style.left = `${share}%`;
-        this.reigns.style.clipPath = `inset(-9px ${100 - share}% -9px 0)`;
+        this.tenures.style.clipPath = `inset(-9px ${100 - share}% -9px 0)`;
         this.slider.value = 10 * share;
         this.slider.setAttribute("aria-valuetext", `${t.toFixed(0)} ms`);
         this.clock.textContent = t < 9999.5 ? `${t.toFixed(0)} ms` : `${(t / 1000).toFixed(1)} s`;
-        if (this.drawnAxis !== this.axis) this.drawReigns();
+        if (this.drawnAxis !== this.axis) this.drawTenures();
         const hint = `${!this.source.readOnly} ${this.undone.length > 0}`;
         if (this.hinted !== hint) {
             this.hinted = hint;
@@ -320,17 +328,18 @@ class SimpleView {
         }
     }
 
-    drawReigns() {
+    drawTenures() {
         if (!this.axis) return;
         this.drawnAxis = this.axis;
-        const { film } = this, reigns = film.reigns();
-        clear(this.reigns, ...reigns.map(({ node, from, to }, i) => {
-            const beside = reigns.some((other, k) => k !== i && other.from < to && from < other.to);
-            const left = film.film(from) / this.axis,
-                width = (film.film(to) - film.film(from)) / this.axis;
+        const { animation } = this, tenures = animation.tenures();
+        clear(this.tenures, ...tenures.map(({ node, from, to }, i) => {
+            const beside =
+                tenures.some((other, k) => k !== i && other.from < to && from < other.to);
+            const left = animation.secondsAt(from) / this.axis,
+                width = (animation.secondsAt(to) - animation.secondsAt(from)) / this.axis;
             const room = width * this.line.clientWidth;
             const bar = make("div",
-                { class: `el-reign ${beside ? (i % 2 ? "el-lower" : "el-upper") : ""}`,
+                { class: `el-tenure ${beside ? (i % 2 ? "el-lower" : "el-upper") : ""}`,
                 text: room > 140 ? `Node ${node} leads` : room > 24 ? node : "" });
             bar.style.left = `${100 * left}%`;
             bar.style.width = `${100 * width}%`;

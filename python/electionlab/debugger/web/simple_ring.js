@@ -1,9 +1,9 @@
-// The simple view's ring: nodes that are alive, and messages that travel.
-// Every picture is a function of the moment `t` and of the film's second `s`.
+// The simple view's ring, with animated nodes and messages. Every frame is a function of the
+// simulated time `t` in ms and of the animation's time `s` in seconds.
 
 const BOX = { x: -200, y: -212, width: 400, height: 434, radius: 145 };
 const NODE = { body: 32, votes: 37, timer: 39, outer: 46, label: 65, above: -53, reach: 52 };
-// A message's sign. Its shape and its mark say the same as its colour.
+// The symbol of each category of message. Shape and mark repeat the meaning of the colour.
 const SIGNS = {
     beat: { r: 5 }, ack: { r: 2.6 }, ask: { r: 10, letter: "?" },
     entries: { side: 20, letter: "+" },
@@ -26,7 +26,7 @@ function drawSign(says, carries = "") {
     mark ? draw("path", { class: "sign", d: mark }) : null];
 }
 
-// A part of a circle's line, from and to as shares of the turn, clockwise from the top.
+// Returns the path of an arc. `from` and `to` are fractions of a turn, clockwise from the top.
 function arc(radius, from, to) {
     const end = Math.min(to, from + 0.9999);
     const point = (share) =>
@@ -36,14 +36,14 @@ function arc(radius, from, to) {
         : `M${point(from)}A${radius} ${radius} 0 ${end - from > 0.5 ? 1 : 0} 1 ${point(end)}`;
 }
 
-// The size of letters with which a word of that length fits into a width.
+// The font size at which a word of that length fits into a width.
 const fitting = (length, width) => Math.min(13, width / (0.62 * length)).toFixed(1);
 
 class SimpleRing {
-    // `view` has the film, and does what a click on a node asks for.
+    // `view` owns the animation and handles clicks on nodes.
     constructor(view) {
         this.view = view;
-        this.svg = draw("svg", { class: "el-sight-ring", role: "group", "aria-label": "The nodes",
+        this.svg = draw("svg", { class: "el-scene-ring", role: "group", "aria-label": "The nodes",
             viewBox: `${BOX.x} ${BOX.y} ${BOX.width} ${BOX.height}` });
     }
 
@@ -51,7 +51,7 @@ class SimpleRing {
         const { about } = this.view, { members, actors } = about;
         this.wall = draw("line", { class: "el-wall", opacity: 0 });
         this.links = draw("g", {});
-        this.layer = draw("g", {}); // messages pass under the nodes' words, never over them
+        this.layer = draw("g", {}); // messages are drawn below the nodes' labels
         this.flying = new Map();
         const apart = members > 1 && !about.positions
             ? 2 * BOX.radius * Math.sin(Math.PI / members) : 2 * NODE.reach;
@@ -65,7 +65,7 @@ class SimpleRing {
     buildNode(n) {
         const { members, kinds } = this.view.about, service = n > members,
             home = placesOf(this.view.about, 1)[n];
-        // Messages leave towards the middle, so the words of the topmost node stand above it.
+        // Messages leave towards the middle, so the label of the topmost node goes above it.
         const above = !service && home.y < -0.95 && Math.abs(home.x) < 0.2,
             parts = { n, service, above };
         const words = service ? 48 : above ? NODE.above : NODE.label;
@@ -95,24 +95,25 @@ class SimpleRing {
             parts.badge, parts.label, parts.verb,
             draw("circle", { class: "el-halo", r: NODE.reach - 1 }));
         if (!this.view.source.readOnly) {
-            put(parts.g, { tabindex: 0, role: "button", onclick: () => this.view.strike(n),
+            put(parts.g, { tabindex: 0, role: "button", onclick: () => this.view.toggleCrash(n),
                 onkeydown: (e) => {
                 if (e.key !== "Enter" && e.key !== " ") return;
                 e.preventDefault();
                 e.stopPropagation();
-                this.view.strike(n);
+                this.view.toggleCrash(n);
             } }, []);
         }
         return parts;
     }
 
-    // Where the nodes are; the sides of a parted network drift apart, and a wall stands
-    // between them.
+    // Returns the positions of the nodes. In a partition, the two sides drift apart and a wall is
+    // drawn between them.
     place(t, s) {
         const large = this.view.frame.large ? 1.28 : 1;
         this.scale = Math.min(large, this.fits);
         const radius = BOX.radius - Math.max(this.scale - 1, 0) * 68;
-        const places = placesOf(this.view.about, radius), parted = this.view.film.partedAt(t, s);
+        const places = placesOf(this.view.about, radius),
+            parted = this.view.animation.partitionAt(t, s);
         this.wall.setAttribute("opacity", parted?.gap ?? 0);
         if (!parted) return places;
         const middle = (side, axis) => side.reduce((sum, n) => sum + places[n][axis],
@@ -143,15 +144,16 @@ class SimpleRing {
     }
 
     drawNode(parts, { x, y }, t, s) {
-        const { about, film } = this.view, { n, service } = parts, state = film.nodeAt(n, t),
-            { node, seated, yes, no, left, voters, standing } = state;
+        const { about, animation } = this.view, { n, service } = parts,
+            state = animation.nodeAt(n, t),
+            { node, seated, yes, no, left, voters, membership } = state;
         // Bully: a higher node has answered, so this one will not lead.
         const givesWay = state.role === "candidate" && !seated &&
-            film.heard[n].some((x) => x.says === "no" && x.at >= state.since && x.at <= t);
+            animation.heard[n].some((x) => x.says === "no" && x.at >= state.since && x.at <= t);
         const role = givesWay ? "follower" : state.role, of = `of ${voters}`,
             lends = family(about) === "lease";
         const label = {
-            follower: givesWay ? "gives way" : standing === "voter" ? "" : standing,
+            follower: givesWay ? "gives way" : membership === "voter" ? "" : membership,
             down: "crashed", absent: "not started", paused: "frozen",
             candidate: seated
             ? (state.for === n
@@ -161,7 +163,8 @@ class SimpleRing {
             service: about.kinds[n - 1] === "lease manager"
             ? (node.leader && left > 0 ? `lent to ${node.leader}` : "free") : "",
         }[role];
-        const fresh = (s - film.film(state.since)) / 0.45, swell = state.since > film.from &&
+        const fresh = (s - animation.secondsAt(state.since)) / 0.45,
+            swell = state.since > animation.from &&
             fresh < 1 ? 5 * Math.sin(Math.PI * fresh) : 0;
         const number = Number(node.epoch) > 0 && role !== "down" && !service && this.fits > 0.6 &&
             !(lends && role === "follower") ? `${about.epoch_word} ${node.epoch}` : "";
@@ -170,12 +173,12 @@ class SimpleRing {
             !(lends && role === "follower") && !service;
         const verb = role === "down" || role === "absent" ? "restart it" : "crash it";
         put(parts.g, { class: `el-node el-is-${role}${seated ? "" : " el-plain"}`,
-            "data-standing": standing,
+            "data-membership": membership,
             transform: `translate(${x.toFixed(2)} ${y.toFixed(2)}) scale(${this.scale.toFixed(3)})`,
             "aria-label": `${service ? about.kinds[n - 1] : `Node ${n}`}, ` +
             `${label || role}${number ? `, ${number}` : ""}: ${verb}` }, []);
         if (!service) {
-            // a long word would leave the disc
+            // A long label would not fit into the disc, so only the number is shown.
             const short = number.length > 8 ? String(node.epoch) : number;
             parts.term.textContent = short;
             parts.term.setAttribute("font-size", fitting(short.length, 52));
@@ -185,7 +188,7 @@ class SimpleRing {
         parts.label.textContent = label;
         parts.verb.textContent = verb;
         parts.track.setAttribute("r", waits ? radius : 0);
-        // What a manager has lent runs out as a line under its box.
+        // The remaining time of a manager's lease is drawn as a line under its box.
         parts.timer.setAttribute("d", waits ? arc(radius, 0, left) : service && label && left > 0
             ? `M-48 31h${96 * left}` : "");
         parts.badge.setAttribute("d",
@@ -197,9 +200,10 @@ class SimpleRing {
         }, []));
     }
 
-    // Cut links that do not part the network: each one dashed and crossed.
+    // Draws cut links dashed and crossed out, unless they split the network in two.
     drawLinks(places, t) {
-        const { cuts } = this.view.film.stateAt(t), drawn = sidesOf(cuts, this.view.about.members) ? ""
+        const { cuts } = this.view.animation.stateAt(t),
+            drawn = sidesOf(cuts, this.view.about.members) ? ""
             : String(cuts);
         if (this.drawnCuts === drawn) return;
         this.drawnCuts = drawn;
@@ -214,7 +218,8 @@ class SimpleRing {
 
     drawMessages(places, t, s) {
         const seen = new Set(), edge = (NODE.reach - 2) * this.scale;
-        for (const { key, from, to, says, share, faded, carries } of this.view.film.messagesAt(t, s)) {
+        for (const { key, from, to, says, share, faded, carries }
+            of this.view.animation.messagesAt(t, s)) {
             seen.add(key);
             let g = this.flying.get(key);
             if (!g) {
@@ -225,7 +230,7 @@ class SimpleRing {
             const [a, b] = [places[from], places[to]], length = Math.hypot(b.x - a.x, b.y - a.y) ||
                 1;
             const x = (b.x - a.x) / length, y = (b.y - a.y) / length;
-            // there and back on two lanes
+            // The path is curved, so that messages in opposite directions do not overlap.
             const way = edge + Math.max(length - 2 * edge, 0) * share,
                 bow = 44 * share * (1 - share);
             put(g, { opacity: 1 - faded,
@@ -239,18 +244,18 @@ class SimpleRing {
         }
     }
 
-    // A client's question to a leader, and whether it may answer.
+    // Draws a client's read request at a leader, and whether the leader may answer it.
     drawReads(places, t, s) {
-        const { film } = this.view, latest = new Map();
-        for (const read of film.reads) if (read.at <= t) latest.set(read.node, read);
+        const { animation } = this.view, latest = new Map();
+        for (const read of animation.reads) if (read.at <= t) latest.set(read.node, read);
         const shown = [...latest.values()].filter((read) => read.says === "ask" ||
-            s - film.film(read.at) < 4).slice(0, 2);
+            s - animation.secondsAt(read.at) < 4).slice(0, 2);
         this.pills.forEach((pill, i) => {
             const read = shown[i], key = read ? `${read.node} ${read.says}` : "";
             pill.setAttribute("opacity", read ? 1 : 0);
             if (!read) return;
-            const { x, y } = places[read.node], behind = film.nodeAt(read.node, t);
-            this.nodes[read.node - 1].label.textContent = ""; // the answer takes its place
+            const { x, y } = places[read.node], behind = animation.nodeAt(read.node, t);
+            this.nodes[read.node - 1].label.textContent = ""; // the read replaces the label
             const says = read.says === "ask" && behind.seated &&
                 2 * behind.yes <= behind.voters ? "no" : read.says;
             put(pill, { transform: `translate(${x.toFixed(2)} ` +

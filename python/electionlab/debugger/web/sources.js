@@ -1,7 +1,7 @@
 // Where a view gets its run from: a notebook's kernel, or a saved page (saved.js).
 //
 // A source has `ask(request)`, which returns a promise of the reply, and `close()`. It calls
-// `onNews(reply)` with the replies to other views of the same run. `readOnly` is true if the run
+// `onUpdate(reply)` with the replies to other views of the same run. `readOnly` is true if the run
 // cannot be changed. cpp/electionlab/debugger/session.h lists the requests.
 
 class KernelSource {
@@ -11,12 +11,12 @@ class KernelSource {
         this.waiting = new Map();
         this.name = Math.random().toString(36).slice(2);
         this.count = 0;
-        this.onNews = () => {};
+        this.onUpdate = () => {};
         this.listener = (reply) => {
             const done = this.waiting.get(reply.id);
             this.waiting.delete(reply.id);
             if (done) done(reply);
-            else this.onNews(reply);
+            else this.onUpdate(reply);
         };
         model.on("msg:custom", this.listener);
     }
@@ -32,7 +32,7 @@ class KernelSource {
     }
 }
 
-const FILM_EVENTS = 1500; // per reply
+const ANIMATION_EVENTS = 1500; // per reply
 
 // Plays a run without an engine, by looking up what the session's "record" request wrote.
 class Recording {
@@ -93,8 +93,9 @@ class Recording {
             case "advance":
                 this.event = Math.max(this.event, this.eventAt(request.to_ms));
                 return this.state({ idle: this.event >= last });
-            case "film": {
-                const from = clip(request.event, 0, last), to = Math.min(from + FILM_EVENTS, last);
+            case "animation": {
+                const from = clip(request.event, 0, last),
+                    to = Math.min(from + ANIMATION_EVENTS, last);
                 const states = [this.snapshot(from)], rows = [];
                 for (let event = from + 1; event <= to; event++) {
                     const line = JSON.parse(this.lines[1 + this.rows + event]);

@@ -1,4 +1,4 @@
-// The space-time diagram: bars are roles, arrows messages.
+// The space-time diagram, in which bars show roles and arrows show messages.
 
 const LANE_LABEL = 34;
 const MAX_ARROWS = 1500;
@@ -59,7 +59,7 @@ class Diagram extends Pane {
         const more = this.paintArrows(inside, t0, t1, x, y, theme);
         this.paintMarks(inside, t0, t1, x, y, lane, theme);
         const at = x(now);
-        // What lies ahead is known in a recorded run, and paler.
+        // Events after the current one are drawn paler.
         if (this.state.snapshot.event < this.state.last) {
             inside.append(draw("rect", { x: at, y: 0, width: Math.max(width - at, 0), height,
                 fill: theme.paper, opacity: 0.55, "pointer-events": "none" }));
@@ -79,7 +79,7 @@ class Diagram extends Pane {
             text: "ms" }));
         for (let n = 1; n <= actors; n++) {
             const service = this.about.kinds[n - 1] !== "member";
-            if (lane < 10 && n % 2 === 0 && !service) continue; // every other number has room
+            if (lane < 10 && n % 2 === 0 && !service) continue; // only every second label fits
             svg.append(draw("text", { x: LANE_LABEL - 6, y: y(n) + 4, "text-anchor": "end",
                 "font-size": clip(lane * 0.8, 9, 13) * large, "font-weight": "bold",
                 fill: theme.ink,
@@ -126,17 +126,17 @@ class Diagram extends Pane {
                 const to = Math.min(i + 1 < views.length ? views[i + 1].ms
                     : Math.max(last, this.page.shown), t1);
                 if (to < from) continue;
-                const role = views[i].role, look = this.about.roles[role] ||
+                const role = views[i].role, style = this.about.roles[role] ||
                     this.about.roles.follower;
                 const half = Math.max((share[role] ?? 0.11) * lane, role === "down" ? 0 : 1.6);
                 if (half) {
                     group.append(draw("rect", { x: x(from), width: Math.max(x(to) - x(from), 0.6),
-                        y: y(n) - half, height: 2 * half, fill: look.colour, stroke: "#000000",
+                        y: y(n) - half, height: 2 * half, fill: style.colour, stroke: "#000000",
                         "stroke-width": role === "leader" ? 0.8 : 0.3,
                         "stroke-dasharray": role === "paused" ? "3 2" : null }));
                 }
                 const label = `${this.about.epoch_word[0]}${views[i].epoch}`, known = number;
-                if (role !== "down") number = views[i].epoch; // a crashed node has it on its disk
+                if (role !== "down") number = views[i].epoch; // a crashed node keeps its epoch
                 if (lane > 20 && views[i].ms >= t0 && known !== null && number !== known &&
                     x(from) >= written) {
                     written = x(from) + 7 * label.length + 4;
@@ -194,7 +194,7 @@ class Diagram extends Pane {
             const far = p.at === null || p.at - this.page.shown > FAR_MS;
             const at = far ? Math.max(this.page.shown, p.sent ?? 0) + 0.12 * this.windowMs : p.at;
             line(p.sent ?? this.page.shown, p.peer, at, p.node, p.message_kind, false, true,
-                { yes: true, no: false }[saying(p)]);
+                { yes: true, no: false }[categoryOf(p)]);
         }
         return count > MAX_ARROWS ? `${count - MAX_ARROWS} messages are not drawn: zoom in (+)`
             : "";
@@ -206,7 +206,8 @@ class Diagram extends Pane {
         const s = clip(lane * 0.22, 3.5, 7);
         for (let drawn = 0; i < marks.length && marks[i][1] <= t1 && drawn < 400; i++, drawn++) {
             const [event, at, node, kind, action] = marks[i];
-            // What is broken is marked above all lanes, and not on the event that broke it.
+            // A violation is marked above all lanes, so that it does not cover the event that
+            // caused it.
             const px = x(at), py = node && kind !== "violation" ? y(node) : 8;
             const add = (d, fill, stroke, title) => group.append(draw("path", { d, fill, stroke,
                 "stroke-width": 1.2, transform: `translate(${px} ${py})` },
