@@ -25,10 +25,10 @@ def single_etcd() -> el.real.EtcdCluster:
     return el.real.EtcdCluster(1, heartbeat_ms=20, election_ms=200)
 
 
-def successor(cluster: el.real.RealCluster, old: el.real.RealLeader) -> el.real.RealLeader:
+def successor(cluster: el.real.RealCluster, old: el.types.RealLeader) -> el.types.RealLeader:
     """Waits until another member leads in a later epoch."""
 
-    def elected() -> el.real.RealLeader | None:
+    def elected() -> el.types.RealLeader | None:
         new = cluster.leader
         return new if new and new.node != old.node and new.epoch > old.epoch else None
 
