@@ -19,8 +19,7 @@ using namespace electionlab;
 using Dict = Value::Dict;
 using List = Value::List;
 
-/// `seeds(many)` is the number of seeds to try. Sanitised and unoptimised builds try fewer than
-/// `many`.
+/// `seeds(many)` is the number of seeds to try. Sanitized builds try fewer than `many`.
 #if defined(__SANITIZE_ADDRESS__)
 inline constexpr bool slow_build = true;
 #elif defined(__has_feature)
@@ -32,11 +31,7 @@ inline constexpr bool slow_build = false;
 #else
 inline constexpr bool slow_build = false;
 #endif
-#if defined(__OPTIMIZE__)
-constexpr std::int64_t seeds(std::int64_t many) { return slow_build ? many / 10 + 1 : many; }
-#else
-constexpr std::int64_t seeds(std::int64_t many) { return many / 40 + 1; }
-#endif
+constexpr std::int64_t seeds(std::int64_t many) { return slow_build ? many / 40 + 1 : many; }
 
 /// Builds a list of nodes, or a list of groups of nodes.
 Value nodes(std::initializer_list<int> ids);

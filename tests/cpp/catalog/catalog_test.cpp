@@ -6,6 +6,8 @@
 #include "catch_shim.h"
 #include "story.h"
 
+namespace catalog_test {
+
 using namespace story;
 
 TEST_CASE("catalog: has each protocol once, under its own name", "[catalog]") {
@@ -91,3 +93,5 @@ TEST_CASE("catalog: a Raft cluster of 300 nodes elects a leader", "[catalog][sca
     CHECK(s.until_agreement(20'000));
     CHECK(s.violations() == 0);
 }
+
+}  // namespace catalog_test

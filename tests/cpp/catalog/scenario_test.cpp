@@ -12,6 +12,8 @@
 
 #include "catch_shim.h"
 
+namespace scenario_test {
+
 using namespace electionlab;
 
 namespace {
@@ -112,3 +114,5 @@ TEST_CASE("scenario: values are numbers, words, texts, lists and dictionaries",
         CHECK_THROWS_AS(parse_value(bad), InvalidArgument);
     }
 }
+
+}  // namespace scenario_test

@@ -7,6 +7,8 @@
 
 #include "catch_shim.h"
 
+namespace draws_test {
+
 using namespace electionlab;
 using namespace electionlab::check;
 
@@ -31,3 +33,5 @@ TEST_CASE("draws: a stream yields the chosen value, and a seed is found for give
     }
     CHECK_FALSE(seed_that_draws(draws, *seed));  // no smaller seed makes these draws
 }
+
+}  // namespace draws_test

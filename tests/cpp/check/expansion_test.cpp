@@ -10,6 +10,8 @@
 #include "check/dice.h"
 #include "story.h"
 
+namespace expansion_test {
+
 using namespace electionlab;
 using namespace electionlab::check;
 
@@ -96,3 +98,5 @@ TEST_CASE("space: each step leads to the same fingerprint with and without the f
         CHECK(compared > 2 * story::seeds(400));
     }
 }
+
+}  // namespace expansion_test

@@ -11,6 +11,8 @@
 #include "catch_shim.h"
 #include "check/reference_model.h"
 
+namespace liveness_test {
+
 using namespace electionlab;
 using namespace electionlab::check;
 
@@ -323,3 +325,5 @@ TEST_CASE("liveness: a field that is wrongly declared as an epoch raises an erro
     CHECK(failure_of(check_eventual_leader<EndlessCandidate>(second, 1, {}).result)
               .find("a leader: depends") == 0);
 }
+
+}  // namespace liveness_test

@@ -19,6 +19,8 @@
 #include "check/dice.h"
 #include "story.h"
 
+namespace reduction_test {
+
 using namespace electionlab;
 using namespace electionlab::check;
 
@@ -252,3 +254,5 @@ TEST_CASE("reduction: the comparison catches an unsound independence rule", "[ch
     }
     CHECK(misses_a_violation);
 }
+
+}  // namespace reduction_test

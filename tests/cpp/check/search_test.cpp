@@ -14,6 +14,8 @@
 #include "check/reference_model.h"
 #include "story.h"
 
+namespace search_test {
+
 using namespace electionlab;
 using namespace electionlab::check;
 using reference::Model;
@@ -519,3 +521,5 @@ TEST_CASE("searches: the progress callback can stop a swarm", "[check][orders]")
     CHECK(calls == 3);
     CHECK_FALSE(result.exhausted);
 }
+
+}  // namespace search_test

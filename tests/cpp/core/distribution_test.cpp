@@ -8,6 +8,8 @@
 
 #include "catch_shim.h"
 
+namespace distribution_test {
+
 using namespace electionlab;
 
 namespace {
@@ -200,3 +202,5 @@ TEST_CASE("distribution: bad values are refused by name", "[core][distribution][
                       contains("delay_ms.tail_probability") && contains("1.5"));
     CHECK_THROWS_AS(read(Value()), InvalidArgument);
 }
+
+}  // namespace distribution_test

@@ -6,6 +6,8 @@
 
 #include "catch_shim.h"
 
+namespace exact_math_test {
+
 using namespace electionlab;
 
 namespace {
@@ -75,3 +77,5 @@ TEST_CASE("exact math: the normal quantile inverts the normal distribution funct
     CHECK(exact::normal_quantile(0.25) == -exact::normal_quantile(0.75));
     CHECK(exact::normal_quantile(0.0078125) == -exact::normal_quantile(1 - 0.0078125));
 }
+
+}  // namespace exact_math_test

@@ -11,9 +11,9 @@
 
 #include "catch_shim.h"
 
-using namespace electionlab;
-
 namespace fields_test {
+
+using namespace electionlab;
 
 struct Inner {
     std::int64_t term = 0;
@@ -78,10 +78,6 @@ inline Whole example() {
     w.more = {9, 8};
     return w;
 }
-
-}  // namespace fields_test
-
-using namespace fields_test;
 
 TEST_CASE("fields: changing any one field breaks equality and changes the hash", "[core][fields]") {
     const Whole original = example();
@@ -228,3 +224,5 @@ TEST_CASE("fields: a Value of any type is encoded and decoded unchanged",
     CHECK(decode_field(FieldInfo{"", FieldType::any}, at) == value);
     CHECK(at == words.data() + words.size());
 }
+
+}  // namespace fields_test

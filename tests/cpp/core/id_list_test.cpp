@@ -8,6 +8,8 @@
 
 #include "catch_shim.h"
 
+namespace id_list_test {
+
 using namespace electionlab;
 
 TEST_CASE("id list: a copy shares its storage, and appending makes a new list", "[core][id_list]") {
@@ -86,3 +88,5 @@ TEST_CASE("id list: may be copied, changed and freed in other threads",
     }
     CHECK(shared == IdList{1, 2, 3});
 }
+
+}  // namespace id_list_test

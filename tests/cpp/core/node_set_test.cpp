@@ -9,6 +9,8 @@
 
 #include "catch_shim.h"
 
+namespace node_set_test {
+
 using namespace electionlab;
 
 TEST_CASE("node set: behaves like std::set, also at word boundaries", "[core][node_set]") {
@@ -55,3 +57,5 @@ TEST_CASE("quorum: quorum_size is the smallest size at which any two sets inters
         CHECK_FALSE(has_quorum(quorum_size(n) - 1, n));
     }
 }
+
+}  // namespace node_set_test

@@ -7,6 +7,8 @@
 
 #include "catch_shim.h"
 
+namespace quorum_test {
+
 using namespace electionlab;
 
 namespace {
@@ -203,3 +205,5 @@ TEST_CASE("quorum: printing and parsing round-trip, and invalid input is rejecte
     CHECK(refused(Value::Dict{{"sets", Value::List{Value::List{0}}}}).find("quorum.sets=0") == 0);
     CHECK(refused(Value::Dict{{"at_least", 2}, {"most", 3}}).find("quorum.most=3") == 0);
 }
+
+}  // namespace quorum_test

@@ -6,6 +6,8 @@
 
 #include "catch_shim.h"
 
+namespace random_test {
+
 using namespace electionlab;
 
 TEST_CASE("random: SplitMix64 gives the published words", "[core][random]") {
@@ -101,3 +103,5 @@ TEST_CASE("random: no two streams of a trial share a key", "[core][random]") {
     }
     CHECK(keys.size() == made);
 }
+
+}  // namespace random_test

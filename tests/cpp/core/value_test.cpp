@@ -7,6 +7,8 @@
 
 #include "catch_shim.h"
 
+namespace value_test {
+
 using namespace electionlab;
 using Dict = Value::Dict;
 using List = Value::List;
@@ -82,3 +84,5 @@ TEST_CASE("reader: a bad entry is refused with its name, its value and what is a
     CHECK_THROWS_WITH(Reader(Value(5), "options"), contains("options=5") && contains("dictionary"));
     CHECK_THROWS_WITH(Reader(Value(List{}), "x"), contains("x=[]"));
 }
+
+}  // namespace value_test

@@ -9,6 +9,8 @@
 
 #include "catch_shim.h"
 
+namespace detectors_test {
+
 using namespace electionlab;
 
 namespace {
@@ -170,3 +172,5 @@ TEST_CASE("detector: heartbeat i is sent when the clock shows i intervals", "[de
     check(at(-75), INT64_MIN / 2, -1, ms(25));
     check(at(100), 4, 5, ms(150));  // the clock jumped back, but the numbers still rise
 }
+
+}  // namespace detectors_test

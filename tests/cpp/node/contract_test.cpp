@@ -14,6 +14,8 @@
 #include "catch_shim.h"
 #include "story.h"
 
+namespace contract_test {
+
 using namespace electionlab;
 
 namespace {
@@ -233,3 +235,5 @@ TEST_CASE("effects: clearing the buffer removes all effects of the last handler"
     effects.note("unheard");
     CHECK(effects.notes().empty());
 }
+
+}  // namespace contract_test

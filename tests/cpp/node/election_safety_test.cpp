@@ -4,6 +4,8 @@
 
 #include "catch_shim.h"
 
+namespace election_safety_test {
+
 using namespace electionlab;
 
 TEST_CASE("election safety: other_leader finds another acting leader", "[node][properties]") {
@@ -39,3 +41,5 @@ TEST_CASE("election safety: a second leader of an epoch is detected, however lat
     leaders.clear();
     CHECK(leaders.claim(3, 9) == no_node);
 }
+
+}  // namespace election_safety_test

@@ -18,9 +18,9 @@
 #include "machine.h"
 #include "story.h"
 
-using namespace story;
+namespace optional_parts_test {
 
-namespace watch_test {
+using namespace story;
 
 struct WatchOptions {
     Duration beat = ms(20);
@@ -200,11 +200,8 @@ struct Watch {
     }
 };
 
-}  // namespace watch_test
-
 namespace {
 
-using namespace watch_test;
 using Timer = Watch::Timer;
 
 Story watch(NodeId members, std::uint64_t seed = 1, WatchOptions given = {},
@@ -588,3 +585,5 @@ TEST_CASE("quorum option: it can be parsed, printed and described", "[node][quor
     CHECK(option_infos<WatchOptions>()[2].default_value == Value("majority"));
     CHECK_THROWS_WITH(options_from_value<WatchOptions>(Dict{{"quorum", 3}}), contains("quorum=3"));
 }
+
+}  // namespace optional_parts_test

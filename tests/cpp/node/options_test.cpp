@@ -9,6 +9,8 @@
 
 #include "catch_shim.h"
 
+namespace options_test {
+
 using namespace electionlab;
 using Dict = Value::Dict;
 using List = Value::List;
@@ -100,3 +102,5 @@ TEST_CASE("options: each is described with its type, its default and its meaning
                                                       "quantised", "rounded",
                                                       "quantised_per_term"});
 }
+
+}  // namespace options_test

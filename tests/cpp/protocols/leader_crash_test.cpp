@@ -9,6 +9,8 @@
 #include "catch_shim.h"
 #include "story.h"
 
+namespace leader_crash_test {
+
 using namespace story;
 using leader_crash::Crash, leader_crash::Moment, leader_crash::survives;
 
@@ -118,3 +120,5 @@ TEST_CASE("leader crash: Raft of two has no leader any more, and says why", "[ra
         REQUIRE(s.violations() == 0);
     }
 }
+
+}  // namespace leader_crash_test

@@ -7,6 +7,8 @@
 
 #include "catch_shim.h"
 
+namespace log_test {
+
 using namespace electionlab;
 
 namespace {
@@ -128,3 +130,5 @@ TEST_CASE("log: the ghost state records a leader that commits and steps down at 
     BarePromises::watch(s, 0, [&] { s.disk = {{2, 99}}; });
     CHECK(s.memory.ghost.dropped);
 }
+
+}  // namespace log_test

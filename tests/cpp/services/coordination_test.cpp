@@ -12,6 +12,8 @@
 
 #include "catch_shim.h"
 
+namespace coordination_test {
+
 using namespace electionlab;
 using namespace electionlab::coordination;
 
@@ -576,3 +578,5 @@ TEST_CASE("coordination: invalid timeouts are refused by name", "[coordination][
     CHECK_THROWS_WITH(check(ms(300), ms(0), valid_range), contains("tick_ms=0"));
     CHECK_THROWS_WITH(check(ms(300), ms(50), {ms(0), ms(9)}), contains("connect_timeout_ms"));
 }
+
+}  // namespace coordination_test

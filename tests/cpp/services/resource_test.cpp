@@ -6,6 +6,8 @@
 #include "golden.h"
 #include "story.h"
 
+namespace resource_test {
+
 using namespace story;
 
 namespace {
@@ -268,3 +270,5 @@ TEST_CASE("fencing: golden runs", "[resource][golden]") {
          run("ring_with_workload", "takeover"), run("zk_lock_with_workload", "token"),
          run("zab_with_workload", "none"), run("viewstamped_with_workload", "takeover")});
 }
+
+}  // namespace resource_test

@@ -5,6 +5,8 @@
 #include "catch_shim.h"
 #include "story.h"
 
+namespace action_test {
+
 using namespace story;
 
 namespace {
@@ -230,3 +232,5 @@ TEST_CASE("action: fire makes a timer expire now, as one step", "[sim][adversary
     CHECK(s.role(1) == Role::candidate);
     CHECK(s.due_ns(1, "leader") == -1);
 }
+
+}  // namespace action_test

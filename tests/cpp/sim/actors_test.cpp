@@ -11,9 +11,9 @@
 #include "catch_shim.h"
 #include "story.h"
 
-using namespace story;
+namespace actors_test {
 
-namespace lock_test {
+using namespace story;
 
 struct LockOptions {
     Duration lease = ms(100);
@@ -145,11 +145,7 @@ struct LockHolder {
     }
 };
 
-}  // namespace lock_test
-
 namespace {
-
-using namespace lock_test;
 
 constexpr NodeId service = 4, resource = 5;
 
@@ -237,3 +233,5 @@ TEST_CASE("actors: fork and replay work with services", "[sim][actors][history]"
     CHECK(again->trace().hash() == s->trace().hash());
     CHECK(again->fingerprint() == s->fingerprint());
 }
+
+}  // namespace actors_test

@@ -9,6 +9,8 @@
 #include "catch_shim.h"
 #include "story.h"
 
+namespace clock_test {
+
 using namespace story;
 
 namespace {
@@ -379,3 +381,5 @@ TEST_CASE("timeouts: the earliest of s Raft timeouts has the mean that theory pr
     CAPTURE(live, sum / static_cast<double>(trials), error);
     CHECK(std::abs(sum / static_cast<double>(trials) - (150 + 150 / (n + 1))) < 4 * error);
 }
+
+}  // namespace clock_test

@@ -11,6 +11,8 @@
 #include "golden.h"
 #include "story.h"
 
+namespace determinism_test {
+
 using namespace story;
 using golden::plan, golden::random_node, golden::Run;
 
@@ -177,3 +179,5 @@ TEST_CASE("determinism: another seed or trial gives a different run", "[determin
     CHECK(run(1, 0) != run(1, 1));
     CHECK(run(1, 0) == run(1, 0));
 }
+
+}  // namespace determinism_test

@@ -3,6 +3,8 @@
 #include "catch_shim.h"
 #include "story.h"
 
+namespace disk_test {
+
 using namespace story;
 
 namespace {
@@ -146,3 +148,5 @@ TEST_CASE("disk: no vote is counted twice however often voters crash while they 
         REQUIRE(s.violations() == 0);
     }
 }
+
+}  // namespace disk_test

@@ -8,6 +8,8 @@
 
 #include "catch_shim.h"
 
+namespace event_queue_test {
+
 using namespace electionlab;
 
 namespace {
@@ -101,3 +103,5 @@ TEST_CASE("event queue: a key stores its time, sequence number and slot without 
     CHECK(key.order() == (std::uint64_t{1} << 40) - 1);
     CHECK(key.slot() == (1U << 24) - 1);
 }
+
+}  // namespace event_queue_test

@@ -11,9 +11,9 @@
 #include "catch_shim.h"
 #include "story.h"
 
-using namespace story;
+namespace fingerprint_test {
 
-namespace probe_test {
+using namespace story;
 
 struct ProbeOptions {
     template <class Self, class Visit>
@@ -91,18 +91,15 @@ struct Probe {
     }
 };
 
-}  // namespace probe_test
-
 namespace {
 
-using probe_test::Probe;
 
 Story probe(const Value& config = Dict{}) {
     const Description& description = describe<Probe>();
     const ActionScope scope{2, &description};
     const Value whole = merged(Dict{{"network", network(5)}}, config);
     return Story(make_recorded_cluster(
-        protocol_of<Probe>(), std::make_shared<const probe_test::ProbeOptions>(), 2,
+        protocol_of<Probe>(), std::make_shared<const ProbeOptions>(), 2,
         std::make_shared<const SimulationConfig>(SimulationConfig::from_value(whole, 2, scope)),
         true));
 }
@@ -298,3 +295,5 @@ TEST_CASE("fingerprint: a finished write is durable even if no event has followe
     s.until(9);
     CHECK(s.integer(1, "durable.value") == 7);
 }
+
+}  // namespace fingerprint_test

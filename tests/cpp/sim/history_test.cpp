@@ -8,6 +8,8 @@
 #include "catch_shim.h"
 #include "story.h"
 
+namespace history_test {
+
 using namespace story;
 
 namespace {
@@ -348,3 +350,5 @@ TEST_CASE("history: a journal that does not fit the run is rejected", "[sim][his
     Story other("raft", 3, Dict{}, Dict{{"seed", 9}});
     CHECK_THROWS_WITH(other->replay(journal, s->steps() + 1000, s->now()), contains("trace"));
 }
+
+}  // namespace history_test

@@ -6,6 +6,8 @@
 #include "catch_shim.h"
 #include "story.h"
 
+namespace inbox_test {
+
 using namespace story;
 
 namespace {
@@ -330,3 +332,5 @@ TEST_CASE("inbox: the first pending event is the one that runs next", "[sim][wai
         }
     }
 }
+
+}  // namespace inbox_test

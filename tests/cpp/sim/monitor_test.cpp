@@ -7,6 +7,8 @@
 #include "catch_shim.h"
 #include "story.h"
 
+namespace monitor_test {
+
 using namespace story;
 
 namespace {
@@ -429,3 +431,5 @@ TEST_CASE("measures: the leaders' share of the load counts both directions", "[s
     CHECK(at_path(s->traffic(), "by_node").get_if<List>()->at(0).to_json() ==
           R"({"node": 1, "sent": 80, "delivered": 80})");
 }
+
+}  // namespace monitor_test

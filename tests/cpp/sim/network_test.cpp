@@ -7,6 +7,8 @@
 #include "catch_shim.h"
 #include "story.h"
 
+namespace network_test {
+
 using namespace story;
 
 namespace {
@@ -401,3 +403,5 @@ TEST_CASE("network: an options dictionary is read back as it was written",
                             {3}),
         contains("receiver=4") && contains("from 1 to 3"));
 }
+
+}  // namespace network_test

@@ -4,6 +4,8 @@
 #include "catch_shim.h"
 #include "story.h"
 
+namespace nodes_test {
+
 using namespace story;
 
 namespace {
@@ -222,3 +224,5 @@ TEST_CASE("start: a node with a late start is down until then", "[sim][start]") 
         CHECK(s.all_follow(3));
     }
 }
+
+}  // namespace nodes_test

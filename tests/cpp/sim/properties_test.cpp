@@ -12,6 +12,8 @@
 #include "catch_shim.h"
 #include "story.h"
 
+namespace properties_test {
+
 using namespace story;
 
 namespace {
@@ -81,3 +83,5 @@ TEST_CASE("properties: the incremental check finds the same violations as a full
     }
     CHECK(found > 10);
 }
+
+}  // namespace properties_test

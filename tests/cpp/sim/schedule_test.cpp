@@ -5,6 +5,8 @@
 #include "catch_shim.h"
 #include "story.h"
 
+namespace schedule_test {
+
 using namespace story;
 
 namespace {
@@ -392,3 +394,5 @@ TEST_CASE("faults: a fault without a matching node counts as asked, but not as e
     CHECK(integer_at(report, "actions.crash.asked") == 1);
     CHECK(integer_at(report, "actions.crash.effective") == 0);
 }
+
+}  // namespace schedule_test

@@ -7,6 +7,8 @@
 
 #include "catch_shim.h"
 
+namespace timer_table_test {
+
 using namespace electionlab;
 
 namespace {
@@ -103,3 +105,5 @@ TEST_CASE("timer table: a reset cancels all timers", "[sim][timers]") {
     const std::size_t found = table.earliest();
     CHECK_FALSE(table.armed(found));
 }
+
+}  // namespace timer_table_test

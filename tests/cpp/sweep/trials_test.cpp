@@ -6,6 +6,8 @@
 #include "catch_shim.h"
 #include "story.h"
 
+namespace trials_test {
+
 using namespace story;
 
 namespace {
@@ -175,3 +177,5 @@ TEST_CASE("trials: an error in a thread or in the progress call reaches the call
     const RunnerFactory broken = []() -> BlockRunner { throw std::runtime_error("no runner"); };
     CHECK_THROWS_WITH(run_parallel(broken, 0, 10, 2, {}), contains("no runner"));
 }
+
+}  // namespace trials_test

@@ -4,6 +4,8 @@
 #include "machine.h"
 #include "story.h"
 
+namespace bully_test {
+
 using namespace story;
 using BullyNode = Machine<Bully>;
 
@@ -346,3 +348,5 @@ TEST_CASE("bully: timeouts must be above zero", "[bully][errors]") {
                                 "heartbeat_interval_ms", "leader_timeout_ms");
     CHECK_THROWS_WITH(find_protocol("bully").check_options(Dict{{name, 0}}, 3), contains(name));
 }
+
+}  // namespace bully_test

@@ -10,6 +10,8 @@
 #include "machine.h"
 #include "story.h"
 
+namespace chang_roberts_test {
+
 using namespace story;
 using ChangRobertsNode = Machine<ChangRoberts>;
 using Election = ChangRoberts::Election;
@@ -251,3 +253,5 @@ TEST_CASE("chang_roberts: with an initial leader, a node discards a smaller id a
     CHECK(s.role(2) == Role::candidate);
     CHECK(s.leader() == 4);
 }
+
+}  // namespace chang_roberts_test

@@ -6,6 +6,8 @@
 #include "machine.h"
 #include "rings.h"
 
+namespace flood_max_test {
+
 using namespace rings;
 using FloodMaxNode = Machine<FloodMax>;
 using Greatest = FloodMax::Greatest;
@@ -338,3 +340,5 @@ TEST_CASE("flood_max: every run has the trace it always had", "[flood_max][golde
         },
         300);
 }
+
+}  // namespace flood_max_test

@@ -4,6 +4,8 @@
 #include "machine.h"
 #include "rings.h"
 
+namespace franklin_test {
+
 using namespace rings;
 using FranklinNode = Machine<Franklin>;
 using Election = Franklin::Election;
@@ -215,3 +217,5 @@ TEST_CASE("franklin: every run has the trace it always had", "[franklin][golden]
         },
         300);
 }
+
+}  // namespace franklin_test

@@ -6,6 +6,8 @@
 #include "machine.h"
 #include "story.h"
 
+namespace garcia_molina_test {
+
 using namespace story;
 using G = GarciaMolina;
 using Node = Machine<G>;
@@ -360,3 +362,5 @@ TEST_CASE("garcia_molina: golden runs", "[garcia_molina][golden][determinism]") 
                       {"actions", List{plan(random_node("crash"), 900)}}},
                  6000}});
 }
+
+}  // namespace garcia_molina_test

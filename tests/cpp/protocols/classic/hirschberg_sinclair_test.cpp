@@ -4,6 +4,8 @@
 #include "machine.h"
 #include "rings.h"
 
+namespace hirschberg_sinclair_test {
+
 using namespace rings;
 using HirschbergSinclairNode = Machine<HirschbergSinclair>;
 using Election = HirschbergSinclair::Election;
@@ -207,3 +209,5 @@ TEST_CASE("hirschberg_sinclair: every run has the trace it always had",
                        },
                        300);
 }
+
+}  // namespace hirschberg_sinclair_test

@@ -11,6 +11,8 @@
 #include "machine.h"
 #include "story.h"
 
+namespace invitation_test {
+
 using namespace story;
 using I = Invitation;
 using Node = Machine<I>;
@@ -418,3 +420,5 @@ TEST_CASE("invitation: golden runs", "[invitation][golden][determinism]") {
                       {"actions", List{plan(Dict{{"action", "partition"}}, 800)}}},
                  8000}});
 }
+
+}  // namespace invitation_test

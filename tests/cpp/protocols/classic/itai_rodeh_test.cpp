@@ -6,6 +6,8 @@
 #include "machine.h"
 #include "rings.h"
 
+namespace itai_rodeh_test {
+
 using namespace rings;
 using ItaiRodehNode = Machine<ItaiRodeh>;
 using Election = ItaiRodeh::Election;
@@ -271,3 +273,5 @@ TEST_CASE("itai_rodeh: every run has the trace it always had", "[itai_rodeh][gol
         },
         300);
 }
+
+}  // namespace itai_rodeh_test

@@ -9,6 +9,8 @@
 #include "catch_shim.h"
 #include "rings.h"
 
+namespace large_ring_test {
+
 using namespace rings;
 
 namespace {
@@ -126,3 +128,5 @@ TEST_CASE("chang_roberts: a ring of more than 10000 nodes cannot record a trace"
                       contains("record=True: must be False with more than 10000 nodes"));
     CHECK(Story("chang_roberts", 10'001, Dict{}, Dict{}, false)->members() == 10'001);
 }
+
+}  // namespace large_ring_test

@@ -10,6 +10,8 @@
 #include "machine.h"
 #include "story.h"
 
+namespace le_lann_test {
+
 using namespace story;
 using LeLannNode = Machine<LeLann>;
 
@@ -204,3 +206,5 @@ TEST_CASE("le_lann: with an initial leader, a node forwards an id without sendin
     CHECK(s.role(2) == Role::candidate);
     CHECK(s.leader() == 4);
 }
+
+}  // namespace le_lann_test

@@ -6,6 +6,8 @@
 #include "machine.h"
 #include "rings.h"
 
+namespace peterson_test {
+
 using namespace rings;
 using PetersonNode = Machine<Peterson>;
 using Election = Peterson::Election;
@@ -341,3 +343,5 @@ TEST_CASE("peterson: every run has the trace it always had", "[peterson][golden]
         },
         300);
 }
+
+}  // namespace peterson_test

@@ -6,6 +6,8 @@
 #include "machine.h"
 #include "story.h"
 
+namespace ring_test {
+
 using namespace story;
 using RingNode = Machine<Ring>;
 
@@ -271,3 +273,5 @@ TEST_CASE("ring: each side of a partition elects its own leader, and a heal ends
     s.for_ms(1500);
     CHECK(s.all_follow(5));
 }
+
+}  // namespace ring_test

@@ -10,6 +10,8 @@
 #include "machine.h"
 #include "story.h"
 
+namespace multi_paxos_test {
+
 using namespace story;
 using P = MultiPaxos;
 using PaxosNode = Machine<P>;
@@ -503,3 +505,5 @@ TEST_CASE("multi_paxos: golden runs", "[multi_paxos][golden]") {
                       {"actions", List{plan(Dict{{"action", "partition"}}, 700)}}},
                  5000}});
 }
+
+}  // namespace multi_paxos_test

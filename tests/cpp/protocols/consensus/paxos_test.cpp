@@ -9,6 +9,8 @@
 #include "machine.h"
 #include "story.h"
 
+namespace paxos_test {
+
 using namespace story;
 using PaxosNode = Machine<Paxos>;
 using Proposal = Paxos::Proposal;
@@ -641,3 +643,5 @@ TEST_CASE("paxos: golden runs", "[paxos][golden]") {
                  Dict{{"seed", 42}, {"network", network(10)}}, 3000}},
                100);
 }
+
+}  // namespace paxos_test

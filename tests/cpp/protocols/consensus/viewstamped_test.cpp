@@ -10,6 +10,8 @@
 #include "machine.h"
 #include "story.h"
 
+namespace viewstamped_test {
+
 using namespace story;
 using V = Viewstamped;
 using Replica = Machine<V>;
@@ -642,3 +644,5 @@ TEST_CASE("viewstamped: golden runs", "[viewstamped][golden]") {
                       {"actions", List{plan(Dict{{"action", "partition"}}, 900)}}},
                  5000}});
 }
+
+}  // namespace viewstamped_test

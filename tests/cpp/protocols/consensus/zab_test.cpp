@@ -12,6 +12,8 @@
 #include "machine.h"
 #include "story.h"
 
+namespace zab_test {
+
 using namespace story;
 using Node = Machine<Zab>;
 using Peer = Zab::Peer;
@@ -692,3 +694,5 @@ TEST_CASE("zab: golden runs", "[zab][golden][determinism]") {
                {"actions", List{plan(Dict{{"action", "partition"}}, 800)}}},
           8000}});
 }
+
+}  // namespace zab_test

@@ -9,6 +9,8 @@
 #include "machine.h"
 #include "story.h"
 
+namespace heartbeat_election_test {
+
 using namespace story;
 using HeartbeatNode = Machine<HeartbeatElection>;
 using Timer = HeartbeatElection::Timer;
@@ -244,3 +246,5 @@ TEST_CASE("heartbeat_election: golden runs", "[heartbeat_election][golden]") {
           Dict{{"seed", 45}, {"actions", List{golden::plan(Dict{{"action", "partition"}}, 700)}}},
           4000}});
 }
+
+}  // namespace heartbeat_election_test

@@ -6,6 +6,8 @@
 #include "machine.h"
 #include "story.h"
 
+namespace omega_test {
+
 using namespace story;
 using OmegaNode = Machine<Omega>;
 using Timer = Omega::Timer;
@@ -231,3 +233,5 @@ TEST_CASE("omega: golden runs", "[omega][golden]") {
           6000}},
         300);
 }
+
+}  // namespace omega_test

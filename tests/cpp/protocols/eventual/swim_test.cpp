@@ -13,6 +13,8 @@
 #include "machine.h"
 #include "story.h"
 
+namespace swim_test {
+
 using namespace story;
 using SwimNode = Machine<Swim>;
 using Timer = Swim::Timer;
@@ -392,3 +394,5 @@ TEST_CASE("swim: golden runs", "[swim][golden]") {
           8000}},
         300);
 }
+
+}  // namespace swim_test

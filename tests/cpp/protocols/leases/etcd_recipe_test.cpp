@@ -11,6 +11,8 @@
 #include "machine.h"
 #include "story.h"
 
+namespace etcd_recipe_test {
+
 using namespace story;
 using EtcdNode = Machine<EtcdRecipe>;
 
@@ -666,3 +668,5 @@ TEST_CASE("etcd_recipe: golden runs", "[etcd_recipe][lease][golden]") {
              60'000},
         });
 }
+
+}  // namespace etcd_recipe_test

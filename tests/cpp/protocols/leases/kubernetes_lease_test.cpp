@@ -11,6 +11,8 @@
 #include "machine.h"
 #include "story.h"
 
+namespace kubernetes_lease_test {
+
 using namespace story;
 using K = KubernetesLease;
 using Record = K::Record;
@@ -629,3 +631,5 @@ TEST_CASE("kubernetes_lease: golden runs", "[kubernetes_lease][lease][golden]") 
              200'000},
         });
 }
+
+}  // namespace kubernetes_lease_test

@@ -11,6 +11,8 @@
 #include "machine.h"
 #include "story.h"
 
+namespace lease_test {
+
 using namespace story;
 using LeaseNode = Machine<Lease>;
 using Ask = Lease::Ask;
@@ -586,3 +588,5 @@ TEST_CASE("lease: golden runs", "[lease][golden]") {
              4000},
         });
 }
+
+}  // namespace lease_test

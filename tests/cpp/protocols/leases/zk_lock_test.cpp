@@ -10,6 +10,8 @@
 #include "machine.h"
 #include "story.h"
 
+namespace zk_lock_test {
+
 using namespace story;
 using namespace electionlab::coordination;
 
@@ -500,3 +502,5 @@ TEST_CASE("zk_lock: golden runs", "[zk_lock][golden][determinism]") {
                {"actions", List{golden::plan(Dict{{"action", "partition"}}, 900)}}},
           6000}});
 }
+
+}  // namespace zk_lock_test

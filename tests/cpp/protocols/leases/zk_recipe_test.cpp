@@ -10,6 +10,8 @@
 #include "machine.h"
 #include "story.h"
 
+namespace zk_recipe_test {
+
 using namespace story;
 using namespace electionlab::coordination;
 
@@ -584,3 +586,5 @@ TEST_CASE("zk_recipe: golden runs", "[zk_recipe][golden][determinism]") {
                {"actions", List{golden::plan(Dict{{"action", "partition"}}, 900)}}},
           6000}});
 }
+
+}  // namespace zk_recipe_test

@@ -13,6 +13,8 @@
 #include "machine.h"
 #include "story.h"
 
+namespace raft_extensions_test {
+
 using namespace story;
 using R = Raft<64>;
 using Timer = R::Timer;
@@ -948,3 +950,5 @@ TEST_CASE("golden runs: the traces of Raft's extensions are unchanged",
           Dict{{"seed", 7}, {"actions", List{golden::plan(golden::random_node("crash"), 900)}}},
           6000}});
 }
+
+}  // namespace raft_extensions_test

@@ -7,6 +7,8 @@
 #include "machine.h"
 #include "story.h"
 
+namespace raft_log_test {
+
 using namespace story;
 
 namespace {
@@ -436,3 +438,5 @@ TEST_CASE("raft_log: golden runs", "[raft_log][golden]") {
                        {{"raft_log_plain", "raft_log", 5, small_steps, random_faults(1), 4000},
                         {"raft_log_careful", "raft_log", 5, careful, random_faults(2), 4000}});
 }
+
+}  // namespace raft_log_test

@@ -4,6 +4,8 @@
 #include "machine.h"
 #include "story.h"
 
+namespace raft_test {
+
 using namespace story;
 using R = Raft<64>;
 using Request = R::VoteRequest;
@@ -331,3 +333,5 @@ TEST_CASE("raft: the error for an invalid option names that option", "[raft][err
                       contains("logs") && contains("index"));
     CHECK_THROWS_WITH(check(Dict{{"election_timeout", 150}}), contains("election_timeout"));
 }
+
+}  // namespace raft_test

@@ -5,6 +5,8 @@
 #include "catch_shim.h"
 #include "story.h"
 
+namespace raft_vendor_test {
+
 using namespace story;
 
 namespace {
@@ -206,3 +208,5 @@ TEST_CASE("raft: options that cannot work together are rejected", "[raft]") {
         find_protocol("raft").make_rules(Dict{{"vote_requests_wait_for_disk", false}}, 3, {}),
         contains("sends VoteRequest without waiting for its disk"));
 }
+
+}  // namespace raft_vendor_test
