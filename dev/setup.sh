@@ -13,7 +13,9 @@ root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 venv=$root/.venv
 cd "$root"
 export PIP_DISABLE_PIP_VERSION_CHECK=1
-export PATH="$venv/bin:$PATH"
+debian=$root/build/debian
+export PATH="$venv/bin:$root/build/conda/bin:$PATH:$debian/usr/bin"
+export CMAKE_PREFIX_PATH="${CMAKE_PREFIX_PATH:+$CMAKE_PREFIX_PATH:}$debian/usr"
 
 say() { printf '== %s\n' "$*"; }
 
@@ -71,16 +73,18 @@ is_cxx20() {
         "$1" -std=c++20 -x c++ - -o /dev/null >/dev/null 2>&1
 }
 
-# Prints the first compiler that builds C++20, or nothing.
-find_cxx() {
+# Prints the first of these compilers that builds C++20, or nothing.
+first_cxx20() {
     local candidate
-    for candidate in ${CXX:-} g++ g++-14 g++-13 g++-12 g++-11 c++ clang++ clang++-{19,18,17,16,15,14}; do
+    for candidate in "$@"; do
         if is_cxx20 "$candidate"; then
             command -v "$candidate"
             return
         fi
     done
 }
+
+find_cxx() { first_cxx20 ${CXX:-} g++ g++-{14,13,12,11} c++ clang++ clang++-{19,18,17,16,15,14}; }
 
 has_venv() { is_python "$venv/bin/python" && "$venv/bin/python" -m pip --version >/dev/null 2>&1; }
 
@@ -143,30 +147,144 @@ pip_install() {
     "$venv/bin/python" -m pip install -q $bytecode -c dev/requirements-test.txt "$@"
 }
 
-has_cmake() {
-    command -v cmake >/dev/null && cmake --version | awk '
-        NR == 1 { split($3, v, "."); exit !(v[1] > 3 || (v[1] == 3 && v[2] >= 22)) }'
-}
-
 # Python, compiler, CMake and Ninja.
 setup_build() {
     setup_system
     local packages=(scikit-build-core pybind11)
-    has_cmake || packages+=(cmake==3.31.10)
+    at_least 3.22 cmake --version || packages+=(cmake==3.31.10)
     command -v ninja >/dev/null || packages+=(ninja==1.13.0)
     once build pip_install "${packages[@]}"
     hash -r
 }
 
+# --- The tools of the tests: dev/test.sh and noxfile.py install each when they first need it --------
+
+# unpack_debian PACKAGE: unpacks a package of Debian or Ubuntu below build/debian. Unlike an
+# installation, this needs no root and starts no service.
+unpack_debian() (
+    command -v apt-get >/dev/null || return 1
+    mkdir -p "$debian"/apt/lists/partial
+    cd "$debian/apt"
+    local own_lists=(-o "Dir::State::lists=$PWD/lists" -o "Dir::Cache=$PWD")
+    {
+        apt-get -qq download "$1" ||
+            { apt-get -qq "${own_lists[@]}" update && apt-get -qq "${own_lists[@]}" download "$1"; }
+    } >/dev/null 2>&1 && dpkg -x "$1"_*.deb "$debian" && rm "$1"_*.deb
+)
+
+# from_conda_forge SPEC: installs a program below build/conda, if micromamba or conda is present.
+from_conda_forge() {
+    local conda action=create
+    conda=$(command -v micromamba || command -v conda) || return 1
+    [ ! -d build/conda/conda-meta ] || action=install
+    say "installing from conda-forge: $1"
+    "$conda" "$action" -q -y -p "$root/build/conda" --override-channels -c conda-forge "$1" >/dev/null
+    hash -r
+}
+
+# at_least VERSION COMMAND...: true if the first version that the command prints is that new.
+at_least() {
+    local found
+    found=$("${@:2}" 2>/dev/null | grep -oE '[0-9]+\.[0-9]+' | sed -n 1p) || return 1
+    [ "$(printf '%s\n' "$1" "$found" | sort -V | sed -n 1p)" = "$1" ]
+}
+
 has_catch2() {
-    [ -n "$(find /usr/include/catch2 /usr/local/include/catch2 -maxdepth 1 \
+    [ -n "$(find {/usr,/usr/local,"$debian"/usr}/include/catch2 -maxdepth 1 \
         -name 'catch*.hpp' 2>/dev/null)" ]
 }
 
-# The tasks of noxfile.py install these when they first need them.
-setup_catch2() { has_catch2 || apt_install catch2; }
+# Newer systems keep the headers in libcatch2-dev. If neither package can be had, CMake downloads
+# Catch2 from its makers.
+setup_catch2() {
+    has_catch2 || unpack_debian catch2 || true
+    has_catch2 || unpack_debian libcatch2-dev || true
+}
+
+can_sanitize() {
+    echo 'int main() {}' |
+        "$1" -fsanitize=address,undefined -x c++ - -o /dev/null >/dev/null 2>&1
+}
+
+find_clang() { first_cxx20 clang++ clang++-{19,18,17,16,15,14}; }
+
+setup_clang() {
+    [ -n "$(find_clang)" ] || apt_install clang
+    CLANG=$(find_clang)
+    [ -n "$CLANG" ] || fail "clang++ 14 or newer is needed"
+    # Debian keeps the sanitizers' run-time part in a package of its own, one per major version.
+    can_sanitize "$CLANG" || apt_install "libclang-rt-$("$CLANG" -dumpversion | cut -d. -f1)-dev"
+    can_sanitize "$CLANG" || fail "$CLANG cannot link -fsanitize=address,undefined"
+}
+
 setup_emscripten() { command -v em++ >/dev/null || apt_install emscripten; }
-setup_test_packages() { once test pip_install -r dev/requirements-test.txt; }
+
+setup_valgrind() { command -v valgrind >/dev/null || apt_install valgrind; }
+
+setup_test_packages() {
+    once test pip_install pytest pytest-timeout pytest-xdist hypothesis jsonschema \
+        lazy_loader numpy tqdm typer matplotlib pandas scipy tomli pyarrow distributed loky kazoo \
+        anywidget ipykernel nbclient nbformat \
+        clang-format import-linter ruff mypy pandas-stubs scipy-stubs types-jsonschema types-tqdm
+}
+
+setup_fuzzer() { [ "$(uname -m)" != x86_64 ] || once fuzzer pip_install atheris; }
+
+setup_docs() { once docs pip_install furo myst-nb sphinx sphinx-design; }
+
+setup_packaging() { once packaging pip_install jedi pybind11-stubgen pyright; }
+
+find_chromium() { command -v chromium || command -v chromium-browser || command -v google-chrome; }
+
+runs_chromium() { CHROMIUM=$(find_chromium) && "$CHROMIUM" --version >/dev/null 2>&1; }
+
+# Playwright drives the system's browser, so that none is fetched from elsewhere. Ubuntu's package
+# only fetches a snap, which not every machine can run: then Playwright fetches a browser of its own.
+setup_browser() {
+    once browser pip_install jupyterlab playwright
+    runs_chromium || (apt_install chromium fonts-dejavu-core) || true
+    if ! runs_chromium; then
+        "$venv/bin/python" -m playwright install --with-deps chromium ||
+            fail "Chromium is needed for the tests in tests/browser"
+        CHROMIUM=$("$venv/bin/python" -c 'from playwright.sync_api import sync_playwright
+with sync_playwright() as play: print(play.chromium.executable_path)')
+    fi
+    export CHROMIUM
+}
+
+setup_etcd() {
+    command -v etcd >/dev/null || unpack_debian etcd-server || true
+    at_least 3.4 etcd --version || from_conda_forge etcd || true  # Ubuntu 22.04 has only 3.3
+    at_least 3.4 etcd --version ||
+        fail "etcd 3.4 or newer is needed on the PATH: apt-get install etcd-server (Debian)," \
+            "brew install etcd (macOS), or conda install -c conda-forge etcd"
+}
+
+# Debian's Go is too old.
+setup_go() {
+    at_least 1.26 go version || from_conda_forge "go-nocgo=1.26" || true
+    at_least 1.26 go version ||
+        fail "Go 1.26 or newer is needed on the PATH: get it from https://go.dev/dl, or install" \
+            "micromamba or conda and start again"
+}
+
+# ZooKeeper's jars come from Maven Central, with Ivy or Maven.
+setup_zookeeper() {
+    local missing=() install=("$venv/bin/python" python/electionlab/real/harness/install.py zookeeper)
+    command -v java >/dev/null || missing+=(default-jre-headless)
+    [ -e /usr/share/java/ivy.jar ] || command -v mvn >/dev/null || missing+=(ivy)
+    command -v openssl >/dev/null || missing+=(openssl)
+    [ ${#missing[@]} = 0 ] || apt_install "${missing[@]}"
+    "${install[@]}" || "${install[@]}"  # a download may fail once
+}
+
+setup_servers() {
+    setup_etcd
+    setup_go
+    setup_zookeeper
+}
+
+# --- The package ----------------------------------------------------------------------------------
 
 # A number that changes whenever a file does that the package is built from.
 sources_sum() {
@@ -174,7 +292,7 @@ sources_sum() {
         -type f ! -name '*.pyc' -print0 | LC_ALL=C sort -z | xargs -0 cksum | cksum
 }
 
-# The package itself, into .venv; nothing is done when it is there and no source has changed.
+# setup_package [PIP_OPTION...]: installs the package, unless it is there and no source has changed.
 # Without build isolation the build directory can be used again, and only changed files compile.
 setup_package() {
     local stamp=$venv/.done-package sum
@@ -184,7 +302,7 @@ setup_package() {
         return
     fi
     say "building and installing electionlab into .venv (the first time, this takes a few minutes)"
-    pip_install --no-build-isolation ".[plot,sweep]"
+    pip_install --no-build-isolation "$@" ".[plot,sweep]"
     printf '%s\n' "$sum" >"$stamp"
 }
 
@@ -192,9 +310,9 @@ if [ "${BASH_SOURCE[0]}" = "$0" ]; then
     setup_build
     if [ "${1:-}" = --edit ]; then
         say "building electionlab (the first time, this takes a few minutes)"
-        pip_install --no-build-isolation -e ".[plot,sweep]" codespell hypothesis jsonschema mypy nox \
-            pandas-stubs pre-commit pybind11-stubgen pytest pytest-timeout \
-            pytest-xdist ruff scipy-stubs types-jsonschema types-tqdm zizmor
+        setup_test_packages
+        pip_install --no-build-isolation -e ".[plot,sweep]" codespell nox pre-commit \
+            pybind11-stubgen zizmor
         say "try: .venv/bin/nox -s tests -- tests/python/traces/test_trace.py"
     else
         setup_package

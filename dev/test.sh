@@ -1,13 +1,38 @@
 #!/usr/bin/env bash
-# The README's second command: installs what the tests need and is missing, and runs them.
+# Runs the tests, after installing what they need and what is missing.
 #
-#   dev/test.sh            all: cpp python lint sanitize
-#   dev/test.sh TASK...    only these, of: cpp sanitize golden python lint
+#   dev/test.sh            the quick groups, in at most 8 minutes and without root
+#   dev/test.sh full       all other groups except golden
+#   dev/test.sh GROUP...   only these groups, with only their own tools
 #
-# The tasks themselves stand in noxfile.py: `.venv/bin/nox -l` tells what each does.
+# Quick groups:
+#   cpp           all C++ test cases
+#   python        the Python tests that are not marked slow
+#   tour          the first notebook
+#   lint          ruff, mypy, clang-format, and the layers of imports and includes
+# Full groups:
+#   slow          the Python tests that are marked slow, and the fuzzers of the file readers
+#   docs          the examples in the pages, and all notebooks
+#   accuracy      the simulation against recorded measurements and published figures
+#   packaging     the installed package, its stubs, plugins, the CMake install and the benchmarks
+#   mutants       a dozen wrong protocol rules, which the C++ tests must notice
+#   instructions  the pinned instruction counts (valgrind)
+#   browser       the debugger and the site (Chromium)
+#   wasm          rebuilds the WebAssembly engine (emscripten)
+#   servers       real etcd, ZooKeeper and hashicorp/raft (etcd, Java, Go)
+#   sanitize      the C++ test cases under AddressSanitizer and UndefinedBehaviorSanitizer (clang)
+# Only by name:
+#   golden        the golden runs with other compilers and optimisation levels (gcc, clang)
 
 . "$(dirname "${BASH_SOURCE[0]}")/setup.sh"
 unset PYTHONDONTWRITEBYTECODE  # the tests start Python hundreds of times
+export MPLBACKEND=agg
+
+quick=(cpp python tour lint)
+full=(slow docs accuracy packaging mutants instructions browser wasm servers sanitize)
+cores=$(getconf _NPROCESSORS_ONLN)
+cores=$((cores > 8 ? 8 : cores))  # each compiler needs about 2 GB of memory
+logs=build/logs
 
 if [ -z "${CMAKE_CXX_COMPILER_LAUNCHER:-}" ] && command -v ccache >/dev/null; then
     # Another checkout may then use the same cache.
@@ -15,122 +40,227 @@ if [ -z "${CMAKE_CXX_COMPILER_LAUNCHER:-}" ] && command -v ccache >/dev/null; th
     export CCACHE_SLOPPINESS=pch_defines,time_macros  # or it keeps nothing of precompiled headers
 fi
 
-find_tool() {
-    local candidate
-    for candidate in "$@"; do
-        if is_cxx20 "$candidate"; then
-            command -v "$candidate"
-            return
-        fi
-    done
-}
-find_gcc() { find_tool g++ g++-14 g++-13 g++-12 g++-11; }
-find_clang() { find_tool clang++ clang++-{19,18,17,16,15,14}; }
+# --- Steps that several groups share --------------------------------------------------------------
 
-can_sanitize() {
-    echo 'int main() {}' |
-        "$1" -fsanitize=address,undefined -x c++ - -o /dev/null >/dev/null 2>&1
+# Builds the package and the C++ tests in one tree, so that the engine is compiled only once.
+build_with_cpp_tests() {
+    setup_catch2
+    local options=(ELECTIONLAB_{TESTS,WERROR,PRECOMPILE,FETCH_CATCH2}=ON ELECTIONLAB_TESTS_FLAGS=-O0)
+    [ -e build/test/build.ninja ] || rm -f "$venv/.done-package"
+    CMAKE_BUILD_PARALLEL_LEVEL=$cores SKBUILD_BUILD_DIR=build/test \
+        SKBUILD_CMAKE_DEFINE=$(IFS=';' && echo "${options[*]}") setup_package --no-deps
+    cmake --build build/test -j "$cores"  # the tests may have changed although the package has not
 }
 
-setup_cpp_tests() {
-    local missing=()
-    has_catch2 || missing+=(catch2)
-    [ -n "$(find_gcc)" ] || missing+=(g++)
-    [ -n "$(find_clang)" ] || missing+=(clang)
-    [ ${#missing[@]} = 0 ] || apt_install "${missing[@]}"
-    GCC=$(find_gcc)
-    CLANG=$(find_clang)
-    [ -n "$GCC" ] || fail "g++ 11 or newer is needed"
-    [ -n "$CLANG" ] || fail "clang++ 14 or newer is needed"
-    export GCC CLANG
-    # Debian keeps the sanitizers' run-time part in a package of its own, one per major version.
-    can_sanitize "$CLANG" || apt_install "libclang-rt-$("$CLANG" -dumpversion | cut -d. -f1)-dev"
-    can_sanitize "$CLANG" || fail "$CLANG cannot link -fsanitize=address,undefined"
+# build_cpp_tests NAME COMPILER FLAGS [CMAKE_OPTION...]: builds only the C++ tests, in build/NAME.
+build_cpp_tests() {
+    cmake -S . -B "build/$1" -G Ninja --log-level=WARNING "-DCMAKE_CXX_COMPILER=$2" \
+        -DCMAKE_BUILD_TYPE=Debug "-DCMAKE_CXX_FLAGS_DEBUG=$3" \
+        -DELECTIONLAB_{TESTS,WERROR,PRECOMPILE,FETCH_CATCH2}=ON "${@:4}"
+    cmake --build "build/$1" -j "$cores"
 }
 
-# Real servers for the tests: etcd comes with pip, or from apt where there is no wheel of it;
-# ZooKeeper's jars come from Maven Central with Ivy. That waits for the network and not for the
-# processor, so it goes on while the package is built; wait_real_servers ends with it.
-setup_real_servers() {
-    local missing=()
-    command -v java >/dev/null || missing+=(default-jre-headless)
-    [ -e /usr/share/java/ivy.jar ] || command -v mvn >/dev/null || missing+=(ivy)
-    command -v openssl >/dev/null || missing+=(openssl)
-    command -v etcd >/dev/null || [ "$(uname -m)" = x86_64 ] || missing+=(etcd-server)
-    [ ${#missing[@]} = 0 ] || apt_install "${missing[@]}"
-    mkdir -p build
-    "$venv/bin/python" python/electionlab/real/harness/install.py zookeeper >build/zookeeper.log 2>&1 &
-    real_servers=$!
-}
-wait_real_servers() {
-    wait "$real_servers" && return
-    say "ZooKeeper was not brought; once more: $(tail -n 1 build/zookeeper.log | cut -c 1-200)"
-    "$venv/bin/python" python/electionlab/real/harness/install.py zookeeper >build/zookeeper.log 2>&1 ||
-        fail "$(cat build/zookeeper.log)"
+build_sanitized() {
+    build_cpp_tests sanitize "$CLANG" "-O0 -g1" \
+        -DELECTIONLAB_SANITIZE=address,undefined -DELECTIONLAB_FUZZ=ON
 }
 
-find_chromium() { command -v chromium || command -v chromium-browser || command -v google-chrome; }
-
-runs_chromium() { CHROMIUM=$(find_chromium) && "$CHROMIUM" --version >/dev/null 2>&1; }
-
-# Playwright drives the system's browser, so that none is fetched from elsewhere. Ubuntu's package
-# only fetches a snap, which not every machine can run: then Playwright fetches a browser of its own.
-setup_browser() {
-    runs_chromium || (apt_install chromium fonts-dejavu-core) || true
-    if ! runs_chromium; then
-        "$venv/bin/python" -m playwright install --with-deps chromium ||
-            fail "Chromium is needed for the tests marked browser"
-        CHROMIUM=$("$venv/bin/python" -c 'from playwright.sync_api import sync_playwright
-with sync_playwright() as play: print(play.chromium.executable_path)')
-    fi
-    export CHROMIUM
+run_ctest() {
+    UBSAN_OPTIONS=print_stacktrace=1 \
+        ctest --test-dir "build/$1" -j "$cores" --no-tests=error --verbose --timeout 1800
 }
 
-# The other tasks often leave a core idle, so the sanitized tests are compiled meanwhile, at the
-# lowest priority. If that fails, the task itself compiles again and shows the error.
-build_sanitized_meanwhile() {
-    set -m  # a process group of its own, so that the compilers can be stopped with it
-    nice -n 19 "$venv/bin/python" -m nox -s sanitize -- --build-only </dev/null >/dev/null 2>&1 &
-    sanitized=$!
+# A test that hangs inside the engine runs no signal handler, so a thread enforces the time limit.
+run_pytest() {
+    setup_test_packages
+    setup_package
+    python -m pytest -q -n "$cores" --timeout 1200 --timeout-method thread "$@"
+}
+
+# --- The groups -----------------------------------------------------------------------------------
+
+group_cpp() {
+    build_with_cpp_tests
+    run_ctest test
+}
+
+group_python() { run_pytest tests/python -m "not slow"; }
+
+group_tour() { run_pytest -n 0 tests/docs/test_notebooks.py -k 00_tour; }
+
+group_lint() {
+    setup_test_packages
+    python -m ruff check .
+    python -m ruff format --check .
+    find cpp tests bench \( -name '*.h' -o -name '*.cpp' \) -print0 |
+        xargs -0 clang-format --dry-run --Werror
+    python dev/check_includes.py
+    PYTHONPATH=python lint-imports --no-cache
+    python -m mypy
+}
+
+group_slow() {
+    setup_fuzzer
+    run_pytest tests/python -m slow
+    run_pytest tests/fuzz
+}
+
+group_docs() {
+    setup_docs
+    run_pytest tests/docs
+}
+
+group_accuracy() { run_pytest tests/accuracy; }
+
+group_packaging() {
+    setup_packaging
+    build_with_cpp_tests
+    "$CXX" -std=c++20 -fsyntax-only -Icpp -Ibuild/test/include -Itests/cpp bench/*.cpp
+    cmake --install build/test --component development --prefix build/installed >/dev/null
+    cmake -S tests/packaging/cmake -B build/install-user -G Ninja --log-level=WARNING \
+        "-DCMAKE_PREFIX_PATH=$root/build/installed"
+    cmake --build build/install-user
+    build/install-user/elect
+    run_pytest tests/packaging --ignore tests/packaging/test_instructions.py
+}
+
+group_mutants() {
+    build_with_cpp_tests
+    run_pytest tests/mutants
+    python tests/mutants/run.py --short --tree build/test --jobs "$cores"
+}
+
+group_instructions() {
+    setup_valgrind
+    run_pytest -n 0 tests/packaging/test_instructions.py
+}
+
+# These tests often wait for another process, so one more worker keeps the cores busy.
+group_browser() {
+    setup_docs
+    setup_browser
+    run_pytest -n $((cores + 1)) tests/browser
+}
+
+group_servers() {
+    setup_servers
+    run_pytest -n $((cores + 1)) tests/servers
+}
+
+group_wasm() {
+    setup_emscripten
+    run_pytest -n 0 tests/wasm
+}
+
+group_sanitize() {
+    setup_catch2
+    setup_clang
+    build_sanitized
+    run_ctest sanitize
+}
+
+group_golden() {
+    setup_catch2
+    setup_clang
+    local only=-DELECTIONLAB_TESTS_TAG=golden
+    build_cpp_tests golden-gcc-O0 g++ -O0 "$only"
+    build_cpp_tests golden-gcc-O1 g++ "-O1 -Wno-maybe-uninitialized" "$only"
+    build_cpp_tests golden-clang-O3 "$CLANG" "-O3 -DNDEBUG" "$only"
+    for name in golden-{gcc-O0,gcc-O1,clang-O3}; do run_ctest "$name"; done
+}
+
+# --- Running them ---------------------------------------------------------------------------------
+
+among() { [[ " ${*:2} " = *" $1 "* ]]; }
+duration() { echo "$(($1 / 60)) min $(($1 % 60)) s"; }
+
+# Starts a command in the background, in a process group of its own so that it can be stopped.
+in_background() {
+    set -m
+    "$@" </dev/null >"$logs/background.log" 2>&1 &
+    background=$!
     set +m
-    trap '[ -z "$sanitized" ] || kill -- "-$sanitized" 2>/dev/null || true' EXIT
 }
 
-[ $# -gt 0 ] || set -- all
-tasks=()
-for task in "$@"; do
-    case $task in
-        cpp | sanitize | golden | python | lint) tasks+=("$task") ;;
-        all) tasks+=(cpp python lint sanitize) ;;
-        *) fail "no task '$task'; there are: cpp sanitize golden python lint all" ;;
-    esac
+# The group that needs the result repeats the work if it failed, and then shows the error.
+finish_background() {
+    [ -z "$background" ] || wait "$background" || true
+    background=
+}
+
+prepare_lint() {
+    setup_test_packages
+    python -m mypy  # fills its cache
+}
+
+# Lowers the priority of this process group, so that it only uses a core that the tests leave idle.
+prepare_sanitize() {
+    renice -n 19 -p "$BASHPID"
+    build_sanitized
+}
+
+# The number of tests that passed, from the closing lines of pytest and Catch2.
+count_passed() {
+    { grep -oE '[0-9]+ passed.* in [0-9.]+s|in [0-9]+ test cases?\)' "$1" || true; } |
+        awk '{ n += ($1 == "in" ? $2 : $1) } END { if (n) printf "%d tests, ", n }'
+}
+
+[ $# -gt 0 ] || set -- "${quick[@]}"
+groups=()
+for name in "$@"; do
+    if [ "$name" = full ]; then
+        groups+=("${full[@]}")
+    elif among "$name" "${quick[@]}" "${full[@]}" golden; then
+        groups+=("$name")
+    else
+        fail "no group '$name'; choose full, or any of: ${quick[*]} ${full[*]} golden"
+    fi
 done
-has_task() { [[ " ${tasks[*]} " = *" $1 "* ]]; }
 
 setup_build
-once nox pip_install nox
-if has_task python; then setup_real_servers; fi
-if has_task cpp || has_task sanitize || has_task golden; then setup_cpp_tests; fi
-if has_task sanitize && [ "${tasks[0]}" != sanitize ]; then build_sanitized_meanwhile; fi
-if has_task python || has_task lint; then
-    setup_test_packages
-    has_task cpp || setup_package
-fi
-if has_task python; then
-    setup_browser
-    setup_emscripten  # a test rebuilds the WebAssembly engine
-    # One test counts instructions with it, and is skipped, saying so, where it cannot be had.
-    command -v valgrind >/dev/null || (apt_install valgrind) || say "valgrind: not installed"
-    wait_real_servers
+mkdir -p "$logs"
+background=
+trap '[ -z "$background" ] || kill -- "-$background" 2>/dev/null || true' EXIT
+
+# Work for one core only is done beside the other groups, where it costs less time.
+if [ "${groups[0]}" = cpp ] && among lint "${groups[@]}"; then
+    in_background prepare_lint
+    needed_by="python tour lint ${full[*]}"
+elif [ "${groups[0]}" != sanitize ] && among sanitize "${groups[@]}"; then
+    setup_catch2
+    setup_clang
+    in_background prepare_sanitize
+    needed_by=sanitize
 fi
 
-rm -f build/passed
-for task in "${tasks[@]}"; do
-    if [ "$task" = sanitize ] && [ -n "${sanitized:-}" ]; then
-        wait "$sanitized" || true
-        sanitized=
+summary=()
+failed=0
+for name in "${groups[@]}"; do
+    say "$name"
+    began=$SECONDS
+    if among "$name" "${needed_by:-}"; then finish_background; fi
+    # Bash ignores `set -e` in a command whose status is tested, so the status is read afterwards.
+    set +e
+    (set -e; "group_$name") 2>&1 | tee "$logs/$name.log"
+    status=$?
+    set -e
+    took=$(duration $((SECONDS - began)))
+    if [ "$status" = 0 ]; then
+        summary+=("passed: $name ($(count_passed "$logs/$name.log")$took)")
+    else
+        summary+=("FAILED: $name (see $logs/$name.log; again: bash dev/test.sh $name)")
+        failed=1
     fi
-    "$venv/bin/python" -m nox -s "$task"
 done
-ran=$(paste -sd, build/passed)
-say "all passed in $((SECONDS / 60)) min $((SECONDS % 60)) s: ${ran//,/, }"
+
+# left_out COMMAND GROUP...: names the groups that did not run, and the command that runs them.
+left_out() {
+    local name others=()
+    for name in "${@:2}"; do among "$name" "${groups[@]}" || others+=("$name"); done
+    [ ${#others[@]} = 0 ] || summary+=("left out: ${others[*]}" "  run them with: $1")
+}
+left_out "bash dev/test.sh" "${quick[@]}"
+left_out "bash dev/test.sh full" "${full[@]}"
+say "finished in $(duration "$SECONDS")"
+printf '%s\n' "${summary[@]}"
+exit "$failed"
