@@ -6,7 +6,6 @@ import json
 import os
 import pickle
 import re
-import select
 import signal
 import subprocess
 import sys
@@ -22,6 +21,7 @@ from electionlab.checker.fault_matrix import ROWS
 from electionlab.checker.graph import label_of
 from electionlab.checker.shrinking import _by_hand, _Trials
 from tests.python.cli.test_cli import PNG, call, document, in_a_folder, refused
+from tests.waiting import DEADLINE_S, read_until
 
 __all__ = ["in_a_folder"]  # every test runs in a folder of its own
 
@@ -136,25 +136,17 @@ def long_check(tmp_path: Path) -> Iterator[tuple[subprocess.Popen[str], int]]:
         os.close(ours)
 
 
-def _line_of(terminal: int) -> str:
-    """What the progress line says once it has something to say."""
-    text = ""
-    while not re.search(r"depth [1-9]", text):
-        assert select.select([terminal], [], [], 60)[0], text
-        more = os.read(terminal, 1000).decode()
-        assert more, f"it ended: {text}"
-        text += more
-    return text
+#: A progress line that reports at least 2,000 states.
+PROGRESS_LINE = r"([2-9]|\d\d)(,\d{3})+ states, depth \d+, frontier [\d,]+, [\d.]+ [kMG]?B"
 
 
 def test_ctrl_c_ends_a_check_with_what_is_known(
     long_check: tuple[subprocess.Popen[str], int],
 ) -> None:
     process, terminal = long_check
-    line = _line_of(terminal)
-    assert re.search(r"[\d,]+ states, depth \d+, frontier [\d,]+, [\d.]+ [kMG]?B", line), line
+    read_until(terminal, PROGRESS_LINE)
     process.send_signal(signal.SIGINT)
-    stdout, _ = process.communicate(timeout=20)
+    stdout, _ = process.communicate(timeout=DEADLINE_S)
     assert process.returncode == 130
     said = json.loads(stdout)
     assert said["interrupted"] is True
@@ -166,17 +158,17 @@ def test_kill_leaves_nothing_behind(
     long_check: tuple[subprocess.Popen[str], int], tmp_path: Path
 ) -> None:
     process, terminal = long_check
-    _line_of(terminal)
+    read_until(terminal, PROGRESS_LINE)
     children = Path(f"/proc/{process.pid}/task/{process.pid}/children").read_text()
     assert children == ""
     process.kill()
-    assert process.wait(20) == -signal.SIGKILL
+    assert process.wait(DEADLINE_S) == -signal.SIGKILL
     assert list(tmp_path.iterdir()) == []
 
 
 def test_progress_draws_a_line(capsys: pytest.CaptureFixture[str]) -> None:
-    el.check(el.Raft(3), bounds=el.checker.Bounds(seconds=0.7), progress=True)
-    assert re.search(r"states, depth \d+, frontier [\d,]+, [\d.]+ MB", capsys.readouterr().err)
+    el.check(el.Raft(3), bounds=el.checker.Bounds(states=50_000), progress=True)
+    assert re.search(r"states, depth \d+, frontier [\d,]+, [\d.]+ [kM]?B", capsys.readouterr().err)
     with pytest.raises(ValueError, match="progress=3: must be True, False or a function"):
         el.check(el.LeLann(2), progress=3)  # type: ignore[arg-type]
 
@@ -581,7 +573,7 @@ def test_ctrl_c_may_come_while_python_code_runs(where: str) -> None:
     def pressed(*_: object) -> bool:
         raise KeyboardInterrupt
 
-    bounds = el.checker.Bounds(seconds=20)
+    bounds = el.checker.Bounds(states=1_000_000)
     if where == "progress":
         result = el.check(el.Raft(3), bounds=bounds, progress=pressed)
     else:

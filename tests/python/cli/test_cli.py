@@ -8,7 +8,6 @@ import re
 import signal
 import subprocess
 import sys
-import time
 from pathlib import Path
 from typing import Any
 
@@ -23,6 +22,7 @@ from electionlab.cli.commands import COMMANDS
 from electionlab.protocols.catalog import PROTOCOLS
 from electionlab.studies import fig16
 from tests.support import ELECT_ONCE, ENGINE, ROOT
+from tests.waiting import DEADLINE_S, read_until
 
 PNG = b"\x89PNG\r\n\x1a\n"
 SCENARIO = ROOT / "tests" / "scenarios" / "bully" / "textbook.scenario"
@@ -410,7 +410,7 @@ def test_a_protocols_name_never_means_a_file() -> None:
 def program(*arguments: str) -> subprocess.CompletedProcess[str]:
     return subprocess.run(
         [sys.executable, "-m", "electionlab", *arguments],
-        capture_output=True, text=True, check=False, timeout=120,
+        capture_output=True, text=True, check=False, timeout=DEADLINE_S,
     )  # fmt: skip
 
 
@@ -440,7 +440,7 @@ def test_a_closed_pipe_is_no_error() -> None:
         process.stdout.readline()
         process.stdout.close()
         assert process.stderr.read() == b""
-        assert process.wait(60) == 0
+        assert process.wait(DEADLINE_S) == 0
 
 
 def test_ctrl_c_keeps_the_finished_trials() -> None:
@@ -449,9 +449,10 @@ def test_ctrl_c_keeps_the_finished_trials() -> None:
          "150-151", "--threads", "1", "--csv", "trials.csv", "--json"],
         stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True,
     ) as process:  # fmt: skip
-        time.sleep(5)
+        assert process.stderr is not None
+        read_until(process.stderr.fileno(), r"[1-9][\d.]*[kM]?/3\.00M")  # some trials are finished
         process.send_signal(signal.SIGINT)
-        out, err = process.communicate(timeout=60)
+        out, err = process.communicate(timeout=DEADLINE_S)
     assert process.returncode == 130
     assert "interrupted: showing only the finished trials" in err
     (line,) = json.loads(out)["curves"]
@@ -468,7 +469,7 @@ def test_a_closed_pipe_loses_neither_plot_nor_exit_code() -> None:
         assert process.stdout is not None
         process.stdout.close()
         process.stdout = None
-        process.communicate(timeout=60)
+        process.communicate(timeout=DEADLINE_S)
     assert process.returncode == 1  # no leader without messages
     assert Path("p.png").read_bytes().startswith(b"\x89PNG")
 

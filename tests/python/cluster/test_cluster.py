@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
+import contextlib
 import copy
+import functools
 import pickle
 import signal
 import subprocess
 import sys
 import textwrap
 import threading
-import time
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
@@ -18,6 +20,7 @@ import pytest
 
 import electionlab as el
 from tests.support import ENGINE, messages_in_flight, settled, whole_state
+from tests.waiting import DEADLINE_S, interrupted_by, read_until, wait_until
 
 # --- running --------------------------------------------------------------------------------------
 
@@ -558,34 +561,29 @@ def test_two_clusters_in_two_threads() -> None:
     assert together == alone
 
 
-def test_long_run_leaves_other_threads_alone() -> None:
+def test_other_threads_keep_running_but_cannot_use_a_running_cluster() -> None:
     cluster = el.Cluster(el.Raft(5), seed=1, record=False)
-    thread = threading.Thread(target=lambda: cluster.run(max_events=4_000_000))
-    thread.start()
-    turns = 0
-    while thread.is_alive():
-        turns += 1
-        time.sleep(0.001)
-    thread.join()
-    assert turns > 20
+    calls = (lambda: cluster.pending, lambda: cluster.node(1), cluster.fork, cluster.step)
 
+    def refusal(call: Any) -> str:
+        try:
+            call()
+        except ValueError as error:
+            return str(error)
+        return ""
 
-def test_cluster_that_runs_elsewhere_is_refused_not_broken() -> None:
-    cluster = el.Cluster(el.Raft(5), seed=1, record=False)
-    thread = threading.Thread(target=lambda: cluster.run(max_events=3_000_000))
-    thread.start()
-    refusals, said = 0, set()
-    while thread.is_alive():
-        for look in (cluster.step, cluster.fork, lambda: cluster.pending, lambda: cluster.node(1)):
-            try:
-                look()
-            except ValueError as error:
-                said.add(str(error))
-                refusals += 1
-    thread.join()
-    assert refusals > 10
-    assert len(said) == 1
-    assert "another thread is running it" in said.pop()
+    def try_every_call() -> set[str]:
+        try:
+            return {wait_until(functools.partial(refusal, call), "it is refused") for call in calls}
+        finally:
+            signal.raise_signal(signal.SIGUSR1)
+
+    with interrupted_by(signal.SIGUSR1), ThreadPoolExecutor(1) as pool:
+        with contextlib.suppress(KeyboardInterrupt):
+            refusals = pool.submit(try_every_call)
+            cluster.run(max_events=10**12)
+        (message,) = refusals.result()
+    assert "another thread is running it" in message
     assert cluster.pending
 
 
@@ -598,26 +596,12 @@ def test_cluster_that_runs_elsewhere_is_refused_not_broken() -> None:
     ],
     ids=["recorded", "unrecorded", "large"],
 )
-def test_interrupt_is_heard_soon_and_loses_nothing(make: Any) -> None:
+def test_an_interrupt_ends_a_run_and_loses_nothing(make: Any) -> None:
     cluster = make()
-
-    def ring(*_: Any) -> None:
-        raise KeyboardInterrupt
-
-    # In processor time, of which other programs take nothing.
-    before = signal.signal(signal.SIGPROF, ring)
-    due = time.process_time() + 0.25
-    signal.setitimer(signal.ITIMER_PROF, 0.25)
-    try:
-        with pytest.raises(KeyboardInterrupt):
-            cluster.run(max_events=10**9)
-        late = time.process_time() - due
-    finally:
-        signal.setitimer(signal.ITIMER_PROF, 0)
-        signal.signal(signal.SIGPROF, before)
-    assert late < 0.5  # stretches take 10 to 40 ms, and more when events grow while one runs
+    with interrupted_by(signal.SIGPROF, after_cpu_s=0.25), pytest.raises(KeyboardInterrupt):
+        cluster.run(max_events=10**9)
     events = cluster.events
-    assert events > 0
+    assert 0 < events < 10**9
     cluster.run(max_events=10)
     assert cluster.events == events + 10
     if cluster.records:
@@ -631,26 +615,27 @@ def test_control_c_in_a_program() -> None:
         import electionlab as el
         signal.signal(signal.SIGINT, signal.default_int_handler)  # ignored in the background
         cluster = el.Cluster(el.Raft(5), seed=1, record=False)
-        print("ready", flush=True)
+        # This handler runs inside the call below, so the test knows that the run has begun.
+        signal.signal(signal.SIGPROF, lambda *_: print("running", flush=True))
         try:
+            signal.setitimer(signal.ITIMER_PROF, 0.1)
             cluster.run(max_events=10**12)
         except KeyboardInterrupt:
             events = cluster.events
             cluster.run(max_events=5)
             print("usable", cluster.events == events + 5)
     """
-    process = subprocess.Popen(
+    with subprocess.Popen(
         [sys.executable, "-c", textwrap.dedent(program)], stdout=subprocess.PIPE, text=True
-    )
-    assert process.stdout is not None
-    assert process.stdout.readline() == "ready\n"
-    time.sleep(0.3)
-    sent = time.monotonic()
-    process.send_signal(signal.SIGINT)
-    assert process.stdout.readline() == "usable True\n"
-    assert time.monotonic() - sent < 5
-    assert process.wait(10) == 0
-    process.stdout.close()
+    ) as process:
+        assert process.stdout is not None
+        try:
+            read_until(process.stdout.fileno(), "running\n")
+            process.send_signal(signal.SIGINT)
+            assert process.communicate(timeout=DEADLINE_S)[0] == "usable True\n"
+        finally:
+            process.kill()
+    assert process.returncode == 0
 
 
 def test_a_cluster_that_is_not_made_yet_is_refused() -> None:

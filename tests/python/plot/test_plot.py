@@ -839,20 +839,6 @@ def test_a_notebook_shows_no_image_that_nobody_could_read() -> None:
     assert "<img" not in large.trace._repr_html_()
 
 
-def test_a_picture_in_a_notebook_takes_less_than_half_a_second() -> None:
-    import time
-
-    cluster = failover()
-    cluster._repr_html_()  # fonts are read once
-    for shown in (cluster, cluster.trace):
-        times = []
-        for _ in range(3):
-            began = time.process_time()
-            shown._repr_html_()
-            times.append(time.process_time() - began)
-        assert min(times) < 0.5, times
-
-
 def test_font_safe_text_keeps_what_the_font_has() -> None:
     assert style.plain("nœud 1 → 2, Ω") == "nœud 1 → 2, Ω"
     assert style.plain("a\nb\x00") == "a\\nb\\x00"

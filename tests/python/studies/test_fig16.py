@@ -5,10 +5,8 @@ from __future__ import annotations
 import dataclasses
 import io
 import math
-import os
 import signal
 import sys
-import threading
 from typing import Any
 
 import fig16_scan
@@ -237,12 +235,13 @@ def test_progress_is_shown_on_stderr(monkeypatch: pytest.MonkeyPatch) -> None:
 
 def test_ctrl_c_keeps_what_was_finished() -> None:
     before = signal.getsignal(signal.SIGINT)
-    timer = threading.Timer(1.0, os.kill, (os.getpid(), signal.SIGINT))
-    timer.start()
-    try:
-        result = fig16.run(3_000_000, curves=["12-24", "150-300"], threads=1)
-    finally:
-        timer.cancel()
+
+    def press_ctrl_c(finished: int, planned: int) -> None:
+        if finished >= 200:
+            signal.raise_signal(signal.SIGINT)
+
+    progress: Any = press_ctrl_c  # it is passed on to the sweep, which accepts a function
+    result = fig16.run(3_000_000, curves=["12-24", "150-300"], threads=1, progress=progress)
     assert result.interrupted
     assert result.curves == ("12-24",)
     times = result.downtime_ms["12-24"]

@@ -13,6 +13,7 @@ from typing import Any
 import pytest
 
 import electionlab as el
+from tests.waiting import DEADLINE_S, wait_until
 
 SWEEP: dict[str, Any] = {
     "over": {"election_timeout_ms": [(150, 155), (150, 300)], "nodes": [3, 5]},
@@ -98,10 +99,13 @@ def test_dask_gives_the_same_result_though_a_worker_is_killed(tmp_path: Path) ->
     """A scheduler, and two worker processes of which one is killed in the middle."""
     with warnings.catch_warnings():
         warnings.simplefilter("ignore")
+        import dask.config
         from distributed import Client, LocalCluster
 
         killed: list[int] = []
+        timeouts = ("connect", "tcp")
         with (
+            dask.config.set({f"distributed.comm.timeouts.{name}": DEADLINE_S for name in timeouts}),
             LocalCluster(
                 n_workers=2,
                 threads_per_worker=1,
@@ -125,6 +129,14 @@ def test_dask_gives_the_same_result_though_a_worker_is_killed(tmp_path: Path) ->
             far = run(executor=client, progress=kill, save=path, trials=6_000)
             assert killed
             assert not far.interrupted
+            # Dask replaces the worker, and cannot shut down cleanly in the middle of that.
+            wait_until(
+                lambda: (
+                    len(cluster.scheduler.workers) == 2
+                    and not workers.keys() <= cluster.scheduler.workers.keys()
+                ),
+                "the killed worker is replaced",
+            )
     near = run(trials=6_000)
     assert far.digest == near.digest
     far.to_parquet(tmp_path / "far.parquet")

@@ -143,7 +143,8 @@ def test_killed_at_random_moments_and_resumed_it_is_the_same(tmp_path: Path) -> 
     ) as killer:
         assert killer.stdin is not None
         assert killer.stdout is not None
-        while kills < KILLS or (resumed == 0 and kills < 5 * KILLS):
+        # Go on until some process has continued the work of a killed one, and was killed too.
+        while kills < KILLS or resumed == 0:
             killer.stdin.write(f"{rng.uniform(0, usual_s)}\n")
             killer.stdin.flush()
             ended = killer.stdout.readline().strip()
@@ -159,7 +160,6 @@ def test_killed_at_random_moments_and_resumed_it_is_the_same(tmp_path: Path) -> 
                 resumed += len(there) > before > 0
                 before = len(there)
         killer.stdin.close()
-    assert resumed > 0  # some went on where one before was killed, and were killed themselves
     result = run(save=path, resume=True, trials=MANY)
     assert result.digest == whole.digest
     result.to_parquet(tmp_path / "result.parquet")

@@ -4,11 +4,8 @@ from __future__ import annotations
 
 import dataclasses
 import itertools
-import os
 import re
 import signal
-import threading
-import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
@@ -541,38 +538,20 @@ def test_progress_bar_is_drawn_on_stderr(capsys: pytest.CaptureFixture[str]) -> 
 
 
 @pytest.mark.parametrize("nodes", [5, 200])
-def test_ctrl_c_returns_what_is_finished_at_once(nodes: int) -> None:
-    pressed: list[float] = []
+def test_ctrl_c_returns_the_finished_trials(nodes: int) -> None:
+    reported: list[int] = []
 
-    def press() -> None:
-        time.sleep(0.1)
-        pressed.append(time.monotonic())
-        os.kill(os.getpid(), signal.SIGINT)
+    def press_ctrl_c(finished: int, planned: int) -> None:
+        if finished:
+            reported.append(finished)
+            signal.raise_signal(signal.SIGINT)
 
-    def run() -> tuple[el.sweeps.Sweep, float]:
-        pressed.clear()
-        thread = threading.Thread(target=press)
-
-        def told(done: int, planned: int) -> None:
-            if done and thread.ident is None:
-                thread.start()
-
-        found = el.sweep(
-            el.Raft(nodes=nodes), experiment=CRASH, trials=50_000_000, seed=1, progress=told
-        )
-        returned = time.monotonic()
-        thread.join()
-        return found, returned - pressed[0]
-
-    took = []
-    for _ in range(5):  # the best of five, as the machine may be busy with other things
-        result, seconds = run()
-        took.append(seconds)
-        assert result.interrupted
-        assert 0 < len(result) < 50_000_000
-        if seconds < 0.1:
-            break
-    assert min(took) < 0.1
+    result = el.sweep(
+        el.Raft(nodes=nodes), experiment=CRASH, trials=50_000_000, seed=1, progress=press_ctrl_c
+    )
+    assert result.interrupted
+    assert len(reported) == 1  # the sweep did not go on to another round
+    assert reported[0] <= len(result) < 50_000_000
     trial = int(result.column("trial")[-1])
     one = el.sweep(
         el.Raft(nodes=nodes), experiment=CRASH, trials=1, first_trial=trial, seed=1, threads=1

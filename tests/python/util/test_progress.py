@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-import time
+import math
+import re
 from typing import Any
 
 import pytest
@@ -13,24 +14,16 @@ from electionlab._util import progress
 
 @pytest.fixture(autouse=True)
 def impatient(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(progress, "PATIENCE_S", 0.05)
-
-
-class Slow(el.UserProtocol):
-    def on_start(self, ctx: el.protocols.NodeContext) -> None:
-        time.sleep(0.01)
-
-    def view(self, ctx: el.protocols.NodeContext) -> tuple[str, int, int]:
-        return ("leader" if ctx.node == 1 else "follower", 1, 0)
+    monkeypatch.setattr(progress, "PATIENCE_S", 0)
 
 
 LONG: dict[str, Any] = {
-    "sweep": lambda **how: el.sweep(Slow(2), trials=100, threads=1, **how),
+    "sweep": lambda **how: el.sweep(el.Raft(3), trials=100, threads=1, **how),
     "check": lambda **how: el.check(
-        el.Raft(3), bounds=el.checker.Bounds(seconds=0.5), threads=1, **how
+        el.Raft(3), bounds=el.checker.Bounds(states=20_000), threads=1, **how
     ),
     "check_eventually": lambda **how: el.checker.check_eventually(
-        el.Raft(3), lambda state: False, bounds=el.checker.Bounds(seconds=0.5), **how
+        el.Raft(3), lambda state: False, bounds=el.checker.Bounds(states=20_000), **how
     ),
     "requirements": lambda **how: el.studies.requirements(el.Raft(5), runs=20, threads=1, **how),
     "compare": lambda **how: el.compare("bully", runs=5, trials=20, hours=1, threads=1, **how),
@@ -40,7 +33,7 @@ LONG: dict[str, Any] = {
 @pytest.mark.parametrize("name", LONG)
 def test_long_work_shows_how_far_it_is(name: str, capsys: pytest.CaptureFixture[str]) -> None:
     LONG[name]()
-    assert "00:0" in capsys.readouterr().err
+    assert re.search(r"\[\d\d:\d\d", capsys.readouterr().err)  # the elapsed time
     LONG[name](progress=False)
     assert capsys.readouterr().err == "", "unless it was told not to"
 
@@ -48,7 +41,7 @@ def test_long_work_shows_how_far_it_is(name: str, capsys: pytest.CaptureFixture[
 def test_short_work_is_silent(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    monkeypatch.setattr(progress, "PATIENCE_S", 60)
+    monkeypatch.setattr(progress, "PATIENCE_S", math.inf)
     el.sweep(el.Raft(3), trials=10)
     el.check(el.Raft(3), bounds=el.checker.Bounds(depth=3))
     assert capsys.readouterr().err == ""

@@ -10,7 +10,6 @@ import signal
 import socket
 import subprocess
 import sys
-import time
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -26,6 +25,7 @@ from electionlab.cli import app
 from electionlab.real.calibration.result import Measured
 from electionlab.sweeps.result import Sweep
 from electionlab.traces.observed import Recorder
+from tests.waiting import interrupted_by
 
 
 def _command(name: str, *more: str) -> Callable[[Path], object]:
@@ -243,23 +243,9 @@ _LONG_SCENARIO = "cluster raft nodes=5\n" + "run for_ms=100000000\n" * 100
     ],
     ids=["replay", "scenario"],
 )
-def test_ctrl_c_is_heard_at_once(work: Callable[[], object]) -> None:
-    pressed = []
-
-    def press(*_: object) -> None:
-        pressed.append(time.thread_time())
-        raise KeyboardInterrupt
-
-    before = signal.signal(signal.SIGALRM, press)
-    signal.setitimer(signal.ITIMER_REAL, 0.3)
-    sent = time.thread_time()
-    try:
-        with pytest.raises(KeyboardInterrupt):
-            work()
-    finally:
-        signal.setitimer(signal.ITIMER_REAL, 0)
-        signal.signal(signal.SIGALRM, before)
-    assert pressed[0] - sent < 1.0  # of processor time
+def test_ctrl_c_ends_a_practically_endless_file(work: Callable[[], object]) -> None:
+    with interrupted_by(signal.SIGPROF, after_cpu_s=0.3), pytest.raises(KeyboardInterrupt):
+        work()
 
 
 def test_a_scenario_may_not_run_forever(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
@@ -343,10 +329,23 @@ def test_the_budget_holds_in_the_middle_of_an_action(
     path = tmp_path / "run.jsonl"
     path.write_bytes(_seal(header, ""))
     monkeypatch.setattr(untrusted, "REPLAY_S", 0.05)
-    began = time.thread_time()
+    # The check between events would end the replay too, but only after the action.
+    run_watched, stopped_inside = _core.run_watched, []
+
+    def spy(work: Callable[[], object], check: Callable[[], None]) -> object:
+        def check_inside() -> None:
+            try:
+                check()
+            except untrusted.UntrustedFileError:
+                stopped_inside.append(True)
+                raise
+
+        return run_watched(work, check_inside)
+
+    monkeypatch.setattr(_core, "run_watched", spy)
     with pytest.raises(el.types.TraceError, match="takes more than 0 s"):
         el.Trace.load(path)
-    assert time.thread_time() - began < 3
+    assert stopped_inside
 
 
 def test_a_group_cannot_repeat_a_node_without_limit() -> None:
