@@ -29,7 +29,7 @@ _load, __dir__, _names = lazy_loader.attach_stub(__name__, __file__)
 # A star import leaves out the submodules, because `plot` needs an extra.
 __all__ = [name for name in _names if not importlib.util.find_spec(f"{__name__}.{name}")]
 
-# The submodules that can list their names without importing much.
+# These submodules are searched for a suggestion, because listing their names imports little.
 _SEARCHED = ("actions", "delays", "protocols", "sweeps", "checker", "studies", "classroom")
 
 

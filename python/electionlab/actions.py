@@ -52,10 +52,10 @@ __all__ = [
     "when",
 ]
 
-#: A node by number; or "leader", "follower", "random", "trigger" (of a condition), or the name of a
-#: service, such as "lease manager".
+#: A node number, one of the words "leader", "follower", "random" and "trigger" (the node that met a
+#: condition), or the name of a service, such as "lease manager".
 NodeLike = int | str
-#: One node, or several.
+#: One node, or a collection of nodes.
 NodesLike = NodeLike | Iterable[NodeLike]
 #: A message in flight: its entry in ``Cluster.pending``, its number, or its kind.
 MessageLike = int | str | PendingEvent
@@ -65,7 +65,7 @@ class Action(dict[str, Any]):
     """Something to do to a cluster, such as ``el.actions.crash(1)``. Pass it to ``Cluster.act``."""
 
     def __repr__(self) -> str:
-        """The call that makes it, with the names of this package."""
+        """Returns the Python call that creates this action."""
         return _shown_action(self)
 
 
@@ -151,7 +151,7 @@ def _lost(lose_disk: bool) -> Any:
 
 
 def nodes_of(name: str, nodes: NodesLike) -> list[NodeLike]:
-    """One node or several as a list: numbers in order, then names, which the engine knows."""
+    """Converts one or more nodes to a list: sorted numbers first, then names such as "leader"."""
     one = isinstance(nodes, (str, bytes)) or not isinstance(nodes, Iterable)
     given: list[Any] = [nodes] if one else list(nodes)  # type: ignore[arg-type]
     names = [node for node in given if isinstance(node, str)]
@@ -326,7 +326,7 @@ def set_disk(node: NodeLike, write_delay_ms: DelayLike) -> Action:
 def _message(
     message: MessageLike, sender: NodesLike | None, receiver: NodesLike | None, copy: int | None
 ) -> dict[str, Any]:
-    """Which message is meant, as the engine takes it."""
+    """Returns the entries of an action that tell the engine which message to pick."""
     if isinstance(message, str):
         ends = {"sender": sender, "receiver": receiver}
         return {"message": message} | {

@@ -36,7 +36,8 @@ class Delay:
     """A random duration. Create one with `exponential`, `normal` or a similar function.
 
     Attributes:
-        spec: The engine's form: ``{"kind": "exponential", "mean_ms": 3.0, "min_ms": 1.0}``.
+        spec: The engine's format, such as ``{"kind": "exponential", "mean_ms": 3.0, "min_ms":
+            1.0}``.
     """
 
     spec: Mapping[str, Any]
@@ -155,12 +156,14 @@ def histogram(buckets_ms: Mapping[Any, float] | Iterable[Sequence[float]]) -> De
     if not buckets or not 1 <= buckets[-1][1] <= 1e13 or not 1e-5 <= buckets[0][0] < math.inf:
         raise bad
     total, start, before = buckets[-1][1], buckets[0][0] / 2, 0.0
-    times = {}  # by the share of samples below
+    times = {}  # maps a cumulative probability to its time
     for limit, count in buckets:
         if count < before or not count.is_integer():
             raise bad
         end = milliseconds("buckets_ms", 2 * start if limit == math.inf else limit)
-        if count > before:  # a quarter of a sample on each side bridges the empty buckets
+        # The points lie a quarter of a sample inside each bucket, so that interpolation bridges the
+        # empty buckets.
+        if count > before:
             times[(before + 0.25) / total] = start
             times[(count - 0.25) / total] = end
         start, before = end, count

@@ -26,14 +26,15 @@ from electionlab.actions import pause as hold
 if TYPE_CHECKING:
     from typing_extensions import Self
 
-#: What may end a trial: all follow one leader, somebody acts as leader, or only the horizon.
+#: The conditions that can end a trial: all nodes follow one leader, some node acts as leader, or
+#: the time limit is reached.
 UNTIL: tuple[str, ...] = ("agreed", "elected", "horizon")
 
 Moment = tuple[Any, Action]
 
 
 def _fraction(name: str, value: Any) -> float | tuple[float, float]:
-    """A part of an interval, 0 to 1, or a range of them."""
+    """Validates a fraction from 0 to 1, or a (low, high) range of such fractions."""
     ends = tuple(value) if isinstance(value, (tuple, list)) else (value, value)
     good = len(ends) == 2 and all(
         isinstance(end, (int, float)) and not isinstance(end, bool) for end in ends
@@ -45,7 +46,7 @@ def _fraction(name: str, value: Any) -> float | tuple[float, float]:
 
 
 def _span(name: str, value: Any) -> float | tuple[float, float]:
-    """A time in ms, or a range of them."""
+    """Validates a time in ms, or a (low, high) range of times."""
     if not isinstance(value, (tuple, list)):
         return milliseconds(name, value)
     ends = [milliseconds(name, end) for end in value]
@@ -61,10 +62,10 @@ def _later(at_ms: float, by_ms: float | tuple[float, float]) -> float | tuple[fl
 
 
 def heartbeat_interval_of(protocol: Any, given_ms: float | None) -> float:
-    """The given interval, or that of the protocol's option ``heartbeat_interval_ms``.
+    """Returns ``given_ms``, or the protocol's ``heartbeat_interval_ms`` if it is None.
 
     Raises:
-        ValueError: Neither is there.
+        ValueError: ``given_ms`` is None and the protocol has no such option.
     """
     if given_ms is not None:
         return milliseconds("heartbeat_interval_ms", given_ms)
@@ -90,9 +91,9 @@ class Experiment:
     """
 
     kind: ClassVar[str] = ""
-    #: Whether each trial is a `Cluster` in Python.
+    #: Whether each trial runs as a Python `Cluster` instead of inside the engine.
     in_python: ClassVar[bool] = False
-    #: What is measured; None: what the user's function returns.
+    #: The names of the measures, or None if the user's function determines them.
     measures: ClassVar[tuple[str, ...] | None] = tuple(_core.trial_measures)
 
     until: str = "agreed"
@@ -106,7 +107,7 @@ class Experiment:
         self._check()
 
     def _check(self) -> None:
-        """Checks the other parameters."""
+        """Validates the parameters that a subclass adds."""
 
     @property
     def parameters(self) -> dict[str, Any]:
@@ -134,9 +135,10 @@ class Experiment:
         return []
 
     def measured(self) -> tuple[int, bool]:
-        """The index of the action that starts the measuring, and whether a leader must be lost.
+        """Returns where measuring starts (an action's index), and whether it needs a lost leader.
 
-        An index of -1 means the start of the trial.
+        An index of -1 means the start of the trial. If the flag is true, a trial is measured only
+        if that action leaves the cluster without a leader.
         """
         return -1, False
 
@@ -243,7 +245,7 @@ class LeaderCrash(WithLeader):
             milliseconds("restart_after_ms", self.restart_after_ms)
 
     def moments(self, protocol: Any) -> list[Moment]:
-        """The crash."""
+        """Schedules the crash of the leader."""
         lost = crash("leader", restart_after_ms=self.restart_after_ms)
         return [(self.moment_ms(protocol), lost)]
 
@@ -266,7 +268,7 @@ class Pause(WithLeader):
         milliseconds("lasting_ms", self.lasting_ms)
 
     def moments(self, protocol: Any) -> list[Moment]:
-        """The pause, which ends by itself."""
+        """Schedules the pause of the leader, which ends after ``lasting_ms``."""
         held = hold("leader", resume_after_ms=self.lasting_ms)
         return [(self.moment_ms(protocol), held)]
 
@@ -306,7 +308,7 @@ class Partition(WithLeader):
             whole_number("leader_side", self.leader_side, 1)
 
     def moments(self, protocol: Any) -> list[Moment]:
-        """The cut, and its healing."""
+        """Schedules the partition and its healing."""
         n = protocol.nodes
         leader = self.initial_leader(protocol) or 1
         if n < 2:
@@ -358,7 +360,7 @@ class RollingRestart(Experiment):
             raise ValueError(f"leader_goes={self.leader_goes!r}: must be 'first' or 'last'")
 
     def moments(self, protocol: Any) -> list[Moment]:
-        """Each node's shutdown and start."""
+        """Schedules a crash and a restart for each node."""
         leader = self.initial_leader(protocol)
         order = [node for node in range(1, protocol.nodes + 1) if node != leader]
         if leader is not None:
@@ -422,7 +424,7 @@ class Watch(Experiment):
 @explained
 @dataclasses.dataclass(frozen=True, kw_only=True, repr=False)
 class _Called(Experiment):
-    """An experiment made by a function of the user's, whose parameters can be swept."""
+    """Base class of experiments that call a user's function, whose parameters can be swept."""
 
     given: Mapping[str, Any] = dataclasses.field(default_factory=dict)
 
@@ -458,10 +460,10 @@ class _Called(Experiment):
 def check_parameters(
     kind: str, function: Callable[..., Any] | None, given: Mapping[str, Any], taken: int = 0
 ) -> None:
-    """Checks that a function takes these keyword arguments after so many others.
+    """Checks that a function accepts the keywords in ``given`` after its first ``taken`` arguments.
 
     Raises:
-        ValueError: It does not; the message names the first that is wrong.
+        ValueError: A keyword is unknown. The message names the first such keyword.
     """
     if function is None:
         if given:
@@ -520,7 +522,7 @@ class Schedule(_Called):
         return found
 
     def moments(self, protocol: Any) -> list[Moment]:
-        """The user's actions."""
+        """Returns the user's timed actions."""
         return self._read()
 
     def measured(self) -> tuple[int, bool]:
@@ -558,7 +560,7 @@ class Custom(_Called):
         return dataclasses.replace(self, **own, given={**self.given, **passed})
 
     def engine_form(self, protocol: Any) -> dict[str, Any]:
-        """The function's name and parameters, which identify it in a point's definition."""
+        """Returns the function's name and parameters, which identify the experiment in a sweep."""
         name = f"{self.function.__module__}.{self.function.__qualname__}"
         return {"function": name, "parameters": dict(self.given)}
 

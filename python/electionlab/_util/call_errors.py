@@ -78,7 +78,7 @@ def _problem(
     args: Sequence[Any],
     given: Mapping[str, Any],
 ) -> str | None:
-    """What is wrong with a call; None: its arguments fit, and something else went wrong."""
+    """Describes how the arguments violate the function's signature. Returns None if they fit."""
     signature = inspect.signature(function)
     try:
         signature.bind(*args, **given)
@@ -121,17 +121,17 @@ def _strange(
     signature, names = inspect.signature(function), inspect.unwrap(function).__globals__
     try:
         bound = signature.bind(*args, **given).arguments
-    except TypeError:  # options that the signature does not know
+    except TypeError:  # the signature does not list these options
         return None
     if isinstance(error, ValueError) and re.match(r"[\w.\[\]'\"-]+(=|: )", str(error)):
-        return None  # it names what is wrong
+        return None  # the error already names the argument
     for argument, value in bound.items():
         parameter = signature.parameters[argument]
         if parameter.kind in (parameter.VAR_POSITIONAL, parameter.VAR_KEYWORD):
             continue
         try:
             kind = eval(str(parameter.annotation), dict(names))
-        except Exception:  # a name that only type checkers know
+        except Exception:  # the annotation uses a name that is imported only for type checkers
             continue
         if not _is_a(value, kind):
             return f"{argument}={value!r}: must be {parameter.annotation}"
@@ -139,7 +139,7 @@ def _strange(
 
 
 def _is_a(value: Any, kind: Any) -> bool:
-    """Whether a value is of an annotated type, as far as that can be told at once."""
+    """Whether a value matches a type annotation. The items of a container are not checked."""
     origin, inner = typing.get_origin(kind), typing.get_args(kind)
     if origin in (typing.Union, types.UnionType):
         return any(_is_a(value, one) for one in inner)
@@ -161,7 +161,7 @@ def _listed(names: Sequence[str]) -> str:
 
 
 def _documented(described_by: object, argument: str) -> str:
-    """What the documentation says of an argument."""
+    """Returns the description of an argument from a docstring, or "" if there is none."""
     text = inspect.getdoc(described_by) or ""
     found = re.search(rf"^ +{argument}: (.*(?:\n {{8,}}.*)*)", text, re.MULTILINE)
     return f": {' '.join(found[1].split())}" if found else ""

@@ -29,7 +29,7 @@ _outer: ContextVar[Callable[[], None] | None] = ContextVar("outer", default=None
 
 
 def bytes_text(count: float) -> str:
-    """A number of bytes for people: 12.3 MB."""
+    """Formats a number of bytes with a unit, such as "12.3 MB"."""
     for unit in ("B", "kB", "MB"):
         if count < 1000:
             return f"{count:.3g} {unit}" if unit != "B" else f"{count:.0f} B"
@@ -75,12 +75,13 @@ def _bar(progress: bool | None, **options: Any) -> Iterator[Callable[[], tqdm[An
 
 def _new_bar(*, patient: bool, **options: Any) -> tqdm[Any]:
     with warnings.catch_warnings():
-        # Without ipywidgets a notebook gets the line of a terminal, which will do.
+        # Without ipywidgets, tqdm falls back to its text bar in a notebook, which is good enough.
         warnings.filterwarnings("ignore", message="IProgress not found")
         from tqdm.auto import tqdm
-    # A terminal that does not tell how wide it is would get nothing.
+    # Pass the width explicitly, because tqdm prints nothing if a terminal does not report it.
     wide = shutil.get_terminal_size().columns if tqdm.__module__ != "tqdm.notebook" else None
-    watched = sys.stderr.isatty() or wide is None or not patient  # a file keeps every line
+    # Redraw rarely if stderr is a file, because a file keeps every update.
+    watched = sys.stderr.isatty() or wide is None or not patient
     return tqdm(
         leave=False, delay=1e-9, ncols=wide, mininterval=0.1 if watched else 10.0, **options
     )
@@ -137,7 +138,9 @@ def told(progress: bool | Told | None) -> Iterator[Told | None]:
 
 @contextmanager
 def ctrl_c() -> Iterator[threading.Event]:
-    """Turns Ctrl-C into an event, where signals can be heard at all: in the main thread."""
+    """Yields an event that Ctrl-C sets. This works only in the main thread, which gets the
+    signals.
+    """
     pressed = threading.Event()
     if threading.current_thread() is not threading.main_thread():
         yield pressed
@@ -146,7 +149,8 @@ def ctrl_c() -> Iterator[threading.Event]:
     try:
         yield pressed
     finally:
-        if before is not None:  # None: not set from Python, so it cannot be set again either
+        # Python cannot restore a handler that was installed from C, which it reports as None.
+        if before is not None:
             signal.signal(signal.SIGINT, before)
 
 

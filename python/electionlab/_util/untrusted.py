@@ -1,7 +1,7 @@
-"""Files from outside: what is opened, how much is read, how long a replay may take.
+"""Reads untrusted files safely, with limits on file type, size, and the cost of a replay.
 
-Homework, traces and descriptions of runs are written by others. Every reader of such a file opens
-it here, and every name or text from one is shown through `shown`.
+Homework, traces and descriptions of runs may come from strangers. All such files are opened through
+this module, and any text from them is escaped with `shown` before it is printed.
 """
 
 from __future__ import annotations
@@ -27,15 +27,15 @@ from electionlab._util.validation import path_of
 
 T = TypeVar("T")
 
-#: A file is refused if it is larger, packed or unpacked.
+#: The maximum size of a file in bytes, both before and after decompression.
 MAX_BYTES = 64_000_000
-#: The same for what people write by hand: tasks, sweeps, scenarios, lists.
+#: The maximum size in bytes of a hand-written file, such as a task, a sweep or a scenario.
 MAX_TEXT = 4_000_000
-#: Values, lists and dictionaries in one JSON text; more would take much more memory than the file.
+#: The maximum number of values in a JSON text. Parsed values need far more memory than their text.
 MAX_VALUES = 2_000_000
 #: The maximum nesting depth.
 DEEPEST = 50
-#: A replay's limit in CPU seconds, and the number of bytes that earns it an extra second.
+#: A replay's limit in CPU seconds, and the number of file bytes that adds one second to it.
 REPLAY_S, REPLAY_BYTES_PER_S = 10.0, 500_000
 #: A replay's memory limit: a fixed amount plus a multiple of the file size.
 REPLAY_MEMORY, REPLAY_MEMORY_PER_BYTE = 500_000_000, 20
@@ -44,20 +44,20 @@ _KINDS = {
     stat.S_IFIFO: "a pipe", stat.S_IFCHR: "a device", stat.S_IFBLK: "a device",
     stat.S_IFSOCK: "a socket",
 }  # fmt: skip
-#: Members of a gzip file; each takes some time, even an empty one.
+#: The maximum number of members in a gzip file. Even an empty member takes time to decompress.
 _MAX_MEMBERS = 10_000
 _BLOCK = 1 << 20
 
 
 class UntrustedFileError(ValueError):
-    """A file from outside is refused; the message says why, and does not name the file."""
+    """An untrusted file was rejected. The message gives the reason, but not the file's name."""
 
 
 # --- reading --------------------------------------------------------------------------------------
 
 
 def read_bytes(path: str | os.PathLike[str], most: int = MAX_BYTES) -> bytes:
-    """A regular file's content, unpacked if it is a gzip file.
+    """Reads a regular file, and decompresses it if it is a gzip file.
 
     Raises:
         UntrustedFileError: It is a pipe, a device or a socket, is larger than ``most``, or is a damaged
@@ -65,7 +65,8 @@ def read_bytes(path: str | os.PathLike[str], most: int = MAX_BYTES) -> bytes:
         OSError: It cannot be read.
     """
     source = path_of("path", path)
-    refuse_others(os.stat(source), source)  # even to open a device may do something
+    # Check the type first, because merely opening a device can have side effects.
+    refuse_others(os.stat(source), source)
     flags = os.O_RDONLY | os.O_NONBLOCK | os.O_CLOEXEC | os.O_NOCTTY
     with open(os.open(source, flags), "rb") as file:
         found = os.fstat(file.fileno())
@@ -85,9 +86,9 @@ def read_input(most: int = MAX_BYTES) -> bytes:
 
 
 def read_text(path: str | os.PathLike[str], most: int = MAX_TEXT) -> bytes:
-    r"""A text file in UTF-8, whatever an editor has made of it: every line ends with "\n".
+    r"""Reads a text file as UTF-8 bytes, with all line endings converted to "\n".
 
-    Byte order marks are left out, and UTF-16 with such a mark is converted.
+    A byte order mark is removed. A UTF-16 file is converted if it has such a mark.
 
     Raises:
         UntrustedFileError: As for `read_bytes`, or it is not text.
@@ -101,7 +102,7 @@ def read_text(path: str | os.PathLike[str], most: int = MAX_TEXT) -> bytes:
         decoder = codecs.getincrementaldecoder("utf-8")()
         for start in range(
             0, len(data), 1 << 20
-        ):  # in pieces: as text it may be four times as long
+        ):
             decoder.decode(data[start : start + (1 << 20)])
         decoder.decode(b"", True)
     except UnicodeError:
@@ -115,12 +116,12 @@ def new_lines(path: str | os.PathLike[str], read: int) -> tuple[list[bytes], int
     """The lines that have been appended to a log since it was last read.
 
     Args:
-        path: The log; one that is not there yet says nothing.
-        read: Bytes that were read before.
+        path: The log. If it does not exist yet, there are no new lines.
+        read: The number of bytes that earlier calls have read.
 
     Returns:
-        The finished lines, and how many bytes are read now. At most some megabytes are read at
-        once, and a line longer than that is left out.
+        The complete new lines, and the new value for ``read``. One call reads at most `MAX_TEXT`
+        bytes, and skips a line that is longer.
     """
     if not os.path.isfile(path):
         return [], read
@@ -159,7 +160,7 @@ def log_blocks(path: str | os.PathLike[str]) -> Iterator[bytes]:
         pending = bytearray()
         try:
             chunks: Iterator[bytes] = iter(lambda: file.read1(_BLOCK), b"")
-            if file.peek(2)[:2] in (b"\xff\xfe", b"\xfe\xff"):  # as PowerShell redirects output
+            if file.peek(2)[:2] in (b"\xff\xfe", b"\xfe\xff"):  # Windows PowerShell writes UTF-16
                 chunks = map(str.encode, codecs.iterdecode(chunks, "utf-16", "replace"))
             for data in chunks:
                 pending += data
@@ -174,7 +175,7 @@ def log_blocks(path: str | os.PathLike[str]) -> Iterator[bytes]:
 
 
 def last_words(path: str | os.PathLike[str], most: int = 1500) -> str:
-    """The end of a log, for a message to people."""
+    """Returns the end of a log with control characters escaped, for use in an error message."""
     with open(path, "rb") as file:
         file.seek(max(0, os.stat(path).st_size - most))
         lines = file.read(most).decode(errors="replace").splitlines()
@@ -182,7 +183,7 @@ def last_words(path: str | os.PathLike[str], most: int = 1500) -> str:
 
 
 def parse_json(text: bytes) -> Any:
-    """One JSON value, if it is of a sensible size and depth.
+    """Parses one JSON value, with limits on its size and depth.
 
     Raises:
         ValueError: It is not JSON, is too large or nested too deeply, has a number that is not
@@ -208,7 +209,7 @@ def check_depth(value: Any) -> Any:
 
 
 def refuse_others(found: os.stat_result, path: str | os.PathLike[str]) -> None:
-    """Refuses all but regular files: a pipe has no end, and a device may do anything.
+    """Rejects anything but a regular file. A pipe may never end, and a device has side effects.
 
     Raises:
         UntrustedFileError: It is a pipe, a device or a socket.
@@ -251,7 +252,7 @@ def _once(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
 
 
 def _inside(value: Any) -> Any:
-    """What is directly inside a value; a number or a text is checked instead."""
+    """Returns the direct children of a list or dict. Validates a number or a string instead."""
     if isinstance(value, list):
         return value
     if isinstance(value, dict):
@@ -259,7 +260,7 @@ def _inside(value: Any) -> Any:
     if isinstance(value, float) and not math.isfinite(value):
         raise ValueError("a number that is too large")
     if isinstance(value, str) and not value.isascii():
-        value.encode()  # half a surrogate pair is no text
+        value.encode()  # raises for an unpaired surrogate
     return ()
 
 
@@ -267,7 +268,7 @@ def _inside(value: Any) -> Any:
 
 
 class ReplayLimit:
-    """The time and memory that a replay may take, by the size of its file in bytes.
+    """Limits the time and memory of a replay in proportion to the size of its file in bytes.
 
     It counts this thread's CPU time, so a busy machine does not cause a file to be rejected.
     """
@@ -278,11 +279,11 @@ class ReplayLimit:
         self._began, self._before = time.thread_time(), _memory()
 
     def run(self, work: Callable[..., T], *args: Any) -> T:
-        """Calls ``work(*args)`` and enforces the budget even in the middle of a long event."""
+        """Calls ``work(*args)`` and enforces the limits even in the middle of a long event."""
         return cast("T", _core.run_watched(lambda: work(*args), self.check))
 
     def check(self) -> None:
-        """Ends a replay that takes too much.
+        """Checks the CPU time and memory that the replay has used so far.
 
         Raises:
             UntrustedFileError: The replay has exceeded its time or memory limit.
@@ -299,7 +300,9 @@ class ReplayLimit:
 
 
 def _memory() -> int:
-    """Bytes that this process has in memory; 0 where the system does not tell."""
+    """Returns the resident memory of this process in bytes, or 0 if the system does not report
+    it.
+    """
     try:
         with open("/proc/self/statm", "rb") as file:
             return int(file.read().split()[1]) * os.sysconf("SC_PAGE_SIZE")
@@ -311,10 +314,10 @@ def _memory() -> int:
 
 
 def shown(text: object, most: int = 1000) -> str:
-    r"""A text from outside as one line of plain characters.
+    r"""Converts untrusted text to a single line that is safe to print.
 
-    Line ends, terminal codes and marks that turn the direction of writing become escapes such as
-    ``\x1b``. Of a text that is longer than ``most`` characters, the beginning and the end are left.
+    Newlines, terminal control codes and bidirectional marks become escapes such as ``\x1b``. A text
+    longer than ``most`` characters is shortened in the middle.
     """
     line = str(text)
     if len(line) > most:
@@ -328,10 +331,10 @@ def shown(text: object, most: int = 1000) -> str:
 
 
 def check_words(what: str, value: Any) -> None:
-    """Refuses texts, however deep in a value, that `shown` would change.
+    """Checks that all strings in a nested value are printable and at most 1000 characters long.
 
     Raises:
-        ValueError: There is one; the message begins with ``what``.
+        ValueError: A string is not. The message begins with ``what``.
     """
     if isinstance(value, dict):
         value = [*value, *value.values()]

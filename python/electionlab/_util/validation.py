@@ -12,7 +12,7 @@ from typing import Any, TypeVar
 
 from electionlab import _core
 
-#: The latest moment of simulated time, as in the engine.
+#: The largest simulated time, in ms. The engine has the same limit.
 MAX_MS = 1e9
 
 T = TypeVar("T")
@@ -29,14 +29,14 @@ def meant(given: Any, known: Iterable[object], must_be: str = "must be one of") 
 
 
 def no_such(name: str, value: Any, known: Iterable[object], *, more: str = "") -> ValueError:
-    """The error for a name that is none of those known."""
+    """Builds the ValueError for an unknown name, with a suggestion and the valid names."""
     return ValueError(f"{name}={value!r}: {meant(value, known)}{more}")
 
 
 class Named(dict[str, T]):
     """A dictionary that lists the valid names when it is asked for an unknown one."""
 
-    #: What a name stands for, as the message says it.
+    #: The noun for a key in the error message.
     kind = "name"
 
     def __missing__(self, name: Any) -> T:
@@ -44,15 +44,15 @@ class Named(dict[str, T]):
 
 
 def whole_number(name: str, value: Any, low: int, high: int | None = None) -> int:
-    """A whole number in a range as an int; NumPy's are taken too, truth values are not."""
+    """Validates an integer from ``low`` to ``high``. Accepts NumPy integers, but not booleans."""
     if type(value) is int and low <= value and (high is None or value <= high):
-        return value  # nearly always, and at every event of a protocol in Python
+        return value  # fast path, because Python protocols call this for every event
     kind = type(value).__name__
     number = None
     if hasattr(type(value), "__index__") and not isinstance(value, bool) and kind != "bool":
         try:
             number = int(value.__index__())
-        except TypeError:  # an array
+        except TypeError:  # a NumPy array has __index__, but is not one integer
             number = None
     if number is None or number < low or (high is not None and number > high):
         span = f"from {low} to {high}" if high is not None else f"of at least {low}"
@@ -61,7 +61,7 @@ def whole_number(name: str, value: Any, low: int, high: int | None = None) -> in
 
 
 def milliseconds(name: str, value: Any) -> float:
-    """A finite number of milliseconds of at least 0 as a float."""
+    """Validates a finite, non-negative time in ms, and returns it as a float."""
     if type(value) in (float, int) and 0 <= value <= MAX_MS:
         return float(value)
     number = math.nan
@@ -76,14 +76,14 @@ def milliseconds(name: str, value: Any) -> float:
 
 
 def above_zero(name: str, value: Any) -> float:
-    """A finite number above 0 as a float."""
+    """Validates a finite, positive number, and returns it as a float."""
     if isinstance(value, bool) or not isinstance(value, (int, float)) or not 0 < value < math.inf:
         raise ValueError(f"{name}={value!r}: must be a number above 0")
     return float(value)
 
 
 def end_of_span(name: str, span_ms: Any, now_ms: float) -> float:
-    """When a span that begins now ends; no run reaches beyond `MAX_MS`."""
+    """Returns ``now_ms + span_ms``, and checks that it does not exceed `MAX_MS`."""
     end = now_ms + milliseconds(name, span_ms)
     if end > MAX_MS:
         raise ValueError(
@@ -95,21 +95,23 @@ def end_of_span(name: str, span_ms: Any, now_ms: float) -> float:
 
 
 def path_of(name: str, value: Any) -> Path:
-    """The path of a file."""
+    """Validates a file path, and returns it as a `Path`."""
     if not isinstance(value, (str, os.PathLike)) or not isinstance(os.fspath(value), str):
         raise ValueError(f"{name}={value!r}: must be the path of a file")
     return Path(value)
 
 
 def truth(name: str, value: Any) -> bool:
-    """True or False, NumPy's too."""
+    """Validates a Python or NumPy boolean, and returns it as a bool."""
     if not isinstance(value, bool) and type(value).__name__ != "bool":
         raise ValueError(f"{name}={value!r}: must be True or False")
     return bool(value)
 
 
 def user_stacklevel() -> int:
-    """The ``stacklevel`` with which a warning points to the code that uses this package."""
+    """Returns the ``stacklevel`` that attributes a warning to the first caller outside
+    electionlab.
+    """
     frame, level = sys._getframe(1), 1
     while frame.f_back and frame.f_globals.get("__name__", "").partition(".")[0] == "electionlab":
         frame, level = frame.f_back, level + 1

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
 #: The delay of messages and timers in a replay, so long that nothing happens on its own.
 NEVER_MS = 4e8
-#: Between two steps of a replay, ms; the checker knows an order, not times.
+#: The time between two steps of a replay, in ms. Without `Timing`, steps have only an order.
 STEP_MS = 10.0
 
 
@@ -52,10 +52,11 @@ class CheckedState(NamedTuple):
 
 
 def state_of(cluster: Cluster) -> CheckedState:
-    """A cluster as the checker's predicates see one."""
+    """Converts a cluster to the `CheckedState` that the checker's predicates receive."""
     actors = range(1, cluster.actors + 1)
     kept = ("node", "role", "leader", "epoch", "disk", "durable", "memory", "log")
-    every = [cluster.node_fields(number) for number in actors]  # plain data, even for Python
+    # This returns plain data, even for a protocol written in Python.
+    every = [cluster.node_fields(number) for number in actors]
     nodes = [
         {name: node[name] for name in kept} | {"timers": sorted(node["timers_due_ms"])}
         for node in every
@@ -81,11 +82,11 @@ class ReplayedRun:
         self.steps = steps
 
     def _start(self) -> Cluster:
-        """A cluster in which every actor has just started."""
+        """Returns a new cluster in which every actor has just started."""
         raise NotImplementedError
 
     def _time_of(self, number: int) -> float:
-        """When a step is taken, ms."""
+        """Returns the simulated time of step ``number``, in ms."""
         raise NotImplementedError
 
     def __len__(self) -> int:
@@ -105,7 +106,7 @@ class ReplayedRun:
         return [reasons[1:] for reasons in self._told()]
 
     def _told(self) -> list[list[str]]:
-        """For each step, its description followed by the node's reasons."""
+        """Returns a list for each step, with its description followed by the node's reasons."""
         cluster, events = self._replay(len(self.steps))
         trace = cluster.trace
         frame = trace.to_frame()
@@ -123,11 +124,13 @@ class ReplayedRun:
         return told
 
     def _replay(self, last: int) -> tuple[Cluster, list[int]]:
-        """A cluster after `last` steps, and the event that ends each step, the start first."""
+        """Replays `last` steps. Returns the cluster, and its event count after 0, 1, 2, ...
+        steps.
+        """
         cluster = self._start()
         events = [cluster.events]
         for number, step in enumerate(self.steps[:last]):
-            if step["step"] != "start":  # all of those happen at time 0
+            if step["step"] != "start":  # all start steps happen at time 0
                 cluster.run(until=self._time_of(number))
             if step["step"] != "tick":
                 take(cluster, step, self._network)
@@ -254,7 +257,8 @@ class Run(ReplayedRun):
         other = copy.copy(self)
         other._protocol, other.steps, other.states = protocol, [], []
         begun = copy.copy(other)
-        begun.steps = self.steps  # what is drawn at the start depends on what is to come
+        # The seed depends on the random choices of all steps, so the start needs the whole list.
+        begun.steps = self.steps
         here, there = self._start(), begun._start()
         other.states.append(state_of(there))
         ends = [0]
@@ -299,7 +303,7 @@ _MAX_SEEDS = 1 << 26
 
 
 def _seed_that_draws(steps: Sequence[Mapping[str, Any]]) -> int:
-    """A seed with which the nodes make the same random choices as in these steps."""
+    """Finds a seed with which the nodes make the same random choices as in these steps."""
     lives: dict[int, int] = {}
     drawn: dict[int, int] = {}
     draws = []
@@ -319,7 +323,7 @@ def _seed_that_draws(steps: Sequence[Mapping[str, Any]]) -> int:
 
 
 def words(fields: Mapping[str, Any]) -> str:
-    """Fields and their values as the traces write them."""
+    """Formats fields and their values in the same way as a trace does."""
     return ", ".join(
         f"{name} ({words(value)})" if isinstance(value, Mapping) else f"{name} {value}"
         for name, value in fields.items()
@@ -327,12 +331,12 @@ def words(fields: Mapping[str, Any]) -> str:
 
 
 def in_steps(count: int) -> str:
-    """A number of steps in words."""
+    """Formats a count as "1 step" or "3 steps"."""
     return "1 step" if count == 1 else f"{count} steps"
 
 
 def in_words(step: Mapping[str, Any]) -> str:
-    """A step of a `Run` as a line of text."""
+    """Describes a step of a `Run` in one line of text."""
     if "draw" in step:
         drawn = {name: value for name, value in step.items() if name not in ("draw", "of")}
         return f"{in_words(drawn)}, and draws {step['draw'] + 1} of {step['of']}"
@@ -377,7 +381,7 @@ def _timer_name(step: Mapping[str, Any]) -> str:
 
 
 def _due_ms(cluster: Cluster) -> dict[tuple[int, str], float]:
-    """When each armed timer of the nodes that run is due, in a replay."""
+    """Returns the due time of each armed timer on a running node, without the replay's delay."""
     nodes = [cluster.node(n) for n in range(1, cluster.actors + 1)]
     return {
         (node.node, timer): due_ms - NEVER_MS
@@ -388,7 +392,7 @@ def _due_ms(cluster: Cluster) -> dict[tuple[int, str], float]:
 
 
 def _due_only_there(here: Cluster, there: Cluster) -> Iterator[dict[str, Any]]:
-    """Timers of one cluster whose time has come, and that are not armed in another."""
+    """Yields a "fire" step for each timer that is due in ``there`` but not armed in ``here``."""
     for (node, timer), at_ms in _due_ms(there).items():
         armed = (node, timer) in _due_ms(here)
         if at_ms <= there.now and not armed and " about " not in timer:
@@ -396,7 +400,7 @@ def _due_only_there(here: Cluster, there: Cluster) -> Iterator[dict[str, Any]]:
 
 
 def _in_time(step: Mapping[str, Any], here: Cluster, there: Cluster) -> bool:
-    """Whether a timer may fire, or time pass, in one cluster when it may in another."""
+    """Whether the timers of ``there`` allow a "fire" or "tick" step that ``here`` takes."""
     due_here, due_there = _due_ms(here), _due_ms(there)
     late = {timer for timer, at_ms in due_there.items() if at_ms <= there.now}
     if step["step"] == "fire":
@@ -426,7 +430,7 @@ def _in_flight(cluster: Cluster, message: Mapping[str, Any], *, alike: bool) -> 
 
 
 def _may_be(fields: Any, asked: Any) -> bool:
-    """Whether they are equal, but for moments so long ago that the checker forgot them."""
+    """Whether two messages' fields match, except for old clock readings that the checker merged."""
     if isinstance(asked, Mapping):
         return fields.keys() == asked.keys() and all(_may_be(fields[k], asked[k]) for k in asked)
     if isinstance(asked, list):
@@ -442,14 +446,14 @@ def take(
     Args:
         cluster: The cluster to change.
         step: The step to take.
-        network: How messages in flight are kept.
+        network: The checker's network model: "multiset", "fifo" or "duplicating".
         alike: If the message is not in flight, use one of the same kind on the same link.
 
     Returns:
         The step that was taken.
 
     Raises:
-        ValueError: It cannot be taken there.
+        ValueError: The step is not possible in the cluster's current state.
     """
     kind = step["step"]
     node: Any = step.get("node")
@@ -464,7 +468,7 @@ def take(
         elif kind == "duplicate":
             cluster.duplicate(pending)
         else:
-            if network == "duplicating":  # the one that arrives is not taken out
+            if network == "duplicating":  # keep a copy in flight, so that it can arrive again
                 cluster.duplicate(pending)
             cluster.deliver(pending)
     elif kind == "fire":

@@ -93,7 +93,7 @@ class _Row:
 
 
 AT_A_TIME, PER_EPOCH = "one_leader_at_a_time", "one_leader_per_epoch"
-#: Nothing is explored beyond so many states.
+#: The default limit on the number of states for each cell.
 MAX_STATES = 600_000
 
 ROWS: dict[str, _Row] = {
@@ -376,7 +376,7 @@ def matrix(
             for condition in _chosen("conditions", conditions, list(CONDITIONS)):
                 cell = _cell(name, CONDITIONS[condition], states, threads, tell)
                 cells.append(cell)
-                if cell.result.interrupted:  # and then this one says so
+                if cell.result.interrupted:  # the last cell reports the interruption
                     return Matrix(cells)
     return Matrix(cells)
 

@@ -1,4 +1,4 @@
-"""A small state graph: states by their distance from the start, steps as arrows."""
+"""Plots a small state graph, with states ordered by depth and steps as arrows."""
 
 from __future__ import annotations
 
@@ -22,14 +22,14 @@ from electionlab.plot.sizes import Size
 if TYPE_CHECKING:
     from electionlab.checker.graph import StateGraph
 
-#: By how many lead: colour, shape, what the legend says, colour of what is written on it.
+#: The style of a state with 0, 1, or more leaders: colour, shape, legend text and text colour.
 LOOKS: tuple[tuple[str, str, str, str], ...] = (
     (style.ROLES["follower"].colour, "o", "nobody leads", style.BLACK),
     (style.ROLES["leader"].colour, "h", "one leads", "#FFFFFF"),
     ("#E69F00", "D", "two or more lead", style.BLACK),
 )
-_LABELLED = 70  # steps: beyond that without labels
-_NUMBERED = 150  # states
+_LABELLED = 70  # graphs with more steps than this get no labels on their arrows
+_NUMBERED = 150  # graphs with more states than this get no state numbers
 
 
 @sizes.sized
@@ -96,7 +96,7 @@ def _message(graph: StateGraph) -> str:
 
 
 def layered(graph: StateGraph) -> list[tuple[float, float]]:
-    """A place for each state: its depth, and a row near those of the states it is reached from."""
+    """Returns each state's (x, y). x is its depth, and y is near the y of its neighbours."""
     layers: list[list[int]] = [[] for _ in range(max(s.depth for s in graph.states) + 1)]
     for number, state in enumerate(graph.states):
         layers[state.depth].append(number)
@@ -113,7 +113,8 @@ def layered(graph: StateGraph) -> list[tuple[float, float]]:
 
     for layer in layers:
         place(layer)
-    # The barycentre method of layered drawings (Sugiyama, Tagawa and Toda 1981), there and back.
+    # Reduce edge crossings with the barycentre method (Sugiyama, Tagawa and Toda 1981), in
+    # alternating forward and backward passes.
     for sweep in range(6):
         order = layers if sweep % 2 == 0 else layers[::-1]
         for layer in order:
@@ -132,10 +133,10 @@ def _draw_steps(
     leaving: dict[int, int] = {}
     for (source, target), steps in sorted(together.items()):
         if source == target:
-            continue  # nothing changes: drawn it would be a loop that tells nothing
+            continue  # a step that changes nothing is not worth drawing as a loop
         broken = any(step.broken for step in steps)
         (x0, y0), (x1, y1) = places[source], places[target]
-        bend = 0.0 if x1 > x0 else 0.35  # arrows that go back, or stay, go round
+        bend = 0.0 if x1 > x0 else 0.35  # curve the arrows that do not lead to a deeper state
         ax.add_patch(
             FancyArrowPatch(
                 (x0, y0), (x1, y1), arrowstyle="-|>", mutation_scale=9, shrinkA=9, shrinkB=9,

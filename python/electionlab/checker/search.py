@@ -334,7 +334,9 @@ def _named(
 
 
 def _asked(predicate: Callable[..., bool]) -> Callable[..., bool]:
-    """The predicate as the engine calls it; `ValueError` if it says neither True nor False."""
+    """Wraps a predicate for the engine. The wrapper raises `ValueError` for a non-boolean
+    result.
+    """
     name = getattr(predicate, "__name__", "predicate")
 
     def ask(*states: Any) -> bool:
@@ -515,7 +517,7 @@ def check(
     Args:
         protocol: The protocol to check, such as `Raft(nodes=3)` or a `UserProtocol`.
         invariants: What must always hold, as functions of a `CheckedState` or as names:
-            ``"one_leader_per_epoch"``, ``"one_leader_at_a_time"``, or a promise or property from
+            ``"one_leader_per_epoch"``, ``"one_leader_at_a_time"``, or an invariant or property from
             ``protocol.about``. The default is all of the protocol's invariants, plus one leader per
             epoch if it has epochs.
         faults: Which faults may occur, and how often. By default there are none.

@@ -59,7 +59,7 @@ class ShrunkRun(ReplayedRun):
 
 
 def _by_hand(original: Cluster, *, record: bool) -> Cluster:
-    """A run's initial cluster, changed so that nothing happens on its own."""
+    """Builds the run's initial cluster, changed so that nothing happens on its own."""
     config = dict(original.config)
     never = network.Network(one_way_delay_ms=NEVER_MS)
     still = {
@@ -79,9 +79,9 @@ def _by_hand(original: Cluster, *, record: bool) -> Cluster:
 
 
 def _steps_of(cluster: Cluster) -> list[Step]:
-    """What happened at the nodes of a run, as steps that can be taken by hand.
+    """Converts the events at the nodes of a run to steps that can be replayed one by one.
 
-    What happened to links is left out: a message that did not arrive is one that nobody delivers.
+    Link faults are omitted, because a lost message is simply never delivered in the replay.
     """
     trace = cluster.trace
     steps: list[Step] = []
@@ -111,7 +111,7 @@ def _steps_of(cluster: Cluster) -> list[Step]:
 
 
 def _step_of(done: Mapping[str, Any], empty: set[int]) -> Step | None:
-    """An action as a step by hand; None: one that did nothing to a node."""
+    """Converts an action to a step. Returns None for an action that a replay omits."""
     kind, node = done["action"], done["node"]
     if kind == "restart":
         lost = node in empty or done.get("lose_disk", False)
@@ -129,7 +129,7 @@ def _step_of(done: Mapping[str, Any], empty: set[int]) -> Step | None:
 
 
 class _Trials:
-    """Runs by hand of some of the steps of a run, in their order."""
+    """Replays subsets of a run's steps, to test whether they still violate the invariant."""
 
     def __init__(self, original: Cluster, invariant: str, holds: Holds | None) -> None:
         self._start = _by_hand(original, record=False)
@@ -143,9 +143,9 @@ class _Trials:
         return any(v["invariant"] == self._invariant for v in cluster.violations)
 
     def violating(self, steps: Sequence[Step]) -> list[Step] | None:
-        """The steps that were taken, up to the first violation; None: there is none.
+        """Replays steps, and returns those taken up to the first violation, or None if none occurs.
 
-        A step that cannot be taken where it comes is passed over.
+        A step that is not possible at its turn is skipped.
         """
         self.count += 1
         cluster = self._start.fork()
@@ -178,7 +178,8 @@ def _ddmin(steps: list[T], fails: Callable[[Sequence[T]], list[T] | None]) -> li
     while len(steps) >= 2:
         size = -(-len(steps) // parts)
         cuts = [(at, min(at + size, len(steps))) for at in range(0, len(steps), size)]
-        # "Reduce to subset", then "reduce to complement"; with two parts these are the same.
+        # Try the paper's "reduce to subset", and then "reduce to complement". With two parts, the
+        # complements are the same as the subsets.
         smaller = first(steps[a:b] for a, b in cuts)
         if smaller is not None:
             steps, parts = smaller, 2
@@ -202,7 +203,7 @@ def smallest(steps: Sequence[T], fails: Callable[[Sequence[T]], bool]) -> list[T
 
 
 def _first_violation(cluster: Cluster, holds: Holds) -> int | None:
-    """The event after which something does not hold any more."""
+    """Returns the number of the first event after which ``holds`` is false, or None."""
     past = cluster.fork()
     for event in range(cluster.actors, cluster.events + 1):
         past.seek(event)
@@ -268,7 +269,7 @@ def shrink(run: Trace | Cluster, invariant: str | Holds | None = None) -> Shrunk
             "replayed; the violation depends on something else, such as write delays or a link"
         )
     steps = _ddmin(steps, trials.violating)
-    # Space the steps evenly for pictures, unless that changes the run.
+    # Space the steps evenly for plots, unless that changes the run.
     even = [step | {"at_ms": STEP_MS * number} for number, step in enumerate(steps, 1)]
     if trials.violating(even) == even:
         steps = even

@@ -33,7 +33,7 @@ if TYPE_CHECKING:
 
     from electionlab.debugger.widget import Debugger
 
-# What the methods of this class call; not for users, and not offered to them.
+# Engine methods that `Cluster` uses internally. `dir()` hides them from users.
 _ENGINE_METHODS = {
     "failovers", "faults", "forked", "journal", "leader_id", "measures", "node_fields", "now_ns",
     "peek_trace", "pending_events", "python_state", "replay", "run_engine", "settle_step",
@@ -70,7 +70,7 @@ def make_config(
     one_leader_at_a_time: bool = False,
     seed: Any = None,
 ) -> dict[str, Any]:
-    """The engine's configuration of a cluster; arguments as for `Cluster`."""
+    """Builds the engine's configuration of a cluster. The arguments are those of `Cluster`."""
     config: dict[str, Any] = {"seed": _seed_of(seed)}
     if network is not None and not isinstance(network, Network):
         raise ValueError(f"network={network!r}: must be an electionlab.Network")
@@ -100,7 +100,7 @@ def make_config(
 
 
 def _state(name: str, text: str) -> Any:
-    """A property that the engine has as a method."""
+    """Exposes one of the engine's methods as a property."""
     ask = getattr(_core.Cluster, name)
     return property(ask, doc=text)
 
@@ -177,7 +177,7 @@ class Cluster(Interventions, _core.Cluster):
         self, protocol: Protocol | UserProtocol, config: dict[str, Any], record: bool
     ) -> None:
         if isinstance(protocol, Protocol):
-            protocol = deepcopy(protocol)  # later changes to it are not this cluster's
+            protocol = deepcopy(protocol)  # so that later changes do not affect this cluster
             start: tuple[Any, dict[str, Any]] = (protocol.engine_name, protocol.options)
         elif isinstance(protocol, UserProtocol):
             start = (protocol, {})
@@ -375,7 +375,7 @@ class Cluster(Interventions, _core.Cluster):
         return copy
 
     def _own_attributes(self) -> dict[str, Any]:
-        """What a derived class, or a user, has put on this object."""
+        """Returns the attributes that a subclass or a user has added to this object."""
         made_here = ("protocol", "seed", "_observers", "step")
         return {k: v for k, v in self.__dict__.items() if k not in made_here}
 
@@ -407,7 +407,7 @@ class Cluster(Interventions, _core.Cluster):
         super().seek(whole_number("event", event, 0, self.last_event))
 
     def peek(self, action: Mapping[str, Any] | PendingEvent | None = None) -> list[str]:
-        """What the next event would do, without doing it.
+        """Previews the next event without changing the cluster.
 
         Args:
             action: An action or an entry of `pending` to preview instead of the next event.
@@ -455,7 +455,9 @@ class Cluster(Interventions, _core.Cluster):
         protocol: Any = None,
         watch: Callable[[Self], None] | None = None,
     ) -> Self:
-        """The cluster of a recorded run; ``watch`` may look at it during the replay, and raise."""
+        """Replays a recorded run. ``watch`` is called during the replay, and may raise to stop
+        it.
+        """
         asked = recipe["protocol"]
         if asked["in_python"]:
             fits = isinstance(protocol, UserProtocol)
@@ -469,7 +471,8 @@ class Cluster(Interventions, _core.Cluster):
                     "electionlab --load"
                 )
             made = make_protocol(asked["name"], asked["nodes"], asked["options"])
-            protocol = protocol if protocol == made else made  # a derived class's object is kept
+            # Keep the caller's object if it is equal, because it may be an instance of a subclass.
+            protocol = protocol if protocol == made else made
         if not fits or (protocol.name, protocol.nodes) != (asked["name"], asked["nodes"]):
             written = " written in Python" if asked["in_python"] else ""
             raise ValueError(
@@ -565,7 +568,7 @@ class Cluster(Interventions, _core.Cluster):
 
     @property
     def metrics(self) -> Metrics:
-        """Measures, messages, failovers and the seed; each is defined in docs/reference/measures.md."""
+        """The run's measures, messages, failovers and seed; see docs/reference/measures.md."""
         return Metrics(
             {"seed": self.seed}
             | self.measures()
@@ -608,7 +611,8 @@ class Cluster(Interventions, _core.Cluster):
         if not callable(observer):
             raise ValueError(f"observer={observer!r}: must be a function of an event")
         self._observers.append(observer)
-        # Only an observed cluster pays for it: step is the engine's own method otherwise.
+        # Override `step` on this instance only, so that clusters without observers keep the
+        # engine's faster method.
         self.__dict__["step"] = self._observed_step
 
         def end() -> None:
@@ -624,7 +628,7 @@ class Cluster(Interventions, _core.Cluster):
             observer(event)
 
     def __dir__(self) -> list[str]:
-        """What users call; the engine's own methods behind it are left out."""
+        """Lists the attributes, without the engine's internal methods."""
         return [name for name in super().__dir__() if name not in _ENGINE_METHODS]
 
     def __repr__(self) -> str:
@@ -635,7 +639,7 @@ class Cluster(Interventions, _core.Cluster):
         )
 
     def _repr_html_(self) -> str:
-        """The cluster as a notebook shows it: its ring, while that is readable, and a table."""
+        """Renders the cluster for a notebook, as a ring (if it is small enough) and a table."""
         rows = []
         for node in self.nodes:
             cells = (node.node, node.kind, node.role, node.leader or "", node.epoch or "")

@@ -1,4 +1,4 @@
-"""What is done to a running cluster by hand: every function of `actions`, as a method."""
+"""Exposes every function of `electionlab.actions` as a method of `Cluster`."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ P = ParamSpec("P")
 def _done(
     make: Callable[P, actions.Action],
 ) -> Callable[Concatenate[Interventions, P], Event]:
-    """The method that does what a function makes."""
+    """Turns a function that creates an action into a method that performs the action."""
 
     @functools.wraps(make)
     def method(self: Interventions, /, *args: P.args, **kwargs: P.kwargs) -> Event:
@@ -31,7 +31,7 @@ def _done(
 
 @explained
 class Interventions:
-    """The methods of `electionlab.Cluster` that do something to it; each is one `Action`."""
+    """The methods of `electionlab.Cluster` that each perform one `Action`."""
 
     if TYPE_CHECKING:
 

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
 # Routine messages and timers are shown only when they change something.
 _ROUTINE_NAMES = ("heartbeat", "ack", "appendentries", "appendreply")
-# Rows that a routine step may have; any other says that something changed.
+# A routine step has only these kinds of rows. Any other kind means that something changed.
 _ROUTINE_ROWS = ("deliver", "drop", "timer", "send", "write", "wait")
 _NODE = re.compile(r"\b(node|leader|follows) (\d+)\b")
 _LIST = re.compile(r"\[(\d+(?:, \d+)*)\]")
@@ -42,7 +42,7 @@ def tell(
         from_step: Leaves out the steps before this one.
 
     Yields:
-        Lines without line ends; where steps were left out as routine, the last one says how many.
+        Lines without newlines. If routine steps were omitted, the last line says how many.
     """
     kinds = [trace.row_kinds[kind] for kind in trace.columns["kind"]]
     steps = trace.columns["step"]
@@ -61,7 +61,7 @@ def tell(
             if not (kinds[row] == "view" and kinds[row - 1] == "start" and _is_follower(trace, row))
         ]
         for line in _together(told):
-            detail = _DETAIL.fullmatch(line)  # happens in the same instant as the line above
+            detail = _DETAIL.fullmatch(line)  # a detail has the same time as the line above
             yield f"{'':{len(detail['time'])}}    {detail['what']}" if detail else line
     if hidden:
         steps_were = "step was" if hidden == 1 else "steps were"
@@ -89,7 +89,7 @@ def _is_follower(trace: Trace, row: int) -> bool:
 
 
 def _together(lines: Iterable[str]) -> Iterator[str]:
-    """One line instead of several that send the same to several nodes."""
+    """Merges consecutive lines that send the same message to different nodes into one line."""
     what, receivers = "", list[str]()
 
     def flush() -> Iterator[str]:
@@ -157,7 +157,7 @@ def failed(outcome: Mapping[str, Any]) -> bool:
 
 
 def outcome_lines(cluster: Cluster) -> list[str]:
-    """The outcome in sentences."""
+    """Describes the outcome of a run in sentences."""
     outcome = outcome_of(cluster)
     leader, epoch = outcome["leader"], outcome["epoch"]
     word = epoch_word(cluster.protocol.name)
@@ -190,7 +190,7 @@ def _broken(violation: Mapping[str, Any], word: str) -> str:
 
 
 def measure_lines(cluster: Cluster) -> list[str]:
-    """What the run cost and how long it was without a leader; each word as in docs/reference/measures.md."""
+    """Summarises a run's messages, elections, failovers and faults (docs/reference/measures.md)."""
     metrics, report = cluster.metrics, cluster.fault_report
     traffic = metrics["messages"]
     kinds = ", ".join(f"{n['sent']} {kind}" for kind, n in traffic["by_kind"].items() if n["sent"])

@@ -100,7 +100,7 @@ class Node:
 
     def __getitem__(self, field: str) -> Any:
         parts = [part for part in (self.disk, self.memory) if isinstance(part, dict)]
-        # With a resource, what belongs to the election lies one level deeper.
+        # With a resource, the election's state is nested under the key "election".
         parts += [part["election"] for part in parts if isinstance(part.get("election"), dict)]
         for part in parts:
             if field in part:

@@ -44,9 +44,9 @@ def load_cluster(
 def replayed(
     file: TraceFile, *, protocol: Any = None, cluster_type: type[Cluster] = Cluster
 ) -> Cluster:
-    """The cluster in which a file's run has just happened; arguments as for `load_cluster`.
+    """Replays a file's run and returns the cluster. The arguments are those of `load_cluster`.
 
-    Each row is compared soon after it is made, so that a file costs no more than its own rows.
+    Rows are compared during the replay, so a forged file cannot cause much more work than its size.
     """
     recipe = _recipe(file)
     budget = ReplayLimit(len(file.rows))
@@ -66,7 +66,7 @@ def replayed(
 
 
 def _recipe(file: TraceFile) -> dict[str, Any]:
-    """The header's part that a replay needs."""
+    """Validates the header, and returns the entries that a replay needs."""
     header, name = file.header, file.name
     if "observed" in header:
         raise TraceError(f"{name}: a trace of real servers cannot be replayed")
@@ -99,7 +99,7 @@ class _Comparison:
         self._budget = budget
 
     def go_on(self, cluster: Cluster) -> None:
-        """Called every few milliseconds. A comparison gets more expensive with each action."""
+        """Compares the new rows at growing intervals, because each comparison copies the trace."""
         self._budget.check()
         if cluster.events >= self._next_look:
             self._compare(cluster.trace)

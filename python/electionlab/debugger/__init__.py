@@ -32,7 +32,7 @@ def show(
     bookmarks: Mapping[str, int] | None = None,
     view: View = "simple",
 ) -> Debugger:
-    """The debugger of a cluster as a widget; see `electionlab.Cluster.debug`.
+    """Returns a debugger widget for a cluster; see `electionlab.Cluster.debug`.
 
     Args:
         cluster: The first branch.
@@ -60,7 +60,7 @@ def show(
 def html_of(
     trace: Trace, *, title: str | None = None, view: View = "simple", **options: Any
 ) -> str:
-    """The page of a run as text. The options are those of `Session`."""
+    """Returns the HTML of a standalone page for a run. The options are those of `Session`."""
     if isinstance(trace, ObservedTrace):
         run = saved_run(trace, title, **options)
     else:

@@ -28,7 +28,7 @@ def saved_run(
     positions: Positions | None = None,
     bookmarks: Mapping[str, int] | None = None,
 ) -> SavedRun:
-    """The trace with a recording of its states. The arguments are those of `Trace.to_html`."""
+    """Packs the trace and its states for a page. The arguments are those of `Trace.to_html`."""
     rows = [{"fields": {}, **trace.row(i), "line": trace._core.line(i)} for i in range(len(trace))]
     events = [list(group) for _, group in itertools.groupby(rows, lambda row: row.get("step"))]
     for step, event in enumerate(events, start=1):
@@ -80,7 +80,7 @@ def _timeline(rows: Sequence[Row]) -> Row:
 
 
 def _states(events: Sequence[list[Row]], actors: int) -> Iterator[Row]:
-    """The state before the first event and after each one. It is updated in place."""
+    """Yields the state before the first event and after each one, reusing the same dict."""
     nodes = {str(node): dict(_UNSEEN) for node in range(1, actors + 1)}
     pending: dict[str, Row] = {}
     state: Row = {

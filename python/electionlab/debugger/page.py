@@ -33,11 +33,11 @@ View = Literal["simple", "full"]
 
 @dataclasses.dataclass(frozen=True)
 class SavedRun:
-    """A run in a page.
+    """The data that a saved page holds for one run.
 
     Attributes:
         title: Shown above the caption.
-        trace: What the page's engine replays.
+        trace: The trace that the page's engine replays.
         recording: Every row and state, for playing the run without the engine.
         name: If runs have names, the address picks one (``#run=raft``). Otherwise they are
             chapters.
@@ -50,7 +50,7 @@ class SavedRun:
 
     @property
     def why_replay(self) -> str:
-        """Why the page's engine cannot run it; empty if it can."""
+        """The reason why the page can only replay this run and not continue it, or ""."""
         protocol = self.trace.recipe["protocol"]
         if "observed" in self.trace.recipe:
             return "it shows a real system"
@@ -60,12 +60,12 @@ class SavedRun:
 
 
 def script() -> str:
-    """The page's module."""
+    """Returns the page's JavaScript module, joined from its source files."""
     return "\n".join((FOLDER / f"{name}.js").read_text(encoding="utf-8") for name in SCRIPTS)
 
 
 def style() -> str:
-    """The page's style sheet."""
+    """Returns the page's style sheet, joined from its source files."""
     return "\n".join((FOLDER / f"{name}.css").read_text(encoding="utf-8") for name in STYLES)
 
 
@@ -95,11 +95,11 @@ def appearance_of(messages: Sequence[str]) -> dict[str, Any]:
 
 
 def page_of(title: str, runs: Sequence[SavedRun], view: View = "simple") -> str:
-    """The text of a page. It includes the engine only if one of the runs can use it."""
+    """Returns a page's HTML. It includes the engine only if one of the runs can use it."""
     live = not all(run.why_replay for run in runs)
     blocks = "".join(map(_run_block, runs)) + (_engine_blocks() if live else "")
-    # The browser runs only this script and this style, whatever the data contain.
-    # 'wasm-unsafe-eval' lets that script compile WebAssembly. It does not allow eval().
+    # The Content Security Policy allows only this script and this style sheet, whatever the data
+    # contain. 'wasm-unsafe-eval' lets that script compile WebAssembly. It does not allow eval().
     code, css = script() + "\nstartPage(document);\n", style()
     scripts = f"'{_digest(code)}'" + (" 'wasm-unsafe-eval'" if live else "")
     policy = (
@@ -118,13 +118,14 @@ def page_of(title: str, runs: Sequence[SavedRun], view: View = "simple") -> str:
 
 
 def _run_block(run: SavedRun) -> str:
-    *lines, _checksum = run.trace.file_lines()  # the page adds it when it saves a trace
+    *lines, _checksum = run.trace.file_lines()  # the page recomputes it when it saves a trace
     labels = {"data-name": run.name, "data-replay": run.why_replay, "data-title": run.title}
     return _block(labels, _packed(run.recording + "\n".join([*lines, ""])))
 
 
 def _engine_blocks() -> str:
-    appearances = {  # for trace files that the reader opens
+    # Include the colours of every protocol, because the reader may open any trace file.
+    appearances = {
         protocol["name"]: appearance_of([message["name"] for message in protocol["messages"]])
         for protocol in (*_core.catalog(), *_core.catalog_with_workload())
     }

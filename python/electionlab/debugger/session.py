@@ -1,4 +1,4 @@
-"""The debugger without its page.
+"""The Python side of a debugger session, which answers the requests of the page.
 
 The logic lives in the engine (cpp/electionlab/debugger), so a notebook and a saved page run the
 same code. This module checks the arguments, and adds colours and the export of files.
@@ -90,14 +90,15 @@ class Session:
         do = request.get("do")
         try:
             reply = self._export(request) if do == "export" else self._core.answer(dict(request))
-        except Exception as error:  # a user's protocol may raise anything, and the page waits
+        # A user's protocol may raise any exception, and the page must still get a reply.
+        except Exception as error:
             reply = {"error": str(error) or repr(error)}
             with contextlib.suppress(Exception):
                 reply |= self._core.answer({"do": "state"})
         return {"id": request.get("id"), "do": do} | reply
 
     def saved(self, title: str | None = None, name: str = "") -> SavedRun:
-        """The branch on screen, ready to be put into a page."""
+        """Returns the branch on screen as a `SavedRun` for a standalone page."""
         trace, recording = self._trace(), self._core.answer({"do": "record"})
         if "error" in recording:
             raise ValueError(recording["error"])
@@ -105,7 +106,7 @@ class Session:
         return SavedRun(title, trace, recording["text"], name)
 
     def _trace(self) -> Trace:
-        """The whole run of the branch on screen, even if it has gone back."""
+        """Returns the whole trace of the branch on screen, including events that were undone."""
         copy = self.cluster.fork()
         copy.seek(self._core.answer({"do": "state"})["last"])
         return copy.trace
@@ -121,7 +122,7 @@ class Session:
 
 
 def checked_positions(positions: Positions | None, actors: int) -> dict[str, list[float]] | None:
-    """The positions as the page wants them. Raises ValueError if one is invalid."""
+    """Validates node positions and converts them to the page's format. Raises ValueError."""
     if positions is None:
         return None
     if not isinstance(positions, Mapping):
@@ -140,7 +141,7 @@ def checked_positions(positions: Positions | None, actors: int) -> dict[str, lis
 
 
 def checked_bookmarks(bookmarks: Mapping[str, int] | None, events: int) -> list[dict[str, Any]]:
-    """The bookmarks as the page wants them. Raises ValueError if one is invalid."""
+    """Validates bookmarks and converts them to the page's format. Raises ValueError."""
     if bookmarks is None:
         return []
     if not isinstance(bookmarks, Mapping):

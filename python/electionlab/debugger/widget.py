@@ -17,7 +17,7 @@ from electionlab.debugger.session import Session
 
 
 class Debugger(anywidget.AnyWidget):
-    """A session, and the page that shows it.
+    """A Jupyter widget that shows a debugger session.
 
     Attributes:
         session: Answers the page's requests.

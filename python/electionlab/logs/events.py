@@ -1,4 +1,4 @@
-"""The events that logs tell of, in the same words for every system.
+"""The events that are found in server logs, with the same names for every system.
 
 ==============  ====================================================================================
 kind            The member ...
@@ -39,7 +39,7 @@ from electionlab.logs.lines import Line, duration, split
 
 @dataclasses.dataclass(slots=True, eq=False)
 class LogEvent:
-    """What one line says. Times are in seconds, and unknown values are empty or 0."""
+    """The event that one log line reports. Times are in seconds. Unknown values are empty or 0."""
 
     kind: str
     at: float
@@ -123,7 +123,7 @@ class Format:
             self.rules.setdefault(rule.keyword, []).append(rule)
 
     def events(self, text: str, keyword: str = "", year: int = 1970) -> Iterator[LogEvent]:
-        """The events of a line, for one keyword or else for all."""
+        """Yields the events of a line. With a ``keyword``, only the rules for it are tried."""
         for word in [keyword] if keyword else filter(text.__contains__, self.rules):
             if line := split(text, word, year):
                 for rule in self.rules[word]:

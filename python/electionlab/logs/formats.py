@@ -6,7 +6,7 @@ from electionlab.logs.events import Format, Rule
 
 
 def _systemd(units: str) -> list[Rule]:
-    """What systemd says about a service, if the log comes from the journal."""
+    """Returns rules for systemd's own lines about a service, which appear in journal logs."""
     exited = rf"(?:{units})[\w@.-]{{0,40}}: ~, code="
     return [
         Rule("stop", "Stopping ", rf"\[1\]: ~(?i:.{{0,30}}(?:{units}))"),

@@ -32,7 +32,7 @@ ZONE_STEP = 900
 
 @dataclasses.dataclass(slots=True)
 class Line:
-    """A log line without its wrapping.
+    """A log line without the prefix or JSON wrapper that a log collector added.
 
     Attributes:
         at: Seconds since 1970. A time without a zone is taken as UTC.
@@ -72,7 +72,7 @@ def duration(text: str) -> float:
 
 
 def split(text: str, keyword: str, year: int) -> Line | None:
-    """Takes a line apart. Returns None if it is damaged, or if its message lacks the keyword.
+    """Parses a line. Returns None if it is damaged, or if its message lacks the keyword.
 
     Servers quote what clients send them, so a keyword inside quotes does not count. ``year`` is for
     syslog's times, which have none.
@@ -110,11 +110,13 @@ def _plain(text: str, keyword: str, year: int) -> Line | None:
     if not stamps or '"' in text[:end]:
         return None
     outer, own = stamps[0], stamps[-1]
-    program = _PROGRAM.match(text, own.end())  # the journal's time may be the only one
+    # the journal's timestamp may be the only one in the line
+    program = _PROGRAM.match(text, own.end())
     source = _source(text[: program.end() if program else own.start()])
     at = _seconds(own, year)
     line = Line(at, not own["fraction"], bool(own["zone"]), source, text[own.end() :])
-    if outer is not own:  # the collector's time may have the zone or the digits that are missing
+    # The log collector's timestamp may supply a missing time zone or fraction of a second.
+    if outer is not own:
         ahead = _seconds(outer, year) - at
         zone = round(ahead / ZONE_STEP) * ZONE_STEP
         if abs(ahead - zone) < 60 and abs(zone) <= 14 * 3600:

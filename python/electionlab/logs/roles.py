@@ -1,4 +1,4 @@
-"""What the logs of real servers say about their roles."""
+"""Derives the roles of real servers from the events in their logs."""
 
 from __future__ import annotations
 
@@ -24,12 +24,12 @@ class RealLeader:
 
 @dataclasses.dataclass(frozen=True)
 class RoleObservation:
-    """A line of a member's log that tells its role.
+    """A member's role, as one line of its log reports it.
 
     Attributes:
-        wall_ns: When, by the machine's clock.
+        wall_ns: The time of the line, on the machine's wall clock.
         role: "follower", "candidate" or "leader".
-        leader: Whom it follows; 0: nobody known.
+        leader: The leader that it follows, or 0 if none is known.
         epoch: Its term or epoch.
     """
 

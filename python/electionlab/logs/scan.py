@@ -19,10 +19,11 @@ from electionlab.logs.events import Format, LogEvent
 from electionlab.logs.formats import FORMATS, ZOOKEEPER
 from electionlab.logs.lines import first_time
 
-#: How many lines with the same keyword are kept after a turning point, and before the next.
+#: How many lines with the same keyword are kept after a turning point (a start or a change of
+#: leader), and how many before the next one.
 KEPT = 200
 _TURNING_POINTS = {"follows", "follower", "start"}
-#: How many turning points count under one leader. A member may rejoin or restart without end.
+#: The maximum number of turning points under one leader, because a member may restart endlessly.
 _MAX_TURNS = 20
 _LONGEST_LINE = 8000
 _YEAR = re.compile(rb"(2\d\d\d)[-/]\d\d[-/]\d\d[T ]\d\d:")
@@ -104,7 +105,7 @@ class _Scanner:
         self._release()
         events = sorted(self._events, key=lambda event: event.line)
         steps = [b.at < a.at for a, b in itertools.pairwise(events) if a.at != b.at]
-        newest_first = sum(steps) > 2 + 0.75 * len(steps)  # as from journalctl -r
+        newest_first = sum(steps) > 2 + 0.75 * len(steps)  # as `journalctl -r` prints them
         if newest_first:
             events.sort(key=lambda event: -event.line)
         return events
@@ -124,7 +125,7 @@ class _Scanner:
                 yield number, word, block[start:end], block[end + 1 : end + 400] if java else b""
 
     def _is_news(self, hit: _Hit) -> bool:
-        """Whether a line tells of another leader than the last such line, without parsing it."""
+        """Whether a line names a different leader than the last line with its keyword did."""
         _, word, line, _ = hit
         found = self._form.news.search(line)
         if not found or self._news.get(word) == found[1]:
@@ -142,7 +143,8 @@ class _Scanner:
 
     def _parse(self, number: int, word: str, line: bytes, following: bytes) -> bool:
         """Keeps the events of a line, and returns whether it had any."""
-        # Two members may write equal lines, but a run of them is a part that was exported twice.
+        # Two members may write identical lines. But many repeated lines in a row mean that a part
+        # of the log was exported twice, so they are skipped.
         key = hash((word, line))
         self._repeats += key in self._seen
         if key in self._seen and self._repeats > 10:

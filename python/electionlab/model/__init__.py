@@ -1,1 +1,1 @@
-"""What a cluster is built from: links, machines, quorums, and protocols written in Python."""
+"""The parts of a cluster: links, machines, quorums, and protocols written in Python."""

@@ -1,6 +1,6 @@
-"""What a cluster runs on: links, machines, and what its leaders work on.
+"""The environment of a cluster: its links, its machines, and the resource that leaders write to.
 
-Everything here is a value with keyword arguments in milliseconds; the engine checks it.
+All classes are immutable values with keyword arguments and times in ms. The engine validates them.
 """
 
 from __future__ import annotations
@@ -16,7 +16,9 @@ from electionlab.delays import Delay, DelayLike
 
 
 def plain(value: Any) -> Any:
-    """A setting as the engine's dictionaries, without what is None."""
+    """Converts a setting to the dicts and lists that the engine takes. Omits fields that are
+    None.
+    """
     if isinstance(value, (int, float, str)):
         return value
     if isinstance(value, Delay):
@@ -111,7 +113,7 @@ class Link:
         _core.check_link(plain(self))
 
 
-#: Where exceptional links begin or end.
+#: One end of a link in `Network.links`: a node, a service name, or a tuple of these.
 LinkEnd = int | str | tuple[int | str, ...]
 
 

@@ -1,4 +1,4 @@
-"""Which sets of nodes may decide, as a value that protocols take as an option."""
+"""Quorum systems, which protocols take as an option. They define which sets of nodes can decide."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ class Quorum:
     rejects a definition that breaks this rule. Pass ``unsafe=True`` to see what goes wrong.
 
     Attributes:
-        spec: The engine's form: ``{"weights": [2, 1, 1]}``.
+        spec: The engine's format, such as ``{"weights": [2, 1, 1]}``.
 
     Example:
         >>> import electionlab as el

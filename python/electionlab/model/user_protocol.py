@@ -1,7 +1,7 @@
 """Protocols written in Python, which the engine runs like its built-in ones.
 
-An event takes about a hundred times as long as with a protocol of the engine. Stepping, faults,
-traces, pictures and measures are the same::
+An event takes about a hundred times as long as with a built-in protocol. Stepping, faults, traces,
+plots and measures are the same::
 
     class Highest(el.UserProtocol):
         messages = ("Claim",)
@@ -39,7 +39,9 @@ _ROLES = {name: index for index, name in enumerate(_core.roles)}
 
 
 def plain(value: Any, name: str = "state") -> Any:
-    """A state as JSON-like data: dataclasses become dictionaries, sets become sorted lists."""
+    """Converts a state to JSON-like data. Dataclasses become dicts, and sets become sorted
+    lists.
+    """
     if value is None or isinstance(value, (bool, str)):
         return value
     if isinstance(value, int):
@@ -72,7 +74,7 @@ def _plain_fields(fields: Mapping[Any, Any], name: str) -> dict[str, Any]:
 
 
 def _sent(fields: dict[str, Any], kind: str) -> dict[str, Any]:
-    """A message's fields as they are now, every value of its own type.
+    """Copies a message's fields when it is sent. Every value keeps its type.
 
     Raises:
         ValueError: A value is not allowed in a message; the error names it.
@@ -85,14 +87,18 @@ def _sent(fields: dict[str, Any], kind: str) -> dict[str, Any]:
 
 
 def by_field(state: Any) -> Any:
-    """A state in which fields are found by name; what is in them stays as it is."""
+    """Converts a dataclass to a dict of its fields, without recursion. Other values are
+    unchanged.
+    """
     if dataclasses.is_dataclass(state) and not isinstance(state, type):
         return {f.name: getattr(state, f.name) for f in dataclasses.fields(state)}
     return state
 
 
 def is_record(kind: type) -> bool:
-    """Whether instances are dataclasses that consist of their ``__dict__``, also for ``copy``."""
+    """Whether ``kind`` is a dataclass whose instances can be copied by copying their
+    ``__dict__``.
+    """
     special = ("__new__", "__reduce__", "__reduce_ex__", "__getstate__", "__setstate__",
                "__deepcopy__", "__getnewargs__", "__getnewargs_ex__")  # fmt: skip
     return (
@@ -104,7 +110,7 @@ def is_record(kind: type) -> bool:
 
 
 def copied(value: Any, name: str) -> Any:
-    """A deep copy, for the engine, which makes those of plain data itself."""
+    """Makes a deep copy. The engine calls this for values that are not plain data."""
     try:
         return copy.deepcopy(value)
     except Exception as error:
@@ -263,7 +269,7 @@ class UserProtocol:
     event and can continue from there.
 
     Attributes:
-        name: Shown in traces and pictures; the class name in lower case by default.
+        name: Shown in traces and plots; the class name in lower case by default.
         messages: The kinds of messages that are sent.
         timers: The names of the timers that are set.
         peer_timers: The timers that exist once per peer, as in a failure detector.
@@ -367,7 +373,7 @@ class UserProtocol:
         return type(self)(**{**kept, **changes})
 
     def _for_node(self, options: Mapping[str, Any]) -> UserProtocol:
-        """The object whose handlers run at a node that has these options of its own."""
+        """Returns the protocol object for a node that overrides some options."""
         own = self._replaced(options)
         for name in ("nodes", "services", "messages", "timers", "peer_timers", "commands"):
             if getattr(own, name) != getattr(self, name):

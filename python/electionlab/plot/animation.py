@@ -21,33 +21,33 @@ from electionlab.traces.trace import Trace
 MAX_NODES = 64
 _WIDTH, _HEIGHT = 960.0, 540.0
 _CENTRE, _RADIUS = (250.0, 290.0), 175.0
-_LEFT, _RIGHT, _TOP, _BOTTOM = 590.0, 935.0, 90.0, 400.0  # of the time line
+_LEFT, _RIGHT, _TOP, _BOTTOM = 590.0, 935.0, 90.0, 400.0  # edges of the timeline
 _REFUSAL = style.KindStyle(style.ANSWERS[False][0], 1.0, "s")
-_BLINK = 0.01  # percent of the film in which something appears
+_BLINK = 0.01  # the time to fade in or out, in percent of the animation
 
 
 class _Sheet:
-    """The rules of an animation: each says when something can be seen, or where it is."""
+    """Collects the CSS keyframes that show, hide and move the elements of an animation."""
 
     def __init__(self, start_ms: float, end_ms: float) -> None:
         self._start, self._span = start_ms, end_ms - start_ms
         self._names: dict[str, str] = {}
 
     def percent(self, at_ms: float) -> float:
-        """How much of the film is over at a moment of the run."""
+        """Converts a simulated time to a percentage of the animation's length."""
         return min(100.0, max(0.0, 100 * (at_ms - self._start) / self._span))
 
     @property
     def moment_ms(self) -> float:
-        """How long in the run something lasts that should be noticed."""
+        """How long a brief event stays visible so that it is noticed, in simulated ms."""
         return 0.012 * self._span
 
     def rule(self, frames: str) -> str:
-        """The name of these keyframes; equal ones are written once."""
+        """Registers keyframes and returns their name. Equal keyframes share a name."""
         return self._names.setdefault(frames, f"k{len(self._names)}")
 
     def seen(self, spans: Sequence[tuple[float, float]]) -> str:
-        """Keyframes of something that can be seen in these spans of the run only."""
+        """Returns the name of keyframes that show an element only during the given spans."""
         frames = ["0%{opacity:0}"]
         for start, end in spans:
             a, b = self.percent(start), self.percent(end)
@@ -158,7 +158,7 @@ def _text(
 
 
 def _shape(role: str, x: float, y: float, radius: float, more: str = "") -> str:
-    """A role's shape around a place."""
+    """Returns the SVG shape of a role, centred on (x, y)."""
     look = style.ROLES[role]
     paint = f'fill="{look.colour}" stroke="#000000" stroke-width="1.5"{more}'
     if look.marker == "o":
@@ -182,7 +182,7 @@ def _shape(role: str, x: float, y: float, radius: float, more: str = "") -> str:
     return f'<polygon points="{points}" {paint}/>'
 
 
-#: Corners of a message's mark, and by how much of a turn they are turned from the right.
+#: For each message marker, the number of its corners and its rotation as a fraction of a turn.
 _DOTS = {
     "s": (4, 0.125), "D": (4, 0.0), "d": (4, 0.0), "^": (3, 0.75), "v": (3, 0.25), "<": (3, 0.5),
     ">": (3, 0.0), "p": (5, 0.75), "h": (6, 0.0),
@@ -190,7 +190,7 @@ _DOTS = {
 
 
 def _dot(look: style.KindStyle, more: str) -> str:
-    """A message of a kind around the origin: its colour, and its shape says the same."""
+    """Returns the SVG marker of a message at the origin. Its colour and shape show the kind."""
     if look is _REFUSAL:
         cross = '<path d="M-4-4l8 8M4-4l-8 8" stroke="#FFFFFF" stroke-width="2"/>'
         return f'<g{more}><path d="M-8-8H8V8H-8z" fill="{look.colour}"/>{cross}</g>'
@@ -224,7 +224,7 @@ def _cross(x: float, y: float, size: float, more: str = "") -> str:
 
 
 def _animated(name: str, still: float, kind: str = "a") -> str:
-    """Attributes of what appears and goes; `still` is its opacity where nothing moves."""
+    """Returns an element's animation attributes. `still` is its opacity with reduced motion."""
     return f' class="{kind}" style="animation-name:{name};opacity:{still:g}"'
 
 
@@ -232,7 +232,7 @@ def _animated(name: str, still: float, kind: str = "a") -> str:
 
 
 def _places(members: int, actors: int) -> list[tuple[float, float]]:
-    """Members clockwise from the top; services within the ring."""
+    """Positions the members clockwise from the top, and the services inside the ring."""
 
     def around(count: int, share: float, shift: float) -> list[tuple[float, float]]:
         angles = [2 * math.pi * (k + shift) / max(count, 1) for k in range(count)]
@@ -262,7 +262,7 @@ def _links(places: Sequence[tuple[float, float]], members: int) -> list[str]:
 
 
 def _cuts(shown: lanes.Lanes, sheet: _Sheet) -> list[str]:
-    """What is cut, in words, while it is."""
+    """Returns labels that name the cut links, each visible while those links are cut."""
     found = []
     for span in timeline.cut_spans(shown.trace):
         seen = shown.clip(span.start_ms, span.end_ms)
@@ -372,7 +372,7 @@ def _messages(
 
 
 def _split_brains(shown: lanes.Lanes, across: Callable[[float], float]) -> Iterator[str]:
-    """Spans in which two nodes lead."""
+    """Yields a labelled bar for each span in which two nodes act as leader."""
     clipped = (shown.clip(*span) for span in timeline.split_brain_spans(shown.trace))
     for part in (span for span in clipped if span is not None):
         x0, x1 = across(part[0]), across(part[1])

@@ -1,4 +1,4 @@
-"""How a measure is distributed over many runs."""
+"""Plots the distribution of a measure over many runs."""
 
 from __future__ import annotations
 
@@ -187,7 +187,7 @@ def _limits(arrays: Sequence[npt.NDArray[np.float64]], log: bool) -> tuple[float
 def _steps(
     array: npt.NDArray[np.float64], left: float, right: float
 ) -> tuple[npt.NDArray[np.float64], npt.NDArray[np.float64]]:
-    """Corners of the curve from one end of the axis to the other; runs with NaN come after all."""
+    """Returns the corners of the ECDF across the axis. NaN counts as larger than every value."""
     happened = array[~np.isnan(array)]
     if not happened.size:
         return np.array([left, right]), np.zeros(2)

@@ -1,4 +1,4 @@
-"""What diagrams with one lane per node share: lanes, roles, marks, epochs, cuts."""
+"""Shared drawing code for diagrams with one lane per node: roles, marks, epochs and cut links."""
 
 from __future__ import annotations
 
@@ -80,7 +80,7 @@ def make_lanes(
     end_ms: float | None,
     nodes: Iterable[int] | None,
 ) -> Lanes:
-    """Checks what is to be drawn.
+    """Validates the time range and the nodes to draw, and returns them as `Lanes`.
 
     Raises:
         ValueError: A time or a node is out of range; the message names it.
@@ -102,13 +102,13 @@ def make_lanes(
 
 
 def new_axes(ax: Axes | None, lanes: Lanes, lane_in: float) -> Axes:
-    """Axes with a height that suits the number of lanes."""
+    """Returns ``ax``, or new axes whose height suits the number of lanes."""
     height = min(max(lane_in * len(lanes.nodes) + 0.3, 2.6), 14.0)
     return style.axes_or_new(ax, 8.6, height)
 
 
 def draw_axes(ax: Axes, lanes: Lanes) -> None:
-    """The time axis, and one named lane per node."""
+    """Draws the time axis and one labelled lane per node."""
     names = timeline.actor_names(lanes.trace)
     roomy = len(lanes.nodes) <= 16
     size = style.FONT_SIZE + 1 if roomy else style.FONT_SIZE - 1.5
@@ -129,7 +129,7 @@ def draw_axes(ax: Axes, lanes: Lanes) -> None:
 
 
 def _label(name: str, lines: int) -> str:
-    """A lane's name, broken between words where there is room for lines."""
+    """Returns a lane's label, wrapped onto two lines if ``lines`` allows it."""
     longest = 12
     if len(name) <= longest or lines == 1:
         return style.plain(name, longest=longest)
@@ -138,7 +138,7 @@ def _label(name: str, lines: int) -> str:
 
 
 def describe(trace: Trace) -> str:
-    """What a title says about a run."""
+    """Returns a caption for a run, such as "raft, 5 nodes, seed 7"."""
     nodes = f"{trace.nodes} node" + ("s" if trace.nodes != 1 else "")
     if is_real(trace):
         server = trace.recipe["observed"]["system"].get("server", trace.protocol)
@@ -152,7 +152,7 @@ def is_real(trace: Trace) -> bool:
 
 
 def draw_bars(ax: Axes, lanes: Lanes, height: float | None = None) -> list[Entry]:
-    """Bars for the roles: of equal height, or each of its role's height along a lifeline."""
+    """Draws a bar for each span of a role. If ``height`` is None, each role has its own height."""
     boxes: dict[str, list[Box]] = {}
     for span in timeline.role_spans(lanes.trace):
         seen = lanes.clip(span.start_ms, span.end_ms) if span.node in lanes else None
@@ -163,7 +163,8 @@ def draw_bars(ax: Axes, lanes: Lanes, height: float | None = None) -> list[Entry
         boxes.setdefault(span.role, []).append(_box(left, right, y - half, y + half))
     for role, corners in boxes.items():
         look = style.ROLES[role]
-        if height is None and look.height == 0.0:  # a node that is down: no lifeline to speak of
+        # a node that is down gets a dotted line instead of a bar
+        if height is None and look.height == 0.0:
             lines = LineCollection(
                 [[box[0], box[1]] for box in corners],
                 colors=style.GREY,
@@ -182,7 +183,7 @@ def draw_bars(ax: Axes, lanes: Lanes, height: float | None = None) -> list[Entry
 
 
 def role_entry(role: str, height: float | None) -> Entry:
-    """Legend entry of a role as it is drawn."""
+    """Returns a legend entry that matches how the role is drawn."""
     if height is None and style.ROLES[role].height == 0.0:
         line = LineCollection([], colors=style.GREY, linestyles=(0, (1, 3)), linewidths=1.2)
         return line, role
@@ -190,15 +191,16 @@ def role_entry(role: str, height: float | None) -> Entry:
 
 
 def draw_marks(ax: Axes, lanes: Lanes) -> list[Entry]:
-    """What happened to nodes, on their lanes."""
+    """Draws markers for crashes, restarts and other events on the nodes' lanes."""
     places: dict[str, list[tuple[float, float]]] = {}
     marks = timeline.marks(lanes.trace)
     known = set(marks)
     for mark in marks:
         if mark.kind == "leader" and timeline.Mark(mark.node, "resume", mark.at_ms) in known:
-            continue  # it only woke up, and a star would hide that
+            continue  # the leader only resumed, and a star would hide the resume marker
         if mark.node in lanes and lanes.shows(mark.at_ms):
-            above = 0.36 if mark.kind == "violation" else 0.0  # not on the event that it is about
+            # Raise the marker of a violation, so that it does not cover the event that caused it.
+            above = 0.36 if mark.kind == "violation" else 0.0
             if "restart" in mark.kind and timeline.Mark(mark.node, "crash", mark.at_ms) in known:
                 above = -0.25
             places.setdefault(mark.kind, []).append((mark.at_ms, lanes.y(mark.node) - above))
@@ -227,7 +229,7 @@ def points_of(ax: Axes, at_ms: float) -> float:
 
 
 def zoom_on_elections(ax: Axes, lanes: Lanes, margin_ms: float) -> float:
-    """Stretches the time axis around candidacies, and returns the factor; 1 if there is no need."""
+    """Stretches the time axis around elections. Returns the zoom factor, which is 1 for no zoom."""
     edges: list[float] = []
     for span in sorted(timeline.role_spans(lanes.trace), key=lambda span: span.start_ms):
         seen = lanes.clip(span.start_ms - margin_ms / 4, span.end_ms + margin_ms)
@@ -238,7 +240,8 @@ def zoom_on_elections(ax: Axes, lanes: Lanes, margin_ms: float) -> float:
         else:
             edges += seen
     busy = sum(edges[1::2]) - sum(edges[::2])
-    factor = round(2 * (lanes.end_ms - lanes.start_ms - busy) / busy) if edges else 1  # 2/3 of it
+    # This factor gives the elections two thirds of the axis.
+    factor = round(2 * (lanes.end_ms - lanes.start_ms - busy) / busy) if edges else 1
     if factor <= 1:
         return 1
     times = np.array([-1e9, *edges, lanes.end_ms + 1e9])
@@ -256,7 +259,7 @@ def zoom_on_elections(ax: Axes, lanes: Lanes, margin_ms: float) -> float:
 
 
 def draw_epochs(ax: Axes, lanes: Lanes, *, above: float) -> list[Entry]:
-    """Framed numbers where a node's epoch changes; of several that would overlap, the last."""
+    """Labels each change of a node's epoch. If labels would overlap, only the last is drawn."""
     size = style.FONT_SIZE - 1 if len(lanes.nodes) <= 12 else style.FONT_SIZE - 3
     free: dict[int, float] = {}
     drawn = False
@@ -304,7 +307,7 @@ _CUT_SHADES = ("#F1E4D8", "#DCE6EE", "#E4EEDC", "#EFDDE9")
 
 
 def draw_cuts(ax: Axes, lanes: Lanes) -> list[Entry]:
-    """Shades the times of cut links; in a partition the lanes of each side have one shade."""
+    """Shades the spans in which links are cut. In a partition, each side has its own shade."""
     boxes: dict[str, list[Box]] = {}
     edges: set[float] = set()
     top, bottom = -0.6, len(lanes.nodes) - 0.4
@@ -347,7 +350,7 @@ def _label_cut(
     seen: tuple[float, float],
     free_from: float,
 ) -> float:
-    """Writes above the lanes what was cut, if there is room; returns where there is room next."""
+    """Labels a cut above the lanes if the text fits. Returns the next free x position in points."""
     left, right, end = (points_of(ax, at) for at in (*seen, lanes.end_ms))
     text = timeline.describe_cut(span.links, lanes.trace.nodes)
     for choice in (text, text.split(" ")[0]):
@@ -373,7 +376,7 @@ def _add_boxes(ax: Axes, corners: Sequence[Box], *, gid: str, **look: Any) -> No
 
 
 def draw_split_brain(ax: Axes, lanes: Lanes) -> list[Entry]:
-    """A striped band under the time axis' lanes while two nodes act as leader at one instant."""
+    """Draws a striped band below the lanes wherever two nodes act as leader at the same time."""
     bottom = len(lanes.nodes) - 0.4
     spans = [lanes.clip(*span) for span in timeline.split_brain_spans(lanes.trace)]
     seen = [span for span in spans if span is not None]
@@ -398,5 +401,5 @@ def write_headline(ax: Axes, lanes: Lanes, *notes: str, title: str | None = None
 
 
 def segments(points: Sequence[tuple[float, float, float, float]]) -> list[np.ndarray]:
-    """Lines from (x, y) to (x, y)."""
+    """Converts (x0, y0, x1, y1) tuples to line segments for a LineCollection."""
     return [np.array([[a, b], [c, d]]) for a, b, c, d in points]

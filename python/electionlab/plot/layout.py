@@ -10,17 +10,17 @@ from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 from matplotlib.transforms import Bbox, ScaledTranslation
 
-#: Free space at each edge, and between a panel and the next, inches.
+#: The margin at each edge of a figure, and the gap between two panels, in inches.
 EDGE_IN, GAP_IN = 0.12, 0.15
-#: What marks a legend that stands below its axes.
+#: The gid that marks a legend for placement below its axes.
 BELOW = "legend-below"
 
 
 class Picture(Figure):
-    """A figure whose fonts are embedded as TrueType, as journals want them."""
+    """A figure whose fonts are embedded as TrueType, which many journals require."""
 
     def savefig(self, *args: Any, **options: Any) -> None:
-        """As `matplotlib.figure.Figure.savefig`."""
+        """Saves the figure like `matplotlib.figure.Figure.savefig`, but with TrueType fonts."""
         with mpl.rc_context({"pdf.fonttype": 42, "ps.fonttype": 42}):
             super().savefig(*args, **options)
 
@@ -34,7 +34,8 @@ def fit(figure: Figure | None, width_in: float | None) -> None:
     """
     if figure is None or figure.get_layout_engine() is not None:
         return
-    for _ in range(1 if width_in is None else 2):  # in narrower axes other ticks may be labelled
+    # A fixed width needs a second pass, because resized axes may get different tick labels.
+    for _ in range(1 if width_in is None else 2):
         figure.draw_without_rendering()
         _lower_legends(figure)
         _arrange(figure, width_in)
@@ -45,7 +46,7 @@ def _inches(figure: Figure, box: Bbox) -> Bbox:
 
 
 def _lower_legends(figure: Figure) -> None:
-    """Moves legends below what is written at their axes."""
+    """Moves each marked legend below the tick labels and the label of its x axis."""
     for ax in figure.axes:
         legend = ax.get_legend()
         if legend is None or legend.get_gid() != BELOW:
@@ -57,7 +58,7 @@ def _lower_legends(figure: Figure) -> None:
 
 
 def _rows(boxes: Sequence[tuple[Axes, Bbox, Bbox]]) -> list[list[tuple[Axes, Bbox, Bbox]]]:
-    """Axes beside each other, from the top."""
+    """Groups the axes into rows, from top to bottom."""
     rows: list[list[tuple[Axes, Bbox, Bbox]]] = []
     for each in sorted(boxes, key=lambda each: -each[1].y1):
         if rows and each[1].y1 > min(own.y0 for _, own, _ in rows[-1]):

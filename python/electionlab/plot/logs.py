@@ -30,7 +30,8 @@ Columns = dict[int, tuple[float, float]]
 
 _LARGE, _MEDIUM, _SMALL = 31.0, 24.0, 11.0  # the heights of cells; small ones have no label
 _PANEL = 190.0  # the width of the logs beside a space-time diagram
-_MAX_EVENTS, _MAX_ENTRIES = 400, 200  # beyond these, a diagram shows only the final logs
+# Above these limits, a diagram shows only the final logs and not their changes.
+_MAX_EVENTS, _MAX_ENTRIES = 400, 200
 _OUTSIDE = "not a member"
 _SNAPSHOT, _WHITE, _NOTE = "#B8B8B8", "#FFFFFF", "#555555"
 
@@ -101,7 +102,7 @@ def plot_logs(
 
 
 def _disputes(logs: Sequence[Log]) -> Iterator[int]:
-    """The indexes at which two logs have different entries."""
+    """Yields the indexes at which two logs have different entries."""
     for index, entries in enumerate(itertools.zip_longest(*logs), 1):
         if len({(e.term, e.label) for e in entries if e and e.label}) > 1:
             yield index
@@ -130,7 +131,7 @@ def _configuration(disk: Any) -> dict[str, list[int]] | None:
 
 
 def _memberships(nodes: Sequence[Node]) -> list[str]:
-    """Each node's own view of the membership, or nothing if all of them think that all vote."""
+    """Returns a membership label for each node. The labels are empty if all nodes are voters."""
     views = [_configuration(node.disk) for node in nodes]
     if all(not v or (len(v["voters"]) == len(nodes) and not v["old_voters"]) for v in views):
         return [""] * len(nodes)
@@ -163,7 +164,11 @@ def _width(columns: Columns) -> float:
 
 
 def _columns(logs: Sequence[Log], height: float, room: float) -> Columns:
-    """Chooses the indexes that fit: the last, the first dispute, then changes, then the newest."""
+    """Lays out as many log indexes as fit into the available width.
+
+    The last index has priority, then the first conflict, then the indexes at which the entries
+    change their appearance, and then the newest entries.
+    """
     rows = list(itertools.zip_longest(*logs))
     last = len(rows)
 
@@ -263,7 +268,7 @@ def _legend(logs: Iterable[Log], word: str) -> list[Entry]:
 def draw_logs(ax: Axes, lanes: Lanes) -> list[Entry]:
     """Draws the final logs beside the lanes, and a small copy under a lane when its log changes.
 
-    Like a colour bar, the final logs take their room from the axes.
+    Like a colour bar, the final logs take their space from the axes.
     """
     protocol, points = lanes.trace._about.get("object"), 72 / ax.figure.dpi
     if not isinstance(protocol, Protocol) or ax.bbox.height * points < _MEDIUM * len(lanes.nodes):
@@ -295,13 +300,13 @@ def draw_logs(ax: Axes, lanes: Lanes) -> list[Entry]:
 
 
 def _anchor(ax: Axes, at_ms: float, lane: float, right: float, up: float) -> Transform:
-    """Coordinates in points, with their origin near a place in the diagram."""
+    """Returns a transform from points, with its origin at an offset from a time and a lane."""
     points = Affine2D().translate(right, up).scale(1 / 72) + ax.figure.dpi_scale_trans
     return points + ScaledTranslation(at_ms, lane, ax.transData)  # type: ignore[arg-type]
 
 
 def _replay(lanes: Lanes) -> tuple[list[Node], list[tuple[int, float, Log]]]:
-    """The members at the end of the diagram, and the node, time and result of each log change."""
+    """Replays the run. Returns the final members, and (node, time, log) for each log change."""
     cluster, c = lanes.trace.replay(), lanes.trace.columns
     times = c["time_ns"] / 1e6
     first, last = (
@@ -326,7 +331,7 @@ def _replay(lanes: Lanes) -> tuple[list[Node], list[tuple[int, float, Log]]]:
 
 
 def _draw_changes(ax: Axes, lanes: Lanes, changes: Sequence[tuple[int, float, Log]]) -> None:
-    """Each copy is shortened to fit before the next one, or left out if there is no room."""
+    """Draws a small log at each change. It is shortened or omitted if the next one is too close."""
     free: dict[int, float] = {}
     for node, at_ms, log in reversed(changes):
         x, end = (points_of(ax, at) for at in (at_ms, lanes.end_ms))

@@ -52,7 +52,7 @@ def trace_html(trace: Trace) -> str:
 
 @explained
 def cluster_html(cluster: Cluster) -> str:
-    """The ring of a cluster.
+    """Draws a cluster as a ring, for display in a notebook.
 
     Returns:
         An HTML image; empty when there are too many nodes for one.

@@ -25,8 +25,8 @@ from electionlab.protocols.catalog import epoch_word
 from electionlab.traces.timeline import describe_cut
 
 _MAX_MESSAGES = 400
-_MAX_LINKED = 100  # nodes: beyond that links are not looked at one by one
-_MAX_CROSSED = 60  # cut links: beyond that without crosses
+_MAX_LINKED = 100  # in larger clusters, individual links are not drawn
+_MAX_CROSSED = 60  # with more cut links than this, no crosses are drawn
 _VOTE = "#4D4D4D"
 _AREAS = {"h": 1.25, "X": 1.25, "s": 0.8, "D": 0.8}  # so that all shapes look equally large
 
@@ -79,7 +79,7 @@ def _frame(ax: Axes) -> None:
 
 
 def _places(members: int, actors: int) -> npt.NDArray[np.float64]:
-    """Members on a ring, clockwise from the top; services within it."""
+    """Positions the members clockwise from the top, and the services inside the ring."""
     angle = 2 * np.pi * np.arange(members) / members
     ring = np.column_stack([np.sin(angle), np.cos(angle)])
     services = actors - members
@@ -90,7 +90,7 @@ def _places(members: int, actors: int) -> npt.NDArray[np.float64]:
 
 
 def _node_points(nodes: int) -> float:
-    """Diameter of a node, points."""
+    """Returns the diameter of a node's marker, in points."""
     return float(np.clip(330 / max(nodes, 1), 5, 30))
 
 
@@ -180,7 +180,7 @@ def _votes(node: Node) -> int | None:
 
 
 def _vote_of(node: Node) -> tuple[int, int] | None:
-    """(for whom, in which term) a node has voted; None when it has not."""
+    """Returns (candidate, term) if the node has voted for another node, and otherwise None."""
     to, term = _field(node, "voted_for"), _field(node, "current_term")
     if isinstance(to, int) and to > 0 and to != node.node:
         return to, term if isinstance(term, int) else node.epoch
@@ -195,7 +195,7 @@ def _epoch(node: Node) -> int:
 
 def _words(node: Node, cluster: Cluster, room: float) -> str:
     word, epoch = epoch_word(cluster.protocol.name), _epoch(node)
-    if room <= 16:  # many nodes: only what fits
+    if room <= 16:  # small nodes have space only for a short epoch label
         return f"{word[0]}{epoch}" if epoch else ""
     lines = [f"{word} {epoch}"] if epoch else []
     votes = _votes(node)
@@ -284,7 +284,7 @@ def _draw_votes(
         to, term = vote
         other = nodes[to - 1]
         if other.role not in ("candidate", "leader") or other.epoch != term:
-            continue  # that vote counts no longer
+            continue  # the vote belongs to an earlier election
         drawn = True
         ax.add_patch(
             FancyArrowPatch(
@@ -362,7 +362,7 @@ def _draw_messages(
 def _shifted(
     start: npt.NDArray[np.float64], end: npt.NDArray[np.float64], gap: float
 ) -> tuple[npt.NDArray[np.float64], npt.NDArray[np.float64]]:
-    """An arrow from node to node, a little to its right, so that two directions lie apart."""
+    """Returns the ends of an arrow, shifted to its right so that opposite arrows do not overlap."""
     along = end - start
     length = math.hypot(*along) or 1.0
     along = along / length

@@ -1,4 +1,4 @@
-"""Who had which role when: one bar per node."""
+"""Plots the role of each node over time, with one bar per node."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Pictures as files."""
+"""Saves figures to files."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from matplotlib.figure import Figure
 
 
 def save(picture: Axes | Figure, path: str | os.PathLike[str], *, dpi: float = 144.0) -> Path:
-    """Writes a picture to a file and closes its figure.
+    """Writes a figure to a file and closes it.
 
     Args:
         picture: A figure, or any axes of one.

@@ -21,13 +21,13 @@ Size = Literal["screen", "paper", "slide"]
 
 @dataclasses.dataclass(frozen=True)
 class Format:
-    """The measures of a figure.
+    """The dimensions of a figure for one medium: screen, paper or slide.
 
     Attributes:
-        width_in: Its whole width, inches; None: as its drawing needs.
-        height_share: What is left of the height that its drawing has on a screen.
-        dpi: Pixels per inch, when it is made of pixels.
-        columns: Columns of the legend, which then stands below; 0: it stands at the right.
+        width_in: The total width in inches, or None to fit the contents.
+        height_share: The height as a fraction of the height on a screen.
+        dpi: The resolution of raster images, in pixels per inch.
+        columns: The number of columns of a legend below the axes, or 0 for a legend at the right.
     """
 
     width_in: float | None = None
@@ -36,20 +36,20 @@ class Format:
     columns: int = 0
 
 
-#: Paper: as wide as the text of two columns, with letters of 8 points. Slide: half as wide as one
-#: of 13.33 inches, so that what fills a slide has letters of 16 points.
+#: "paper" spans both columns of a page, with 8-point text. "slide" is half as wide as a 13.33-inch
+#: slide, so its text has 16 points when it is scaled to fill the slide.
 FORMATS: dict[str, Format] = {
     "screen": Format(),
     "paper": Format(width_in=7.0, height_share=0.8, dpi=300.0, columns=4),
     "slide": Format(width_in=6.67, height_share=0.62, dpi=192.0, columns=4),
 }
 
-#: The size of the picture that is being drawn; None: none is.
+#: The name of the format of the figure that is being drawn, or None outside a plotting function.
 _now: contextvars.ContextVar[str | None] = contextvars.ContextVar("size", default=None)
 
 
 def current() -> Format:
-    """The format of figures that are made now."""
+    """Returns the format of the figure that is being drawn, by default "screen"."""
     return FORMATS[_now.get() or "screen"]
 
 
@@ -71,7 +71,8 @@ def sized(draw: Callable[P, R]) -> Callable[P, R]:
             raise ValueError(
                 f"size={size!r}: applies only to a new figure, so with ax it must be left out"
             )
-        if kwargs.get("ax") is not None or _now.get() is not None:  # a part of a picture
+        # When drawing into an existing figure, leave its size alone.
+        if kwargs.get("ax") is not None or _now.get() is not None:
             return draw(*args, **kwargs)
         token = _now.set(size or "screen")
         try:

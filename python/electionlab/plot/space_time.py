@@ -37,7 +37,7 @@ from electionlab.traces.trace import Trace
 
 Labels = Literal["auto", "all", "none"]
 
-_MAX_NAMED = 40  # messages whose names fit beside their arrows
+_MAX_NAMED = 40  # with more messages than this, arrows get no labels by default
 
 
 @explained
@@ -80,7 +80,7 @@ def plot_space_time(
             wherever they fit ("all"), or never ("none").
         late_after_ms: Messages that take longer count as late. The default is three interquartile
             ranges above the third quartile of the delays in this trace.
-        zoom: Whether to stretch the time axis during elections, so that they fill the picture.
+        zoom: Whether to stretch the time axis during elections, so that they fill the plot.
         logs: Whether to draw the replicated logs, if there are any; see `plot_logs`.
         title: The title. By default, a sentence that sums up the run.
         legend: Whether to add a legend at the right.
@@ -137,21 +137,24 @@ def _visible(f: Flight, lanes: Lanes) -> bool:
 
 
 def _lane_in(lanes: int) -> float:
-    """Height of a lane, inches."""
+    """Returns the height of a lane in inches, for the given number of lanes."""
     return 0.82 if lanes <= 5 else 0.64 if lanes <= 12 else 0.3
 
 
 def _ends(f: Flight, lanes: Lanes) -> tuple[float, float, float, float]:
-    """Where an arrow begins and ends: just before the receiver's bar, or in a cross part-way."""
+    """Returns an arrow's (x0, y0, x1, y1). The arrow of a lost message ends part of the way."""
     y0, y1 = lanes.y(f.sender), lanes.y(f.receiver)
     if f.fate == "delivered":
         short = lanes.half_height(f.receiver, f.end_ms) + 0.04
         return f.sent_ms, y0, f.end_ms, y1 - math.copysign(short, y1 - y0)
-    if f.end_ms > 100 * lanes.end_ms:  # held back, as by the checker: a stub shows its direction
+    # The message is held back, as in the checker's runs, so draw only a stub that shows its
+    # direction.
+    if f.end_ms > 100 * lanes.end_ms:
         stub_ms = 0.04 * (lanes.end_ms - lanes.start_ms)
         return f.sent_ms, y0, f.sent_ms + stub_ms, y1 - math.copysign(0.45, y1 - y0)
     way = 1.0 if f.fate == "flying" else f.way
-    if math.isnan(way):  # near the culprit, or else half-way, and between two lanes
+    # Put the cross near the node that crashed, or else between the two middle lanes.
+    if math.isnan(way):
         distance = abs(y1 - y0)
         if f.fate == "receiver_down":
             way = 1 - 0.25 / distance
@@ -228,7 +231,7 @@ def _draw_kind(
 
 
 def _draw_answers(ax: Axes, lanes: Lanes, seen: Sequence[Flight]) -> list[Entry]:
-    """A tick in a circle or a cross in a square, where an answer that says yes or no leaves."""
+    """Marks each yes-or-no answer near its sender, with a tick for yes and a cross for no."""
     said = timeline.answers(lanes.trace)
     places: dict[bool, list[tuple[float, float]]] = {}
     for f in seen:
@@ -236,7 +239,7 @@ def _draw_answers(ax: Axes, lanes: Lanes, seen: Sequence[Flight]) -> list[Entry]
         if answer is not None:
             x0, y0, x1, y1 = _ends(f, lanes)
             way = 0.65 / max(abs(y1 - y0), 0.9)  # next to the sender, and never on another lane
-            if f.fate == "flying":  # at the end of what is visible of it
+            if f.fate == "flying":  # put the mark near the end of the arrow's visible part
                 way = min(1.0, 0.8 * (lanes.end_ms - x0) / max(x1 - x0, 1e-9))
             places.setdefault(answer, []).append((x0 + way * (x1 - x0), y0 + way * (y1 - y0)))
     entries: list[Entry] = []
@@ -273,7 +276,7 @@ def _draw_losses(ax: Axes, lanes: Lanes, seen: Sequence[Flight]) -> list[Entry]:
 
 
 def _write_names(ax: Axes, lanes: Lanes, seen: Sequence[Flight]) -> None:
-    """Names along the arrows, each where it meets nothing else, if there is such a place."""
+    """Writes each message's kind along its arrow, if there is a place where it overlaps nothing."""
     names = lanes.trace.message_kinds
     looks = style.kind_styles(names)
     figure = ax.get_figure(root=True)
@@ -322,7 +325,7 @@ def _write_names(ax: Axes, lanes: Lanes, seen: Sequence[Flight]) -> None:
 
 
 def _shares(used: float) -> list[float]:
-    """Places along an arrow for a name that takes this share of it, the middle first."""
+    """Returns label positions along an arrow, middle first. ``used`` is the label's share of it."""
     room = max(0.0, (1 - used) / 2)
     steps = (0.0, -0.3, 0.3, -0.6, 0.6, -0.9, 0.9)
     return [0.5 + step * room for step in steps]

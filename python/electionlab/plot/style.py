@@ -1,4 +1,4 @@
-"""The colours, shapes and hatches that all pictures share.
+"""The colours, shapes and hatches that all plots share.
 
 The colours come from Okabe and Ito (2008) and from Tol's *bright* scheme, which colour-blind
 readers can tell apart. A shape or a hatch repeats the meaning of each colour.
@@ -35,23 +35,23 @@ VERMILLION, YELLOW = "#D55E00", "#F0E442"
 HIGHLIGHT = "#FFF9E0"
 #: The colours of log entries, by term modulo their number. White text is readable on all of them.
 TERMS = ("#555555", "#117A6B", "#C04A00", "#332288", "#AA3377", "#6B6B00", "#0072B2", "#7A3E1D")
-#: Marks an artist beside the axes that the legend must leave room for.
+#: The gid of an artist beside the axes, which the legend must not overlap.
 MARGIN = "margin"
 FONT_SIZE = 8.0
 LEGEND_WIDTH_IN = 2.2
-RIGHT_IN = 0.12  # beside the drawing, where the legend stands below it
+RIGHT_IN = 0.12  # the right margin if the legend is below the axes
 
 
 @dataclasses.dataclass(frozen=True)
 class RoleStyle:
-    """How a role looks.
+    """The appearance of a role in plots.
 
     Attributes:
-        colour: Of its bar or node.
-        hatch: Of its bar.
-        marker: Of its node on the ring.
-        height: Of its bar along a lifeline, as a share of the lane.
-        text: Colour of what is written on it.
+        colour: The fill colour of its bar or node.
+        hatch: The hatch pattern of its bar.
+        marker: The shape of its node on the ring.
+        height: The height of its bar on a lifeline, as a fraction of the lane.
+        text: The colour of text on its bar or node.
     """
 
     colour: str
@@ -73,7 +73,9 @@ ROLES: dict[str, RoleStyle] = {
 
 @dataclasses.dataclass(frozen=True)
 class KindStyle:
-    """How messages of one kind look: line colour, line width in points, mark where they leave."""
+    """The style of one message kind: line colour, line width in points, and marker at the
+    sender.
+    """
 
     colour: str
     width: float
@@ -86,9 +88,9 @@ _ROUTINE = KindStyle("#909090", 0.6, "o"), KindStyle("#BDBDBD", 0.6, "d")
 
 
 def kind_styles(kinds: Sequence[str]) -> list[KindStyle]:
-    """A look for each kind of message, the same in every picture of a protocol.
+    """Returns a style for each message kind. It is the same in every plot of a protocol.
 
-    Heartbeats and their answers are grey, so that what matters stands out.
+    Heartbeats and their replies are grey, so that the other messages stand out.
     """
     styles, routine, rest = [], 0, 0
     for kind in kinds:
@@ -102,7 +104,7 @@ def kind_styles(kinds: Sequence[str]) -> list[KindStyle]:
     return styles
 
 
-#: The cross of a lost message by reason: marker, and what the legend says.
+#: The marker and legend text of a lost message, by the reason for the loss.
 LOSSES: dict[str, tuple[Any, str]] = {
     "loss": ("x", "lost at random"),
     "cut": ("X", "lost: link cut"),
@@ -112,7 +114,7 @@ LOSSES: dict[str, tuple[Any, str]] = {
 }
 
 
-#: An answer that says yes or no: the colour and the shape around a white tick or cross.
+#: The marker of a yes-or-no answer: its colour, its shape, and the white tick or cross inside.
 ANSWERS: dict[bool, tuple[str, str, Any]] = {
     True: ("#0B6E63", "o", Path([(-0.9, 0.0), (-0.3, -0.7), (0.9, 0.7)])),
     False: (
@@ -139,7 +141,7 @@ def _bar_and_triangle() -> Path:
 
 @dataclasses.dataclass(frozen=True)
 class MarkStyle:
-    """How something that happens to a node is marked on its lifeline."""
+    """The marker for an event on a node's lifeline, such as a crash or a restart."""
 
     marker: Any
     size: float
@@ -181,7 +183,7 @@ def plain(text: str, *, longest: int = 30) -> str:
 
 
 def write(ax: Axes, x: float, y: float, text: str, **options: Any) -> Artist:
-    """Text that is never read as a formula."""
+    """Draws text without Matplotlib's math parsing, so that "$" appears literally."""
     return ax.text(x, y, text, parse_math=False, **{"fontsize": FONT_SIZE, **options})
 
 
@@ -195,7 +197,7 @@ def digits(value: float) -> str:
 
 
 def write_title(ax: Axes, text: str | None, caption: str | None = None) -> None:
-    """Writes the message of a picture as its title, with a small caption above it.
+    """Writes the message of a plot as its title, with a small caption above it.
 
     The caption says where the data comes from. None keeps the existing title or caption.
     """
@@ -227,9 +229,9 @@ def _wrapped(ax: Axes, text: str, letters_per_in: float) -> str:
 
 
 def axes_or_new(ax: Axes | None, width_in: float, height_in: float) -> Axes:
-    """The given axes, or those of a new figure with room for a legend at the right.
+    """Returns the given axes, or those of a new figure with space for a legend at the right.
 
-    What is drawn for a paper or a slide is as wide as that, and its legend stands below.
+    A figure for a paper or a slide has that format's width, and its legend goes below the axes.
 
     Args:
         ax: Axes to draw on; None for new ones.
@@ -257,14 +259,14 @@ def axes_or_new(ax: Axes | None, width_in: float, height_in: float) -> Axes:
 
 
 def legend_height_in(entries: int) -> float:
-    """Room that a legend with so many entries needs, inches."""
+    """Returns the height in inches of a legend with the given number of entries."""
     return 0.185 * entries + 0.1
 
 
 def show_legend(ax: Axes, entries: Sequence[tuple[Artist, str]]) -> Legend | None:
-    """A legend right of the axes, or below them in a figure for a paper or a slide.
+    """Adds a legend to the right of the axes, or below them in a figure for a paper or a slide.
 
-    Any text is shown as it stands, a leading underscore too.
+    Labels appear literally, even those with a leading underscore, which Matplotlib would hide.
     """
     if not entries:
         return None
@@ -281,7 +283,7 @@ def show_legend(ax: Axes, entries: Sequence[tuple[Artist, str]]) -> Legend | Non
 
 
 def _legend(ax: Axes, entries: Sequence[tuple[Artist, str]], columns: int) -> Legend:
-    """With so many columns below the axes; with none, at their right."""
+    """Creates a legend with ``columns`` columns below the axes, or at their right if that is 0."""
     taken = [patch.get_window_extent().x1 for patch in ax.patches if patch.get_gid() == MARGIN]
     right = (max([ax.bbox.x1, *taken]) - ax.bbox.x0) / ax.bbox.width
     legend = ax.legend(
@@ -304,14 +306,14 @@ def _legend(ax: Axes, entries: Sequence[tuple[Artist, str]], columns: int) -> Le
 
 
 def role_entry(role: str) -> tuple[Artist, str]:
-    """Legend entry of a role."""
+    """Returns the legend entry for a role."""
     style = ROLES[role]
     patch = Patch(facecolor=style.colour, edgecolor=BLACK, hatch=style.hatch, linewidth=0.5)
     return patch, role
 
 
 def kind_entry(kind: str, style: KindStyle) -> tuple[Artist, str]:
-    """Legend entry of a kind of message."""
+    """Returns the legend entry for a kind of message."""
     line = Line2D(
         [], [], color=style.colour, linewidth=style.width, marker=style.marker, markersize=4
     )
@@ -319,7 +321,7 @@ def kind_entry(kind: str, style: KindStyle) -> tuple[Artist, str]:
 
 
 def loss_entry(reason: str) -> tuple[Artist, str]:
-    """Legend entry of a lost message."""
+    """Returns the legend entry for messages that were lost for the given reason."""
     marker, text = LOSSES[reason]
     line = Line2D(
         [],
@@ -334,12 +336,12 @@ def loss_entry(reason: str) -> tuple[Artist, str]:
 
 
 def is_filled(marker: Any) -> bool:
-    """Whether a loss's cross has an inside; such a one gets a dark edge."""
+    """Whether the marker of a lost message is a filled shape, which gets a dark edge."""
     return marker in ("X", "P")
 
 
 def mark_entry(mark: str) -> tuple[Artist, str]:
-    """Legend entry of a mark on a lifeline."""
+    """Returns the legend entry for a marker on a lifeline."""
     style = MARKS[mark]
     line = Line2D(
         [],
@@ -354,7 +356,7 @@ def mark_entry(mark: str) -> tuple[Artist, str]:
 
 
 def epoch_entry(word: str) -> tuple[Artist, str]:
-    """Legend entry of the framed numbers."""
+    """Returns the legend entry for the framed numbers that mark a new epoch."""
     line = Line2D([], [], linestyle="", marker="s", markersize=8, color="#FFFFFF")
     line.set_markeredgecolor(GREY)
     return line, f"new {word}"
@@ -369,7 +371,7 @@ _HEAD = Path(
 
 
 class ArrowHeads(PathCollection):
-    """The heads of many arrows, all of one colour, that keep their shape whatever the axes do.
+    """A collection of arrowheads of one colour, which keep their shape when the axes are scaled.
 
     Args:
         ax: Axes to which they are added.

@@ -1,4 +1,4 @@
-"""Pictures as SVG, for notebooks and pages."""
+"""Converts figures to SVG, for notebooks and web pages."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from electionlab._util.call_errors import explained
 
 @explained
 def svg(picture: Axes | Figure) -> str:
-    """Returns a picture as SVG text. The same picture always gives the same text.
+    """Returns a figure as SVG text. The same figure always gives the same text.
 
     Args:
         picture: A figure, or any axes of one.
@@ -37,15 +37,15 @@ def svg(picture: Axes | Figure) -> str:
 
 
 def image_html(draw: Callable[[Axes], Any], *, width_in: float, height_in: float, alt: str) -> str:
-    """An HTML image of what a function draws on axes of its own; no figure stays open.
+    """Calls ``draw`` on new axes, and returns the result as an HTML image. No figure stays open.
 
-    The image is a document of its own: no name in it can reach the page around it.
+    The SVG is embedded as a data URL, so text in it cannot inject markup into the page.
 
     Args:
         draw: Draws on the axes that it is given.
         width_in: Width of the axes, inches.
         height_in: Height of the axes, inches.
-        alt: What the image shows, for those who cannot see it.
+        alt: A description of the image, for screen readers.
     """
     figure = Figure(figsize=(width_in, height_in))
     FigureCanvasAgg(figure)

@@ -1,4 +1,4 @@
-"""Sums up a run in one sentence, which becomes the title of its picture."""
+"""Sums up a run in one sentence, which becomes the title of its plot."""
 
 from __future__ import annotations
 
@@ -15,7 +15,9 @@ _VERBS = {"crash": "crashes", "pause": "is paused", "restart": "restarts", "resu
 
 @dataclasses.dataclass
 class _Period:
-    """A period with the same leaders, and the time when all running members first followed one."""
+    """A period with the same set of leaders. ``agreed_ms`` is when all live members followed
+    one.
+    """
 
     leaders: list[int]
     start_ms: float
@@ -35,7 +37,8 @@ def who_leads(leaders: Sequence[int]) -> str:
 def headline(trace: Trace, start_ms: float, end_ms: float) -> str:
     """Describes the main fault between two times, and what follows it.
 
-    Two simultaneous leaders matter most, then a violated invariant, then who leads in the end.
+    The sentence reports split brain if there is any, else a violated invariant, else the final
+    leader.
     """
     if not len(trace):
         return "Nothing has happened yet"

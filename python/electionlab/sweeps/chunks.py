@@ -1,4 +1,4 @@
-"""Where a sweep's trials run: chunks of them, on threads or on whatever executor was given.
+"""Runs a sweep's trials in chunks, on local threads or on the caller's executor.
 
 Chunk sizes affect only speed, because a trial depends only on its point and its number.
 """
@@ -24,22 +24,23 @@ from electionlab.sweeps.points import Point, Work
 
 Columns = dict[str, npt.NDArray[Any]]
 
-#: Columns that every table has, whatever was asked for.
+#: The columns that every result has, in addition to the requested measures.
 FLAGS = ("measured", "censored", "violated")
 
-#: How long a chunk should take, seconds: on threads of this process; elsewhere, or with a journal.
+#: The target duration of a chunk in seconds. Chunks are short on local threads, and long with
+#: another executor or a journal, where each chunk has more overhead.
 SHORT_S, LONG_S = 0.04, 0.4
-#: Trials of the first chunk of a point, and by how much the next may be larger.
+#: The number of trials in a point's first chunk, and the maximum growth factor for later chunks.
 FIRST_TRIALS, GROWTH = 16, 8
 MAX_TRIALS = 1_000_000
 #: How many times a chunk is retried after its worker has died.
 MAX_LOSSES = 8
-#: How often Ctrl-C is looked for, and how long it waits for what is nearly done, seconds.
+#: The interval for polling Ctrl-C, and how long running chunks may then take to end, in seconds.
 POLL_S, LAST_S = 0.01, 0.06
 
 
 def _play(work: Work, seed: int, trial: int) -> dict[str, Any]:
-    """One trial, as the function plays it: with a cluster, or with clusters of its own."""
+    """Runs one trial with the user's function, which gets either a cluster or a seed."""
     assert work.function is not None
     cluster = None if work.driven is None else work.cluster(seed, trial)
     found = work.function(seed + trial if cluster is None else cluster, **work.parameters)
@@ -61,7 +62,7 @@ def _play(work: Work, seed: int, trial: int) -> dict[str, Any]:
 def _run_custom(
     work: Work, seed: int, first: int, trials: int, go_on: Callable[[int], bool] | None
 ) -> Columns:
-    """Trials that a function drives, one after the other.
+    """Runs consecutive trials with the user's function, and returns their measures as columns.
 
     Raises:
         ValueError: The function returned non-numbers, or its measure names changed.
@@ -90,10 +91,10 @@ def run_chunk(
     measures: tuple[str, ...] | None,
     go_on: Callable[[int], bool] | None = None,
 ) -> tuple[Columns, float]:
-    """Some trials of one point; what executors call, in whatever process.
+    """Runs a range of trials of one point. Executors call this, possibly in another process.
 
     Returns:
-        The columns asked for, of as many trials as were finished; and the seconds it took.
+        The requested columns for the finished trials, and the elapsed time in seconds.
     """
     started = time.perf_counter()
     if work.library:
@@ -116,7 +117,7 @@ class Progress:
 
     point: Point
     first: int
-    #: Trials first..target-1 are to be run; it grows while the precision is not reached.
+    #: The end (exclusive) of the range of trials to run. It grows until the precision is reached.
     target: int
     chunks: dict[int, Columns] = dataclasses.field(default_factory=dict)
     open_ranges: list[tuple[int, int]] = dataclasses.field(default_factory=list)
@@ -136,7 +137,7 @@ class Progress:
             self.open_ranges.append((at, self.target - at))
 
     def take(self, wanted_s: float) -> tuple[int, int]:
-        """The next trials to run, as (first, count), of about so many seconds."""
+        """Reserves a chunk that should take about ``wanted_s`` seconds. Returns (first, count)."""
         first, left = self.open_ranges.pop(0)
         played = self.point.work is not None and self.point.work.function is not None
         most = max(1 if played else FIRST_TRIALS, self.last_trials * GROWTH)
@@ -157,7 +158,7 @@ def size_of(columns: Columns) -> int:
 
 
 class _Threads(ThreadPoolExecutor):
-    """This process's threads; the engine works without the interpreter's lock."""
+    """The local thread pool. Its threads run in parallel, because the engine releases the GIL."""
 
 
 def _is_dask(executor: Any) -> bool:
@@ -174,10 +175,10 @@ class Runner:
     """Submits chunks to an executor and collects their results.
 
     Args:
-        executor: Any ``concurrent.futures.Executor``, a Dask ``Client``, or None for threads here.
-        threads: How many, for None; 0: all cores.
-        measures: Columns to keep; None: all.
-        saving: Whether chunks are written to a journal, each with a cost of its own.
+        executor: Any ``concurrent.futures.Executor``, a Dask ``Client``, or None for local threads.
+        threads: The number of local threads, or 0 for one per core.
+        measures: The columns to keep, or None for all.
+        saving: Whether chunks are written to a journal, which makes longer chunks worthwhile.
     """
 
     def __init__(
@@ -220,10 +221,12 @@ class Runner:
         future.add_done_callback(self._ended.put)
 
     def next(self, timeout_s: float) -> tuple[Progress, int, int, Columns, float] | None:
-        """A chunk that has ended: (whose, first, asked for, columns, seconds); None: none yet.
+        """Waits for a chunk to end. Returns None on a timeout or if the chunk is retried.
+
+        The result is (the point's progress, first trial, requested trials, columns, seconds).
 
         Raises:
-            Exception: What the chunk has raised.
+            Exception: Any exception that the chunk raised.
         """
         try:
             future = self._ended.get(timeout=timeout_s)
@@ -235,7 +238,8 @@ class Runner:
         progress, first, count, losses = entry
         error = future.exception()
         if error is not None and type(error).__name__ == "KilledWorker" and losses < MAX_LOSSES:
-            self.submit(progress, first, count, losses + 1)  # Dask gave up too soon
+            # Dask has used up its own retries, so submit the chunk again.
+            self.submit(progress, first, count, losses + 1)
             return None
         progress.under_way -= 1
         if error is not None:
@@ -255,7 +259,7 @@ class Runner:
                 self._pending.pop(future, None)
 
     def close(self) -> None:
-        """Waits for nothing: what still runs ends by itself."""
+        """Shuts down without waiting. Chunks that are still running end on their own."""
         self.stop()
         if self._own:
             self._pool.shutdown(wait=False, cancel_futures=True)

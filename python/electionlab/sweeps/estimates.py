@@ -54,7 +54,7 @@ class Estimate:
 
 
 def level_of(statistic: Any) -> float | None:
-    """The probability of a quantile: 0.99, "median", "p99", "p99.9"; None for other statistics."""
+    """Parses a quantile such as 0.99, "median" or "p99.9". Returns None for other statistics."""
     if statistic == "median":
         return 0.5
     if isinstance(statistic, str):
@@ -84,7 +84,7 @@ def check_statistic(statistic: Any) -> None:
 
 
 def estimate(values: Array, statistic: Statistic, *, seed: int = 0) -> Estimate:
-    """A statistic of a column, with its interval.
+    """Estimates a statistic of a column, with its 95% confidence interval.
 
     Quantiles use order statistics, and treat NaN (not reached within the horizon) as the largest
     value. "share" is the fraction of trials above 0, with Wilson's interval. "mean" uses Student's
@@ -116,7 +116,7 @@ def estimate(values: Array, statistic: Statistic, *, seed: int = 0) -> Estimate:
 
 
 def _quantile(sample: Array, level: float, missing: int) -> Estimate:
-    """The smallest value that at least a share `level` of the trials does not pass."""
+    """Estimates the quantile at ``level``. Trials without a value count as the largest."""
     late = np.where(np.isnan(sample), np.inf, sample) if missing else sample
     ordered = np.sort(late)
     value = float(ordered[max(0, math.ceil(level * ordered.size) - 1)])
@@ -136,7 +136,8 @@ def _bootstrap(
     if known.size < 2:
         return value, math.nan, math.nan
     with warnings.catch_warnings():
-        warnings.simplefilter("ignore")  # a sample without spread: its interval is one point
+        # SciPy warns if all values are equal, but the interval is then correctly a single point.
+        warnings.simplefilter("ignore")
         interval = stats.bootstrap(
             (known,),
             statistic,
@@ -149,14 +150,14 @@ def _bootstrap(
 
 
 def split_unit(measure: str) -> tuple[str, str]:
-    """A measure's name without its unit, and the unit with its underscore: agreed, _ms."""
+    """Splits a measure's name from its unit, so "agreed_ms" gives ("agreed", "_ms")."""
     return (measure[:-3], "_ms") if measure.endswith("_ms") else (measure, "")
 
 
 def summary(measure: str, values: Array, *, every: bool = True) -> dict[str, float]:
-    """The columns of a measure in a table of points: names with units, an interval each.
+    """Returns a measure's statistics and their confidence limits, keyed by column name.
 
-    With ``every=False`` only one figure: the median of a time, the mean of a count.
+    With ``every=False`` there is only one statistic: the median of a time or the mean of a count.
     """
     name, unit = split_unit(measure)
     if measure in FLAGS:

@@ -1,4 +1,4 @@
-"""Simulates the failover after a crash of the leader, as on one machine."""
+"""Simulates the failover after a leader crash, with all servers on one machine."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from electionlab.cluster.cluster import Cluster
 from electionlab.model.network import Network
 from electionlab.sweeps.run import for_each_seed
 
-#: Loopback, between processes that have to be woken: assumed, not fitted.
+#: The delay over loopback, including the time to wake a process. It is assumed, not measured.
 LOOPBACK = Network(one_way_delay_ms=(0.05, 0.3))
 
 
@@ -27,12 +27,14 @@ def simulate_failovers(
     closes: bool = False,
     contenders: int = 0,
 ) -> tuple[NDArray[np.float64], tuple[int, ...]]:
-    """Downtimes after a crash of the leader at a moment drawn from a span, and epochs' rises."""
+    """Crashes the leader at a random time in each trial. Returns downtimes and epoch increases."""
 
     def play(run: int) -> dict[str, float]:
         moments = random.Random(run)
         cluster = Cluster(protocol, network=LOOPBACK, seed=run, record=False)
-        for node in range(1, contenders + 1):  # they do not begin with the service's clock
+        # Start the contenders at random times, so that they are not in phase with the service's
+        # clock.
+        for node in range(1, contenders + 1):
             cluster.crash(node)
         for node in range(1, contenders + 1):
             cluster.run_for(moments.uniform(0, spread_ms))

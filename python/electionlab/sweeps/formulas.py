@@ -186,7 +186,7 @@ def _survival_of_percentiles(pairs: list[list[float]]) -> Callable[[Array], Arra
 
 
 def survival(delay: Delay) -> tuple[Callable[[Array], Array], list[float]]:
-    """P(delay > x) as a function of x in ms, and the x where it is not smooth."""
+    """Returns the survival function P(delay > x) for x in ms, and the x where it is not smooth."""
     spec = dict(delay.spec)
     kind, low = spec["kind"], float(spec.get("min_ms", 0.0))
     if kind == "constant":
@@ -200,7 +200,8 @@ def survival(delay: Delay) -> tuple[Callable[[Array], Array], list[float]]:
     if kind == "empirical":
         known = np.asarray(spec["quantiles_ms"], dtype=np.float64)
         levels = np.linspace(0.0, 1.0, known.size)
-        # Equal quantiles are an atom: the chance jumps there, and counts what is not above.
+        # Equal quantiles form a point mass, where the survival function jumps. A delay that equals
+        # x does not count as greater than x.
         atoms, first = np.unique(known[::-1], return_index=True)
         at_most = levels[::-1][first]
         least = levels[np.unique(known, return_index=True)[1]]
@@ -244,7 +245,7 @@ def survival(delay: Delay) -> tuple[Callable[[Array], Array], list[float]]:
 @explained
 @dataclasses.dataclass(frozen=True, kw_only=True)
 class NfdQuality:
-    """What NFD-S promises on a link whose delays and losses are independent.
+    """The quality of service of the failure detector NFD-S, given independent delays and losses.
 
     Attributes:
         detection_bound_ms: The maximum detection time, delta + eta.
@@ -313,7 +314,7 @@ def nfd_s_quality(
     delay = Delay(_core.check_distribution(plain(one_way_delay_ms), "one_way_delay_ms"))
     later_than, corners = survival(delay)
     k = math.ceil(delta / eta)
-    shifts = delta - eta * np.arange(k + 1)  # of heartbeat i + j: its age at the freshness point
+    shifts = delta - eta * np.arange(k + 1)  # the age of heartbeat i + j at freshness point i
 
     def u(x: Array) -> Array:
         age = shifts[:, None] + x[None, :]
@@ -335,7 +336,7 @@ def nfd_s_quality(
         detection_bound_ms=delta + eta,
         mistake_recurrence_ms=eta / p_s if p_s > 0 else math.inf,
         mistake_duration_ms=area / p_s if p_s > 0 else math.nan,
-        query_accuracy=max(0.0, 1 - area / eta),  # weights are rounded
+        query_accuracy=max(0.0, 1 - area / eta),  # rounding can give a result just below 0
         p_0=p_0,
         q_0=q_0,
         p_s=p_s,
@@ -392,7 +393,7 @@ class Setting:
 
     @property
     def delay_ms(self) -> float:
-        """The one-way delay where it is the same for every message; NaN otherwise."""
+        """The one-way delay if it is the same for every message, and otherwise NaN."""
         network: Mapping[str, Any] = self.definition["config"]["network"]
         delay: Any = network.get("one_way_delay_ms", 0)
         plain_pair = isinstance(delay, (list, tuple)) and delay[0] == delay[1]
@@ -424,9 +425,10 @@ class Setting:
 
 
 def _first_timeout(point: Setting) -> float:
-    """Mean detection of a crash: the first timeout since all heard the last heartbeat.
+    """The mean time from the leader's crash until the first follower's election timer expires.
 
-    All have just heard one at the start; later ones take the delay, which must be constant.
+    All followers have just heard a heartbeat at time 0. Later heartbeats arrive after the one-way
+    delay, which must be constant.
     """
     timeout, interval = point.option("election_timeout_ms"), point.option("heartbeat_interval_ms")
     if timeout is None or point.nodes < 2:
@@ -447,7 +449,9 @@ def _split_vote(point: Setting) -> float:
 
 
 def _chang_roberts(point: Setting) -> float:
-    """Mean messages over all orders."""
+    """The mean number of Chang-Roberts messages over all ring orders, or NaN for other
+    protocols.
+    """
     return chang_roberts_messages(point.nodes) if point.protocol == "chang_roberts" else math.nan
 
 
@@ -460,7 +464,7 @@ def _nfd_s(point: Setting) -> float:
 
 
 def _phi(point: Setting) -> float:
-    """Mean detection time of phi accrual, with constant delays: gaps are all alike."""
+    """The mean detection time of phi accrual, assuming constant delays and so equal gaps."""
     if point.option("detector") != "phi" or point.option("phi_acceptable_pause_ms"):
         return math.nan
     silence = phi_timeout_ms(

@@ -17,7 +17,8 @@ Interval = tuple[float, float]
 
 _TAIL = (1 - CONFIDENCE) / 2
 _UNKNOWN: Interval = (math.nan, math.nan)
-# Below either, the spread between the trials says too little, and a count is taken as Poisson's.
+# With fewer events or trials than this, the variance between trials is unreliable, so `of_rate`
+# treats the total as a Poisson count.
 _FEW_EVENTS = 30
 _FEW_TRIALS = 10
 
@@ -32,8 +33,11 @@ def _students_t(freedom: int) -> float:
 
 @functools.lru_cache(maxsize=4096)
 def _ranks(size: int, level: float) -> tuple[int, int]:
-    """Places of the ends of a quantile's interval among so many values in order."""
-    # The binomial distribution, from the ratios of its terms, so that `advise` needs no SciPy.
+    """Returns the indices of a quantile's confidence limits in a sorted sample of ``size``
+    values.
+    """
+    # Compute the binomial distribution from the ratios of its terms, so that `advise` does not need
+    # SciPy.
     k = np.arange(size)
     logs = np.append(0.0, np.cumsum(np.log((size - k) / (k + 1) * level / (1 - level))))
     below = np.cumsum(np.exp(logs - logs.max()))

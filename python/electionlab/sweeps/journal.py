@@ -1,9 +1,8 @@
-"""An append-only file of finished chunks: what is in it survives whatever ends the process.
+"""An append-only file of finished chunks, so that a sweep can resume after a crash.
 
-A record is a fixed head (magic, sizes), a JSON description, the columns' bytes, and a checksum of
-all of it. It is written with one call, and on the disk (fsync) before anybody hears that it is
-done. What follows the last whole record is the beginning of one that was never finished: it is cut
-off when the journal is opened again.
+A record consists of a fixed header (magic bytes and sizes), a JSON description, the columns' bytes,
+and a checksum of all these. Each record is synced to disk (fsync) before its chunk is reported as
+done. An incomplete record at the end of the file is truncated when the journal is reopened.
 """
 
 from __future__ import annotations
@@ -33,7 +32,7 @@ Columns = dict[str, npt.NDArray[Any]]
 _MAGIC = b"ELSWEEP1"
 _HEAD = struct.Struct("<8sIQ")  # magic, bytes of JSON, bytes of columns
 _SUM_BYTES = 16
-#: No description is longer: a longer one is damage.
+#: The maximum size of a record's JSON description. A larger size means that the record is damaged.
 _MAX_JSON = 1 << 26
 
 
@@ -58,7 +57,9 @@ def _record(about: Mapping[str, Any], columns: Columns) -> bytes:
 
 
 def _record_at(data: memoryview, at: int) -> tuple[dict[str, Any], memoryview, int] | None:
-    """The record that begins there, and where it ends; None when there is no whole one."""
+    """Parses the record at offset ``at``. Returns (description, payload, end), or None if
+    invalid.
+    """
     if at + _HEAD.size > len(data):
         return None
     magic, json_bytes, payload_bytes = _HEAD.unpack_from(data, at)
@@ -92,8 +93,8 @@ class Journal:
 
     Args:
         path: The file.
-        identity: What the sweep is; a journal of another one is refused.
-        resume: Whether to go on with a file that is there; without one, a new one is begun.
+        identity: The sweep's identifying settings. A journal with other settings is refused.
+        resume: Whether to continue an existing file. If there is none, a new one is created.
 
     Raises:
         ValueError: The file exists and ``resume`` is False. Also raised if it is not a journal, was
@@ -134,7 +135,7 @@ class Journal:
         return JournalError(f"save={str(self.path)!r}: {why}")
 
     def _read(self, identity: dict[str, Any]) -> Iterator[tuple[str, int, int, Columns]]:
-        """Every whole chunk; what follows the last is cut off."""
+        """Yields every complete chunk, and then truncates an incomplete record at the end."""
         if not _MAGIC.startswith(os.pread(self._file, len(_MAGIC), 0)):
             raise self._refuse("is not a sweep journal")
         status = os.fstat(self._file)
@@ -144,7 +145,7 @@ class Journal:
         first = _record_at(data, 0)
         if first is None:
             self._refuse_later_records(data, 1)
-            os.ftruncate(self._file, 0)  # it ended before anything was done
+            os.ftruncate(self._file, 0)  # the file is new, or its first record is incomplete
             self._append(_record({"identity": identity}, {}))
             self._sync_folder()
             return
@@ -165,7 +166,7 @@ class Journal:
         os.lseek(self._file, at, os.SEEK_SET)
 
     def _refuse_later_records(self, data: memoryview, at: int) -> None:
-        """A broken record before another one is damage, not an unfinished end."""
+        """Raises if another record follows an invalid one, because a crash cannot cause that."""
         if _MAGIC in bytes(data[at:]):
             raise self._refuse("was altered: a chunk in the middle is damaged")
 
@@ -183,7 +184,7 @@ class Journal:
         os.fsync(self._file)
 
     def chunks(self) -> list[tuple[str, int, int, Columns]]:
-        """What was in it when it was opened: (point's id, first trial, trials, columns)."""
+        """Hands over the chunks that were read on opening: (point id, first, count, columns)."""
         chunks, self._chunks = self._chunks, []
         return chunks
 
@@ -192,7 +193,7 @@ class Journal:
         self._append(_record({"point": point, "first": first, "count": count}, columns))
 
     def close(self) -> None:
-        """Ends it; another process may use the file then."""
+        """Closes the file and releases its lock."""
         os.close(self._file)
 
 

@@ -1,4 +1,4 @@
-"""Pictures of a sweep: distributions, curves over one parameter, and heat maps over two."""
+"""Plots of a sweep: distributions, curves over one parameter, and heat maps over two."""
 
 from __future__ import annotations
 
@@ -28,10 +28,10 @@ from electionlab.sweeps.points import plain_value, shown
 if TYPE_CHECKING:
     from electionlab.sweeps.result import Sweep
 
-# Okabe and Ito (2008); a mark of its own for each says the same without colour.
+# The colours are from Okabe and Ito (2008). Each has its own marker, for readers without colour.
 _COLOURS = ("#0072B2", "#D55E00", "#009E73", "#CC79A7", "#000000", "#E69F00", "#56B4E9")
 _MARKS = ("o", "s", "^", "D", "v", "P", "X")
-#: More curves than this nobody tells apart.
+#: More curves than this would be too hard to tell apart.
 _MAX_CURVES = len(_COLOURS)
 _CLOSED_FORM = (0, (4, 2))
 
@@ -58,7 +58,7 @@ def _quantity(name: str) -> str:
 
 
 def _label(measure: str, statistic: Any = None) -> str:
-    """A measure in words, with its unit."""
+    """Returns the axis label for a measure, with its unit."""
     name, unit = split_unit(measure)
     words = _quantity(name)
     if statistic is not None:
@@ -79,7 +79,7 @@ def _statistic(statistic: Any) -> str:
 
 
 def _about(result: Sweep) -> str:
-    """What all of a picture has in common."""
+    """Returns a caption with the sweep's protocols, cluster sizes, trial counts and seed."""
     first = [point.definition for point in result.points]
     names = ", ".join(dict.fromkeys(d["protocol"] for d in first))
     sizes = sorted({d["nodes"] for d in first})
@@ -153,12 +153,12 @@ def plot_sweep_ecdf(
 
 
 def _key(value: Any) -> Any:
-    """A swept value as something that is equal where the values are."""
+    """Converts a swept value to a dictionary key. Equal values give equal keys."""
     return repr(plain_value(value))
 
 
 def _places(values: Sequence[Any]) -> tuple[list[float], list[str] | None]:
-    """Where values stand on an axis: numbers at their place, others one after the other."""
+    """Returns axis positions and tick labels. Values that are not numbers are spaced evenly."""
     number = all(isinstance(v, (int, float)) and not isinstance(v, bool) for v in values)
     if number:
         return [float(v) for v in values], None
@@ -240,7 +240,8 @@ def plot_sweep_lines(
         found = [_pooled(result, by_x[k], measure, statistic) for k in keys]
         settings = (_setting(result.points[by_x[k][0]].values, pool) for k in keys)
         drawn += zip(found, settings, strict=True)
-        if labels is not None:  # side by side, so that no interval hides another
+        # Shift the curves sideways, so that their error bars do not overlap.
+        if labels is not None:
             at = at + 0.5 * (count - (len(curves) - 1) / 2) / max(len(curves), 4)
         _draw_curve(ax, at, found, colour, mark, lines=labels is None)
         handle = Line2D([], [], color=colour, marker=mark, markersize=5, linewidth=1.2)
@@ -327,7 +328,7 @@ def _finish(ax: Axes, x: str, labels: list[str] | None, places: Sequence[float])
 
 
 def _axis(name: str) -> str:
-    """A swept name in words, with its unit."""
+    """Returns the axis label for a swept parameter, with its unit."""
     text, unit = split_unit(name)
     words = text.replace("_", " ").replace(".", ": ")
     return f"{words} ({unit[1:]})" if unit else words
@@ -407,7 +408,7 @@ def _sorted(values: dict[str, Any]) -> dict[str, Any]:
 def _write_cells(
     ax: Axes, values: npt.NDArray[Any], cells: Mapping[tuple[int, int], Estimate]
 ) -> str:
-    """Writes as much in each cell as fits in all of them, and returns what is to be said of it."""
+    """Labels the cells with values and intervals, as far as they fit. Returns a caption suffix."""
     known = values[np.isfinite(values)]
     middle = (known.min() + known.max()) / 2 if known.size else 0.0
     figures = {where: style.digits(one.value) for where, one in cells.items()}
@@ -434,7 +435,7 @@ def _write_cells(
 
 
 def _fit(ax: Axes, shape: tuple[int, ...], texts: Iterable[str], size: float) -> bool:
-    """Whether each text has room in its cell, and some more."""
+    """Whether every text fits into a cell of the heat map, with a small margin."""
     lines = [text.split("\n") for text in texts]
     widest = max(len(line) for text in lines for line in text)
     box, figure = ax.get_position(), ax.get_figure(root=True)

@@ -1,6 +1,6 @@
-"""The points of a sweep: each a whole experiment as plain data, with a name and a seed of its own.
+"""The points of a sweep. Each describes a whole experiment as plain data, with an id and a seed.
 
-A point's seed depends on the sweep's seed and on what the point *is*, never on the other points.
+A point's seed depends only on the sweep's seed and on the point's own definition.
 """
 
 from __future__ import annotations
@@ -30,25 +30,25 @@ CONFIG = ("write_mode", "one_leader_at_a_time")
 
 @dataclasses.dataclass(frozen=True, eq=False)
 class Work:
-    """What is run: the engine's arguments but the seed, or a function that drives clusters."""
+    """Everything needed to run a point's trials: the engine's arguments, or a user's function."""
 
     protocol: str | UserProtocol
     nodes: int
     options: dict[str, Any]
     config: dict[str, Any]
     experiment: dict[str, Any]
-    #: What plays each trial, if not the engine: it drives a cluster of this protocol, or without
-    #: one makes clusters of its own.
+    #: The function that runs each trial, or None if the engine does. It gets a cluster of the
+    #: protocol `driven`, or a seed if `driven` is None.
     function: Callable[..., Any] | None = None
     parameters: dict[str, Any] = dataclasses.field(default_factory=dict)
     driven: Protocol | UserProtocol | None = None
-    #: Where workers find a protocol that was loaded.
+    #: The path of the protocol's shared library, which worker processes must load.
     library: str = ""
 
     def run(
         self, seed: int, first: int, trials: int, go_on: Callable[[int], bool] | None = None
     ) -> dict[str, Any]:
-        """Trials that the engine plays, on this thread: an array for each measure."""
+        """Runs trials in the engine on the calling thread, and returns an array per measure."""
         config = {**self.config, "seed": seed}
         if "watch" not in self.experiment:
             return _core.run_trials(
@@ -64,7 +64,7 @@ class Work:
                 "violated": np.zeros_like(unseen)}  # fmt: skip
 
     def cluster(self, seed: int, trial: int = 0) -> Cluster:
-        """The one that the function drives in a trial."""
+        """Builds the cluster that the user's function receives in a trial."""
         assert self.driven is not None
         cluster = Cluster.__new__(Cluster)
         cluster._start(self.driven, {**self.config, "seed": seed, "trial": trial}, False)
@@ -91,10 +91,11 @@ class Point:
 
 
 def canonical(value: Any) -> Any:
-    """Plain data in which equal settings are equal: 5.0 is 5, a tuple is a list."""
+    """Normalises a setting so that equal settings have equal JSON, such as 5.0 and 5."""
     if isinstance(value, (str, bool)) or value is None:
         return value
-    if isinstance(value, dict) and all(type(key) is str for key in value):  # most are, and fast
+    # This is a fast path for the most common case.
+    if isinstance(value, dict) and all(type(key) is str for key in value):
         return {key: canonical(value[key]) for key in sorted(value)}
     if isinstance(value, float) and value.is_integer() and abs(value) < 2**53:
         return int(value)
@@ -119,13 +120,13 @@ def canonical_json(value: Any) -> str:
 
 
 def seed_of(seed: int, definition: str) -> int:
-    """The first 8 bytes of the SHA-256 of ``sweep/<seed>/<definition>``, big-endian, halved."""
+    """Derives a point's 63-bit seed from the SHA-256 of ``sweep/<seed>/<definition>``."""
     digest = hashlib.sha256(f"sweep/{seed}/{definition}".encode()).digest()
     return int.from_bytes(digest[:8], "big") >> 1
 
 
 def shown(value: Any) -> Any:
-    """A swept value as a cell of a table: a number, a truth value, or text."""
+    """Formats a swept value for a table cell, as a number, a boolean or text."""
     if isinstance(value, (bool, str)) or value is None:
         return value
     if hasattr(value, "item") and not isinstance(value, (list, tuple, dict)):
@@ -142,7 +143,7 @@ def shown(value: Any) -> Any:
 
 @dataclasses.dataclass(frozen=True, eq=False)
 class Base:
-    """What a sweep starts from, before a point's values are put in."""
+    """The settings that all points of a sweep share, before the swept values override them."""
 
     protocol: Protocol | UserProtocol
     experiment: Experiment
@@ -172,7 +173,7 @@ def _renamed(error: ValueError, prefix: str) -> ValueError:
 
 
 def _protocol(base: Base, values: Mapping[str, Any], options: dict[str, Any]) -> Any:
-    """The protocol with the point's size and options."""
+    """Builds the protocol with the point's node count and options."""
     given = values.get("protocol", base.protocol)
     if isinstance(given, str):
         start = base.protocol
@@ -202,7 +203,7 @@ def _protocol(base: Base, values: Mapping[str, Any], options: dict[str, Any]) ->
 def _user_protocol(
     given: UserProtocol, values: Mapping[str, Any], options: dict[str, Any]
 ) -> UserProtocol:
-    """A protocol written in Python, made anew where its constructor's arguments are swept."""
+    """Recreates a Python protocol if any of its constructor's arguments are swept."""
     changes = {**options, **({"nodes": values["nodes"]} if "nodes" in values else {})}
     return given._replaced(changes) if changes else given
 
@@ -230,7 +231,7 @@ def _node_options(options: OptionsByNode | None, changes: Mapping[str, Any]) -> 
 
 
 def _actions(faults: Any, parameters: Mapping[str, Any]) -> list[Any]:
-    """The fault plan of a point."""
+    """Returns a point's list of fault actions, calling ``faults`` if it is a function."""
     if callable(faults):
         check_parameters("faults", faults, parameters)
         faults = faults(**parameters)
@@ -251,7 +252,7 @@ _PREFIXES = ("network", "machine", "experiment", "faults", "config", "options")
 
 
 def _point_work(base: Base, values: Mapping[str, Any]) -> tuple[Work, dict[str, Any]]:
-    """What is run at a point, and its definition."""
+    """Builds a point's `Work` and its definition from the swept values."""
     options: dict[str, Any] = {}
     under: dict[str, dict[str, Any]] = {prefix: {} for prefix in _PREFIXES}
     whole: dict[str, Any] = {}
@@ -321,7 +322,7 @@ def _point_work(base: Base, values: Mapping[str, Any]) -> tuple[Work, dict[str, 
 def make_points(
     base: Base, over: Any, seed: int, *, common_random_numbers: bool
 ) -> tuple[Point, ...]:
-    """The points of a sweep, checked.
+    """Builds and validates the points of a sweep.
 
     Raises:
         ValueError: A name or value is bad, or two points are the same; the message names it.

@@ -37,7 +37,7 @@ _METADATA = b"electionlab.sweep"
 
 
 def _joined(parts: Sequence[Array], kind: Any = None) -> Array:
-    """One read-only array; nothing is copied where there is one part already."""
+    """Concatenates arrays into a read-only array. A single read-only array is not copied."""
     if len(parts) == 1 and not parts[0].flags.writeable:
         return parts[0]
     joined = np.concatenate(parts) if parts else np.empty(0, dtype=kind or np.float64)
@@ -63,8 +63,8 @@ class Sweep:
     version: str
     common_random_numbers: bool
     interrupted: bool
-    # By point: its chunks, as (number of the first trial, columns), in order. `_cache` has the
-    # columns of all points, joined when they are first asked for.
+    # The chunks of each point, in order, as (number of the first trial, columns). `_cache` holds
+    # each column concatenated over all points, once it has been requested.
     _chunks: tuple[tuple[tuple[int, Columns], ...], ...]
     _cache: dict[str, Array] = dataclasses.field(default_factory=dict)
 
@@ -122,7 +122,7 @@ class Sweep:
         return (self[number] for number in range(len(self.points)))
 
     def __getitem__(self, number: int) -> Sweep:
-        """One point, as a result of its own; its columns are views of this one's."""
+        """Returns one point as a `Sweep` whose columns are views of this result's columns."""
         if not isinstance(number, (int, np.integer)) or not (
             -len(self.points) <= number < len(self.points)
         ):
@@ -216,7 +216,8 @@ class Sweep:
             return _joined(parts, np.int64)
         joined = _joined([table[name] for each in self._chunks for _, table in each])
         at = 0
-        for each in self._chunks:  # so that the values are not held twice
+        # Replace each chunk's column by a view, so that the values are not stored twice.
+        for each in self._chunks:
             for _, table in each:
                 size = len(table[name])
                 table[name] = joined[at : at + size]
@@ -294,7 +295,7 @@ class Sweep:
     # --- tables -----------------------------------------------------------------------------------
 
     def _swept(self) -> pd.DataFrame:
-        """What was swept, a line for each point."""
+        """Returns the swept values as a table with one row per point."""
         require("pandas")
         import pandas as pd
 
@@ -363,13 +364,13 @@ class Sweep:
         return frame
 
     def _asked(self) -> list[str]:
-        """The measures that a table shows: those that the sweep was told to keep."""
+        """Returns the measures for the default table, which are the requested ones if any."""
         if set(self.measures) == set(trial_measures):
             return ["elected_ms", "agreed_ms"]
         return [name for name in self.measures if name not in FLAGS]
 
     def _about(self) -> dict[str, Any]:
-        """All but the trials, as plain data."""
+        """Returns the result's metadata (everything except the trials) as plain data."""
         return {
             "format": _FORMAT,
             "seed": self.seed,

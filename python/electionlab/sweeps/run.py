@@ -188,7 +188,7 @@ def _default_experiment(protocol: Protocol | UserProtocol) -> Experiment:
 def _measures(
     base: Base, measures: Sequence[str] | None, until: Precision | None
 ) -> tuple[str, ...] | None:
-    """The columns to keep, checked as far as they are known before anything runs."""
+    """Returns the columns to keep, or None for all. Validates the names if they are known yet."""
     known = base.experiment.measures
     wanted = [] if until is None else [until.measure]
     if measures is not None:
@@ -225,7 +225,7 @@ def for_each_seed(
 
     Raises:
         KeyboardInterrupt: Ctrl-C was pressed.
-        Exception: What the function raised.
+        Exception: Any exception that the function raised.
     """
     point = Point({}, "", seed, {}, Work("", 0, {}, {}, {}, function=play))
     found = _run_points(
@@ -235,7 +235,7 @@ def for_each_seed(
 
 
 def complete(found: Sweep) -> Columns:
-    """The columns of a sweep that a study needs whole.
+    """Returns a sweep's columns, for a study that cannot use an interrupted sweep.
 
     Raises:
         KeyboardInterrupt: Ctrl-C ended it early.
@@ -277,7 +277,7 @@ def _run_points(
 
 
 class _Run:
-    """The loop that keeps a runner busy until every point has had enough."""
+    """Submits chunks to a runner until every point has enough trials."""
 
     def __init__(
         self,
@@ -300,14 +300,14 @@ class _Run:
             self._take_over(journal)
 
     def _take_over(self, journal: Journal) -> None:
-        """What is in the journal needs no second run."""
+        """Loads the journal's finished chunks, so that their trials do not run again."""
         known = {state.point.id: state for state in self._states}
         for point, first, _, columns in journal.chunks():
             if point in known:
                 known[point].chunks[first] = columns
 
     def kept(self, state: Progress) -> list[tuple[int, Columns]]:
-        """A point's finished trials, in order, of those that it was to have."""
+        """Returns a point's finished chunks in order, trimmed to the requested range of trials."""
         found = []
         at = state.first
         for first, columns in sorted(state.chunks.items(), key=lambda item: item[0]):
@@ -324,7 +324,7 @@ class _Run:
         return sum(size_of(columns) for _, columns in self.kept(state))
 
     def _enough(self, state: Progress) -> bool:
-        """Whether a point with all its trials so far needs no more; else its target grows."""
+        """Whether a point that has reached its target is done. If not, the target is doubled."""
         while self._until is not None:
             count = state.target - state.first
             if count >= self._cap or self._precise(state):
@@ -343,7 +343,7 @@ class _Run:
         return figure.relative_half_width <= self._until.relative_half_width
 
     def run(self, pressed: Callable[[], bool], told: Counted) -> bool:
-        """Runs it all; whether it was interrupted."""
+        """Runs all trials, and returns whether Ctrl-C interrupted them."""
         waiting: list[Progress] = []
         self._planned = sum(state.target - state.first for state in self._states)
         for state in self._states:
@@ -351,7 +351,7 @@ class _Run:
             if state.open_ranges or not self._enough(state):
                 waiting.append(state)
         self._finished = sum(self._done(state) for state in self._states)
-        waiting.reverse()  # the next point is the last
+        waiting.reverse()  # the list is used as a stack, so put the first point on top
         while waiting or self._runner.busy:
             while waiting and self._runner.busy < self._runner.slots:
                 state = waiting[-1]
@@ -366,7 +366,7 @@ class _Run:
         return False
 
     def _hear(self, timeout_s: float, waiting: list[Progress] | None) -> None:
-        """Takes in a chunk that has ended, if there is one."""
+        """Waits up to ``timeout_s`` for a chunk to finish, and stores its results."""
         ended = self._runner.next(timeout_s)
         if ended is None:
             return
@@ -387,7 +387,7 @@ class _Run:
             waiting.append(state)
 
     def _last_moment(self) -> None:
-        """After Ctrl-C: what ends at once is taken in, the rest is left alone."""
+        """After Ctrl-C, collects the chunks that finish within `LAST_S` and abandons the others."""
         self._runner.stop()
         end = time.monotonic() + LAST_S
         while self._runner.busy and time.monotonic() < end:

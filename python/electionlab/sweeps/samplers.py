@@ -1,4 +1,4 @@
-"""Which values a sweep tries: a grid, pairs, or a Latin hypercube; each a list of dictionaries.
+"""Chooses the points of a sweep, as a grid, as zipped lists or as a Latin hypercube.
 
 >>> from electionlab.sweeps.samplers import grid, zipped
 >>> grid({"nodes": [3, 5], "network.loss_probability": [0, 0.1]})[1]
@@ -30,7 +30,7 @@ EXPERIMENTS: tuple[Any, ...] = (
     experiments.RollingRestart, experiments.Schedule, experiments.Watch,
 )  # fmt: skip
 
-#: More points than this are taken for a mistake.
+#: The maximum number of points. A larger sweep is probably a mistake.
 MAX_POINTS = 1_000_000
 
 
@@ -60,7 +60,7 @@ def _is_pair(values: Any) -> bool:
 
 
 def _may_be_range(name: str) -> bool:
-    """Whether a pair of numbers can be one value of what has this name."""
+    """Whether the parameter ``name`` accepts a (low, high) range as a single value."""
     holder, _, field = name.rpartition(".")
     if not holder or holder.startswith("options."):
         options = (option for cls in PROTOCOLS.values() for option in cls.about["options"])
@@ -146,7 +146,7 @@ def latin_hypercube(
 
 
 def points_of(over: Any) -> list[dict[str, Any]]:
-    """What a sweep is asked to try, as a list of dictionaries with the same names.
+    """Converts a sweep's ``over`` argument to a list of dicts that all have the same keys.
 
     Raises:
         ValueError: It is neither a mapping nor a list of dictionaries with the same names.

@@ -44,7 +44,7 @@ def acknowledged(trace: Trace, *, within_ms: float) -> pd.DataFrame:
         return known[nodes]
 
     def heard_by_quorum(times: dict[int, int]) -> int | None:
-        """The latest time since which a quorum has answered; None: it never did."""
+        """Returns the latest time t such that a quorum has answered at t or later, or None."""
         since: set[int] = set()
         for node in sorted(times, key=lambda node: -times[node]):
             since.add(node)
@@ -62,7 +62,7 @@ def acknowledged(trace: Trace, *, within_ms: float) -> pd.DataFrame:
         (columns["kind"] == deliver) & np.isin(columns["message_kind"], answers)
     )
     end = round(trace.end_ms * 1e6)
-    epochs: dict[int, int] = {}  # of those that act as leader
+    epochs: dict[int, int] = {}  # the term of each node that acts as leader
     heard: dict[int, dict[int, int]] = {}
     open_span: dict[int, tuple[int, int]] = {}
     spans: list[tuple[float, float, int, int]] = []

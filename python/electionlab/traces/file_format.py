@@ -1,4 +1,4 @@
-"""Trace files before anything is replayed: a header, rows, and a checksum over both."""
+"""Reads the parts of a trace file (header, rows and checksum) without replaying the run."""
 
 from __future__ import annotations
 
@@ -11,12 +11,12 @@ from electionlab.traces.trace import FORMAT, VERSION, TraceError
 
 
 class TraceFile(NamedTuple):
-    """A trace file whose checksum is right; whoever wrote it may have made the checksum too.
+    """A trace file with a valid checksum. It is still untrusted, as anyone can compute a checksum.
 
     Attributes:
-        name: Its path, as it is shown to people.
+        name: Its path, escaped for error messages.
         header: Its first line.
-        rows: All other lines but the checksum, each with its end.
+        rows: The lines between the header and the checksum, each with its newline.
     """
 
     name: str
@@ -36,7 +36,7 @@ def read_trace_file(path: str | os.PathLike[str]) -> TraceFile:
         data = untrusted.read_text(path, untrusted.MAX_BYTES)
     except untrusted.UntrustedFileError as error:
         raise TraceError(f"{name}: not a trace: {error}") from None
-    # Editors add a last line end, or take it away.
+    # Editors may add or remove the final newline.
     data = data.strip() + b"\n"
     if data == b"\n":
         raise TraceError(f"{name}: not a trace: the file is empty")

@@ -1,6 +1,6 @@
-"""Traces of real systems: what was seen from outside, in the format of simulated runs.
+"""Traces of real systems, which hold observed events in the same format as simulated runs.
 
-Rows, files and pictures work as for `electionlab.Trace`. However, times are real and count from the
+Rows, files and plots work as for `electionlab.Trace`. However, times are real and count from the
 start of the observation, there is no seed, and the run cannot be replayed.
 """
 
@@ -34,7 +34,7 @@ _NEEDED = {
     "send": ("node", "peer", "message_kind"), "deliver": ("node", "peer", "message_kind"),
     "drop": ("node", "peer", "message_kind"),
 }  # fmt: skip
-#: Members, services and kinds of messages.
+#: The maximum number of members, of services, and of message kinds.
 _MOST = 1000
 _TAKES_AWAY = ("crash", "pause", "command")
 _BEGINS = ("start", "deliver", "drop", "timer", "action", "wait", "lapse")
@@ -42,7 +42,7 @@ _BEGINS = ("start", "deliver", "drop", "timer", "action", "wait", "lapse")
 
 @dataclasses.dataclass(frozen=True)
 class _Numbered:
-    """The rows with numbers for names, as the engine keeps its own."""
+    """Gives observed rows the interface of the engine's trace, with numeric codes for names."""
 
     rows: Sequence[Mapping[str, Any]]
     messages: Sequence[str]
@@ -160,7 +160,7 @@ class ObservedTrace(Trace):
         # etcd's members run Raft. In a contest on etcd, the epochs are fencing tokens.
         raft = self.protocol in ("etcd", "raft", "raft_log") and not about["services"]
         self.epoch_word = word = "term" if raft else "epoch"
-        # The engine's rows and these answer the same questions.
+        # _ObservedRows has the same methods as the engine's trace, so the base class can use it.
         self._core = cast(_core.Trace, _Numbered(self._rows, about["messages"], names, word))
 
     def __repr__(self) -> str:
@@ -240,7 +240,7 @@ class ObservedTrace(Trace):
 
 
 class _Checked:
-    """Refuses what the pictures could not draw, or a terminal should not print."""
+    """Validates the header and rows of a file, so that they are safe to plot and to print."""
 
     def __init__(self, header: Mapping[str, Any]) -> None:
         protocol, about = header.get("protocol"), header.get("observed")
@@ -270,7 +270,7 @@ class _Checked:
         }  # fmt: skip
 
     def row(self, line: bytes, number: int) -> dict[str, Any]:
-        """One row of the file, line ``number``."""
+        """Parses and validates one row. ``number`` is its line number, for error messages."""
         row = untrusted.parse_json(line)
         if not isinstance(row, dict) or not {"kind", "time_ns"} <= set(row):
             raise ValueError(f"line {number}: must be an object with 'kind' and 'time_ns'")
@@ -297,20 +297,20 @@ class _Checked:
 
 
 def _plain(value: Any) -> Any:
-    """Servers may say anything; a trace holds plain characters."""
+    """Escapes a string, because text from a server may contain control characters."""
     return shown(value) if isinstance(value, str) else value
 
 
 class Recorder:
-    """Collects what is seen, in any order, and makes a trace of it.
+    """Collects observations in any order, and builds a trace from them.
 
     Args:
-        protocol: Name of what runs.
-        nodes: How many members.
-        system: Which servers, with versions and settings; no credentials.
+        protocol: The name of the observed protocol.
+        nodes: The number of members.
+        system: The servers' names, versions and settings. It must not contain credentials.
         services: Names of the actors after the members.
         messages: Names of the kinds of messages.
-        names: What pictures call the members, instead of "node 1" and so on.
+        names: The members' labels in plots, instead of "node 1" and so on.
     """
 
     def __init__(
@@ -333,12 +333,14 @@ class Recorder:
         self._rows: list[dict[str, Any]] = []
 
     def add(self, time_ns: int, kind: str, **entry: Any) -> None:
-        """Notes a row; entries as in a trace file, those that are None are left out."""
+        """Adds a row with the same entries as in a trace file. Entries that are None are
+        omitted.
+        """
         entry = {name: _plain(value) for name, value in entry.items() if value is not None}
         self._rows.append({"time_ns": max(0, time_ns), "kind": kind, **entry})
 
     def view(self, time_ns: int, node: int, role: str, leader: int = 0, epoch: int = 0) -> None:
-        """Notes what a node is from now on, and whom it follows."""
+        """Records a node's role, leader and epoch from ``time_ns`` on."""
         self.add(time_ns, "view", node=node, role=role, leader=leader, epoch=epoch)
 
     def trace(self, end_ns: int) -> ObservedTrace:

@@ -1,4 +1,4 @@
-"""Extracts what the pictures need from a trace: roles, cut links and messages over time.
+"""Extracts the data for plots from a trace: roles, cut links and messages over time.
 
 Everything is computed from the trace's rows; times are milliseconds of simulated time.
 """
@@ -52,12 +52,12 @@ class Flight:
 
     Attributes:
         kind: Position in `Trace.message_kinds`.
-        sender: Who sent it.
-        receiver: To whom.
+        sender: The sending node.
+        receiver: The receiving node.
         sent_ms: When it left.
-        end_ms: When it arrived or was lost; when it is due, if it is still in flight.
-        handled_ms: When the receiver took it up, later than `end_ms` if it had to wait; NaN if it
-            was lost or is still in flight.
+        end_ms: When it arrived or was lost. If it is still in flight, when it is due.
+        handled_ms: When the receiver handled it, which is later than `end_ms` if it was queued. NaN
+            if it was lost or is still in flight.
         fate: "delivered", "flying", or why it was lost.
         way: The fraction of the way that it travelled, or NaN if that is unknown.
     """
@@ -73,7 +73,7 @@ class Flight:
 
 
 def actor_names(trace: Trace) -> list[str]:
-    """Every actor's name: "node 1" and so on; services by their kind."""
+    """Returns the actors' names. Members are "node 1" and so on, and services use their kind."""
     names = [f"node {node}" for node in range(1, trace.nodes + 1)]
     names = list(trace.recipe.get("observed", {}).get("names", names))
     services: list[str] = trace._about["services"]
@@ -124,7 +124,7 @@ def epoch_changes(trace: Trace) -> list[tuple[int, float, int]]:
 
 
 def marks(trace: Trace) -> list[Mark]:
-    """Crashes, restarts, pauses, beginnings of leadership and broken invariants."""
+    """Returns all crashes, restarts, pauses, new leaderships and invariant violations."""
     c, roles = trace.columns, trace.roles
     restart = _core.action_kinds.index("restart")
     lost_disks = {
@@ -198,10 +198,11 @@ def _cut_by(action: Mapping[str, Any], cut: CutLinks) -> CutLinks:
 
 
 def cut_spans(trace: Trace) -> list[CutSpan]:
-    """The times during which links were cut, each with the links that were."""
+    """Returns the time spans in which links were cut, each with its set of cut links."""
     cutting = ("partition", "cut", "heal")
     cut: CutLinks = frozenset()
-    for action in trace.recipe["config"].get("actions", []):  # before the first event: no rows
+    # Actions from the configuration happen before the first event, so they have no rows.
+    for action in trace.recipe["config"].get("actions", []):
         if action.get("action") in cutting:
             cut = _cut_by(action, cut)
     changes: list[tuple[float, CutLinks]] = [(0.0, cut)]
@@ -223,7 +224,7 @@ def cut_spans(trace: Trace) -> list[CutSpan]:
 
 
 def groups_of(links: CutLinks, members: int) -> list[list[int]] | None:
-    """The sides of a partition when the cut links are exactly that; None when they are not."""
+    """Returns the sides of the partition that the cut links form, or None if they form none."""
     if members > 200:
         return None
     left, groups = list(range(1, members + 1)), []
@@ -239,7 +240,7 @@ def groups_of(links: CutLinks, members: int) -> list[list[int]] | None:
 
 
 def describe_cut(links: CutLinks, members: int, *, most: int = 4) -> str:
-    """Words such as "partition {1, 2} | {3, 4, 5}" or "cut 1→2, 3↔4 and 7 more"."""
+    """Describes cut links, such as "partition {1, 2} | {3, 4, 5}" or "cut 1→2, 3↔4 and 7 more"."""
     groups = groups_of(links, members)
     if groups is not None:
         sides = ["{" + ", ".join(map(str, group)) + "}" for group in groups]
@@ -257,7 +258,7 @@ def describe_cut(links: CutLinks, members: int, *, most: int = 4) -> str:
 
 
 def chosen_kinds(trace: Trace, kinds: Iterable[str] | None) -> set[int]:
-    """Positions in `Trace.message_kinds` of these kinds; None: all.
+    """Returns the indices of ``kinds`` in `Trace.message_kinds`, or all indices for None.
 
     Raises:
         ValueError: ``kinds`` is a single string, or a name is unknown.
@@ -281,25 +282,27 @@ class _Copy:
 
 
 class _Waiting:
-    """Messages that have arrived and wait for a paused or busy receiver, copies told apart."""
+    """Tracks messages that are queued at a paused or busy receiver, with one entry per
+    duplicate.
+    """
 
     def __init__(self) -> None:
         self._copies: dict[int, list[_Copy]] = {}
 
     def wait(self, message: int, at_ns: int, taken_up: bool) -> None:
         copies = self._copies.setdefault(message, [])
-        if taken_up and copies and not copies[0].taken_up:  # it had waited before
+        if taken_up and copies and not copies[0].taken_up:  # this copy was already queued
             copies[0].taken_up = True
         else:
             copies.append(_Copy(at_ns, taken_up))
 
     def take(self, message: int, at_ns: int) -> int:
-        """When a message that is handled now arrived: first come, first served."""
+        """Dequeues the oldest copy of a message, and returns its arrival time (else ``at_ns``)."""
         copies = self._copies.get(message)
         return copies.pop(0).arrived_ns if copies else at_ns
 
     def drop(self, message: int) -> int | None:
-        """When a message that is lost now arrived; None when it was still in flight."""
+        """Removes a lost message and returns its arrival time, or None if it had not arrived."""
         copies = self._copies.get(message)
         return copies.pop().arrived_ns if copies else None
 
@@ -319,7 +322,7 @@ class _Sent:
 
 
 def flights(trace: Trace, *, end_ms: float | None = None) -> list[Flight]:
-    """Every message, and every copy of one, that was sent until `end_ms`, by time of sending.
+    """Returns all messages and duplicates that were sent up to `end_ms`, sorted by send time.
 
     A message lost at its start has no arrival time; it gets the median transit time of the others
     as `end_ms`, so that it can be drawn.
@@ -374,18 +377,18 @@ def flights(trace: Trace, *, end_ms: float | None = None) -> list[Flight]:
     return sorted((f for f in found if f.sent_ms <= last), key=lambda f: (f.sent_ms, f.end_ms))
 
 
-#: Fields in which a message says yes or no.
+#: The names of the message fields that hold a yes-or-no answer.
 ANSWERS = ("granted", "accepted", "yes", "ok", "written", "succeeded")
 
 
 def answer_in(fields: Mapping[str, Any]) -> bool | None:
-    """Whether a message says yes or no; None: neither."""
+    """Returns a message's yes-or-no answer, or None if it has none."""
     said = (fields.get(name) for name in ANSWERS)
     return next((value for value in said if isinstance(value, bool)), None)
 
 
 def answers(trace: Trace) -> dict[tuple[int, int, float], bool]:
-    """The messages that say yes or no, by sender, receiver and when they left in ms."""
+    """Maps (sender, receiver, send time in ms) to the answer of each yes-or-no message."""
     c, sent = trace.columns, _rows(trace, "send")
     found = {}
     for kind in np.unique(c["message_kind"][sent]).tolist():
@@ -398,12 +401,13 @@ def answers(trace: Trace) -> dict[tuple[int, int, float], bool]:
     return found
 
 
-#: What was sent, when it was lost and why, when it had arrived (None: never), when it was due.
+#: A lost message: its send record, the time and reason of the loss, its arrival time (None if it
+#: never arrived), and its due time.
 _Loss = tuple[_Sent, int, str, "int | None", int]
 
 
 def _tick_off(sent: _Sent | None, arrived_ns: int) -> None:
-    """Removes the copy that was due then, or else the next one, from those in flight."""
+    """Removes an in-flight copy: the one that is due at ``arrived_ns``, or else the first one."""
     if sent is not None and sent.due_ns:
         due = arrived_ns if arrived_ns in sent.due_ns else sent.due_ns[0]
         sent.due_ns.remove(due)
@@ -416,7 +420,7 @@ def _lost(losses: list[_Loss], found: list[Flight], end_ms: float) -> list[Fligh
     for s, at_ns, reason, arrived_ns, due_ns in losses:
         sent, at, way = s.at_ns / 1e6, at_ns / 1e6, np.nan
         end = at if at > sent else sent + usual
-        if arrived_ns is not None:  # it waited at its receiver, which crashed
+        if arrived_ns is not None:  # it was queued at its receiver, which then crashed
             end = arrived_ns / 1e6
         elif reason == "by_hand" and due_ns > max(s.at_ns, at_ns):
             end = due_ns / 1e6
@@ -428,13 +432,15 @@ def _lost(losses: list[_Loss], found: list[Flight], end_ms: float) -> list[Fligh
 
 
 def late_after_ms(messages: Sequence[Flight]) -> float:
-    """A transit time is unusual beyond this: Tukey's far-out fence, and half above the median.
+    """Returns the transit time above which a message counts as late.
+
+    This is Tukey's outer fence, but at least 1.5 times the median.
 
     Returns:
         Milliseconds; infinite when nothing was delivered.
 
     Source: Tukey, Exploratory Data Analysis, 1977: the third quartile plus three times the
-        distance of the quartiles.
+        interquartile range.
     """
     transits = [f.end_ms - f.sent_ms for f in messages if f.fate == "delivered"]
     if not transits:

@@ -118,7 +118,7 @@ class Trace:
         return None if done is None else Action(done)
 
     def text(self, row: int) -> str:
-        """Why a handler did what it did, or which invariant broke; empty for other rows."""
+        """Returns the text of a row: a handler's reason or a violated invariant, else ""."""
         return self._core.text(row)
 
     def line(self, row: int) -> str:
@@ -155,7 +155,7 @@ class Trace:
         )
 
     def _repr_html_(self) -> str:
-        """The run as a notebook shows it: its diagram, while that is readable, and its rows."""
+        """Renders the run for a notebook, as a diagram (if it is small enough) and a row list."""
         shown = 40
         lines = [html.escape(self._core.line(row)) for row in range(min(shown, len(self)))]
         more = len(self) - len(lines)
@@ -227,7 +227,8 @@ class Trace:
                 "message": np.array(c["message"]),
                 "message_kind": names(c["message_kind"], self.message_kinds),
                 "timer": names(c["timer"], self.timers),
-                "reason": names(np.maximum(detail("drop") - 1, -1), _DROPS[1:]),  # 0: none
+                # code 0 means no reason
+                "reason": names(np.maximum(detail("drop") - 1, -1), _DROPS[1:]),
                 "action": names(detail("action"), _ACTIONS),
                 "role": names(np.where(c["node"] > 0, c["role"].astype(np.int64), -1), _ROLES),
                 "leader": np.array(c["leader"]),

@@ -20,13 +20,13 @@ class Election:
 
     Attributes:
         first_ms: From the cold start until all agree.
-        first_messages: Sent until then, of all kinds.
-        messages: Sent because of a crash of the leader, until all agree again.
+        first_messages: The number of messages sent until then.
+        messages: The number of messages that a leader crash causes, until all agree again.
         detection_ms: From the crash until a node runs for election.
-        election_ms: From there until somebody leads.
+        election_ms: From that candidacy until some node acts as leader.
         downtime_ms: From the crash until all agree.
-        leader_share: Share of a quiet leadership's messages that the leader sends or gets.
-        quiet_per_s: Messages sent in a second of a quiet leadership.
+        leader_share: The leader's share of all sends and deliveries while the cluster is idle.
+        quiet_per_s: The number of messages per second while the cluster is idle.
     """
 
     first_ms: float = math.nan
@@ -84,7 +84,10 @@ def _moment(subject: Subject, seed: int) -> float:
 
 
 def _unpolled_messages(subject: Subject, nodes: int, patience_ms: float, seed: int) -> float:
-    """Messages of a failover without polling; without it not all learn who leads."""
+    """Counts a failover's messages with polling off. It stops at the election, not at agreement.
+
+    Without polling, some nodes never learn who the new leader is.
+    """
     protocol = subject.make(nodes, seed, **UNPOLLED[subject.label])
     cluster = Cluster(protocol, network=subject.network, seed=seed)
     if not cluster.run_until_leader(patience_ms):
@@ -96,7 +99,7 @@ def _unpolled_messages(subject: Subject, nodes: int, patience_ms: float, seed: i
 
 @dataclasses.dataclass(frozen=True)
 class Failover:
-    """A crash of the leader and what came of it."""
+    """The messages (by kind) that a leader crash caused, and how long each phase took."""
 
     caused: dict[str, int]
     detection_ms: float
@@ -105,7 +108,7 @@ class Failover:
 
 
 def _crash_leader(cluster: Cluster, patience_ms: float, *, agreed: bool) -> Failover | None:
-    """Crashes the leader until all agree, or somebody leads; None: not in time."""
+    """Crashes the leader and measures the failover. Returns None if it does not finish in time."""
     leader, crashed, known = cluster.leader, cluster.now, len(cluster.metrics["failovers"])
     if leader is None:
         return None
@@ -114,7 +117,8 @@ def _crash_leader(cluster: Cluster, patience_ms: float, *, agreed: bool) -> Fail
     if not cluster.run_until_leader(patience_ms, agreed=agreed):
         return None
     downtime_ms = cluster.now - crashed
-    # What else happens at this instant; without agreement, also what is in flight.
+    # Handle the remaining events of this instant. When not waiting for agreement, also let the
+    # messages in flight arrive.
     cluster.run_for(0.0 if agreed else 10 * DELAY_MS[1])
     peace.run(until=cluster.now)
     entry = cluster.metrics["failovers"][known]
@@ -152,7 +156,7 @@ def caused(
 def _sent(
     cluster: Cluster, leader: int, begin_ms: float, end_ms: float
 ) -> Counter[tuple[str, bool]]:
-    """What all but the leader have sent after a moment up to another: kinds, whether to it."""
+    """Counts the other actors' sends in (begin_ms, end_ms], by (kind, whether to the leader)."""
     trace = cluster.trace
     columns = trace.columns
     ends = [round(moment * 1e6) for moment in (begin_ms, end_ms)]
@@ -172,7 +176,7 @@ def _sent(
 def first_messages(
     subject: Subject, nodes: int, patience_ms: float, options: Mapping[str, Any], seed: int
 ) -> dict[str, float]:
-    """Messages ``sent`` in a cold start with further options until all agree; NaN: they do not."""
+    """Counts the messages of a cold start until all nodes agree. The count is NaN on a timeout."""
     protocol = subject.make(nodes, seed, **options)
     cluster = Cluster(protocol, network=subject.network, seed=seed, record=False)
     if not cluster.run_until_leader(patience_ms, agreed=True):
@@ -181,11 +185,11 @@ def first_messages(
 
 
 def orders_to_try(nodes: int) -> list[list[int]]:
-    """Orders of a ring that are the worst, or near it, for some algorithm.
+    """Returns ring orders that are the worst case, or close to it, for some ring algorithm.
 
-    Descending: every id travels as far as it can (Chang and Roberts). Bit-reversed: at every
-    distance that is a power of two half of those that are left have been beaten (Franklin,
-    Peterson, Hirschberg and Sinclair). And both the other way round.
+    In descending order, every id travels as far as possible (Chang and Roberts). In bit-reversed
+    order, each round eliminates only half of the remaining candidates (Franklin, Peterson,
+    Hirschberg and Sinclair). Both orders are also tried in reverse.
     """
     bits = (nodes - 1).bit_length()
     places = [int(format(i, f"0{bits}b")[::-1], 2) for i in range(2**bits)]
@@ -198,7 +202,7 @@ def _number(value: float | None) -> float:
     return math.nan if value is None else float(value)
 
 
-#: Orders that a cost which grows is fitted with, by what they are called.
+#: The growth functions f(n) that are fitted to a cost, by name.
 ORDERS: dict[str, Callable[[Any], Any]] = {
     "log n": np.log2,
     "n": lambda n: n,
@@ -208,19 +212,19 @@ ORDERS: dict[str, Callable[[Any], Any]] = {
 }
 
 
-# Two orders cannot be told apart when one leaves less than so many times the other's squared error:
-# about what chance does to the ratio in one of twenty, with ten sizes.
+# A growth function fits about as well as the best one if its squared error is at most this many
+# times larger. With ten sizes, chance alone exceeds this ratio about 5 % of the time.
 _CLOSE = 3.0
 
 
 class Growth(NamedTuple):
-    """The order that a cost grows with, and the factors of a f(n) + b.
+    """How a cost grows with the cluster size n, as the best fit of a * f(n) + b.
 
     Attributes:
-        order: What fits best: a name in `ORDERS`, "1" (it does not grow), or "": nothing does.
-        factor: a; of a constant cost its mean.
-        offset: b.
-        close: All orders that fit about as well, with their a, the slowest first.
+        order: The best f: a name in `ORDERS`, "1" for a constant cost, or "" if nothing fits.
+        factor: The factor a, or the mean of a constant cost.
+        offset: The offset b.
+        close: All orders that fit about as well, each with its factor, slowest growth first.
     """
 
     order: str
@@ -230,7 +234,7 @@ class Growth(NamedTuple):
 
     @property
     def name(self) -> str:
-        """The order; where the figures cannot tell it, the range of those that it may be."""
+        """The name of the order, or a range of orders if the data cannot tell them apart."""
         names = [name for name, _ in self.close]
         return " .. ".join(dict.fromkeys((names[0], names[-1]))) if names else "unknown"
 
@@ -241,16 +245,16 @@ class Growth(NamedTuple):
 
 
 def fitted_order(sizes: Sequence[float], costs: Sequence[float]) -> Growth:
-    """The order that a cost grows with: the best fit of a f(n) + b by least squares.
+    """Finds how a cost grows with n, by fitting a * f(n) + b with least squares for each f.
 
     Args:
         sizes: Cluster sizes n, three or more.
         costs: The mean cost at each; NaN entries are left out.
 
     Returns:
-        The best order and those that are as good. A cost that varies by at most 5 %, or
-        half a message, is constant. With fewer than three figures, or when it shrinks, there
-        is none.
+        The best order and those that fit about as well. A cost that varies by at most 5 %, or half
+        a message, counts as constant. The order is "" if there are fewer than three values, or if
+        the cost decreases.
     """
     nothing = Growth("", math.nan, math.nan, ())
     pairs = [(n, c) for n, c in zip(sizes, costs, strict=True) if not math.isnan(c)]

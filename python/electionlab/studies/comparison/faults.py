@@ -34,7 +34,7 @@ class FaultContext:
     seed: int
 
     def stream(self, name: str) -> random.Random:
-        """Random numbers of this run; each name has its own."""
+        """Returns a random generator that depends only on ``name`` and the run's seed."""
         return random.Random(f"{name} {self.seed}")
 
 
@@ -45,9 +45,9 @@ class FaultClass:
     Attributes:
         name: "crash", "late", "partition", "pause", "drift".
         text: What happens, in words.
-        during: Arguments for `Cluster` that make it happen, again and again until the end.
+        during: Returns the `Cluster` arguments that repeat the fault until the end.
         once_text: What happens to a protocol that elects once, in words.
-        once: Arguments that make it happen within one election.
+        once: Returns the `Cluster` arguments that inject the fault once, during an election.
     """
 
     name: str
@@ -58,7 +58,7 @@ class FaultClass:
 
 
 def sides(draw: random.Random, actors: int) -> tuple[list[int], list[int]]:
-    """Two sides, of which each actor is on one: services, too; neither side is empty."""
+    """Splits all actors, including services, into two random non-empty groups."""
     while True:
         left = [actor for actor in range(1, actors + 1) if draw.random() < 0.5]
         if 0 < len(left) < actors:
@@ -66,12 +66,12 @@ def sides(draw: random.Random, actors: int) -> tuple[list[int], list[int]]:
 
 
 def cuts(given: FaultContext, every: float = 8, lasts: float = 4) -> list[Action]:
-    """Partitions at random times, one after the other, each drawn anew and healed.
+    """Schedules a series of random partitions. Each one heals before the next begins.
 
     Args:
-        given: For whom.
-        every: Mean time from the begin of one to the begin of the next, in timeouts.
-        lasts: How long one lasts on average, in timeouts; half a timeout at least.
+        given: The settings of the run.
+        every: The mean time from the start of one partition to the next, in timeouts.
+        lasts: The mean length of a partition, in timeouts. Each lasts at least half a timeout.
     """
     draw, t, now = given.stream("cuts"), given.timeout_ms, 0.0
     found: list[Action] = []
@@ -86,7 +86,7 @@ def cuts(given: FaultContext, every: float = 8, lasts: float = 4) -> list[Action
 
 
 def again(action: Action, given: FaultContext, *, every: float, lasts: float) -> Action:
-    """An action at random times, in timeouts; three members are always up."""
+    """Repeats a fault at random, keeping three members up. Both times are in timeouts."""
     t = given.timeout_ms
     return actions.at_random(
         action,
@@ -121,7 +121,7 @@ def _drift(given: FaultContext) -> dict[str, Any]:
 
 
 def _within(given: FaultContext, name: str) -> tuple[random.Random, float, int]:
-    """A moment within the election, and a member."""
+    """Returns a random generator, a random time during the election, and a random member."""
     draw = given.stream(name)
     return draw, draw.uniform(0, given.timeout_ms), draw.randint(1, given.members)
 
@@ -147,7 +147,7 @@ def _cut_once(given: FaultContext) -> dict[str, Any]:
     return {"actions": [actions.at(at_ms, split), healed]}
 
 
-#: The faults of the table, in its order.
+#: The kinds of faults, in the order of the comparison table's columns.
 FAULTS: dict[str, FaultClass] = {
     fault.name: fault
     for fault in (
@@ -194,7 +194,9 @@ FAULTS: dict[str, FaultClass] = {
 
 
 def hour(given: FaultContext) -> dict[str, Any]:
-    """Everything at once, rarely."""
+    """Returns `Cluster` arguments for a mix of rare crashes, pauses, partitions and message
+    loss.
+    """
     return {
         "actions": [
             again(actions.crash("random"), given, every=100, lasts=10),

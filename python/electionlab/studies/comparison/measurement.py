@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     import pandas as pd
 
 
-#: A value, the ends of its confidence interval, from how many runs it is, and how many gave none.
+#: A statistic as (value, lower limit, upper limit, runs with a value, runs without a value).
 Figure = tuple[float, float, float, int, int]
 
 
@@ -67,13 +67,13 @@ def frame_of(measurements: Sequence[Measurement]) -> pd.DataFrame:
 
 
 def share(hits: npt.NDArray[Any]) -> Figure:
-    """The share of the runs in which something holds."""
+    """Returns the share of runs for which ``hits`` is true, with its confidence interval."""
     count, runs = int(np.count_nonzero(hits)), len(hits)
     return (count / runs, *intervals.of_share(count, runs), runs, 0)
 
 
 def mean(values: Iterable[float], low: float = -math.inf, high: float = math.inf) -> Figure:
-    """The mean of those that are known (not NaN), which lie between two ends."""
+    """Returns the mean and its interval, ignoring NaN. ``low`` and ``high`` bound the values."""
     known, failed = _known(values)
     value = float(known.mean()) if known.size else math.nan
     ends = (
@@ -85,14 +85,14 @@ def mean(values: Iterable[float], low: float = -math.inf, high: float = math.inf
 
 
 def quantile(values: Iterable[float], level: float) -> Figure:
-    """A quantile of those that are known (not NaN)."""
+    """Returns a quantile and its confidence interval, ignoring NaN."""
     known, failed = _known(values)
     value = float(np.quantile(known, level)) if known.size else math.nan
     return (value, *intervals.of_quantile(known, level), known.size, failed)
 
 
 def per_hour(counts: npt.NDArray[Any], hours: float) -> Figure:
-    """A rate, from the counts of runs of so many hours."""
+    """Returns events per hour and the interval, given the counts of runs that last ``hours``."""
     value = float(counts.sum()) / (hours * len(counts))
     return (value, *intervals.of_rate(counts, hours), len(counts), 0)
 

@@ -1,4 +1,4 @@
-"""Three pictures that compare protocols: split brain, downtime and messages."""
+"""Three plots that compare protocols: split brain, downtime and messages."""
 
 from __future__ import annotations
 

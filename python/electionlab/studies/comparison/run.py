@@ -214,7 +214,7 @@ class Comparison:
         return ""
 
     def _failed(self, protocol: str) -> str:
-        """Runs without trouble in which no leader, or no new leader, was agreed on in time."""
+        """Reports how many undisturbed elections and failovers did not reach agreement in time."""
         measures = ["first_messages"] + ["failover_messages"] * self.fails_over(protocol)
         failed = [
             f"{one.failed} of {one.runs + one.failed} {words}"
@@ -268,7 +268,7 @@ class Comparison:
     def plot(
         self, ax: Sequence[Axes] | None = None, *, size: Size | None = None
     ) -> tuple[Axes, Axes, Axes]:
-        """Guarantees, downtime and cost in three panels; see `electionlab.studies.comparison.plot`."""
+        """Plots guarantees, downtime and cost; see `electionlab.studies.comparison.plot`."""
         from electionlab.studies.comparison.plot import plot_comparison
 
         return plot_comparison(self, ax=ax, size=size)
@@ -278,7 +278,7 @@ class Comparison:
 
 
 def _compact(one: Measurement) -> str:
-    """A figure to three digits, with its interval if that is known."""
+    """Formats a measurement with three digits, followed by its interval if that is known."""
     if math.isnan(one.value):
         return "none"
     text = _short(one.value)
@@ -290,7 +290,7 @@ def _short(value: float) -> str:
 
 
 def _percent(one: Measurement) -> str:
-    """A share in percent, with its interval."""
+    """Formats a share as a percentage, followed by its interval if that is known."""
     text = f"{share_text(one.value)} %"
     if math.isnan(one.low):
         return text
@@ -298,7 +298,7 @@ def _percent(one: Measurement) -> str:
 
 
 def share_text(share: float) -> str:
-    """A share as a number of percent; what is not 0 does not look like it."""
+    """Formats a share as a percentage, without rounding it to exactly 0 or 100."""
     if 0 < share < 0.0001:
         return "< 0.01"
     if 0.9999 < share < 1:
@@ -307,7 +307,7 @@ def share_text(share: float) -> str:
 
 
 def _subjects(protocols: Any, nodes: int | None, timeout_ms: float) -> tuple[list[Subject], int]:
-    """What was asked for, and the number of members."""
+    """Validates the protocols to compare, and returns them with the cluster size."""
     if protocols is None:
         protocols = list(PROTOCOLS)
     elif isinstance(protocols, (str, Protocol, UserProtocol)):
@@ -331,7 +331,7 @@ def _subjects(protocols: Any, nodes: int | None, timeout_ms: float) -> tuple[lis
             label = each.name if isinstance(each, UserProtocol) else repr(each)
             subjects.append(Subject(label, each, timeout_ms))
         else:
-            comparable(each, nodes, timeout_ms)  # tells what is wrong with it
+            comparable(each, nodes, timeout_ms)  # raises if the name or the size is invalid
             subjects.append(Subject(each, None, timeout_ms))
     labels = [subject.label for subject in subjects]
     for label in labels:

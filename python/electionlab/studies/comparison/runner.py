@@ -1,4 +1,4 @@
-"""How every figure of a comparison is measured: one protocol after the other."""
+"""Takes all measurements of a comparison, one protocol at a time."""
 
 from __future__ import annotations
 
@@ -27,11 +27,11 @@ from electionlab.studies.comparison.settings import Subject, actors_of
 from electionlab.sweeps.chunks import Columns
 from electionlab.sweeps.run import for_each_seed
 
-#: Cluster sizes over which the cost is followed.
+#: The cluster sizes at which the cost of an election is measured.
 SIZES = (3, 4, 5, 6, 7, 9, 11, 13, 16, 20, 25)
-#: Larger ones, for rings.
+#: Additional cluster sizes for the ring algorithms.
 LARGE_SIZES = (50, 100)
-#: Steps of the progress bar for a protocol.
+#: The number of progress bar steps per protocol.
 STEPS = 2 + len(FAULTS)
 #: Faults under which stale writes are counted.
 PAUSES = ("pause", "partition")
@@ -41,7 +41,7 @@ _HOUR_MS = 3_600_000.0
 
 @dataclasses.dataclass(frozen=True)
 class Plan:
-    """What `compare` was asked for, and what hears when another figure is there."""
+    """The settings of `compare`. ``step`` is called after each measurement, to report progress."""
 
     nodes: int
     timeout_ms: float
@@ -59,13 +59,13 @@ class Plan:
 
 
 class Bench:
-    """One protocol, measured.
+    """Runs all measurements of one protocol, and holds their results.
 
     Attributes:
-        subject: What was measured.
+        subject: The protocol that was measured.
         found: All measurements.
-        growth: The order that its messages grow with.
-        other_growth: The same of a second cost; None: it has none.
+        growth: How its messages per election grow with the cluster size.
+        other_growth: The growth in a special case, such as the worst ring order, or None.
     """
 
     def __init__(self, subject: Subject, plan: Plan) -> None:
@@ -105,7 +105,7 @@ class Bench:
         return sorted({*SIZES, *large, self._plan.nodes})
 
     def _elections(self) -> None:
-        """Cost and speed of elections without other trouble, over the sizes."""
+        """Measures the cost and speed of undisturbed elections at each cluster size."""
         patience_ms, trials = self._plan.patience_ms, self._plan.trials
         for n in self._sizes():
             if n != self._plan.nodes:
@@ -127,7 +127,9 @@ class Bench:
         self._plan.step()
 
     def _second_cost(self) -> Growth | None:
-        """A ring's cost in the worst order that is tried, and that of Paxos with one proposer."""
+        """Measures a ring's cost in the worst order tried, or the cost of Paxos with one
+        proposer.
+        """
         shuffled, patience_ms = "shuffle" in self.subject.option_names, self._plan.patience_ms
         if not shuffled and self.subject.label != "paxos":
             return None
@@ -151,7 +153,7 @@ class Bench:
         return self._growth(measure)
 
     def _context(self, end_ms: float) -> Callable[[int], FaultContext]:
-        """What a fault is drawn for in the run with a seed."""
+        """Returns a function that builds the `FaultContext` for a run's seed."""
         plan = self._plan
         actors = actors_of(self.subject.make(plan.nodes, plan.seed))
         return lambda seed: FaultContext(plan.timeout_ms, end_ms, plan.nodes, actors, seed)
@@ -159,7 +161,7 @@ class Bench:
     def _trouble(
         self, name: str, during: Callable[[FaultContext], dict[str, Any]], end_ms: float, runs: int
     ) -> None:
-        """The requirements under one kind of trouble."""
+        """Measures the requirements of an election under one kind of fault."""
         plan, subject, context = self._plan, self.subject, self._context(end_ms)
         found = self._each(
             lambda seed: trial(
@@ -171,7 +173,7 @@ class Bench:
         plan.step()
 
     def _endings(self) -> None:
-        """How elections end that happen once, under each of the faults."""
+        """Measures the outcomes of a protocol that elects only once, under each kind of fault."""
         plan, subject = self._plan, self.subject
         asked = ("first_ms_p50", plan.nodes)
         (usual,) = (one.value for one in self.found if (one.measure, one.nodes) == asked)
@@ -186,7 +188,7 @@ class Bench:
         plan.step()
 
     def _fencing(self) -> None:
-        """Stale writes that a resource accepts, of 1000, while leaders pause or are cut off."""
+        """Measures the stale writes per 1000 accepted writes, under pauses and partitions."""
         plan, subject, end_ms = self._plan, self.subject, 60 * self._plan.timeout_ms
         context = self._context(end_ms)
 

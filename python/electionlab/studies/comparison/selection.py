@@ -34,20 +34,20 @@ from electionlab.sweeps.run import for_each_seed
 if TYPE_CHECKING:
     import pandas as pd
 
-#: Arguments of `Cluster` that make the trouble of the run with a seed.
+#: A function from a run's seed to the `Cluster` arguments that inject its faults.
 Trouble = Callable[[int], Mapping[str, Any]]
 
 
 def begin(
     protocol: Protocol | UserProtocol, trouble: Mapping[str, Any], network: Network, seed: int
 ) -> Cluster:
-    """A cluster with trouble ahead; the network is what the trouble does not say otherwise."""
+    """Builds a cluster with scheduled faults. It uses ``network`` unless the faults override it."""
     arguments = {"network": network, "one_leader_at_a_time": True, **trouble}
     return Cluster(protocol, seed=seed, record=False, **arguments)
 
 
 def end_faults(cluster: Cluster) -> None:
-    """Mends every link; every member that is down or paused comes back."""
+    """Heals all links, restarts every crashed member, and resumes every paused member."""
     cluster.heal()
     for node in cluster.nodes[: cluster.members]:
         if node.role == "down":
@@ -64,16 +64,17 @@ def trial(
     patience_ms: float,
     seed: int,
 ) -> dict[str, float]:
-    """One run: `end_ms` under trouble, then an end of it, and `patience_ms` to agree.
+    """Runs with faults until `end_ms`, repairs them, and waits up to `patience_ms` for agreement.
 
     Returns:
-        ``two_share``, ``agreed_share`` and ``led_share``: of the time under trouble, with two
-        leaders at once, with agreement, with a leader. ``splits``: how often two nodes began to act
-        as leader at once, be it for an instant; ``one_epoch``: whether in one epoch.
-        ``recovered_ms``: from the end of the trouble until all agreed; NaN: not in time.
-        ``changes`` of the leader, and those that no fault explains, ``unexplained``; ``survived``:
-        failures of a leader after which there was another; ``led_1``, ...: each node's leaderships
-        that were lost. ``sent_per_s``: messages. ``effects``: actions that took effect.
+        The measures of the run. ``two_share``, ``agreed_share`` and ``led_share`` are the shares of
+        the time under faults with two leaders, with agreement, and with a leader. ``splits`` counts
+        how often two nodes began to act as leader at once, even for an instant, and ``one_epoch``
+        says whether two led in the same epoch. ``recovered_ms`` is the time from the repair until
+        agreement, or NaN on a timeout. ``changes`` counts leader changes, and ``unexplained`` those
+        that no fault explains. ``survived`` counts leader failures that were followed by a new
+        leader. ``led_1`` and so on count each node's lost leaderships. ``sent_per_s`` is the
+        message rate, and ``effects`` counts the actions that took effect.
     """
     cluster = begin(protocol, trouble, network, seed)
     cluster.run(until=end_ms)
@@ -116,7 +117,7 @@ def _jain(counts: Sequence[float]) -> float:
 
 
 def figures_of(found: Columns, hours: float, *, epochs: bool) -> dict[tuple[str, str], Figure]:
-    """What runs of so many hours say, by requirement and measure."""
+    """Summarises runs that lasted ``hours`` each, keyed by (requirement, measure)."""
     runs, both = len(found["splits"]), (found["splits"] > 0) | (found["two_share"] > 0)
     led = [float(counts.sum()) for name, counts in found.items() if re.match(r"led_\d", name)]
     none = (math.nan, math.nan, math.nan, 0, 0)
@@ -143,18 +144,19 @@ def figures_of(found: Columns, hours: float, *, epochs: bool) -> dict[tuple[str,
 def ending(
     subject: Subject, fault: str, nodes: int, election_ms: float, patience_ms: float, seed: int
 ) -> dict[str, float]:
-    """One run of a protocol that elects once: trouble, an end of it, and time to finish.
+    """Runs a protocol that elects only once under a fault, repairs it, and lets the run finish.
 
     Args:
-        subject: What elects.
+        subject: The protocol to run.
         fault: A name of `FAULTS`.
         nodes: The cluster size.
-        election_ms: What an election takes without trouble.
-        patience_ms: Time to finish.
+        election_ms: The duration of an election without faults.
+        patience_ms: How long the run continues after the repair.
         seed: The seed of the run.
 
     Returns:
-        ``leaders``: how many nodes act as leader; ``agreed``: whether all name the one that does.
+        ``leaders`` is the number of nodes that act as leader at the end, and ``agreed`` says
+        whether all nodes follow one leader.
     """
     protocol = subject.make(nodes, seed)
     end_ms = 4 * election_ms
@@ -168,7 +170,7 @@ def ending(
 
 
 def ending_figures(found: Columns) -> dict[tuple[str, str], Figure]:
-    """Shares of the runs that end with so many leaders, and in agreement."""
+    """Returns the shares of runs that end with no leader, one, several, and with agreement."""
     leaders = found["leaders"]
     return {
         ("uniqueness", "runs_that_end_with_one_leader"): share(leaders == 1),
@@ -183,7 +185,7 @@ class Requirements:
     """The requirements of an election as measured; see `requirements`.
 
     Attributes:
-        protocol: What was tried.
+        protocol: The protocol that was tested.
         measurements: All measurements.
         effects: By fault: how many actions took effect in all runs together.
     """
@@ -307,7 +309,7 @@ def requirements(
 
 
 def _with(own: Mapping[str, Any], trouble: Mapping[str, Any]) -> Mapping[str, Any]:
-    """The arguments of a run; of a machine those settings that the trouble leaves open."""
+    """Merges the caller's `Cluster` arguments with a fault's. The fault's settings win."""
     arguments = dict(trouble)
     if "machine" in own and "machine" in arguments:
         said = {

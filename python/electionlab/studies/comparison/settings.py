@@ -1,4 +1,4 @@
-"""What makes protocols comparable: the same network, and timeouts of the same length."""
+"""The settings that make protocols comparable: the same network, and equally long timeouts."""
 
 from __future__ import annotations
 
@@ -16,14 +16,15 @@ from electionlab.protocols.catalog import PROTOCOLS, Protocol, make_protocol
 
 #: One-way delays of every comparison [ms].
 DELAY_MS = (5.0, 10.0)
-#: Silence after which a leader is suspected, in every protocol that suspects [ms]. Kubernetes'
-#: record and etcd's leases count whole seconds: at one second that is all that they would show.
+#: The default time after which a silent leader is suspected [ms]. It is several seconds, because
+#: the leases of Kubernetes and etcd count whole seconds, and that rounding would otherwise
+#: dominate.
 TIMEOUT_MS = 5000.0
-#: Members of a cluster where nothing else is said.
+#: The default cluster size.
 NODES = 5
 
-# By protocol: options that make a silent leader suspected after about `t` ms, with a sign of life
-# about every t/3 ms. What is not listed has no timeout, or one that is so by default.
+# For each protocol, the options with which a silent leader is suspected after about `t` ms and
+# sends a heartbeat about every t/3 ms. Protocols that are not listed keep their defaults.
 _COMPARABLE: dict[str, Callable[[float], dict[str, Any]]] = {
     "raft": lambda t: {"election_timeout_ms": (t, 2 * t), "heartbeat_interval_ms": t / 3},
     "bully": lambda t: {"leader_timeout_ms": t, "heartbeat_interval_ms": t / 3},
@@ -39,7 +40,8 @@ _COMPARABLE: dict[str, Callable[[float], dict[str, Any]]] = {
         "renew_interval_ms": t / 3,
         "retry_interval_ms": (t / 5, 2 * t / 5),
     },
-    # etcd's and Kubernetes' own proportions; both count whole seconds, so never below one.
+    # These keep the proportions of etcd's and Kubernetes' defaults. Both count their leases in
+    # whole seconds, so a lease is at least one second.
     "etcd_recipe": lambda t: {
         "session_ttl_ms": 1000 * math.ceil(t / 1000),
         "keep_alive_poll_ms": t / 10,
@@ -67,10 +69,10 @@ _COMPARABLE: dict[str, Callable[[float], dict[str, Any]]] = {
 }
 
 
-# Options that switch off polling which may do an election's work by chance: a look of the recipe
-# that happens to be in flight is a listing that the event need not cause.
+# Options that switch off polling when a failover's messages are counted. A periodic poll that
+# happens to be in flight can do the election's work, and would make the count too low.
 UNPOLLED: dict[str, dict[str, Any]] = {"zk_recipe": {"look_interval_ms": 0.0}}
-# Rings whose source assumes that a link keeps the order of its messages.
+# The ring algorithms whose papers assume FIFO links.
 _FIFO = ("le_lann", "franklin", "peterson")
 
 
@@ -97,12 +99,12 @@ def comparable(
 
 @dataclasses.dataclass(frozen=True)
 class Subject:
-    """What is compared: a protocol of the catalogue at any size, or one that is given as it is.
+    """A protocol under comparison: a catalogue entry at any size, or an object from the caller.
 
     Attributes:
-        label: What tells it from the others.
-        given: The protocol as it is; None: of the catalogue, by label, with comparable timeouts.
-        timeout_ms: Those timeouts.
+        label: Its unique name in the comparison.
+        given: The caller's protocol object, or None to build the catalogue's protocol ``label``.
+        timeout_ms: The timeout for a protocol from the catalogue; see `comparable`.
     """
 
     label: str
@@ -111,7 +113,7 @@ class Subject:
 
     @property
     def about(self) -> dict[str, Any]:
-        """What the catalogue says; of a protocol written in Python what its class says."""
+        """The protocol's catalogue entry. For a Python protocol, it is derived from the class."""
         if isinstance(self.given, UserProtocol):
             return {"epochs": self.given.epochs, "fails_over": True, "cost": "", "options": []}
         return (PROTOCOLS[self.label] if self.given is None else self.given).about
@@ -122,11 +124,11 @@ class Subject:
         return self.label if self.given is None else self.given.name
 
     def make(self, nodes: int, seed: int, **options: Any) -> Protocol | UserProtocol:
-        """The protocol of one run; a ring of the catalogue has its order drawn from the seed."""
+        """Builds the protocol for one run. The seed shuffles the order of a catalogue ring."""
         if self.given is not None:
             return self.given
         if "shuffle" in self.option_names and "order" not in options:
-            options["shuffle"] = seed + 1  # 0 is no shuffling
+            options["shuffle"] = seed + 1  # add 1, because 0 means no shuffling
         return comparable(self.label, nodes, self.timeout_ms, **options)
 
     @property
@@ -141,7 +143,7 @@ class Subject:
 
 
 def actors_of(protocol: Protocol | UserProtocol) -> int:
-    """Members and services of a protocol; its resource, if it has one, is none of them."""
+    """Returns the number of a protocol's members and services, not counting its resource."""
     cluster = Cluster(protocol, seed=0, record=False)
     kinds = [cluster.node(actor).kind for actor in range(protocol.nodes + 1, cluster.actors + 1)]
     return protocol.nodes + sum(kind != "resource" for kind in kinds)

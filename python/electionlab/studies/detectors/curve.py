@@ -40,22 +40,22 @@ if TYPE_CHECKING:
 
 Array = npt.NDArray[np.float64]
 
-#: The option of ``Heartbeat`` that each detector is tuned with.
+#: The option of ``HeartbeatElection`` that tunes each detector.
 PARAMETERS: dict[str, str] = {
     "fixed": "timeout_ms",
     "nfd_s": "freshness_shift_ms",
     "nfd_e": "freshness_margin_ms",
     "phi": "phi_threshold",
 }
-#: What `detector_curve` tries by default, tight to generous.
+#: The parameter values that `detector_curve` tries by default, from fast to slow detection.
 DEFAULT_VALUES: dict[str, tuple[float, ...]] = {
     "fixed": (55, 60, 75, 90, 110, 130, 150, 175, 200, 225, 250),
     "nfd_s": (20, 40, 60, 80, 100, 125, 150, 175, 200, 225),
     "nfd_e": (0, 15, 30, 50, 75, 100, 125, 150, 175, 200),
     "phi": (0.4, 0.6, 0.8, 1, 1.5, 2, 2.5, 3, 4, 5, 6.5, 8),
 }
-#: The link of `detector_curve`: half of all messages take more than 20 ms, one in a hundred more
-#: than 205 ms, and one in fifty is lost.
+#: The default link of `detector_curve`. Half of all messages take more than 20 ms, 1 % take more
+#: than 205 ms, and 2 % are lost.
 JITTERY = Network(one_way_delay_ms=lognormal(20.0, 1.0), loss_probability=0.02)
 
 
@@ -69,7 +69,7 @@ def _line(
     seconds = observe_ms / 1e3
     total = int(mistakes.sum())
     rate = intervals.of_rate(mistakes, seconds)
-    nothing = math.nan, math.nan  # too few mistakes to say how they spread
+    nothing = math.nan, math.nan  # the interval to report if there are too few mistakes
     few = total < 5
     lasting = nothing if few else intervals.of_ratio(suspected, mistakes)
     right = 1 - suspected / observe_ms
@@ -103,7 +103,7 @@ def _line(
 @explained
 @dataclasses.dataclass(frozen=True, eq=False, repr=False)
 class DetectorCurve:
-    """What `detector_curve` measured.
+    """The result of `detector_curve`: detection times and false alarms for each detector.
 
     Attributes:
         figures: One row per detector and parameter value. The columns detector, parameter, value,
@@ -224,8 +224,8 @@ def detector_curve(
 ) -> DetectorCurve:
     """Measures detection time and false alarms for several failure detectors.
 
-    In each trial, node 2 monitors node 1 with the ``Heartbeat`` protocol. It suspects node 1
-    whenever it does not follow it. After a warm-up, node 1 stays up for an observation period, so
+    In each trial, node 2 monitors node 1 with the ``HeartbeatElection`` protocol. It suspects node
+    1 whenever it does not follow it. After a warm-up, node 1 stays up for an observation period, so
     every suspicion is a mistake. Then node 1 crashes at a uniformly random moment in a heartbeat
     interval. The detection time runs from the crash until node 2 suspects it permanently.
 
@@ -234,9 +234,9 @@ def detector_curve(
             parameter (see `PARAMETERS`), such as ``{"fixed": [100, 200], "phi": [1, 8]}``. The
             default is all four detectors.
         network: The link's settings, `JITTERY` by default.
-        machine: What the nodes run on.
+        machine: The disk, clock and processing settings of both nodes.
         heartbeat_interval_ms: Time between heartbeats (eta).
-        options: More options of ``Heartbeat``, such as ``{"phi_window": 1000}``.
+        options: More options of ``HeartbeatElection``, such as ``{"phi_window": 1000}``.
         trials: Number of trials per detector and parameter value.
         observe_ms: How long mistakes are counted in each trial.
         warm_up_ms: The time before counting begins.

@@ -1,4 +1,4 @@
-"""Detection time against mistakes, for several failure detectors."""
+"""Plots detection time against the rate of false alarms, for several failure detectors."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from electionlab.plot.sizes import Size
 if TYPE_CHECKING:
     from electionlab.studies.detectors.curve import DetectorCurve
 
-# Okabe and Ito (2008); a mark of its own for each says the same without colour.
+# The colours are from Okabe and Ito (2008). Each has its own marker, for readers without colour.
 _LOOKS = {
     "fixed": ("#000000", "o", "fixed timeout"),
     "nfd_s": ("#0072B2", "s", "NFD-S"),
@@ -33,7 +33,7 @@ _LOOKS = {
 def draw_detector_curve(
     curve: DetectorCurve, *, ax: Axes | None = None, size: Size | None = None
 ) -> Axes:
-    """Draws what `electionlab.studies.plot_detector_curve` describes."""
+    """Draws the detectors' curves; see `electionlab.studies.plot_detector_curve`."""
     ax = style.axes_or_new(ax, 5.6, 4.2)
     entries: list[tuple[Artist, str]] = []
     for detector in curve.detectors:
@@ -99,7 +99,7 @@ def draw_detector_curve(
 
 
 def _lowest(curve: DetectorCurve) -> float:
-    """The lowest rate that is drawn; the closed form goes on forever."""
+    """Returns the lowest positive measured rate or limit, which sets the bottom of the y axis."""
     rates = curve.figures[["mistakes_per_s", "mistakes_high_per_s"]].to_numpy()
     return float(rates[rates > 0].min())
 

@@ -7,7 +7,8 @@
     >>> bool(result.summary()["mean_ms"].between(20, 250).all())
     True
 
-docs/validation/fig16.md tells each modelling choice, and how far the curves are from the published ones.
+docs/validation/fig16.md explains each modelling choice, and how far the curves are from the
+published ones.
 """
 
 from __future__ import annotations
@@ -37,17 +38,17 @@ if TYPE_CHECKING:
 
     from electionlab.plot.sizes import Size
 
-#: Curves of the top panel: the range of the election timeout in ms, wider and wider.
+#: The election timeout ranges (ms) of the top panel, which have increasing randomness.
 TOP: tuple[str, ...] = ("150-150", "150-151", "150-155", "150-175", "150-200", "150-300")
-#: Curves of the bottom panel: the minimum, and with it the maximum and the heartbeat, scaled.
+#: The election timeout ranges (ms) of the bottom panel. The heartbeat interval scales with them.
 BOTTOM: tuple[str, ...] = ("12-24", "25-50", "50-100", "100-200", "150-300")
-#: All ten; 150-300 stands in both panels and is run once.
+#: All ten curves. 150-300 appears in both panels, but is run only once.
 CURVES: tuple[str, ...] = (*TOP, *(curve for curve in BOTTOM if curve not in TOP))
 
-#: A trial without a leader after so long is given up; 150-150 has needed 528 s in the paper.
+#: A trial is abandoned after this time without a leader. In the paper, 150-150 took up to 528 s.
 HORIZON_MS = 700_000.0
-#: Ends of the five logs as (last term, last index): the leader and two survivors with all entries,
-#: and two survivors that lack one, so that the others refuse them their votes.
+#: The (last term, last index) of the five logs. The leader and two survivors have all entries. The
+#: other two survivors lack one, so the up-to-date nodes refuse to vote for them.
 LOGS: tuple[tuple[int, int], ...] = ((1, 2), (1, 2), (1, 2), (1, 1), (1, 1))
 
 
@@ -75,7 +76,7 @@ class Model:
     timeout_policy: str = "redrawn"
 
 
-#: The preset, fitted to the published curves.
+#: The default model, which was fitted to the published curves.
 FITTED = Model(
     name="fitted",
     one_way_delay_ms=exponential(0.04, min_ms=0.83),
@@ -85,9 +86,10 @@ FITTED = Model(
     clock_drift_ppm=(-55.0, 55.0),
     timeout_policy="rounded",
 )
-#: The best constant latencies (bench/accuracy/fig16_scan.py); timeouts are real numbers, as in the paper.
+#: The model with the best-fitting constant latencies (bench/accuracy/fig16_scan.py). Its timeouts
+#: are not rounded, as in the paper.
 CONSTANT = Model(name="constant", one_way_delay_ms=1.0, write_delay_ms=0.75, processing_ms=2.0)
-#: The same with timeouts in whole milliseconds.
+#: A model with constant latencies, and with timeouts rounded to whole milliseconds.
 CONSTANT_WHOLE_MS = Model(
     name="constant_whole_ms",
     one_way_delay_ms=1.0,
@@ -95,7 +97,7 @@ CONSTANT_WHOLE_MS = Model(
     processing_ms=1.5,
     timeout_policy="rounded",
 )
-#: By name, for the command line.
+#: The models by name, for the command line.
 MODELS: dict[str, Model] = {m.name: m for m in (FITTED, CONSTANT, CONSTANT_WHOLE_MS)}
 
 
@@ -104,7 +106,7 @@ MODELS: dict[str, Model] = {m.name: m for m in (FITTED, CONSTANT, CONSTANT_WHOLE
 
 @dataclasses.dataclass(frozen=True)
 class Published:
-    """One curve of the published figure, as read off it.
+    """One curve of the paper's Figure 16, with values digitised from the figure.
 
     Attributes:
         curve: Range of the election timeout: "150-300".
@@ -124,7 +126,7 @@ class Published:
 
     @property
     def ks_limit(self) -> float:
-        """The distance that a sample of this size exceeds by chance at most 5 % of the time."""
+        """The critical Kolmogorov-Smirnov distance at the 5 % level, for the published sample."""
         return 1.36 / math.sqrt(self.trials)
 
 
@@ -137,14 +139,14 @@ _PERCENT = {
 def published() -> dict[str, Published]:
     """The published curves by name.
 
-    Source: D. Ongaro, Consensus: Bridging Theory and Practice, 2014, chapter 9 (CC BY 4.0), read
-    off the vector graphics; data/README.md of the package tells how.
+    Source: D. Ongaro, Consensus: Bridging Theory and Practice, 2014, chapter 9 (CC BY 4.0),
+    digitised from the vector graphics. The package's data/README.md explains how.
     """
     file = importlib.resources.files(__package__).joinpath("data", "fig16_digitized.csv")
     curves: dict[str, Published] = {}
     for row in csv.DictReader(file.read_text(encoding="utf-8").splitlines()):
         curve, mass = row["range_ms"], float(row["mass"])
-        if curve in curves:  # 150-300 stands in both panels, with the same quantiles
+        if curve in curves:  # 150-300 appears in both panels, with the same quantiles
             continue
         curves[curve] = Published(
             curve=curve,
@@ -158,20 +160,21 @@ def published() -> dict[str, Published]:
 
 
 def ks_distance(values: Any, quantiles: Mapping[float, float]) -> float:
-    """Kolmogorov-Smirnov distance of a sample to a distribution of which quantiles are known.
+    """Returns the Kolmogorov-Smirnov distance between a sample and the given quantiles.
 
     Args:
         values: One-dimensional; NaN stands for a value larger than all others.
         quantiles: Quantile by probability.
 
     Returns:
-        The largest |F(q) - p| over the known quantiles q of p, F being the share of the sample that
-        is at most q. The true distance to the whole distribution is at least this.
+        The largest |F(q) - p|, where q is the given quantile for probability p, and F(q) is the
+        share of the sample at or below q. This is a lower bound on the distance to the whole
+        distribution.
 
     Raises:
         ValueError: The sample or the quantiles are empty.
     """
-    sample = np.sort(np.asarray(values, dtype=np.float64))  # NaN last
+    sample = np.sort(np.asarray(values, dtype=np.float64))  # NaN sorts last
     if sample.ndim != 1 or sample.size == 0:
         raise ValueError(f"values={values!r}: must be one-dimensional and not empty")
     if not quantiles:
@@ -225,7 +228,7 @@ def run(
             ranges work too, but have no published curve.
         threads: The number of threads, or 0 for one per core.
         progress: Whether to show a progress bar. By default, one appears after 2 s.
-        model: What servers and links are like.
+        model: The timing of servers and links.
         horizon_ms: A trial is abandoned if it has no leader this long after the crash.
 
     Returns:
@@ -249,7 +252,8 @@ def run(
         }),
         [{"election_timeout_ms": (low, high), "heartbeat_interval_ms": low / 2}
          for low, high in ranges.values()],
-        # The authors' script has all servers hear a heartbeat at one instant before the crash.
+        # The authors' script makes all servers receive a heartbeat at the same instant before the
+        # crash.
         experiment=leader_crash(after_heartbeats=0, horizon_ms=horizon_ms),
         network=Network(one_way_delay_ms=model.one_way_delay_ms),
         machine=Machine(
@@ -265,11 +269,11 @@ def run(
 
 @dataclasses.dataclass(frozen=True, eq=False, repr=False)
 class Fig16:
-    """The trials of the experiment.
+    """The result of the Figure 16 experiment: the downtime of every trial, for each curve.
 
     Attributes:
         seed: The seed they came from.
-        model: What servers and links were like.
+        model: The timing of servers and links.
         downtime_ms: For each curve, a float64 array with the time from the crash until all
             survivors follow the new leader. Abandoned trials are NaN.
         sweep: The sweep that ran them.
@@ -303,11 +307,11 @@ class Fig16:
         )
 
     def to_frame(self) -> pd.DataFrame:
-        """Every trial.
+        """Returns a DataFrame with one row per trial.
 
         Returns:
-            Columns curve (category), trial (0 and up, within its curve), downtime_ms (NaN: given
-            up) and censored.
+            The columns are curve (a category), trial (from 0 within each curve), downtime_ms (NaN
+            for an abandoned trial) and censored.
         """
         require("pandas")
         import pandas as pd
@@ -392,7 +396,7 @@ class Fig16:
     def plot(
         self, ax: tuple[Axes, Axes] | None = None, *, size: Size | None = None
     ) -> tuple[Axes, Axes]:
-        """Both panels, simulated as lines, published as marks.
+        """Draws both panels, with simulated curves as lines and published values as markers.
 
         Args:
             ax: Two axes, for the top and the bottom panel, or None for a new figure.
@@ -404,7 +408,7 @@ class Fig16:
 
 
 def _quantile(times: npt.NDArray[np.float64], p: float) -> float:
-    """The smallest value that at least a share p of the trials does not pass."""
+    """Returns the p-quantile of the times. NaN counts as larger than every value."""
     ordered = np.sort(times)
     return float(ordered[max(0, math.ceil(p * ordered.size) - 1)])
 

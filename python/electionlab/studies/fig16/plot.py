@@ -1,4 +1,4 @@
-"""Figure 16 of the Raft paper: simulated curves as lines, published ones as marks."""
+"""Plots Figure 16 of the Raft paper, with simulated curves as lines and published ones as marks."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from electionlab.plot.sizes import Size
 if TYPE_CHECKING:
     from electionlab.studies.fig16 import Fig16, Published
 
-# Okabe and Ito (2008); a mark of its own for each says the same without colour.
+# The colours are from Okabe and Ito (2008). Each has its own marker, for readers without colour.
 _COLOURS = ("#000000", "#D55E00", "#0072B2", "#CC79A7", "#009E73", "#E69F00", "#56B4E9")
 _MARKS = ("o", "s", "^", "D", "v", "P", "X")
 
@@ -67,7 +67,7 @@ def plot_fig16(
             raise ValueError(f"ax={ax!r}: must be two axes, or None")
         top, bottom = axes
     upper = [*panels[0], *(c for c in result.curves if c not in (*panels[0], *panels[1]))]
-    # A curve that stands in both panels looks the same in both.
+    # A curve that appears in both panels gets the same colour and marker in both.
     looks = {curve: n for curves in (panels[1], upper) for n, curve in enumerate(curves)}
     _draw(top, result, known, {c: looks[c] for c in upper})
     _draw(bottom, result, known, {c: looks[c] for c in panels[1]})

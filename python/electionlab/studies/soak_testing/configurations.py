@@ -1,4 +1,4 @@
-"""The configurations that `electionlab soak` tests: the rows of the table in docs/validation/soak.md."""
+"""The configurations that `electionlab soak` tests, which docs/validation/soak.md lists."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from electionlab.studies.soak_testing.run import Soak, soak
 
 
 class Subject(NamedTuple):
-    """A row of the table.
+    """One protocol configuration to soak-test, with the faults that it must tolerate.
 
     Attributes:
         make: Makes the protocol from a number of nodes.
@@ -77,10 +77,11 @@ SUBJECTS: dict[str, Subject] = {
 def soaked(
     names: Sequence[str] = (), *, each: Callable[[str, Soak], object], **options: Any
 ) -> None:
-    """Soaks one protocol after the other.
+    """Runs a soak test for each of the selected configurations in turn.
 
     Args:
-        names: Keys of `SUBJECTS`, or a protocol's name for all its rows. By default, all rows.
+        names: Keys of `CONFIGURATIONS`, or a protocol's name for all its rows. By default, all
+            rows.
         each: Called with the name and the result of each finished row.
         options: As for `electionlab.studies.soak`.
 

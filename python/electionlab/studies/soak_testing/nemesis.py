@@ -1,4 +1,4 @@
-"""Random plans of faults, which a soak injects into a cluster."""
+"""The nemesis, which generates the random fault schedules that a soak test injects."""
 
 from __future__ import annotations
 
@@ -14,18 +14,18 @@ from electionlab.protocols.catalog import Protocol
 from electionlab.studies.comparison.faults import sides
 
 _USUAL_MS = (5.0, 10.0)
-#: The links that a storm starts from and ends with.
+#: The settings of a healthy link, which apply before and after the faults.
 CALM = Link(
     one_way_delay_ms=_USUAL_MS, loss_probability=0.0, duplicate_probability=0.0,
     reorder_probability=0.0,
 )  # fmt: skip
 _CALM_LINK = actions.set_link(CALM)["link"]
-#: Every delayed message arrives within this time after a storm [ms].
+#: Every delayed message arrives within this time after the faults end [ms].
 LATE_MS = 1000.0
 
 
 class _Draw:
-    """Draws the random times and nodes of one storm."""
+    """Draws the random times and nodes of one fault schedule."""
 
     def __init__(self, protocol: Protocol | UserProtocol, actors: int, seed: int) -> None:
         self.random = random.Random(f"storm {seed}")
@@ -37,7 +37,7 @@ class _Draw:
         # If Raft's timer "written" fired early, the disk would be lying about a write.
         exempt = {"written", *about.get("peer_timers", ())}
         self.timers = [name for name in timers if name not in exempt]
-        #: The longest gap between two faults of this storm [ms].
+        #: The longest gap between two faults of this schedule [ms].
         self.pace_ms = self.random.choice((60, 200, 600, 2000))
 
     def span(self, least_ms: float, max_ms: float) -> float:
@@ -175,7 +175,7 @@ KINDS: dict[str, Callable[[_Draw], Made]] = {
 }
 
 
-#: Protocols whose nodes lose all state in a crash and recover it from a majority. Their storms
+#: Protocols whose nodes lose all state in a crash and recover it from a majority. Their schedules
 #: crash one node at a time and leave out faults that could prevent its recovery.
 FORGETFUL = ("viewstamped",)
 _HARMLESS = ("clock step", "command", "early timer")
@@ -193,15 +193,16 @@ def storm(
 ) -> list[Action]:
     """Returns randomly scheduled faults and their repairs, latest first.
 
-    Each storm uses a random subset of the kinds, because one kind can hide the effect of another.
-    The faults are a few milliseconds apart in some storms and up to two seconds apart in others.
+    Each schedule uses a random subset of the kinds, because one kind can hide the effect of
+    another. The faults are a few milliseconds apart in some schedules and up to two seconds apart
+    in others.
 
     Args:
         protocol: The protocol under test.
         actors: The number of members and services.
         kinds: Names from `KINDS`.
         end_ms: All faults happen before this time.
-        seed: The seed of the storm.
+        seed: The seed of the schedule.
     """
     draw = _Draw(protocol, actors, seed)
     absent = {*(_BETWEEN if actors == 1 else ())}
@@ -224,7 +225,8 @@ def storm(
             found.append((now + draw.lasting(), undo))
         if forgets and fault["action"] == "crash":
             now += fault["restart_after_ms"] + _RECOVERY_MS
-    if chosen and not forgets:  # one fault lasts until the end, so that there is something to heal
+    # One fault lasts until the end, so that the final repair has something to do.
+    if chosen and not forgets:
         last, _ = KINDS[draw.random.choice(chosen)](draw)
         lasting = {name: last[name] for name in last if not name.endswith("_after_ms")}
         found.append((end_ms - draw.span(1, 3000), Action(lasting)))
@@ -250,7 +252,7 @@ def lingers(fault: Action) -> bool:
 def calm(
     protocol: Protocol | UserProtocol, actors: int, faults: Sequence[Action], end_ms: float
 ) -> list[Action]:
-    """Returns the actions that repair everything at the end of a storm."""
+    """Returns the actions that repair everything at the end of a fault schedule."""
     done = {fault["do"]["action"] for fault in faults}
     found = [actions.heal()] if done & {"partition", "cut"} else []
     if "set_link" in done:

@@ -1,6 +1,6 @@
-"""What protocols promise under trouble: within what time all agree, and what they are spared.
+"""Each protocol's bound on the time to recover from faults, and the faults it does not tolerate.
 
-docs/validation/soak.md tells how each bound follows from the protocol's options.
+docs/validation/soak.md explains how each bound follows from the protocol's options.
 """
 
 from __future__ import annotations
@@ -15,12 +15,12 @@ from electionlab.protocols.catalog import Protocol
 
 #: The largest one-way delay [ms].
 D = 10.0
-#: The bound of a protocol that says nothing [ms].
+#: The recovery bound for a protocol that has no entry in `GUARANTEES` [ms].
 OTHERWISE_MS = 60_000.0
 
 Options = Mapping[str, Any]
 
-#: What a disk that keeps what was written is spared; and a protocol without another way out.
+#: The faults that are left out by default, because most protocols rely on a durable disk.
 DISK = ("lost disk",)
 
 
@@ -65,7 +65,7 @@ def _viewstamped(o: Options, n: int, storm_ms: float) -> float:
 
 
 def _ahead_of_the_leader(cluster: Cluster) -> bool:
-    """Whether Zab has a leader, and all who do not follow it have accepted a later epoch."""
+    """Whether Zab has a leader, and every node that does not follow it has a later epoch."""
     nodes = [cluster.node(node) for node in range(1, cluster.actors + 1)]
     leaders = [node for node in nodes if node.role == "leader"]
     if len(leaders) != 1:
@@ -113,7 +113,7 @@ def _swim(o: Options, n: int, storm_ms: float) -> float:
 
 
 def _omega(o: Options, n: int, storm_ms: float) -> float:
-    # Each time that it ran out in the storm, a timeout has grown by s.
+    # A timeout grows by s each time that it expires during the faults.
     t, s = o["timeout_ms"], o["timeout_increment_ms"]
     return float(math.sqrt((t + s / 2) ** 2 + 2 * s * storm_ms) + 2 * D)
 
@@ -123,11 +123,12 @@ def _paxos(o: Options, n: int, storm_ms: float) -> float:
 
 
 class Promised(NamedTuple):
-    """What a protocol's page promises.
+    """The recovery guarantee that a protocol's documentation page states.
 
     Attributes:
-        within_ms: All agree so long after the end of a storm: of options, nodes, and its length.
-        spared: Kinds of faults against which the page promises nothing.
+        within_ms: Computes the time from the end of the faults until all nodes agree, given the
+            options, the number of nodes and the duration of the faults.
+        spared: The kinds of faults that the guarantee does not cover.
         known_limit: Whether a cluster is in a state from which the real system does not recover
             either, and which the page describes.
     """
@@ -166,7 +167,7 @@ PROMISED: dict[str, Promised] = {
 
 
 def agreement_ms(protocol: Protocol | UserProtocol, storm_ms: float) -> float:
-    """Within what time of the end of all faults every node follows one leader [ms].
+    """Returns the time after the last repair within which all nodes must follow one leader [ms].
 
     All nodes are up by then, links take up to 10 ms, and nothing is in flight for longer.
     """

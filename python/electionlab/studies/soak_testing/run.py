@@ -1,4 +1,4 @@
-"""Soak tests: inject storms of random faults, repair everything, and require agreement in time.
+"""Soak tests: inject random faults, repair everything, and require agreement in time.
 
 >>> import electionlab as el
 >>> found = el.studies.soak(el.Raft(nodes=3), faults=1000)
@@ -43,17 +43,18 @@ from electionlab.studies.soak_testing.nemesis import (
 )
 from electionlab.studies.soak_testing.recovery_bounds import PROMISED, agreement_ms
 
-#: A storm lasts this long, or 1.5 times the protocol's bound if that is longer [ms].
+#: Faults are injected for this long, or for 1.5 times the protocol's bound if that is longer [ms].
 STORM_MS = 10_000.0
 #: An agreement counts only if it lasts this long without a break [ms].
 STAYS_MS = 1000.0
 #: The cluster sizes to try when the protocol is given as a function.
 SIZES = (2, 3, 4, 5, 6, 7)
-#: The most runs of one storm. They share its faults, but have different timeouts and delays.
+#: The maximum number of runs of one fault schedule. They differ in their timeouts and delays.
 RUNS = 40
-#: The most storms in one batch.
+#: The maximum number of fault schedules in one batch.
 STORMS = 20
-#: Each storm gets one run per this many requested faults, so a short soak also has many storms.
+#: Each schedule gets one run per this many requested faults, so that a short soak also tries many
+#: schedules.
 _FAULTS_PER_RUN = 5000
 
 #: The actions that are faults, and their names in the report.
@@ -62,7 +63,8 @@ _INJECTED = {
     "set_link": "bad links", "slow": "slow nodes", "set_disk": "slow disks",
     "set_clock": "clocks set", "fire": "early timers", "command": "commands",
 }  # fmt: skip
-#: These always apply. They are counted in the plan, because the engine also counts their repairs.
+#: These actions always take effect. They are counted in the schedule, because the engine's counts
+#: include their repairs.
 _SETTINGS = ("set_link", "slow", "set_disk", "set_clock")
 _NETWORK = Network(one_way_delay_ms=CALM.one_way_delay_ms)
 
@@ -70,7 +72,7 @@ AnyProtocol = Protocol | UserProtocol
 
 
 class _Outcome(NamedTuple):
-    """The result of one run. ``broken`` is empty if the run kept every promise."""
+    """The result of one run. ``broken`` names the violated property, or is empty."""
 
     broken: str
     faults: Counter[str]
@@ -81,7 +83,7 @@ class _Outcome(NamedTuple):
 
 @dataclasses.dataclass(frozen=True)
 class _Storm:
-    """A cluster and the faults to inject into it."""
+    """A cluster's configuration and the faults to inject into it."""
 
     protocol: AnyProtocol
     actors: int
@@ -100,7 +102,7 @@ class _Storm:
 
     @cached_property
     def calm_ms(self) -> float:
-        """The time by which every message that the storm delayed has arrived."""
+        """The time by which every message that the faults delayed has arrived."""
         late = any(lingers(fault["do"]) for fault in self.faults)
         return self.storm_ms + (LATE_MS if late else 0)
 
@@ -124,7 +126,7 @@ class _Storm:
         return cluster
 
     def play(self, cluster: Cluster) -> _Outcome:
-        """Runs a fresh cluster through the storm and the recovery."""
+        """Runs a fresh cluster through the faults and the recovery."""
         cluster.run(until=self.storm_ms - 1e-6)  # the final repairs must not count as faults
         report, faults = cluster.fault_report, self._settings.copy()
         for kind, counts in report["actions"].items():
@@ -133,7 +135,7 @@ class _Storm:
         faults["lost disks"] = report["disks_lost"]
         cluster.run(until=self.calm_ms)
         broken, agreed_ms = "agreement", 0.0
-        # The first agreement may not last, for example if a lease nearly expired in the storm.
+        # The first agreement may not last, for example if a lease nearly expired during the faults.
         while broken and (left_ms := self.calm_ms + self.bound_ms - cluster.now) >= 0:
             if not cluster.run_until_leader(left_ms, agreed=True):
                 break
@@ -150,7 +152,7 @@ class _Storm:
         return bool(promised and promised.known_limit and promised.known_limit(cluster))
 
     def outcomes(self, runs: int) -> list[_Outcome]:
-        """Plays the storm several times. Reusing the cluster saves parsing the faults again."""
+        """Runs the schedule several times. Reusing the cluster saves parsing the faults again."""
         cluster, found = self.cluster(0), []
         for trial in range(runs):
             cluster.start_trial(trial)
@@ -172,7 +174,7 @@ class _Storm:
 
 @dataclasses.dataclass(frozen=True)
 class Failure:
-    """A run that broke a promise, reduced to the faults that it needs.
+    """A run that violated an invariant or did not recover, reduced to the faults that it needs.
 
     Attributes:
         broken: The name of the invariant, or "agreement" if the nodes did not agree in time or
@@ -235,8 +237,8 @@ class Soak:
         hours: The total simulated time.
         faults: The number of injected faults, by kind. Repairs do not count, and neither does a
             fault without a target, such as crashing a node that is already down.
-        broken: The number of runs that broke a promise.
-        agreed_ms: The longest time from the end of a storm until all nodes agreed.
+        broken: The number of runs that violated an invariant or did not recover in time.
+        agreed_ms: The longest time from the end of the faults until all nodes agreed.
         bound_ms: The time that was allowed for this in the largest cluster.
         failures: The first few failed runs, shrunk.
         limited: The number of runs that ended without agreement because of a known limit of the
@@ -287,7 +289,7 @@ def _storms(
     seed: int,
     one_leader_at_a_time: bool,
 ) -> Iterator[_Storm]:
-    """Yields storms forever, for each of the protocols in turn."""
+    """Yields fault schedules forever, for each of the protocols in turn."""
     for number, protocol in enumerate(itertools.cycle(protocols)):
         draw = random.Random(f"soak {seed} {number}")
         actors = Cluster(protocol, seed=0, record=False).actors
@@ -311,7 +313,7 @@ def _storms(
 def _play(
     storms: Iterator[_Storm], wanted: int, max_failures: int, threads: int, tell: Counted
 ) -> Soak:
-    """Plays storms until the wanted number of faults has been injected."""
+    """Runs fault schedules until the wanted number of faults has been injected."""
     each = max(1, min(RUNS, wanted // _FAULTS_PER_RUN))
     faults = Counter(dict.fromkeys((*_INJECTED.values(), "lost disks"), 0))
     failures: list[Failure] = []
@@ -354,7 +356,7 @@ def soak(
     max_failures: int = 3,
     progress: bool | Counted | None = None,
 ) -> Soak:
-    """Runs storms of random faults and checks that all nodes agree on a leader after each one.
+    """Runs random fault schedules and checks that all nodes agree on a leader after each one.
 
     Every invariant of the protocol is checked throughout. The same seed gives the same result.
 
@@ -362,12 +364,12 @@ def soak(
         protocol: The protocol, or a function that makes it from a number of nodes. A function is
             tried with 2 to 7 nodes.
         faults: Keep going until this many faults have been injected.
-        kinds: Names from `electionlab.studies.soak_testing.nemesis.KINDS`. By default, all kinds that the
-            protocol claims to tolerate.
+        kinds: Names from `electionlab.studies.soak_testing.nemesis.KINDS`. By default, all kinds
+            that the protocol claims to tolerate.
         one_leader_at_a_time: Also fail if two nodes act as leader at the same instant.
-        within_ms: How soon after a storm the nodes must agree. By default, the bound in
+        within_ms: How soon after the last repair the nodes must agree. By default, the bound in
             docs/validation/soak.md, which depends on the protocol's options.
-        seed: The seed of all storms, 0 or more.
+        seed: The seed of all fault schedules, 0 or more.
         threads: The number of threads, or 0 for one per core.
         save: A folder in which to save each failure as a file for `electionlab run`.
         max_failures: How many failures to shrink. The others are only counted.
