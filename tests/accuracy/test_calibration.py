@@ -36,12 +36,12 @@ def stated() -> dict[str, tuple[float, float]]:
     return {name: (float(simulated), float(naive)) for name, simulated, naive in rows}
 
 
-def test_everything_measured_is_told() -> None:
+def test_the_page_covers_every_measurement() -> None:
     assert set(stated()) == {path.stem for path in MEASURED.glob("*.json")}
 
 
 @pytest.mark.parametrize("name", sorted(path.stem for path in MEASURED.glob("*.json")))
-def test_the_page_tells_what_comes_out(name: str) -> None:
+def test_the_page_states_the_computed_distances(name: str) -> None:
     result = compared(name)
     simulated, naive = stated()[name]
     assert result.distance == pytest.approx(simulated, abs=0.025)
@@ -66,7 +66,7 @@ def test_the_page_tells_what_comes_out(name: str) -> None:
         assert result.formula_distance <= result.limit * 1.63 / 1.36
 
 
-def test_plots_and_command(tmp_path: Path) -> None:
+def test_calibration_is_plotted_from_python_and_from_the_command(tmp_path: Path) -> None:
     mpl.use("Agg")
     result = compared("etcd_lease")
     axes = plot_calibration(result)
@@ -85,14 +85,14 @@ def test_plots_and_command(tmp_path: Path) -> None:
     assert kept["real_ms"] == json.loads((MEASURED / "etcd_lease.json").read_text())["real_ms"]
 
 
-def test_distance_of_a_rule() -> None:
+def test_ks_distance_to_a_formula_matches_a_hand_calculation() -> None:
     rule = el.real.Formula("from 0 to 1 s", 0.0, 1000.0)
     assert rule.distance(np.array([500.0])) == 0.5
     assert rule.distance(np.array([2000.0, 3000.0])) == 1.0
     assert rule.distance((np.arange(100) + 0.5) * 10.0) == pytest.approx(0.005)
 
 
-def test_what_is_refused(tmp_path: Path) -> None:
+def test_bad_calibration_input_is_refused(tmp_path: Path) -> None:
     other = tmp_path / "other.json"
     for text in ("", "{}", '{"calibration": "etcd"}', "[1]"):
         other.write_text(text)
@@ -184,7 +184,7 @@ def test_a_killed_zookeeper_is_noticed_at_once() -> None:
     assert took[False] > 5 * 200 - 100 + 200  # since the last ping; then finalizeWait
 
 
-def test_pings_may_come_as_kazoo_sends_them() -> None:
+def test_ping_intervals_can_be_random_as_in_kazoo() -> None:
     recipe = el.protocols.make_protocol("zk_recipe", 3, {"ping_interval_ms": (120, 180)})
     cluster = el.Cluster(recipe, seed=2)
     cluster.run(until=3000)

@@ -28,7 +28,7 @@ reports = _writer()
 TEXT = reports.PAGE.read_text(encoding="utf-8")
 
 
-def test_the_page_has_the_figures_that_are_measured() -> None:
+def test_the_page_states_the_measured_numbers() -> None:
     said, measured = TEXT.splitlines(), reports.filled(TEXT).splitlines()
     assert said == measured, "run dev/generate/public_reports.py"
 
@@ -41,7 +41,7 @@ def test_every_case_has_one_row_in_the_order_of_the_page() -> None:
 
 
 @pytest.mark.parametrize("name", reports.SHOWN)
-def test_the_pictures_show_the_runs_of_today(name: str) -> None:
+def test_the_images_show_the_current_runs(name: str) -> None:
     with Image.open(reports.PICTURES / f"{name}.png") as picture:
         assert picture.info["Comment"] == reports.runs_of(name), (
             "run dev/generate/public_reports.py"

@@ -19,11 +19,11 @@ def off_by_errors(shown: published.Reproduction, beside: str) -> list[float]:
     return ((frame.measured - frame[beside]).abs() / error).tolist()
 
 
-def test_the_first_of_s_servers_times_out_after_one_part_of_s_and_one() -> None:
+def test_the_first_of_s_timeouts_expires_after_one_over_s_plus_one_of_the_range() -> None:
     assert max(off_by_errors(published.first_timeouts(trials=TRIALS), "closed_form")) < 5
 
 
-def test_split_votes_are_as_many_as_the_binomial_says_and_the_text_quotes() -> None:
+def test_split_vote_rates_match_the_binomial_formula_and_the_dissertation() -> None:
     shown = published.split_votes(trials=TRIALS)
     assert max(off_by_errors(shown, "closed_form")) < 5
     frame = shown.frame
@@ -50,7 +50,7 @@ def test_a_cluster_across_a_continent_elects_in_half_a_second() -> None:
     assert (frame.p999_low_ms < frame.quoted_p999_ms).all()
 
 
-def test_a_range_of_ten_latencies_is_past_the_knee() -> None:
+def test_a_timeout_range_of_ten_latencies_is_past_the_knee() -> None:
     frame = published.overall(trials=5000).frame
     for _, rows in frame.groupby("failed"):
         at = rows.set_index("range")
@@ -62,7 +62,7 @@ def test_a_range_of_ten_latencies_is_past_the_knee() -> None:
         assert max(off_by_errors(wide, "closed_form")) < 5
 
 
-def test_swim_probes_a_crashed_member_after_so_many_periods_as_its_paper_says() -> None:
+def test_swim_first_probes_a_crashed_member_as_late_as_its_paper_predicts() -> None:
     shown = published.swim_detection((3, 5, 12), trials=TRIALS)
     assert max(off_by_errors(shown, "closed_form")) < 5
     # By hand, three nodes: two probes a period, each of the dead one or not.
@@ -98,7 +98,7 @@ def test_bad_input_is_refused_by_name() -> None:
 @pytest.mark.parametrize(
     "make", [published.split_votes, published.overall, published.wan, published.swim_detection]
 )
-def test_pictures_show_what_was_measured(make: object) -> None:
+def test_plots_show_what_was_measured(make: object) -> None:
     shown: published.Reproduction = make(trials=200)  # type: ignore[operator]
     ax = shown.plot()
     try:

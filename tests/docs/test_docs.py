@@ -46,7 +46,7 @@ def in_a_folder(
 
 
 @pytest.mark.parametrize("name", MODULES)
-def test_docstring_examples(name: str, in_a_folder: Path) -> None:
+def test_docstring_examples_pass(name: str, in_a_folder: Path) -> None:
     module = importlib.import_module(name)
     result = doctest.testmod(module, optionflags=FLAGS)
     assert result.failed == 0
@@ -63,7 +63,7 @@ def test_there_are_docstring_examples() -> None:
 
 
 @pytest.mark.parametrize("path", TEXTS, ids=lambda p: p.relative_to(ROOT).as_posix())
-def test_code_in_texts_runs_and_prints_what_it_says(
+def test_examples_in_the_docs_run_and_print_the_documented_output(
     path: Path, in_a_folder: Path, pytestconfig: pytest.Config
 ) -> None:
     """The Python blocks of a page share their variables, and a following text block is the output.

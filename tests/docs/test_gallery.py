@@ -31,7 +31,7 @@ def test_no_image_is_left_over() -> None:
     assert set(gallery.MADE_BY.parent.iterdir()) - {gallery.MADE_BY} == shown
 
 
-def test_a_change_of_code_is_noticed() -> None:
+def test_a_code_change_makes_an_image_stale() -> None:
     text = "```python\na = 1\npicture = a\n```\n\n![x](p/one.png)\n\n![y](p/two.png)\n"
     (first, digest), (second, same) = gallery.pictures(text)
     assert (first, second) == ("p/one.png", "p/two.png")

@@ -25,13 +25,13 @@ each_notebook = pytest.mark.parametrize("path", PATHS, ids=lambda p: p.stem)
 
 
 @each_notebook
-def test_executes_and_gives_what_is_committed(path: Path) -> None:
+def test_notebook_reproduces_its_committed_outputs(path: Path) -> None:
     committed = notebooks.read(path)
     assert notebooks.differences(committed, notebooks.execute(committed)) == []
 
 
 @each_notebook
-def test_has_the_parts(path: Path) -> None:
+def test_notebook_has_the_standard_sections(path: Path) -> None:
     cells = [c.source for c in notebooks.read(path).cells if c.cell_type == "markdown"]
     text = "\n\n".join(cells)
     assert text.startswith(f"# {int(path.name[:2])} · ")
@@ -59,7 +59,7 @@ def test_every_prediction_has_a_blank_and_an_answer(path: Path) -> None:
 
 
 @pytest.mark.parametrize("number", [0, 2, 4, 6])
-def test_opens_with_the_debugger(number: int) -> None:
+def test_notebook_opens_with_the_debugger(number: int) -> None:
     code = [c.source for c in notebooks.read(PATHS[number]).cells if c.cell_type == "code"]
     assert next(s for s in code if not s.startswith("prediction = ")).endswith(".debug()")
 
@@ -74,7 +74,7 @@ def test_cells_are_short(path: Path) -> None:
 
 
 @each_notebook
-def test_asks_every_exercise_of_its_own_and_leaves_it_open(path: Path) -> None:
+def test_notebook_poses_its_exercises_without_solving_them(path: Path) -> None:
     from electionlab import exercises
 
     lesson = int(path.name[:2])
@@ -92,7 +92,7 @@ def test_asks_every_exercise_of_its_own_and_leaves_it_open(path: Path) -> None:
 
 
 @each_notebook
-def test_is_small_and_links_files_that_are_there(path: Path) -> None:
+def test_notebook_is_small_and_its_links_resolve(path: Path) -> None:
     assert path.stat().st_size < 300_000
     text = "\n".join(c.source for c in notebooks.read(path).cells if c.cell_type == "markdown")
     for name in re.findall(r"\]\((?!https?:|#)([^)#\s]+)", text):
@@ -100,7 +100,7 @@ def test_is_small_and_links_files_that_are_there(path: Path) -> None:
 
 
 @each_notebook
-def test_shows_a_picture_and_no_warnings(path: Path) -> None:
+def test_notebook_shows_a_plot_and_no_warnings(path: Path) -> None:
     outputs = [o for c in notebooks.read(path).cells for o in c.get("outputs", [])]
     assert any("image/png" in o.get("data", {}) for o in outputs)
     assert not [o for o in outputs if o.output_type == "stream" and o.name == "stderr"]
@@ -121,7 +121,7 @@ def notebook_of(*sources: str) -> nbformat.NotebookNode:
     return book
 
 
-def test_differences_are_found() -> None:
+def test_changed_outputs_are_detected() -> None:
     done = notebooks.execute(
         notebook_of("print(1)", "for i in range(3): print(i, flush=True)", "7")
     )
@@ -137,7 +137,7 @@ def test_differences_are_found() -> None:
     assert "cell 2:" in notebooks.differences(other, done)
 
 
-def test_a_stream_in_pieces_is_the_same(tmp_path: Path) -> None:
+def test_splitting_an_output_stream_is_not_a_difference(tmp_path: Path) -> None:
     whole, pieces = notebook_of("..."), notebook_of("...")
     whole.cells[0].outputs = [nbformat.v4.new_output("stream", text="a\nb\n")]
     pieces.cells[0].outputs = [

@@ -14,12 +14,12 @@ from tests.support import ROOT
 
 
 @pytest.mark.parametrize("path", sorted(readers.FOUND.glob("*-*")), ids=lambda path: path.name)
-def test_what_once_did_harm(path: readers.Path) -> None:
+def test_inputs_that_once_crashed_a_reader_are_handled(path: readers.Path) -> None:
     readers.READERS[path.name.partition("-")[0]].read(path.read_bytes())
 
 
 @pytest.mark.parametrize("name", readers.READERS)
-def test_good_files_are_taken(name: str) -> None:
+def test_valid_files_are_accepted(name: str) -> None:
     """Else the fuzzer would search in the wrong place."""
     reader = readers.READERS[name]
     assert all(map(reader.read, reader.beginnings()))
@@ -31,7 +31,7 @@ def test_the_script_offers_every_reader() -> None:
 
 @pytest.mark.slow
 @pytest.mark.skipif(platform.machine() != "x86_64", reason="atheris has no wheels for others")
-def test_a_short_search_finds_nothing() -> None:
+def test_a_short_fuzzing_run_finds_nothing() -> None:
     command = [sys.executable, "tests/fuzz/run.py", "--seconds", "5", "together"]
     done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stdout + done.stderr

@@ -45,7 +45,7 @@ def run(code: str, *options: str, **env: str) -> Any:
 # --- import ---------------------------------------------------------------------------------------
 
 
-def test_an_import_loads_little() -> None:
+def test_importing_the_package_loads_few_modules() -> None:
     before, after = run(
         "import json, sys; before = set(sys.modules); import electionlab;"
         "print(json.dumps([sorted(before), sorted(set(sys.modules) - before)]))"
@@ -109,7 +109,7 @@ def test_properties_return_the_built_in_types() -> None:
                 assert not callable(getattr(owner, name)), name
 
 
-def test_every_name_is_there_when_it_is_asked_for() -> None:
+def test_every_lazy_name_resolves() -> None:
     assert len(set(el.__all__)) == len(el.__all__)
     for name in dir(el):
         assert getattr(el, name) is not None
@@ -153,7 +153,7 @@ def small(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return site
 
 
-def test_a_small_installation_is_small(small: Path) -> None:
+def test_an_installation_without_extras_is_small(small: Path) -> None:
     sizes = {
         top.name: sum(
             file.stat().st_size
@@ -167,7 +167,7 @@ def test_a_small_installation_is_small(small: Path) -> None:
     assert sum(sizes.values()) <= 120e6, sizes
 
 
-def test_it_runs_steps_and_traces_and_names_the_extra_for_more(small: Path) -> None:
+def test_a_minimal_installation_simulates_and_names_missing_extras(small: Path) -> None:
     said = run(
         """
 import json
@@ -238,7 +238,7 @@ def test_a_function_requires_each_optional_library_that_it_imports() -> None:
                     assert f'require("{library}")' in code, f"{path}:{function.lineno}"
 
 
-def test_it_runs_the_first_example_of_the_readme(small: Path) -> None:
+def test_a_minimal_installation_runs_the_first_readme_example(small: Path) -> None:
     readme = (ROOT / "README.md").read_text(encoding="utf-8")
     code, output = re.findall(r"```(?:python|text)\n(.*?)```", readme, re.DOTALL)[:2]
     command = [sys.executable, "-S", "-c", code]
@@ -258,7 +258,7 @@ def test_the_command_line_names_the_extra_in_one_line(small: Path) -> None:
     assert result.stderr == "error: this needs matplotlib: pip install 'electionlab[plot]'\n"
 
 
-def test_each_extra_brings_what_it_is_named_for() -> None:
+def test_each_extra_installs_its_libraries() -> None:
     extras = PROJECT["optional-dependencies"]
     for library, extra in EXTRAS.items():
         assert library in {Requirement(text).name for text in extras[extra]}, library
@@ -304,7 +304,7 @@ def work(seed: int) -> list[Any]:
     return [*found, el.check(el.Bully(nodes=2), "one_leader_at_a_time").states]
 
 
-def test_threads_at_once_find_what_each_finds_alone() -> None:
+def test_concurrent_threads_get_the_same_results_as_sequential_ones() -> None:
     seeds = range(4)
     alone = [work(seed) for seed in seeds]
     with ThreadPoolExecutor(4) as pool:
@@ -315,6 +315,6 @@ def test_threads_at_once_find_what_each_finds_alone() -> None:
     not hasattr(sys, "_is_gil_enabled") or sys._is_gil_enabled(),
     reason="this Python has a global lock",
 )
-def test_an_import_does_not_switch_the_global_lock_on() -> None:
+def test_importing_the_package_does_not_enable_the_gil() -> None:
     code = "import json, sys, electionlab._core; print(json.dumps(sys._is_gil_enabled()))"
     assert run(code, "-W", "error") is False

@@ -40,7 +40,7 @@ def fixed_work() -> ModuleType:
     return module
 
 
-def test_five_pieces_of_work_take_the_instructions_that_are_pinned() -> None:
+def test_instruction_counts_match_the_pinned_values() -> None:
     work = fixed_work()
     try:
         counted = work.count()

@@ -53,7 +53,7 @@ def lowest(library: Path) -> Any:
     return el.protocols.load_protocol(library)
 
 
-def test_library_of_another_compiler_gives_the_same_run(library: Path, tmp_path: Path) -> None:
+def test_a_plugin_from_another_compiler_gives_the_same_run(library: Path, tmp_path: Path) -> None:
     run = ("run", "lowest", "--crash", "leader@300ms", "--seed", 3)
     of_clang, of_gcc = build(tmp_path, "clang++"), library
     done = electionlab("--load", of_clang, *run)
@@ -62,7 +62,7 @@ def test_library_of_another_compiler_gives_the_same_run(library: Path, tmp_path:
     assert done.stdout == electionlab("--load", of_gcc, *run).stdout
 
 
-def test_class_is_like_those_of_the_engine(lowest: Any) -> None:
+def test_a_plugin_class_behaves_like_a_built_in_one(lowest: Any) -> None:
     assert lowest.__name__ == "Lowest"
     assert "patience_ms: Silence after which a node leads" in lowest.__doc__
     assert repr(lowest(5, patience_ms=120)) == "Lowest(nodes=5, patience_ms=120)"
@@ -75,7 +75,7 @@ def test_class_is_like_those_of_the_engine(lowest: Any) -> None:
         lowest(5, heartbeat_interval_ms=100)
 
 
-def test_runs_faults_and_traces(lowest: Any, tmp_path: Path) -> None:
+def test_a_plugin_supports_faults_and_traces(lowest: Any, tmp_path: Path) -> None:
     cluster = settled(lowest(5))
     assert cluster.leader == 1
     before = whole_state(cluster)
@@ -110,7 +110,7 @@ def test_trials_in_other_processes_are_the_same(lowest: Any) -> None:
 
 
 @pytest.mark.parametrize("pickler", [pickle, cloudpickle], ids=lambda module: module.__name__)
-def test_object_reaches_a_process_that_knows_nothing(
+def test_a_pickled_plugin_loads_in_a_fresh_process(
     pickler: Any, lowest: Any, tmp_path: Path
 ) -> None:
     (tmp_path / "object").write_bytes(pickler.dumps(lowest(3, patience_ms=150)))
@@ -119,7 +119,9 @@ def test_object_reaches_a_process_that_knows_nothing(
     assert done.stdout == "Lowest(nodes=3, patience_ms=150)\n"
 
 
-def test_trace_asks_for_its_library_and_never_loads_it_unasked(lowest: Any, tmp_path: Path) -> None:
+def test_a_trace_names_its_library_but_never_loads_it_implicitly(
+    lowest: Any, tmp_path: Path
+) -> None:
     settled(lowest(3)).trace.save(tmp_path / "run.jsonl")
     done = electionlab("run", tmp_path / "run.jsonl")
     assert done.returncode == 2
@@ -145,7 +147,7 @@ def test_each_class_runs_the_code_that_it_was_loaded_with(lowest: Any, tmp_path:
         assert list(cluster.node(3).timers_due_ms) == [timer]
 
 
-def test_name_of_one_of_the_engine_is_taken(tmp_path: Path) -> None:
+def test_a_plugin_cannot_reuse_a_built_in_name(tmp_path: Path) -> None:
     with pytest.raises(ValueError, match="called 'raft', like a built-in protocol"):
         el.protocols.load_protocol(build(tmp_path, lowest="raft"))
 
@@ -164,7 +166,7 @@ def test_library_for_another_version_is_refused(library: Path, tmp_path: Path) -
         )
 
 
-def test_what_is_no_library(tmp_path: Path) -> None:
+def test_a_file_that_is_not_a_plugin_is_refused(tmp_path: Path) -> None:
     (tmp_path / "text.so").write_text("int main() {}")
     with pytest.raises(ValueError, match="contains no protocol"):
         el.protocols.load_protocol(tmp_path / "text.so")
@@ -172,7 +174,7 @@ def test_what_is_no_library(tmp_path: Path) -> None:
         el.protocols.load_protocol(tmp_path / "none.so")
 
 
-def test_wrong_use_of_the_compiler(tmp_path: Path) -> None:
+def test_build_reports_compiler_errors_and_bad_arguments(tmp_path: Path) -> None:
     (tmp_path / "bad.cpp").write_text("int main() { return }")
     done = electionlab("build", tmp_path / "bad.cpp")
     assert done.returncode == 1
@@ -183,7 +185,7 @@ def test_wrong_use_of_the_compiler(tmp_path: Path) -> None:
     assert electionlab("build", tmp_path / "none.cpp").returncode == 2
 
 
-def test_cmake_builds_it_in_three_lines(tmp_path: Path) -> None:
+def test_cmake_builds_a_plugin_in_three_lines(tmp_path: Path) -> None:
     assert EXAMPLE is not None
     lines = re.search(r"^```cmake CMakeLists.txt\n(.*?)^```$", TEXT, re.M | re.S)
     assert lines is not None

@@ -53,7 +53,7 @@ EXPECTED = {path: set(exported(module)) for path, module in MODULES.items()} | {
 }
 
 
-def test_the_top_holds_the_protocols_and_the_entry_points() -> None:
+def test_the_top_level_holds_the_protocols_and_the_entry_points() -> None:
     protocols = {cls.__name__ for cls in el.protocols.PROTOCOLS.values() if not cls.library}
     assert set(el.__all__) == protocols | {
         "Cluster", "Link", "Machine", "Network", "Quorum", "Resource", "Trace", "UserProtocol",
@@ -68,7 +68,7 @@ def test_a_public_submodule_can_be_imported_by_its_name(path: str) -> None:
     assert MODULES[path].__name__ == name
 
 
-def test_each_public_name_has_one_home() -> None:
+def test_each_public_name_is_exported_by_one_module() -> None:
     homes: dict[int, str] = {}
     for path, module in MODULES.items():
         for name, value in exported(module).items():

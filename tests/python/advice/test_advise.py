@@ -51,7 +51,9 @@ def command(line: str, **options: Any) -> Any:
         ("kubernetes", (15, 18), 135, "--leader-elect-lease-duration=15s --leader-elect-renew-"),
     ],
 )
-def test_the_defaults(system: str, median_s: Any, messages: int, config: str) -> None:
+def test_default_settings_give_the_expected_failover_and_traffic(
+    system: str, median_s: Any, messages: int, config: str
+) -> None:
     row = default_row(system)
     assert median_s[0] < row.failover_median_ms.value / 1000 < median_s[1]
     assert row.messages_per_minute.value == pytest.approx(messages, rel=0.01)
@@ -67,7 +69,7 @@ def test_stalls_cause_as_many_changes_as_in_a_plain_simulation(name: str) -> Non
     assert abs(estimated - counted) < 3 * counted**0.5
 
 
-def test_the_network_formula_is_near_a_plain_simulation() -> None:
+def test_the_network_formula_is_close_to_a_plain_simulation() -> None:
     case = METHOD["CASES"]["etcd, 5 members, 15 % loss"]
     estimated, counted = METHOD["compare"](case._replace(hours=2))
     assert counted / 4 < estimated < counted * 4
@@ -98,7 +100,9 @@ def test_only_etcd_loses_its_leader_to_a_slow_disk() -> None:
         ("slow", 60_000, 6000, 1),
     ],
 )
-def test_outages_of_the_api_server(outage: str, length_ms: int, slow_ms: Any, share: float) -> None:
+def test_api_server_outages_depose_the_expected_share_of_leaders(
+    outage: str, length_ms: int, slow_ms: Any, share: float
+) -> None:
     row = default_row(
         "kubernetes", api_outage=outage, api_outage_ms=length_ms, api_slow_ms=slow_ms,
         api_outages_per_hour=1 / 720, trials=2000,
@@ -129,12 +133,12 @@ def test_a_hopeless_setting_is_not_recommended(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     "texts", [["12/70/140"], ["0,12,70;12,0,140;70,140,0"], ["x/y=12", "z/x=70ms", "y/z=0.14s"]]
 )
-def test_the_forms_of_round_trips_agree(texts: list[str]) -> None:
+def test_all_input_formats_for_round_trips_agree(texts: list[str]) -> None:
     _, trips, _ = place_members(_round_trips(texts), 5, None)
     assert [trips[pair].median for pair in ((1, 2), (3, 1), (2, 5), (5, 4))] == [1, 12, 70, 140]
 
 
-def test_the_pages_of_a_real_etcd() -> None:
+def test_metrics_of_a_real_etcd_are_parsed() -> None:
     found, note, _ = read_metrics("etcd", FILES[0], UNKNOWN)
     shares = 1 - Time("", found["fsync_ms"]).above([1, 4, 16])
     assert 658 * shares == pytest.approx([211, 541, 653], abs=0.3)
@@ -150,7 +154,7 @@ def test_the_rate_of_fsyncs_comes_from_the_uptime() -> None:
     assert read_metrics("etcd", page, UNKNOWN)[0]["writes_per_second"] == 0.658
 
 
-def test_warns_if_the_pages_contradict_the_advice() -> None:
+def test_metrics_that_contradict_the_advice_cause_a_warning() -> None:
     page = PAGES[0] + "etcd_server_leader_changes_seen_total 41\n"
     printed = command("etcd - --setting 1000/10000", input=page).output
     assert "Warning: A member has seen 40 leader changes" in printed
@@ -167,7 +171,7 @@ def test_the_commands_errors_name_its_options() -> None:
     assert "--pause=2000.0, --pauses-per-hour: give both" in command("etcd --pause 2s").output
 
 
-def test_consuls_page_from_standard_input() -> None:
+def test_consul_metrics_are_read_from_standard_input() -> None:
     ran = command("consul - --setting 5 --json", input=CONSUL % (0.5, 30) + CONSUL % (0.99, 95))
     assert json.loads(ran.output)["assumptions"][0] == "A round trip takes 30 ms (p99 95 ms)."
 
@@ -206,13 +210,13 @@ def test_bad_input_is_explained(given: Any, message: str) -> None:
         el.advise(**{"system": "etcd", **given})
 
 
-def test_terminal_codes_in_a_page_are_not_printed() -> None:
+def test_terminal_codes_in_metrics_are_not_printed() -> None:
     ran = command("etcd - --setting 1000/10000", input=PAGES[0].replace('To="', 'To="\x1b]0;'))
     assert "etcd with 3 members" in ran.output
     assert "\x1b" not in ran.output
 
 
-def test_needs_no_optional_library() -> None:
+def test_advise_needs_no_optional_library() -> None:
     code = """if True:
         import sys
         sys.modules.update(scipy=None, pandas=None, matplotlib=None)

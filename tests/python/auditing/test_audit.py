@@ -68,7 +68,7 @@ def replaced(files: Files, old: str, new: str) -> Files:
 
 
 @pytest.mark.parametrize("name", CAPTURES)
-def test_names_the_injected_faults(name: str) -> None:
+def test_the_audit_names_the_injected_faults(name: str) -> None:
     for row in (LOGS / name / "faults.txt").read_text().splitlines()[1:]:
         fault, began, leader, term = row.split()
         change = next(change for change in whole(name).changes if change.term > int(term))
@@ -81,18 +81,20 @@ def test_names_the_injected_faults(name: str) -> None:
 
 @pytest.mark.parametrize("name", ["example", "nomad"])
 @pytest.mark.parametrize("variant", LOSSLESS)
-def test_packaging_changes_nothing(name: str, variant: str, tmp_path: Path) -> None:
+def test_log_packaging_does_not_change_the_audit(name: str, variant: str, tmp_path: Path) -> None:
     assert facts(audit_of(LOSSLESS[variant](files_of(name)), tmp_path)) == facts(whole(name))
 
 
 @pytest.mark.parametrize("name", ["etcd-3.4", "hashicorp-json", "zookeeper-3.5"])
 @pytest.mark.parametrize("variant", ["rotated", "docker", "journal"])
-def test_packaging_of_lines_without_an_author(name: str, variant: str, tmp_path: Path) -> None:
+def test_lines_without_a_member_name_are_read_in_any_packaging(
+    name: str, variant: str, tmp_path: Path
+) -> None:
     assert facts(audit_of(LOSSLESS[variant](files_of(name)), tmp_path)) == facts(whole(name))
 
 
 @pytest.mark.parametrize("name", ["etcd-3.7", "hashicorp-json", "zookeeper-3.9"])
-def test_recovers_clock_offsets(name: str, tmp_path: Path) -> None:
+def test_the_audit_recovers_clock_offsets(name: str, tmp_path: Path) -> None:
     audit = audit_of(skewed(files_of(name)), tmp_path)
     offsets = [member.clock_offset_ms for member in audit.members]
     assert offsets == pytest.approx([0, 7000, -3_600_000], abs=60)
@@ -116,7 +118,7 @@ def test_a_missing_member_causes_no_wrong_answer(name: str, left_out: int) -> No
 
 
 @pytest.mark.parametrize("step", [-4, 30])
-def test_a_clock_that_is_set_causes_no_wrong_answer(step: int, tmp_path: Path) -> None:
+def test_a_clock_step_causes_no_wrong_answer(step: int, tmp_path: Path) -> None:
     files = files_of("etcd-3.7")
     files["member1.log"][150:] = shifted(files["member1.log"][150:], step)
     audit = audit_of(files, tmp_path)
@@ -172,7 +174,7 @@ def test_a_missing_candidacy_is_no_sign_of_a_second_cluster(tmp_path: Path) -> N
     assert audit_of(files, tmp_path).system == "hashicorp/raft"
 
 
-def test_zookeeper_without_its_exceptions_is_not_called_killed(tmp_path: Path) -> None:
+def test_zookeeper_logs_without_exceptions_do_not_imply_a_kill(tmp_path: Path) -> None:
     audit = audit_of(replaced(files_of("zookeeper-3.9"), r"^java\..*", ""), tmp_path)
     assert "killed" not in [change.cause for change in audit.changes]
 
@@ -191,7 +193,7 @@ def test_a_prefix_that_differs_in_every_line_names_no_host(tmp_path: Path) -> No
     assert facts(audit_of(files, tmp_path)) == facts(whole("etcd-3.4"))
 
 
-def test_utf_16_from_a_shells_process_substitution() -> None:
+def test_utf_16_is_read_from_a_process_substitution() -> None:
     data = gzip.compress("\r\n".join(files_of("example")["member1.log"]).encode("utf-16"))
     source, sink = os.pipe()
     with open(source, "rb"):
@@ -201,7 +203,7 @@ def test_utf_16_from_a_shells_process_substitution() -> None:
     assert facts(audit) == facts(whole("example"))
 
 
-def test_the_first_election_and_a_late_heartbeat_are_no_change(tmp_path: Path) -> None:
+def test_the_first_election_and_a_late_heartbeat_are_not_leader_changes(tmp_path: Path) -> None:
     files, at = files_of("example"), whole("example").changes[0].at.timestamp()
     for name in files:
         files = without(files, name, at - 2, at + 99)
@@ -209,7 +211,7 @@ def test_the_first_election_and_a_late_heartbeat_are_no_change(tmp_path: Path) -
     assert audit_of(files, tmp_path).headline == "etcd: no leader changes in these logs"
 
 
-def test_systemd_tells_a_killed_zookeeper_from_a_stopped_one(tmp_path: Path) -> None:
+def test_systemd_lines_distinguish_a_killed_zookeeper_from_a_stopped_one(tmp_path: Path) -> None:
     change = next(c for c in whole("zookeeper-3.9").changes if c.cause == "unknown")
     for status, cause in (("killed, status=9/KILL", "killed"), ("exited, status=143", "stopped")):
         files = files_of("zookeeper-3.9")
@@ -221,7 +223,7 @@ def test_systemd_tells_a_killed_zookeeper_from_a_stopped_one(tmp_path: Path) -> 
         assert (change.term, change.from_, change.to, cause) in facts(audit_of(files, tmp_path))
 
 
-def test_settings_yardstick_and_split_votes() -> None:
+def test_the_audit_reports_settings_expected_failover_and_split_votes() -> None:
     assert whole("example").crash_failover_ms == pytest.approx((900, 1800), abs=100)
     assert (whole("consul").election_timeout_ms, whole("consul").settings_source) == (
         1000,
@@ -250,7 +252,9 @@ def test_settings_yardstick_and_split_votes() -> None:
         (ETCD, '2024-04-29 15:54:38 W | etcdserver: key:"2a became leader at term 9"', None),
     ],
 )  # fmt: skip
-def test_other_layouts_and_lookalikes(form: events.Format, line: str, expected: Any) -> None:
+def test_other_log_layouts_are_parsed_and_lookalikes_are_ignored(
+    form: events.Format, line: str, expected: Any
+) -> None:
     found = ((event.kind, event.member, event.peer, event.term) for event in form.events(line))
     assert next(found, None) == expected
 
@@ -258,7 +262,7 @@ def test_other_layouts_and_lookalikes(form: events.Format, line: str, expected: 
 # --- the command and its files --------------------------------------------------------------------
 
 
-def test_json_from_a_gzipped_stream_of_all_members() -> None:
+def test_a_gzipped_stream_of_all_members_is_audited_as_json() -> None:
     lines = merged(files_of("example"))["all"]
     data = gzip.compress("\n".join(lines).encode())
     changes = json.loads(CliRunner().invoke(app, ["audit", "--json"], input=data).stdout)["changes"]
@@ -347,7 +351,7 @@ def test_bad_input_says_what_is_wrong(tmp_path: Path) -> None:
         el.audit(example=True, election_timeout_ms=0)
 
 
-def test_two_zookeeper_clusters_without_a_common_winner(tmp_path: Path) -> None:
+def test_two_zookeeper_clusters_without_a_common_winner_are_detected(tmp_path: Path) -> None:
     ours, theirs = (replaced(files_of(f"zookeeper-{v}"), ".*Have quorum.*", "") for v in (3.9, 3.5))
     with pytest.raises(ValueError, match=r"different clusters.*different votes"):
         audit_of(ours | {"member1.log": theirs["member1.log"]}, tmp_path)
@@ -357,7 +361,7 @@ def test_two_zookeeper_clusters_without_a_common_winner(tmp_path: Path) -> None:
         assert note in " ".join(audit_of(ours | {"member1.log": lines}, tmp_path).notes)
 
 
-def test_two_etcd_clusters_with_the_same_ids(tmp_path: Path) -> None:
+def test_two_etcd_clusters_with_the_same_ids_are_detected(tmp_path: Path) -> None:
     line = "2024-04-29 15:54:38.1 I | raft: raft.node: {} elected leader {} at term 5"
     with pytest.raises(ValueError, match=r"different clusters.*two leaders for term 5"):
         audit_of({"a": [line.format("a", "c")], "b": [line.format("b", "a")]}, tmp_path)

@@ -70,7 +70,7 @@ RATES = [(1.0, 1.0), (0.9, 1.1), (1.25, 0.75), (0.75, 1.0), (1.0, 1.25), (0.75, 
 
 
 @pytest.mark.parametrize("drift", [0.0, 0.1, 0.25])
-def test_leases_are_safe_up_to_the_rates_that_they_allow_for_and_not_beyond(drift: float) -> None:
+def test_leases_are_safe_exactly_up_to_their_drift_bound(drift: float) -> None:
     """Of all schedules: the lease ends for its holder before the manager lends it again.
 
     The manager's term begins when the request arrives, a tick after its sending or two, and the
@@ -103,7 +103,7 @@ def test_leases_are_safe_up_to_the_rates_that_they_allow_for_and_not_beyond(drif
             assert [v["invariant"] for v in broken] == ["one_leader_at_a_time"], case
 
 
-def test_a_lease_that_is_held_for_ever_is_proved_safe() -> None:
+def test_a_lease_that_is_held_forever_is_proved_safe() -> None:
     """No bound at all: the moments that are long past are told apart no more."""
     result = el.check(
         lease(0.25),
@@ -116,7 +116,7 @@ def test_a_lease_that_is_held_for_ever_is_proved_safe() -> None:
     assert result.witnesses["one"] is not None
 
 
-def test_a_run_on_clocks_of_other_rates_is_the_simulators() -> None:
+def test_a_run_with_clock_drift_matches_the_simulator() -> None:
     run = el.check(
         lease(0.1),
         "one_leader_at_a_time",
@@ -168,7 +168,7 @@ def check_read_leases(drift: float, rates: tuple[float, float]) -> el.checker.Ch
     )
 
 
-def test_read_leases_of_raft_hold_as_far_as_their_bound_on_clocks_does() -> None:
+def test_raft_read_leases_are_safe_within_their_drift_bound() -> None:
     safe = check_read_leases(0.25, (0.75, 1.25))
     assert safe.exhausted
     assert not safe.violated
@@ -193,7 +193,7 @@ def test_read_leases_of_raft_hold_as_far_as_their_bound_on_clocks_does() -> None
     ],
     ids=["kubernetes", "raft"],
 )  # fmt: skip
-def test_protocols_that_read_their_clocks_are_followed(
+def test_timed_checks_of_protocols_that_read_clocks_match_the_simulator(
     protocol: el.protocols.Protocol, timing: el.checker.Timing, bounds_hit: set[str]
 ) -> None:
     result = el.check(
@@ -218,7 +218,7 @@ def heartbeats(**timing: Any) -> el.checker.CheckResult:
     )
 
 
-def test_what_is_done_at_certain_times_of_a_clock_needs_clocks_that_show_them() -> None:
+def test_rules_that_read_absolute_time_need_a_time_bound() -> None:
     """Heartbeats leave when the sender's clock shows multiples of the interval."""
     assert "clock" in heartbeats().bounds_hit
     result = heartbeats(until_ms=400)
@@ -230,7 +230,7 @@ def test_what_is_done_at_certain_times_of_a_clock_needs_clocks_that_show_them() 
     assert "one_leader_at_a_time" in {v["invariant"] for v in run.cluster().violations}
 
 
-def test_a_horizon_that_is_too_near_is_noticed() -> None:
+def test_a_horizon_that_is_too_short_is_reported() -> None:
     settings = {"tick_ms": 10.0, "one_way_delay_ms": 10.0}
     bounds = el.checker.Bounds(depth=25)
     assert "clock" in el.check(
@@ -266,7 +266,7 @@ def drawn(state: el.checker.CheckedState) -> tuple[int, ...]:
     return tuple(node["memory"]["id"] if node["memory"]["drawn"] else 0 for node in state.nodes)
 
 
-def test_every_draw_of_itai_and_rodeh_is_explored() -> None:
+def test_every_random_choice_of_itai_rodeh_is_explored() -> None:
     ids = (1, 2)
     seen: set[tuple[int, ...]] = set()
 
@@ -284,7 +284,7 @@ def test_every_draw_of_itai_and_rodeh_is_explored() -> None:
 
 
 @pytest.mark.parametrize("draws", list(itertools.product((1, 2), repeat=3)))
-def test_a_run_draws_the_same_in_the_simulator(draws: tuple[int, ...]) -> None:
+def test_random_choices_replay_in_the_simulator(draws: tuple[int, ...]) -> None:
     result = el.check(
         el.ItaiRodeh(3, ids=2),
         [],
@@ -309,7 +309,7 @@ def run_drew(state: el.checker.CheckedState, draws: tuple[int, ...]) -> bool:
     return drawn(state) == draws and all(n["memory"]["round"] == 1 for n in state.nodes)
 
 
-def test_a_ring_that_is_smaller_than_it_thinks_has_two_winners() -> None:
+def test_a_ring_that_overestimates_its_size_has_two_winners() -> None:
     result = el.check(
         el.ItaiRodeh(4, ids=2, ring_size=2), "one_winner", bounds=el.checker.Bounds(depth=20)
     )
@@ -320,7 +320,7 @@ def test_a_ring_that_is_smaller_than_it_thinks_has_two_winners() -> None:
     assert "and draws" in str(run)
 
 
-def test_too_many_ids_to_draw_from_are_a_bound() -> None:
+def test_too_many_random_ids_are_reported_as_a_bound() -> None:
     assert (
         "draws" in el.check(el.ItaiRodeh(3, ids=17), bounds=el.checker.Bounds(depth=4)).bounds_hit
     )

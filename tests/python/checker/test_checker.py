@@ -19,7 +19,7 @@ def somebody_leads(state: el.checker.CheckedState) -> bool:
     return bool(state.leaders)
 
 
-def test_raft_keeps_its_promises_within_a_term_a_crash_and_a_loss() -> None:
+def test_raft_keeps_its_invariants_with_one_term_one_crash_and_one_loss() -> None:
     result = el.check(
         el.Raft(3),
         bounds=el.checker.Bounds(epoch=1, copies=1),
@@ -37,7 +37,7 @@ def test_raft_keeps_its_promises_within_a_term_a_crash_and_a_loss() -> None:
     assert 0 < result.omission_probability < 1e-6
 
 
-def test_a_finite_protocol_is_proved() -> None:
+def test_a_finite_protocol_is_proved_safe() -> None:
     result = el.check(el.LeLann(3))
     assert result.proved
     assert result.bounds_hit == []
@@ -45,7 +45,7 @@ def test_a_finite_protocol_is_proved() -> None:
     assert "every reachable state" in str(result)
 
 
-def test_two_leaders_at_a_time_in_raft_are_six_steps_away() -> None:
+def test_raft_reaches_two_simultaneous_leaders_in_six_steps() -> None:
     result = el.check(
         el.Raft(3), "one_leader_at_a_time", bounds=el.checker.Bounds(epoch=2, copies=1)
     )
@@ -73,7 +73,7 @@ def _same(cluster: el.Cluster, state: el.checker.CheckedState) -> None:
 
 
 @pytest.mark.parametrize("name", ["raft", "bully", "ring", "multi_paxos", "viewstamped", "omega"])
-def test_each_state_on_the_way_to_a_leader_is_the_simulators(name: str) -> None:
+def test_each_state_on_the_path_to_a_leader_matches_the_simulator(name: str) -> None:
     protocol = el.protocols.make_protocol(name, 3)
     result = el.check(
         protocol,
@@ -156,7 +156,7 @@ STEPS: list[tuple[dict[str, Any], Any, list[str]]] = [
 @pytest.mark.parametrize(
     ("faults", "shows", "steps"), STEPS, ids=[" ".join(step[2]) for step in STEPS]
 )
-def test_every_kind_of_step_is_the_simulators(
+def test_every_kind_of_step_matches_the_simulator(
     faults: dict[str, Any], shows: Any, steps: list[str]
 ) -> None:
     result = el.check(
@@ -186,7 +186,7 @@ def test_a_run_is_saved_and_replayed(tmp_path: Path) -> None:
     assert run.plot() is not None
 
 
-def test_predicates_in_python_are_invariants_and_wishes() -> None:
+def test_python_predicates_serve_as_invariants_and_reachability_goals() -> None:
     def nobody_stands_twice(state: el.checker.CheckedState) -> bool:
         return max(node["epoch"] for node in state.nodes) < 2
 
@@ -246,7 +246,7 @@ def test_bully_is_refuted_once_an_assumption_is_dropped(
 
 
 @pytest.mark.parametrize(("drift", "ticks"), [(0.0, 4), (0.1, 3), (0.4, 2), (0.9, 2)])
-def test_with_time_a_timer_fires_when_its_time_has_come(drift: float, ticks: int) -> None:
+def test_a_timed_check_fires_a_timer_when_it_is_due(drift: float, ticks: int) -> None:
     """A timer of 1 ms, in ticks of a quarter: after 1 / (1 + drift) ms, in whole ticks."""
     run = el.check(
         Diary(2),
@@ -258,7 +258,7 @@ def test_with_time_a_timer_fires_when_its_time_has_come(drift: float, ticks: int
     assert [step["step"] for step in run.steps] == ["tick"] * ticks + ["fire"]
 
 
-def test_with_time_a_message_takes_what_it_takes() -> None:
+def test_a_timed_check_delivers_a_message_within_its_delay_range() -> None:
     def heard(state: el.checker.CheckedState) -> bool:
         return bool(state.nodes[1]["memory"]["heard"])
 
@@ -285,7 +285,7 @@ def test_protocols_that_read_their_clocks_are_never_called_proved() -> None:
     assert "clock" in el.check(cautious, bounds=bounds).bounds_hit
 
 
-def test_progress_ends_a_search_with_what_is_known() -> None:
+def test_a_progress_callback_can_stop_a_search_with_a_partial_result() -> None:
     told: list[dict[str, Any]] = []
 
     def progress(p: dict[str, Any]) -> bool:
@@ -300,7 +300,7 @@ def test_progress_ends_a_search_with_what_is_known() -> None:
     assert result.states >= told[-1]["states"] > 1
 
 
-def test_a_predicate_that_raises_leaves_what_was_found() -> None:
+def test_a_predicate_that_raises_leaves_a_partial_result() -> None:
     def fails(state: el.checker.CheckedState) -> bool:
         if state.messages:
             raise RuntimeError("cannot say")
@@ -332,7 +332,7 @@ class Lottery(el.UserProtocol):
         return "follower", 0, 0
 
 
-def test_a_handler_that_is_not_deterministic_is_told_of() -> None:
+def test_a_nondeterministic_handler_is_reported() -> None:
     result = el.check(Lottery(3), debug=True, bounds=el.checker.Bounds(depth=2))
     assert "does different things on the same input" in str(result)
     assert el.check(el.Raft(3), debug=True, bounds=el.checker.Bounds(depth=3)).nondeterminism == ""
@@ -418,7 +418,7 @@ def agreed(state: el.checker.CheckedState) -> bool:
     return state.nodes[0]["leader"] > 0 and len({n["leader"] for n in state.nodes}) == 1
 
 
-def test_a_circle_is_a_counterexample() -> None:
+def test_a_cycle_is_a_liveness_counterexample() -> None:
     result = el.checker.check_eventually(Token(4, ends=False), ended)
     assert result.violated
     assert not result.proved
@@ -432,14 +432,14 @@ def test_a_circle_is_a_counterexample() -> None:
     assert result.states == 4
 
 
-def test_fairness_rules_a_circle_out_in_which_a_timer_never_fires() -> None:
+def test_fairness_excludes_a_cycle_in_which_a_timer_never_fires() -> None:
     result = el.checker.check_eventually(Token(4, ends=True), ended)
     assert result.proved
     assert result.cycle is None
     assert result.states == 4
 
 
-def test_a_run_that_ends_is_a_counterexample() -> None:
+def test_a_deadlock_is_a_liveness_counterexample() -> None:
     assert el.checker.check_eventually(el.LeLann(3), agreed).proved
     result = el.checker.check_eventually(el.LeLann(3), agreed, faults=el.checker.Budget(losses=1))
     assert result.violated
@@ -470,7 +470,7 @@ def test_pauses_end_and_cuts_heal_in_fair_runs() -> None:
     assert result.violated
 
 
-def test_where_a_bound_cuts_off_nothing_is_claimed() -> None:
+def test_liveness_is_not_proved_when_a_bound_is_hit() -> None:
     result = el.checker.check_eventually(
         el.Raft(3), agreed, bounds=el.checker.Bounds(epoch=1, copies=1)
     )
@@ -484,7 +484,7 @@ def test_where_a_bound_cuts_off_nothing_is_claimed() -> None:
     assert not few.proved
 
 
-def test_a_goal_that_is_none_is_refused() -> None:
+def test_a_goal_that_is_not_callable_or_raises_is_an_error() -> None:
     with pytest.raises(ValueError, match="goal=3: must be a function"):
         el.checker.check_eventually(el.Raft(3), 3)  # type: ignore[arg-type]
 

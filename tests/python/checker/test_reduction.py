@@ -89,7 +89,7 @@ def test_a_run_keeps_only_the_invisible_steps_that_it_needs() -> None:
     assert not result.shortest  # the search did not count the heartbeat
 
 
-def test_it_saves_a_factor_of_ten_with_any_number_of_threads() -> None:
+def test_reduction_saves_a_factor_of_ten_with_any_number_of_threads() -> None:
     asked: dict[str, Any] = {
         "faults": el.checker.Budget(crashes=1),
         "bounds": ONE_TERM,
@@ -149,7 +149,7 @@ def test_two_leaders_need_two_elections() -> None:
         ),
     ],
 )
-def test_what_does_not_apply_is_refused(asked: dict[str, Any], says: str) -> None:
+def test_a_reduction_that_does_not_apply_is_refused(asked: dict[str, Any], says: str) -> None:
     with pytest.raises(ValueError, match=says):
         el.check(el.Raft(3), **{"reduction": "full", **asked})
 
@@ -159,7 +159,7 @@ def test_a_predicate_cannot_read_the_messages() -> None:
         el.check(el.Raft(3), [lambda state: not state.messages], bounds=ONE_TERM, reduction="full")
 
 
-def test_the_command_line_offers_it() -> None:
+def test_the_command_line_offers_reduction() -> None:
     words = "-m electionlab check raft --elections 1 --copies 1 --reduction full --json"
     printed = json.loads(subprocess.check_output([sys.executable, *words.split()]))
     bounds = el.checker.Bounds(elections=1, copies=1)

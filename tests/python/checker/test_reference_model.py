@@ -266,7 +266,7 @@ PINNED = {
 
 
 @pytest.mark.parametrize("variant", PINNED)
-def test_the_pinned_numbers_are_those_of_this_search(variant: str) -> None:
+def test_the_pinned_counts_match_the_reference_search(variant: str) -> None:
     found = explore(1, variant)
     states, transitions, terminal, with_leader, orbits = PINNED[variant]
     assert (found["states"], found["transitions"]) == (states, transitions)

@@ -13,7 +13,7 @@ BUGGY = el.Raft(3, mutations={"double_vote"})
 
 
 @pytest.mark.parametrize("search", ["depth", "walks", "swarm"])
-def test_other_orders_find_a_bug_by_a_run_that_replays(search: str) -> None:
+def test_other_search_orders_find_a_replayable_counterexample(search: str) -> None:
     result = el.check(BUGGY, "one_leader_per_epoch", bounds=ONE_TERM, search=search, seed=3)
     run = result.counterexample
     assert run is not None, result
@@ -23,14 +23,14 @@ def test_other_orders_find_a_bug_by_a_run_that_replays(search: str) -> None:
     assert "one_leader_per_epoch" in {v["invariant"] for v in run.cluster().violations}
 
 
-def test_the_first_found_breadth_first_is_a_shortest() -> None:
+def test_breadth_first_search_finds_a_shortest_counterexample() -> None:
     result = el.check(BUGGY, "one_leader_per_epoch", bounds=ONE_TERM)
     assert result.shortest
     assert len(result.counterexample or ()) == 6
 
 
 @pytest.mark.parametrize("search", ["walks", "swarm"])
-def test_a_seed_fixes_what_is_drawn(search: str) -> None:
+def test_a_seed_makes_a_random_search_reproducible(search: str) -> None:
     def steps(seed: int, threads: int) -> Any:
         asked: dict[str, Any] = {"bounds": ONE_TERM, "search": search, "runs": 200}
         result = el.check(BUGGY, "one_leader_per_epoch", seed=seed, threads=threads, **asked)
@@ -41,7 +41,7 @@ def test_a_seed_fixes_what_is_drawn(search: str) -> None:
     assert steps(5, 1) != steps(6, 1)
 
 
-def test_walks_prove_nothing() -> None:
+def test_random_walks_prove_nothing() -> None:
     result = el.check(el.Raft(3), bounds=ONE_TERM, search="walks", runs=50)
     assert not result.violated
     assert not result.exhausted
@@ -50,14 +50,14 @@ def test_walks_prove_nothing() -> None:
     assert "runs" in result.verdict
 
 
-def test_a_swarm_whose_member_saw_everything_says_so() -> None:
+def test_a_swarm_is_exhaustive_if_one_of_its_searches_is() -> None:
     result = el.check(el.LeLann(3), search="swarm")
     assert result.exhausted
     assert result.bounds_hit == []
     assert result.proved
 
 
-def test_the_exact_search_sees_the_same_and_passes_over_nothing() -> None:
+def test_the_exact_search_finds_the_same_states_and_omits_none() -> None:
     usual = el.check(el.Raft(3), bounds=ONE_TERM, threads=1)
     exact = el.check(el.Raft(3), bounds=ONE_TERM, exact=True)
     assert exact.states == usual.states
@@ -81,7 +81,7 @@ def test_the_exact_search_sees_the_same_and_passes_over_nothing() -> None:
     ],
     ids=str,
 )
-def test_what_raft_calls_stale_does_nothing_any_more(options: dict[str, Any]) -> None:
+def test_messages_that_raft_calls_stale_have_no_effect(options: dict[str, Any]) -> None:
     """With `debug` its word is checked over every state, message and event that was seen."""
     bounds = el.checker.Bounds(epoch=1, copies=1, states=20_000)
     faults = el.checker.Budget(crashes=1, losses=1)
@@ -91,7 +91,7 @@ def test_what_raft_calls_stale_does_nothing_any_more(options: dict[str, Any]) ->
     assert result.states > 1000
 
 
-def test_without_stale_messages_and_names_there_are_far_fewer_states() -> None:
+def test_symmetry_and_dropping_stale_messages_save_many_states() -> None:
     asked: dict[str, Any] = {"faults": el.checker.Budget(crashes=1, losses=1), "bounds": ONE_TERM}
     every = el.check(el.Raft(3), **asked)
     named = el.check(el.Raft(3), symmetry=True, **asked)
@@ -108,7 +108,7 @@ def test_without_stale_messages_and_names_there_are_far_fewer_states() -> None:
 
 
 @pytest.mark.parametrize("search", ["breadth", "depth"])
-def test_a_bug_is_found_with_names_and_stale_messages_gone(search: str) -> None:
+def test_a_bug_is_still_found_with_symmetry_and_without_stale_messages(search: str) -> None:
     for asked in ({"symmetry": True}, {"drop_stale": True}, {"symmetry": True, "drop_stale": True}):
         asks: dict[str, Any] = {"bounds": ONE_TERM, "search": search, **asked}
         result = el.check(BUGGY, "one_leader_per_epoch", **asks)

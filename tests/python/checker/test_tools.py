@@ -31,7 +31,7 @@ ONE_TERM = el.checker.Bounds(epoch=1, copies=1)
 # --- electionlab check ----------------------------------------------------------------------------
 
 
-def test_check_tells_what_holds_within_which_bounds() -> None:
+def test_check_reports_the_verdict_and_its_bounds() -> None:
     told = call("check", "raft", "--epoch", "1", "--copies", "1").stdout
     assert (
         "nothing is violated within the bounds (epoch <= 1, copies <= 1); this proves nothing"
@@ -40,7 +40,7 @@ def test_check_tells_what_holds_within_which_bounds() -> None:
     assert "10,141 states, 45,018 steps between them, to depth 15" in told
 
 
-def test_check_tells_the_shortest_run_draws_and_saves_it() -> None:
+def test_check_prints_plots_and_saves_the_shortest_counterexample() -> None:
     result = call(
         "check", "raft", "-i", "one_leader_at_a_time", "--epoch", "2", "--copies", "1",
         "--plot", "run.png", "--save", "run.jsonl", code=1,
@@ -51,7 +51,7 @@ def test_check_tells_the_shortest_run_draws_and_saves_it() -> None:
     assert "one_leader_at_a_time" in call("run", "run.jsonl", "--quiet", code=1).stdout
 
 
-def test_check_in_json() -> None:
+def test_check_prints_json() -> None:
     mutation = 'mutations=["double_vote"]'
     said = document("check", "raft", "-o", mutation, "--epoch", "1", "--copies", "1", "--depth",
                     "8", "--all", code=1)  # fmt: skip
@@ -65,7 +65,7 @@ def test_check_in_json() -> None:
     assert fine["states"] == 436
 
 
-def test_check_takes_time_from_its_options() -> None:
+def test_check_takes_its_timing_from_the_options() -> None:
     options = [f"--option={name}_timeout_ms={ms}" for name, ms in
                (("answer", 30), ("coordinator", 60), ("leader", 50))]  # fmt: skip
     bully = ["check", "bully", *options, "-o", "heartbeat_interval_ms=30", "--tick", "5",
@@ -89,11 +89,11 @@ def test_check_takes_time_from_its_options() -> None:
         (["rafft"], "rafft"),
     ],
 )
-def test_check_refuses_by_name(arguments: list[str], says: str) -> None:
+def test_check_names_a_bad_option(arguments: list[str], says: str) -> None:
     assert says in refused("check", *arguments)
 
 
-def test_bounds_end_a_check_with_what_is_known() -> None:
+def test_bounds_end_a_check_with_a_partial_result() -> None:
     said = document("check", "raft", "--memory", "2MB", "--threads", "1")
     assert said["bounds_hit"] == ["memory"]
     assert said["states"] > 1000
@@ -140,7 +140,7 @@ def long_check(tmp_path: Path) -> Iterator[tuple[subprocess.Popen[str], int]]:
 PROGRESS_LINE = r"([2-9]|\d\d)(,\d{3})+ states, depth \d+, frontier [\d,]+, [\d.]+ [kMG]?B"
 
 
-def test_ctrl_c_ends_a_check_with_what_is_known(
+def test_ctrl_c_ends_a_check_with_a_partial_result(
     long_check: tuple[subprocess.Popen[str], int],
 ) -> None:
     process, terminal = long_check
@@ -154,7 +154,7 @@ def test_ctrl_c_ends_a_check_with_what_is_known(
     assert said["verdict"] == "nothing is violated so far, but the search was stopped"
 
 
-def test_kill_leaves_nothing_behind(
+def test_a_killed_check_leaves_nothing_behind(
     long_check: tuple[subprocess.Popen[str], int], tmp_path: Path
 ) -> None:
     process, terminal = long_check
@@ -166,7 +166,7 @@ def test_kill_leaves_nothing_behind(
     assert list(tmp_path.iterdir()) == []
 
 
-def test_progress_draws_a_line(capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_check_shows_a_progress_line(capsys: pytest.CaptureFixture[str]) -> None:
     el.check(el.Raft(3), bounds=el.checker.Bounds(states=50_000), progress=True)
     assert re.search(r"states, depth \d+, frontier [\d,]+, [\d.]+ [kM]?B", capsys.readouterr().err)
     with pytest.raises(ValueError, match="progress=3: must be True, False or a function"):
@@ -191,7 +191,7 @@ def terms_do_not_fall(before: el.checker.CheckedState, after: el.checker.Checked
     return all(a["epoch"] <= b["epoch"] for a, b in pairs)
 
 
-def test_an_invariant_of_steps_is_broken_by_its_last_step_and_by_no_other() -> None:
+def test_only_the_last_step_of_a_counterexample_violates_a_step_invariant() -> None:
     result = el.check(
         el.Raft(3), [], between=[stands_only_without_leader, terms_do_not_fall],
         bounds=el.checker.Bounds(epoch=2, copies=1, depth=6), stop_at_first=False,
@@ -208,7 +208,7 @@ def test_an_invariant_of_steps_is_broken_by_its_last_step_and_by_no_other() -> N
     assert [cluster.node(n).role for n in (1, 2, 3)] == [n["role"] for n in run.states[-1].nodes]
 
 
-def test_a_step_between_states_that_were_seen_is_judged_too() -> None:
+def test_a_step_between_visited_states_is_checked_too() -> None:
     """A leader whose heartbeat fires again goes round in a circle: no state on it is new."""
 
     def no_heartbeats_are_heard(
@@ -239,14 +239,16 @@ def test_a_step_between_states_that_were_seen_is_judged_too() -> None:
         ({"sometimes": {"x": lambda s: 1 / 0}}, "ZeroDivisionError"),
     ],
 )
-def test_predicates_that_fail_leave_what_was_found(given: dict[str, Any], says: str) -> None:
+def test_step_predicates_that_raise_leave_a_partial_result(
+    given: dict[str, Any], says: str
+) -> None:
     with pytest.raises(el.checker.CheckError, match=says) as caught:
         el.check(el.Raft(3), [], bounds=ONE_TERM, **given)
     assert caught.value.result.states == 1
     assert caught.value.result.interrupted
 
 
-def test_steps_are_judged_by_functions_only() -> None:
+def test_step_invariants_must_be_functions() -> None:
     with pytest.raises(ValueError, match=r"between=.*must be functions of two CheckedStates by"):
         el.check(el.Raft(3), between={"x": 3})  # type: ignore[dict-item]
 
@@ -321,7 +323,7 @@ RUNS: list[tuple[Any, str, int, int]] = [
 
 
 @pytest.mark.parametrize(("make", "invariant", "before", "after"), RUNS)
-def test_a_long_run_becomes_a_few_steps_none_of_which_can_go(
+def test_shrinking_gives_a_short_run_in_which_every_step_is_needed(
     make: Any, invariant: str, before: int, after: int, tmp_path: Path
 ) -> None:
     cluster = make()
@@ -346,7 +348,7 @@ def test_a_long_run_becomes_a_few_steps_none_of_which_can_go(
     assert run.plot() is not None
 
 
-def test_a_run_by_hand_and_a_trace_are_shrunk_alike() -> None:
+def test_a_manual_run_and_a_trace_shrink_alike() -> None:
     cluster = bully()
     cluster.run(stop="violation")
     first, second = el.checker.shrink(cluster), el.checker.shrink(cluster.trace)
@@ -355,7 +357,7 @@ def test_a_run_by_hand_and_a_trace_are_shrunk_alike() -> None:
     assert [s["step"] for s in again.steps] == [s["step"] for s in first.steps]
 
 
-def test_faults_commands_and_clocks_are_steps() -> None:
+def test_shrinking_treats_faults_commands_and_clock_changes_as_steps() -> None:
     cluster = el.Cluster(el.MultiPaxos(3), seed=1)
     cluster.run_until_leader()
     cluster.command("leader", "Propose", value=7)
@@ -375,7 +377,7 @@ def test_faults_commands_and_clocks_are_steps() -> None:
     assert "Propose(value 7)" in str(run)
 
 
-def test_an_unlucky_start_needs_no_steps() -> None:
+def test_a_violation_in_the_initial_state_shrinks_to_no_steps() -> None:
     cluster = el.Cluster(el.Omega(3), seed=1, one_leader_at_a_time=True)
     cluster.run_for(10)
     run = el.checker.shrink(cluster)
@@ -383,7 +385,7 @@ def test_an_unlucky_start_needs_no_steps() -> None:
     assert run.cluster().violations
 
 
-def test_what_cannot_be_shrunk_is_refused_by_name() -> None:
+def test_a_run_that_cannot_be_shrunk_is_refused_by_name() -> None:
     cluster = el.Cluster(el.Raft(3), seed=1)
     cluster.run_until_leader()
     with pytest.raises(ValueError, match="invariant=None: the run does not break it"):
@@ -398,7 +400,7 @@ def test_what_cannot_be_shrunk_is_refused_by_name() -> None:
         el.checker.shrink(cluster, lambda c: 3)  # type: ignore[arg-type,return-value]
 
 
-def test_in_a_run_by_hand_nothing_comes_by_itself() -> None:
+def test_no_event_happens_spontaneously_in_a_manual_run() -> None:
     cluster = lease()
     still = _by_hand(cluster, record=True)
     events = still.events
@@ -422,7 +424,7 @@ def test_a_state_graph_has_the_states_of_the_check() -> None:
         assert not graph.broken
 
 
-def test_a_state_graph_marks_what_breaks_something() -> None:
+def test_a_state_graph_marks_violations() -> None:
     graph = el.checker.state_graph(el.Raft(2, mutations={"double_vote"}), bounds=ONE_TERM, limit=40)
     assert len(graph.states) == 40
     assert not graph.complete
@@ -440,7 +442,7 @@ def test_a_state_graph_marks_what_breaks_something() -> None:
         assert bool(state.broken) == (len(state.leaders) > 1)
 
 
-def test_a_state_graph_is_drawn_and_told() -> None:
+def test_a_state_graph_is_plotted_and_described() -> None:
     graph = el.checker.state_graph(el.Raft(2), bounds=ONE_TERM)
     axes = graph.plot()
     drawn = {artist.get_gid() for artist in axes.findobj(lambda a: a.get_gid() is not None)}
@@ -453,7 +455,7 @@ def test_a_state_graph_is_drawn_and_told() -> None:
     assert graph._repr_svg_().startswith("<svg")
 
 
-def test_labels_are_short_and_tell_steps_apart() -> None:
+def test_step_labels_are_short_and_distinct() -> None:
     message = {"from": 1, "to": 2, "kind": "Vote", "fields": {}}
     assert [
         label_of(step)
@@ -468,7 +470,7 @@ def test_labels_are_short_and_tell_steps_apart() -> None:
     ] == ["1>2 Vote", "lose 1>2 Vote", "2 answer of 3", "cut 1|23", "restart empty 1", "tick"]
 
 
-def test_state_graphs_refuse_by_name() -> None:
+def test_state_graphs_name_a_bad_argument() -> None:
     with pytest.raises(ValueError, match="limit=0: must be a whole number from 1 to 100000"):
         el.checker.state_graph(el.LeLann(2), limit=0)
     with pytest.raises(ValueError, match="threads=3: must be one of faults, bounds"):
@@ -482,7 +484,7 @@ def test_state_graphs_refuse_by_name() -> None:
 # --- the matrix -----------------------------------------------------------------------------------
 
 
-def test_the_matrix_tells_what_holds() -> None:
+def test_the_fault_matrix_reports_each_verdict() -> None:
     matrix = el.checker.matrix(["bully", "raft"], threads=2)
     assert {cell.condition: cell.text for cell in matrix if cell.row == "bully"} == {
         "crashes": "holds: proof",
@@ -521,7 +523,7 @@ def test_the_row_of_raft_log_would_catch_a_stale_leader(monkeypatch: pytest.Monk
     assert verdict() == "violated"
 
 
-def test_the_matrix_as_a_table() -> None:
+def test_the_fault_matrix_converts_to_a_table() -> None:
     matrix = el.checker.matrix(["bully"], ["crashes", "pause"], threads=1)
     frame = matrix.to_frame()
     assert frame["steps"].tolist() == [0, 14]
@@ -541,7 +543,7 @@ def test_the_matrix_as_a_table() -> None:
     assert repr(matrix) == "<Matrix 1 holds, 1 violated, 0 open>"
 
 
-def test_the_matrix_refuses_by_name() -> None:
+def test_the_fault_matrix_names_a_bad_argument() -> None:
     with pytest.raises(ValueError, match="rows='ravt': did you mean 'raft'"):
         el.checker.matrix(["ravt"])
     with pytest.raises(ValueError, match="conditions='luck': must be one of crashes, restart"):
@@ -550,7 +552,7 @@ def test_the_matrix_refuses_by_name() -> None:
         el.checker.matrix(["bully"], ["pause"], threads=1).cell("raft", "pause")
 
 
-def test_the_matrix_as_a_command() -> None:
+def test_the_fault_matrix_runs_from_the_command_line() -> None:
     told = call("study", "matrix", "bully", "--under", "pause", "--csv", "m.csv").stdout
     assert "breaks: 14" in told
     assert Path("m.csv").read_text().startswith("row,protocol,invariant,condition,verdict")
@@ -562,14 +564,14 @@ def test_the_matrix_as_a_command() -> None:
     assert "rows='ravt'" in refused("study", "matrix", "ravt")
 
 
-def test_every_row_of_the_matrix_is_a_protocol_and_what_it_can_be_asked() -> None:
+def test_every_row_of_the_fault_matrix_can_be_checked() -> None:
     for row in ROWS.values():
         protocol = row.protocol()
         el.check(protocol, row.invariant, bounds=el.checker.Bounds(depth=0), threads=1)
 
 
 @pytest.mark.parametrize("where", ["progress", "predicate"])
-def test_ctrl_c_may_come_while_python_code_runs(where: str) -> None:
+def test_ctrl_c_in_a_python_callback_stops_the_check(where: str) -> None:
     def pressed(*_: object) -> bool:
         raise KeyboardInterrupt
 

@@ -69,7 +69,7 @@ def test_a_scheduler_runs_jobs_twice_unless_results_are_fenced(seed: int) -> Non
 
 
 @SEEDS
-def test_partition_leaders_are_picked_and_not_elected(seed: int) -> None:
+def test_partition_leaders_are_appointed_and_not_elected(seed: int) -> None:
     def of(label: str) -> float:
         return fact("kafka", label, seed)
 
@@ -105,7 +105,7 @@ def test_the_breadcrumb_fences_and_a_lock_does_not(seed: int) -> None:
 
 
 @SEEDS
-def test_a_configuration_goes_back_unless_epochs_are_compared(seed: int) -> None:
+def test_a_configuration_regresses_unless_epochs_are_compared(seed: int) -> None:
     def of(label: str) -> float:
         return fact("configuration", label, seed)
 
@@ -123,7 +123,7 @@ def test_a_configuration_goes_back_unless_epochs_are_compared(seed: int) -> None
     assert of(answered.format("confirmed")) == 0
 
 
-def test_the_spans_of_partition_leaders_tile_the_run() -> None:
+def test_the_spans_of_partition_leaders_cover_the_run_without_gaps() -> None:
     panels = [p for p in result("kafka").panels if isinstance(p, Holders)]
     for panel, victim, successor in zip(panels, (2, 1), (3, 2), strict=True):
         changed = [spans for spans in panel.lanes.values() if len(spans) > 1]
@@ -135,7 +135,7 @@ def test_the_spans_of_partition_leaders_tile_the_run() -> None:
             assert all(a[1] == b[0] for a, b in itertools.pairwise(spans))
 
 
-def test_the_two_countings_of_a_configuration_that_goes_back_agree() -> None:
+def test_both_counts_of_configuration_regressions_agree() -> None:
     """The resource counts writes of lower tokens, the case reads them off the trace."""
     for seed in (1, 5, 9):
         found = el.classroom.cases["configuration"].run(seed=seed, runs=1)
@@ -147,7 +147,7 @@ def test_the_two_countings_of_a_configuration_that_goes_back_agree() -> None:
 
 
 @SEEDS
-def test_a_handover_takes_delays_and_a_crash_a_timeout(seed: int) -> None:
+def test_a_handover_costs_message_delays_and_a_crash_costs_a_timeout(seed: int) -> None:
     # Delays are 5 to 10 ms, timeouts 150 to 300 ms.
     assert 0 < fact("handover", "handover_no_leader_median_ms", seed) < 10
     assert fact("handover", "handover_no_leader_longest_ms", seed) < 20
@@ -155,7 +155,7 @@ def test_a_handover_takes_delays_and_a_crash_a_timeout(seed: int) -> None:
 
 
 @SEEDS
-def test_spread_leaderships_share_the_load_and_the_loss(seed: int) -> None:
+def test_spreading_leaders_spreads_the_load_and_the_impact_of_a_crash(seed: int) -> None:
     def of(label: str) -> float:
         return fact("bottleneck", label, seed)
 
@@ -193,7 +193,7 @@ def test_a_minority_elects_in_bully_and_ring_and_never_in_raft(seed: int) -> Non
 
 
 @SEEDS
-def test_pre_vote_keeps_a_rejoining_node_from_unseating(seed: int) -> None:
+def test_pre_vote_keeps_a_rejoining_node_from_deposing_the_leader(seed: int) -> None:
     assert fact("rejoining_node", "plain_highest_term", seed) > 5
     assert fact("rejoining_node", "plain_leader_changes", seed) >= 1
     assert fact("rejoining_node", "plain_runs_with_the_leader_unseated", seed) == RUNS
@@ -204,7 +204,7 @@ def test_pre_vote_keeps_a_rejoining_node_from_unseating(seed: int) -> None:
 
 @SEEDS
 @pytest.mark.parametrize("name", ["prevote_deadlock", "quorum_loss"])
-def test_pre_vote_alone_deadlocks_and_with_check_quorum_lives(name: str, seed: int) -> None:
+def test_pre_vote_deadlocks_unless_check_quorum_is_on(name: str, seed: int) -> None:
     for which in ("", "median_"):
         assert fact(name, f"pre_vote_acknowledged_{which}percent", seed) < 5
         assert fact(name, f"pre_vote_check_quorum_acknowledged_{which}percent", seed) > 90
@@ -216,7 +216,7 @@ def test_pre_vote_alone_deadlocks_and_with_check_quorum_lives(name: str, seed: i
 
 
 @SEEDS
-def test_leaders_come_and_go_in_a_partial_network(seed: int) -> None:
+def test_leadership_flaps_in_a_partial_network(seed: int) -> None:
     assert fact("partial_network", "plain_leaderships_median", seed) > 8
     assert fact("partial_network", "plain_acknowledged_median_percent", seed) < 75
     for label in ("pre_vote", "pre_vote_check_quorum"):
@@ -225,7 +225,7 @@ def test_leaders_come_and_go_in_a_partial_network(seed: int) -> None:
 
 
 @SEEDS
-def test_a_chain_changes_leaders_for_ever_without_pre_vote(seed: int) -> None:
+def test_a_chain_changes_leaders_forever_without_pre_vote(seed: int) -> None:
     assert fact("chained", "plain_leaderships_median", seed) > 20
     # Acknowledged nearly all the time: only the changes tell.
     assert fact("chained", "plain_acknowledged_median_percent", seed) > 90
@@ -243,7 +243,7 @@ def test_no_option_helps_in_the_constrained_election(seed: int) -> None:
 
 
 @SEEDS
-def test_a_leader_that_wakes_writes_unless_it_is_fenced(seed: int) -> None:
+def test_a_resumed_leader_writes_unless_it_is_fenced(seed: int) -> None:
     def of(label: str) -> float:
         return fact("paused_leader", label, seed)
 
@@ -254,7 +254,7 @@ def test_a_leader_that_wakes_writes_unless_it_is_fenced(seed: int) -> None:
         assert of(f"{label}_stale_writes") == of(f"{label}_runs_with_a_stale_write") == 0
 
 
-def test_drift_gives_two_holders_within_the_formula() -> None:
+def test_drift_makes_leases_overlap_within_the_bound_of_the_formula() -> None:
     for ppm in (1_000, 10_000, 50_000):
         bound = fact("lease_drift", f"at_most_by_the_formula_{ppm}_ppm_ms")
         rho = ppm / 1e6
@@ -264,7 +264,7 @@ def test_drift_gives_two_holders_within_the_formula() -> None:
         assert fact("lease_drift", f"aware_{ppm}_ppm_two_holders_ms") == 0
 
 
-def test_a_herd_is_all_but_one_and_a_chain_of_watches_wakes_one() -> None:
+def test_a_herd_wakes_all_other_nodes_and_chained_watches_wake_one() -> None:
     for nodes in (5, 9, 33):
         assert fact("herd", f"watch_leader_{nodes}_nodes_woken") == nodes - 1
         assert fact("herd", f"watch_predecessor_{nodes}_nodes_woken") == 1
@@ -274,14 +274,14 @@ def test_a_herd_is_all_but_one_and_a_chain_of_watches_wakes_one() -> None:
 
 
 @SEEDS
-def test_duels_end_by_back_off_and_not_else(seed: int) -> None:
+def test_only_backoff_ends_duelling_proposers(seed: int) -> None:
     assert fact("duelling_proposers", "no_back_off_runs_decided", seed) == 0
     assert fact("duelling_proposers", "no_back_off_ballots", seed) > 100
     assert fact("duelling_proposers", "random_back_off_runs_decided", seed) == RUNS
     assert fact("duelling_proposers", "random_back_off_decided_median_ms", seed) < 500
 
 
-def test_a_lost_disk_elects_two_in_one_term_and_a_kept_one_never() -> None:
+def test_only_a_lost_disk_allows_two_leaders_in_one_term() -> None:
     facts = result("lost_vote").facts
     assert facts["disk_lost_two_leaders_of_one_term"] == "yes"
     assert facts["disk_kept_two_leaders_of_one_term"] == "no"
@@ -293,7 +293,7 @@ def test_a_lost_disk_elects_two_in_one_term_and_a_kept_one_never() -> None:
 # --- a partition's leader -------------------------------------------------------------------------
 
 
-def test_the_first_living_replica_in_sync_is_picked() -> None:
+def test_the_first_live_in_sync_replica_is_picked() -> None:
     partition = TopicPartition((2, 3, 4))
     assert (partition.leader, partition.epoch) == (2, 1)
     partition.choose({2, 3, 4})
@@ -303,7 +303,7 @@ def test_the_first_living_replica_in_sync_is_picked() -> None:
     assert (partition.leader, partition.epoch) == (4, 2)
 
 
-def test_without_a_replica_in_sync_a_choice_is_unclean_or_none() -> None:
+def test_without_an_in_sync_replica_an_election_is_unclean_or_fails() -> None:
     for unclean, leader, lost in ((False, None, 0), (True, 3, 5)):
         partition = TopicPartition((2, 3), unclean=unclean)
         partition.produce({2, 3}, set())
@@ -321,7 +321,7 @@ def test_without_a_replica_in_sync_a_choice_is_unclean_or_none() -> None:
         assert partition.in_sync == {2, 3}  # who has caught up is in sync again
 
 
-def test_what_a_lagging_replica_in_sync_lacks_is_not_acknowledged() -> None:
+def test_records_that_an_in_sync_replica_lacks_are_not_acknowledged() -> None:
     partition = TopicPartition((2, 3))
     partition.produce({2, 3}, {3})
     assert (partition.acknowledged, partition.records[2]) == (0, 1)
@@ -330,7 +330,7 @@ def test_what_a_lagging_replica_in_sync_lacks_is_not_acknowledged() -> None:
 # --- the objects ----------------------------------------------------------------------------------
 
 
-def test_the_cases_have_what_it_says() -> None:
+def test_every_case_has_a_kind_a_question_and_a_source() -> None:
     kinds = [case.kind for case in el.classroom.cases.values()]
     assert kinds.count("use") == 7
     assert kinds.count("hard") == 12
@@ -341,7 +341,7 @@ def test_the_cases_have_what_it_says() -> None:
 
 
 @pytest.mark.parametrize("name", list(el.classroom.cases))
-def test_a_result_tells_its_facts_and_is_the_same_again(name: str) -> None:
+def test_a_result_prints_its_facts_and_is_reproducible(name: str) -> None:
     found = result(name)
     text = str(found)
     for label, value in found.facts.items():
@@ -357,7 +357,7 @@ def test_a_result_tells_its_facts_and_is_the_same_again(name: str) -> None:
 
 
 @pytest.mark.parametrize("name", list(el.classroom.cases))
-def test_a_picture_has_a_panel_for_each_thing_to_see(name: str) -> None:
+def test_a_plot_draws_every_panel_of_its_case(name: str) -> None:
     found = result(name)
     axes = found.plot()
     figure = axes[0].get_figure(root=True)
@@ -386,7 +386,7 @@ def test_a_picture_has_a_panel_for_each_thing_to_see(name: str) -> None:
     plt.close(figure)
 
 
-def test_given_axes_are_drawn_on_and_counted() -> None:
+def test_a_plot_uses_the_given_axes_and_checks_their_number() -> None:
     found = result("chained")
     figure, axes = plt.subplots(2)
     assert found.plot(ax=axes) == list(axes)
@@ -395,7 +395,7 @@ def test_given_axes_are_drawn_on_and_counted() -> None:
     plt.close(figure)
 
 
-def test_wrong_use_is_refused() -> None:
+def test_bad_case_arguments_are_refused() -> None:
     with pytest.raises(ValueError, match=r"case='kafak': .*ust be one of database, .*lost_vote"):
         el.classroom.cases["kafak"]
     with pytest.raises(ValueError, match="runs=0: must be"):
@@ -414,7 +414,7 @@ def call(*arguments: str, code: int = 0) -> Result:
     return found
 
 
-def test_the_command_lists() -> None:
+def test_the_command_lists_the_cases() -> None:
     text = call("cases").output
     for name, case in el.classroom.cases.items():
         assert f"  {name} " in text
@@ -434,14 +434,14 @@ def test_the_command_runs_a_case(tmp_path: Path, monkeypatch: pytest.MonkeyPatch
     assert told["facts"] == result("lost_vote").facts
 
 
-def test_the_command_refuses() -> None:
+def test_the_command_refuses_bad_arguments() -> None:
     assert "did you mean 'herd'" in call("herds", code=2).output
     assert "--plot" in call("herd", "--plot", "herd.txt", code=2).output
     assert "does not apply to a list" in call("cases", "--plot", "herd.png", code=2).output
     assert "runs=0" in call("herd", "--runs", "0", code=2).output
 
 
-def test_the_page_says_what_the_cases_say() -> None:
+def test_the_page_matches_the_cases() -> None:
     page = " ".join((ROOT / "docs/teaching/cases.md").read_text(encoding="utf-8").split())
     for name, case in el.classroom.cases.items():
         assert f"electionlab show {name}" in page

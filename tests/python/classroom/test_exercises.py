@@ -26,20 +26,20 @@ def said_of(name: str) -> list[str]:
 
 
 @pytest.mark.parametrize("name", NAMES)
-def test_solutions_have_an_answer_that_is_right_and_one_that_is_not(name: str) -> None:
+def test_each_solution_shows_a_right_and_a_wrong_answer(name: str) -> None:
     said = said_of(name)
     assert said.count("right") >= 1
     assert said.count("not yet") >= 1
 
 
-def test_every_page_of_solutions_is_of_a_lesson() -> None:
+def test_every_solutions_page_belongs_to_a_lesson() -> None:
     pages = {path.stem for path in SOLUTIONS.glob("[0-9]*.md")}
     assert pages == {f"{lesson:02}" for lesson in exercises.lessons()}
 
 
 @pytest.mark.parametrize("name", NAMES)
 @pytest.mark.parametrize("answer", ["", -1, object(), {"x": 1}, lambda: None, [None]])
-def test_nonsense_is_wrong_and_brings_a_hint(
+def test_a_nonsense_answer_is_wrong_and_gets_a_hint(
     name: str, answer: object, capsys: pytest.CaptureFixture[str]
 ) -> None:
     exercises.check(name, answer)
@@ -49,7 +49,7 @@ def test_nonsense_is_wrong_and_brings_a_hint(
 
 
 @pytest.mark.parametrize("name", NAMES)
-def test_an_exercise_says_what_it_asks(name: str, capsys: pytest.CaptureFixture[str]) -> None:
+def test_an_exercise_prints_its_question(name: str, capsys: pytest.CaptureFixture[str]) -> None:
     exercise = exercises.find(name)
     assert exercise.name == name
     assert len(exercise.hints) >= 2
@@ -59,7 +59,7 @@ def test_an_exercise_says_what_it_asks(name: str, capsys: pytest.CaptureFixture[
     assert capsys.readouterr().out == said
 
 
-def test_hints_go_on_to_the_last(capsys: pytest.CaptureFixture[str]) -> None:
+def test_hints_advance_and_stop_at_the_last(capsys: pytest.CaptureFixture[str]) -> None:
     last = len(exercises.find("12.1").hints)
     exercises.hint("12.1")
     for _ in range(last):
@@ -70,7 +70,7 @@ def test_hints_go_on_to_the_last(capsys: pytest.CaptureFixture[str]) -> None:
     assert lines[-1] == "the solution is in docs/teaching/solutions/12.md"
 
 
-def test_what_cannot_be_tried_is_told_in_a_sentence() -> None:
+def test_an_answer_of_the_wrong_type_gets_a_short_explanation() -> None:
     assert el.exercises.judge("5.1", "150").why == (
         "this cannot be checked ('150'); expected a whole number of ms"
     )
@@ -79,7 +79,7 @@ def test_what_cannot_be_tried_is_told_in_a_sentence() -> None:
     assert len(why) < 300
 
 
-def test_a_grade_counts_no_tries(capsys: pytest.CaptureFixture[str]) -> None:
+def test_judging_is_silent_and_uses_no_hints(capsys: pytest.CaptureFixture[str]) -> None:
     assert not el.exercises.judge("12.1", 0).right
     assert el.exercises.judge("12.1", 5).right
     assert capsys.readouterr().out == ""
@@ -87,7 +87,7 @@ def test_a_grade_counts_no_tries(capsys: pytest.CaptureFixture[str]) -> None:
     assert capsys.readouterr().out.startswith("hint 1 of ")
 
 
-def test_what_an_answer_raises_is_told(capsys: pytest.CaptureFixture[str]) -> None:
+def test_an_exception_in_an_answer_is_reported(capsys: pytest.CaptureFixture[str]) -> None:
     exercises.check("1.3", lambda nodes: nodes[0].colour == "red")
     said = capsys.readouterr().out
     assert "AttributeError" in said

@@ -116,7 +116,7 @@ def test_a_solution_of_one_task_does_not_pass_another(name: str) -> None:
     assert passed == [name]
 
 
-def test_rules_are_kept() -> None:
+def test_a_run_that_breaks_the_rules_of_a_task_fails() -> None:
     task = el.classroom.tasks["two_leaders"]
     assert missing(task.judge(_split({"pre_vote": True}))) == ["options"]
     assert missing(task.judge(_split({"mutations": {"vote_not_persisted"}}))) == ["options"]
@@ -184,7 +184,7 @@ def test_faults_of_every_kind_are_counted() -> None:
     assert "1 lost disk" in faults.said
 
 
-def test_files_and_folders(tmp_path: Path) -> None:
+def test_submissions_can_be_files_or_folders(tmp_path: Path) -> None:
     for student in ("ann", "bob"):
         (tmp_path / student).mkdir()
         _split().trace.save(tmp_path / student / "run.jsonl")
@@ -230,7 +230,7 @@ def _seal(lines: list[str]) -> str:
         (lambda lines: '{"format": "electionlab-trace", "protocol": []}\n', "version"),
     ],
 )  # fmt: skip
-def test_what_was_made_by_hand_earns_nothing(
+def test_forged_events_earn_no_points(
     tmp_path: Path, forge: Callable[[list[str]], str | list[str]], said: str
 ) -> None:
     path = tmp_path / "run.jsonl"
@@ -297,16 +297,14 @@ FIELDS: dict[str, Any] = {
         ({"colour": "red"}, "'colour': must be one of"),
     ],
 )
-def test_a_task_that_makes_no_sense_is_refused(
-    tmp_path: Path, change: dict[str, Any], said: str
-) -> None:
+def test_an_invalid_task_is_refused(tmp_path: Path, change: dict[str, Any], said: str) -> None:
     path = tmp_path / "task.json"
     path.write_text(json.dumps({**FIELDS, **change}), encoding="utf-8")
     with pytest.raises(ValueError, match=said):
         el.classroom.Task.load(path)
 
 
-def test_a_task_needs_its_entries(tmp_path: Path) -> None:
+def test_a_task_with_missing_entries_is_refused(tmp_path: Path) -> None:
     path = tmp_path / "task.json"
     for name in FIELDS:
         path.write_text(json.dumps({k: v for k, v in FIELDS.items() if k != name}), "utf-8")
@@ -348,7 +346,7 @@ def _hidden_faults() -> dict[str, el.Cluster]:
     return found
 
 
-def test_a_network_of_ones_own_is_no_solution() -> None:
+def test_a_custom_network_does_not_solve_a_task() -> None:
     for task, cluster in _hidden_faults().items():
         judged = el.classroom.tasks[task].judge(cluster)
         assert "network" in missing(judged), str(judged)
@@ -357,7 +355,7 @@ def test_a_network_of_ones_own_is_no_solution() -> None:
         assert "network" not in missing(own.judge(cluster))
 
 
-def test_failover_wants_a_crash() -> None:
+def test_the_failover_task_requires_a_crash() -> None:
     cut_off = el.Cluster(el.Raft(5), seed=1, initial_leader=1)
     cut_off.isolate(1)
     cut_off.run(until=1000)
@@ -416,7 +414,7 @@ def test_each_file_is_judged_alone(tmp_path: Path) -> None:
     assert not any((cell or "x")[0] in "=+-@" for row in rows for cell in row.values())
 
 
-def test_names_that_editors_and_browsers_give_are_known(tmp_path: Path) -> None:
+def test_file_names_from_editors_and_browsers_are_recognised(tmp_path: Path) -> None:
     folder = tmp_path / "in"
     folder.mkdir()
     _split().trace.save(tmp_path / "run")
@@ -445,7 +443,7 @@ def _student(seed: int, cut_at: float, until: float) -> el.Cluster:
     return cluster
 
 
-def test_a_common_beginning_is_a_hint(tmp_path: Path) -> None:
+def test_submissions_with_a_common_prefix_are_flagged(tmp_path: Path) -> None:
     runs = {"ann": (1, 50, 900), "bob": (1, 50, 960), "carl": (1, 90, 900), "dora": (2, 50, 900)}
     for name, (seed, cut_at, until) in runs.items():
         _student(seed, cut_at, until).trace.save(tmp_path / f"{name}.jsonl")
@@ -499,7 +497,7 @@ def test_each_student_has_a_seed(tmp_path: Path) -> None:
         ("\0" * 100, "class.csv: "),
     ],
 )
-def test_a_list_of_seeds_that_is_none(text: str, said: str, tmp_path: Path) -> None:
+def test_a_malformed_list_of_seeds_is_refused(text: str, said: str, tmp_path: Path) -> None:
     path = tmp_path / "class.csv"
     path.write_text(text, encoding="utf-8")
     with pytest.raises(ValueError, match=said):
@@ -512,7 +510,7 @@ def call(*arguments: str | Path, code: int) -> Result:
     return result
 
 
-def test_the_command(tmp_path: Path) -> None:
+def test_the_command_lists_tasks_grades_files_and_reports_errors(tmp_path: Path) -> None:
     listed = call(code=0).stdout
     assert all(name in listed for name in (*el.classroom.tasks, *GOALS))
     assert set(json.loads(call("--json", code=0).stdout)["tasks"][0]) >= {"name", "goals"}

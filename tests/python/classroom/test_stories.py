@@ -111,7 +111,7 @@ def at(story: Story, begins: str) -> el.Cluster:
     return cluster
 
 
-def test_what_only_one_story_claims() -> None:
+def test_claims_specific_to_one_story_hold() -> None:
     story = story_named("bully")
     assert at(story, "That is node 5").leader == 5
     assert flying(at(story, "Node 2 misses"), "Election", "2", "5")
@@ -151,7 +151,7 @@ def reads(cluster: el.Cluster, node: int) -> dict[str, int]:
     return found
 
 
-def test_one_command_lists_tells_and_writes_them(tmp_path: Path) -> None:
+def test_one_command_lists_prints_and_saves_the_stories(tmp_path: Path) -> None:
     listed = CliRunner().invoke(app, ["show", "stories"]).stdout.splitlines()[1:]
     assert [line.split()[0] for line in listed] == list(STORIES)
     told = CliRunner().invoke(app, ["show", "bully"]).stdout

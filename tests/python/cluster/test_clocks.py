@@ -30,7 +30,7 @@ READERS: dict[str, list[el.protocols.Protocol]] = {
 }
 
 
-def test_the_table_of_clocks_says_what_the_engine_says() -> None:
+def test_the_documented_table_of_clocks_matches_the_engine() -> None:
     told = {name: protocol.about["clock"] for name, protocol in el.protocols.PROTOCOLS.items()}
     assert {name: clock for name, clock in told.items() if clock != "none"} == CLOCKS
     assert set(READERS) == set(CLOCKS)
@@ -64,7 +64,7 @@ def test_a_step_of_the_wall_clock_changes_a_run_only_if_rules_read_it(name: str)
         assert differs == (name in READERS)
 
 
-def test_rules_that_read_times_of_day_are_fooled_by_a_step() -> None:
+def test_rules_that_read_the_wall_clock_are_fooled_by_a_step() -> None:
     """What client-go and others knew before Go had a monotonic clock: two leaders."""
     for monotonic in (True, False):
         machine = el.Machine(monotonic_clock=monotonic)

@@ -25,7 +25,7 @@ from tests.waiting import DEADLINE_S, interrupted_by, read_until, wait_until
 # --- running --------------------------------------------------------------------------------------
 
 
-def test_step_is_one_event_with_names() -> None:
+def test_step_returns_one_event_with_named_fields() -> None:
     cluster = el.Cluster(el.Raft(3), seed=1)
     events = [cluster.step() for _ in range(40)]
     assert [e.step for e in events if e] == list(range(1, 41))
@@ -58,7 +58,7 @@ def test_step_is_one_event_with_names() -> None:
             assert getattr(el.types.PendingEvent, name).__doc__, name
 
 
-def test_run_to_a_time() -> None:
+def test_run_stops_at_the_given_time() -> None:
     cluster = el.Cluster(el.Raft(3), seed=1)
     assert cluster.run(400.5) is False
     assert cluster.now == 400.5
@@ -76,7 +76,7 @@ def test_run_to_a_time() -> None:
         cluster.run(450)
 
 
-def test_run_for_so_many_events() -> None:
+def test_run_stops_after_max_events() -> None:
     cluster = el.Cluster(el.Raft(3), seed=1)
     assert cluster.run(max_events=17) is False
     assert cluster.events == 17
@@ -90,7 +90,7 @@ def test_run_for_so_many_events() -> None:
     assert cluster.events == 25
 
 
-def test_run_to_a_condition() -> None:
+def test_run_stops_when_a_condition_holds() -> None:
     cluster = el.Cluster(el.Raft(3), seed=1)
     seen: list[int] = []
 
@@ -111,7 +111,7 @@ def test_run_to_a_condition() -> None:
     assert cluster.leader
 
 
-def test_run_to_an_outcome() -> None:
+def test_run_stops_at_a_named_outcome() -> None:
     cluster = el.Cluster(el.Raft(3), seed=1)
     assert cluster.run(stop="no_leader")
     assert cluster.events == 0
@@ -133,7 +133,7 @@ def test_run_to_an_outcome() -> None:
 
 
 @pytest.mark.parametrize("protocol", ENGINE)
-def test_run_until_leader(protocol: Any) -> None:
+def test_run_until_leader_returns_the_leader(protocol: Any) -> None:
     cluster = el.Cluster(protocol(4), seed=3)
     assert cluster.leader is None
     assert "no leader" in repr(cluster)
@@ -159,7 +159,7 @@ def test_run_until_leader(protocol: Any) -> None:
     assert nobody.at_ms == cluster.now == now + 250
 
 
-def test_no_leader_says_why() -> None:
+def test_no_leader_gives_a_reason() -> None:
     two = el.Cluster(el.Raft(2), seed=1)
     assert two.run_until_leader()
     two.crash("leader")
@@ -179,7 +179,7 @@ def in_flight() -> el.Cluster:
     return cluster
 
 
-def test_pending_tells_what_comes() -> None:
+def test_pending_lists_the_upcoming_events() -> None:
     cluster = in_flight()
     cluster.at(900, el.actions.crash(2))
     pending = cluster.pending
@@ -206,7 +206,7 @@ def test_pending_tells_what_comes() -> None:
 
 
 @pytest.mark.parametrize("given", ["number", "entry"])
-def test_deliver_drop_duplicate_delay(given: str) -> None:
+def test_a_message_can_be_delivered_dropped_duplicated_or_delayed(given: str) -> None:
     cluster = in_flight()
     first, second = messages_in_flight(cluster)
 
@@ -233,7 +233,7 @@ def test_deliver_drop_duplicate_delay(given: str) -> None:
         cluster.drop(name(first))
 
 
-def test_fire_a_timer() -> None:
+def test_a_timer_can_be_fired_manually() -> None:
     cluster = el.Cluster(el.Raft(3), seed=1)
     cluster.run(max_events=3)
     event = cluster.fire(2, "election")
@@ -256,7 +256,7 @@ def test_fire_a_timer() -> None:
             wrong()
 
 
-def test_adversary_can_keep_a_leader_away() -> None:
+def test_an_adversary_can_prevent_every_election() -> None:
     """Whoever stands, its requests are lost; as long as one likes."""
     cluster = el.Cluster(el.Raft(3), seed=1)
     for _ in range(300):
@@ -272,7 +272,7 @@ def test_adversary_can_keep_a_leader_away() -> None:
 # --- looking --------------------------------------------------------------------------------------
 
 
-def test_node_by_field() -> None:
+def test_a_node_exposes_its_fields_by_name() -> None:
     cluster = settled(el.Raft(3))
     leader = cluster.node(cluster.leader)  # type: ignore[arg-type]
     assert (leader.role, leader.kind, leader.epoch) == ("leader", "member", 1)
@@ -311,7 +311,7 @@ def test_metrics_and_reports_are_tables() -> None:
     assert f"<td>{cluster.leader}</td>" in cluster._repr_html_()
 
 
-def test_observers_hear_every_event_until_they_leave() -> None:
+def test_observers_see_every_event_until_they_are_removed() -> None:
     cluster = el.Cluster(el.Raft(3), seed=1)
     heard: list[int] = []
     also: list[str] = []
@@ -341,7 +341,7 @@ def test_observers_hear_every_event_until_they_leave() -> None:
     assert "step" not in vars(plain)
 
 
-def test_observer_may_act_but_not_go_back() -> None:
+def test_an_observer_may_act_but_not_undo() -> None:
     cluster = el.Cluster(el.Raft(5), seed=1)
 
     def assassin(event: el.types.Event) -> None:
@@ -363,7 +363,7 @@ def test_observer_may_act_but_not_go_back() -> None:
         cluster.run_for(100)
 
 
-def test_seed_fixes_everything_and_is_told() -> None:
+def test_the_seed_determines_the_run_and_is_reported() -> None:
     one = el.Cluster(el.Raft(5))
     two = el.Cluster(el.Raft(5))
     assert one.seed != two.seed
@@ -380,7 +380,7 @@ def test_seed_fixes_everything_and_is_told() -> None:
     )
 
 
-def test_names_for_a_shell() -> None:
+def test_star_import_and_reprs_suit_an_interactive_shell() -> None:
     assert set(el.__all__) <= set(dir(el))
     assert len(set(el.__all__)) == len(el.__all__)
     space: dict[str, Any] = {}
@@ -467,7 +467,7 @@ def test_repr_of_an_action_is_the_call_that_makes_it(action: el.actions.Action) 
     assert again == action
 
 
-def test_events_are_equal_when_they_tell_the_same() -> None:
+def test_events_with_the_same_content_are_equal() -> None:
     one, other = (el.Cluster(el.Raft(3), seed=1) for _ in range(2))
     events, same = ([c.step() for _ in range(30)] for c in (one, other))
     assert events == same
@@ -482,7 +482,7 @@ def test_events_are_equal_when_they_tell_the_same() -> None:
     assert ring == bully  # whichever protocol it was
 
 
-def test_engine_internals_are_not_offered() -> None:
+def test_engine_internals_are_not_exposed() -> None:
     cluster = settled(el.Raft(3))
     names = dir(cluster)
     assert {"run", "crash", "command", "fork", "trace", "metrics", "violations"} <= set(names)
@@ -504,7 +504,7 @@ class MyRaft(el.Raft):
         return "mine"
 
 
-def test_derived_classes_are_kept(tmp_path: Path) -> None:
+def test_subclasses_are_preserved(tmp_path: Path) -> None:
     cluster = Counting(MyRaft(3), seed=5)
     cluster.label = "a"  # type: ignore[attr-defined]
     cluster.run(200)
@@ -522,7 +522,7 @@ def test_derived_classes_are_kept(tmp_path: Path) -> None:
     assert loaded.twice() == cluster.twice()
 
 
-def test_a_run_that_ends_at_once_forgets_nothing() -> None:
+def test_a_run_without_events_keeps_the_redo_history() -> None:
     cluster = settled(el.Raft(3))
     cluster.run_for(100)
     last, end = cluster.last_event, whole_state(cluster)
@@ -543,7 +543,7 @@ def test_a_run_that_ends_at_once_forgets_nothing() -> None:
 # --- threads and signals --------------------------------------------------------------------------
 
 
-def test_two_clusters_in_two_threads() -> None:
+def test_two_clusters_run_in_two_threads() -> None:
     def work(seed: int, out: dict[int, str]) -> None:
         cluster = el.Cluster(el.Raft(5), seed=seed)
         cluster.run(max_events=60_000)
@@ -609,7 +609,7 @@ def test_an_interrupt_ends_a_run_and_loses_nothing(make: Any) -> None:
         assert cluster.events == events - 10
 
 
-def test_control_c_in_a_program() -> None:
+def test_ctrl_c_interrupts_a_script() -> None:
     program = """
         import signal
         import electionlab as el
@@ -638,7 +638,7 @@ def test_control_c_in_a_program() -> None:
     assert process.returncode == 0
 
 
-def test_a_cluster_that_is_not_made_yet_is_refused() -> None:
+def test_an_uninitialised_cluster_is_refused() -> None:
     class Early(el.Cluster):
         def __init__(self) -> None:
             assert self.now == 0
@@ -652,7 +652,7 @@ def test_a_cluster_that_is_not_made_yet_is_refused() -> None:
             use()
 
 
-def test_a_protocol_that_changes_later_leaves_its_cluster_alone(tmp_path: Path) -> None:
+def test_changing_a_protocol_later_does_not_affect_its_cluster(tmp_path: Path) -> None:
     raft = el.Raft(3)
     cluster = el.Cluster(raft, seed=1)
     raft.options["election_timeout_ms"] = (10, 20)

@@ -39,7 +39,7 @@ WHOLE = [
 
 @pytest.mark.parametrize("nodes", WHOLE, ids=repr)
 @pytest.mark.parametrize("protocol", [el.Raft, el.Bully, el.Ring])
-def test_number_of_nodes(protocol: Any, nodes: Any) -> None:
+def test_a_bad_number_of_nodes_is_refused(protocol: Any, nodes: Any) -> None:
     with pytest.raises(ValueError, match=r"nodes=.*: must be a whole number from 1 to 10000"):
         protocol(nodes)
 
@@ -75,7 +75,7 @@ def test_number_of_nodes(protocol: Any, nodes: Any) -> None:
         ),
     ],
 )
-def test_options(options: dict[str, Any], says: str) -> None:
+def test_bad_options_are_refused(options: dict[str, Any], says: str) -> None:
     with pytest.raises(ValueError, match=says):
         el.Raft(5, **options)
 
@@ -85,13 +85,13 @@ SEEDS = [-1, 2**63, True, 1.5, "a", [1], np.bool_(True), np.float64(3), np.uint6
 
 
 @pytest.mark.parametrize("seed", SEEDS, ids=lambda seed: type(seed).__name__)
-def test_seeds(seed: Any) -> None:
+def test_bad_seeds_are_refused(seed: Any) -> None:
     with pytest.raises(ValueError, match=r"(?s)seed=.*: must be a whole number from 0 to 92233"):
         el.Cluster(el.Raft(3), seed=seed)
 
 
 @pytest.mark.parametrize("seed", [0, 5, 2**63 - 1, np.int8(5), np.uint64(5)], ids=repr)
-def test_seeds_that_are_good(seed: Any) -> None:
+def test_valid_seeds_are_accepted(seed: Any) -> None:
     assert el.Cluster(el.Raft(3), seed=seed).seed == int(seed)
 
 
@@ -146,19 +146,19 @@ def test_seeds_that_are_good(seed: Any) -> None:
         ({"one_leader_at_a_time": 3}, "one_leader_at_a_time=3"),
     ],
 )
-def test_cluster_arguments(arguments: dict[str, Any], says: str) -> None:
+def test_bad_cluster_arguments_are_refused(arguments: dict[str, Any], says: str) -> None:
     with pytest.raises(ValueError, match=says):
         el.Cluster(el.Raft(5), seed=1, **arguments)
 
 
 @pytest.mark.parametrize("protocol", ["raft", None, el.Raft, 3, el.UserProtocol, object()])
-def test_what_is_no_protocol(protocol: Any) -> None:
+def test_an_object_that_is_not_a_protocol_is_refused(protocol: Any) -> None:
     with pytest.raises(ValueError, match=r"protocol=.*must be a protocol such as"):
         el.Cluster(protocol)
 
 
 @pytest.mark.parametrize("name", ["rafft", "", None, ["raft"], 3])
-def test_unknown_protocol_names(name: Any) -> None:
+def test_unknown_protocol_names_are_refused(name: Any) -> None:
     names = ", ".join(el.protocols.PROTOCOLS)
     with pytest.raises(ValueError, match=rf"protocol=.*ust be one of {names}"):
         el.protocols.make_protocol(name, 3)
@@ -361,7 +361,7 @@ def cluster() -> el.Cluster:
 @pytest.mark.parametrize(
     ("call", "says"), [(c, s) for _, c, s in CALLS], ids=[n for n, *_ in CALLS]
 )
-def test_calls_change_nothing(
+def test_refused_calls_change_nothing(
     call: Callable[[el.Cluster], Any], says: str, cluster: el.Cluster
 ) -> None:
     state = whole_state(cluster)
@@ -391,12 +391,12 @@ def test_calls_change_nothing(
         (lambda: el.delays.normal(1, 1).sample_ms(3, seed=-1), "seed=-1"),
     ],
 )
-def test_delays(make: Callable[[], Any], says: str) -> None:
+def test_bad_delays_are_refused(make: Callable[[], Any], says: str) -> None:
     with pytest.raises(ValueError, match=says):
         make()
 
 
-def test_delays_draw_what_they_say() -> None:
+def test_delays_follow_their_distributions() -> None:
     for delay, mean in [
         (el.delays.exponential(10, min_ms=2), 12.0),
         (el.delays.normal(20, 2), 20.0),
@@ -414,7 +414,7 @@ def test_delays_draw_what_they_say() -> None:
         assert (draws != delay.sample_ms(20_000, seed=4)).any()
 
 
-def test_numpy_numbers_are_numbers() -> None:
+def test_numpy_numbers_are_accepted() -> None:
     cluster = el.Cluster(
         el.Raft(np.int16(5), election_timeout_ms=np.array([150, 300]),
                 heartbeat_interval_ms=np.float32(50)),
@@ -437,7 +437,7 @@ def test_numpy_numbers_are_numbers() -> None:
 
 
 @pytest.mark.parametrize("value", [float("nan"), float("inf")])
-def test_commands_say_finite_numbers(value: float) -> None:
+def test_command_arguments_must_be_finite(value: float) -> None:
     with pytest.raises(ValueError, match=r"Propose\.value=(nan|inf): must be finite"):
         el.actions.command(1, "Propose", value=value)
 
@@ -464,7 +464,7 @@ def test_a_heartbeat_that_is_not_more_frequent_than_the_timeout_warns(make: Any,
         assert make().nodes == 3
 
 
-def test_usual_heartbeats_do_not_warn(recwarn: pytest.WarningsRecorder) -> None:
+def test_ordinary_heartbeat_intervals_do_not_warn(recwarn: pytest.WarningsRecorder) -> None:
     for name in el.protocols.PROTOCOLS:
         el.protocols.make_protocol(name, 3)
         el.studies.comparable(name, 3)
@@ -479,7 +479,7 @@ WITHOUT_EPOCHS = [
 
 
 @pytest.mark.parametrize("name", WITHOUT_EPOCHS)
-def test_a_condition_on_an_epoch_that_never_comes(name: str) -> None:
+def test_an_epoch_condition_is_refused_for_a_protocol_without_epochs(name: str) -> None:
     protocol = el.protocols.make_protocol(name, 3)
     condition = el.actions.when(el.actions.heal(), epoch=2, role="leader")
     with pytest.raises(ValueError, match=f"when.epoch=2: must be left out: {name} has no epochs"):
@@ -493,7 +493,7 @@ def test_a_condition_on_an_epoch_that_never_comes(name: str) -> None:
     assert whole_state(cluster) == state
 
 
-def test_a_condition_on_an_epoch_that_comes() -> None:
+def test_an_epoch_condition_is_accepted_for_a_protocol_with_epochs() -> None:
     for name in el.protocols.PROTOCOLS:
         if name not in WITHOUT_EPOCHS:
             el.Cluster(
@@ -503,7 +503,7 @@ def test_a_condition_on_an_epoch_that_comes() -> None:
 
 
 @pytest.mark.parametrize("kind", [el.types.Event, el.types.PendingEvent, _core.Trace])
-def test_what_only_a_cluster_makes(kind: Any) -> None:
+def test_types_that_only_a_cluster_creates_cannot_be_constructed(kind: Any) -> None:
     for make in (kind, lambda: kind.__new__(kind), lambda: object.__new__(kind)):
         with pytest.raises(TypeError, match=r"only a cluster can create|is not safe"):
             make()
@@ -524,13 +524,13 @@ def test_what_only_a_cluster_makes(kind: Any) -> None:
         ("cluster raft nodes=3\ncrash trigger\n----\n", "line 2: crash.node='trigger'"),
     ],
 )
-def test_scenarios(text: str, says: str) -> None:
+def test_bad_scenarios_are_refused(text: str, says: str) -> None:
     with pytest.raises(ValueError, match=says):
         _core.run_scenario(text)
 
 
 @pytest.mark.parametrize("quantile", [NAN, INF])
-def test_quantiles_of_a_distance(quantile: float) -> None:
+def test_ks_distance_needs_finite_quantiles(quantile: float) -> None:
     for known in ({0.5: quantile}, {quantile: 5.0}, {0.1: 1.0, 0.5: quantile}):
         with pytest.raises(ValueError, match=r"quantiles=\{.*\}: must be finite numbers"):
             fig16.ks_distance([1.0, 2.0], known)

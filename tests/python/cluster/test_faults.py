@@ -38,7 +38,7 @@ def test_crash_loses_memory_and_restart_brings_the_disk_back() -> None:
     assert cluster.live_members == 3
 
 
-def test_restart_after_and_lost_disk() -> None:
+def test_a_crash_can_schedule_a_restart_and_lose_the_disk() -> None:
     cluster = settled(el.Raft(3))
     cluster.crash(2, restart_after_ms=50, lose_disk=True)
     now = cluster.now
@@ -90,7 +90,7 @@ def test_partition_cuts_between_groups_only() -> None:
     assert cluster.run_until_leader(agreed=True)
 
 
-def test_three_sided_and_one_node_partitions() -> None:
+def test_a_partition_can_have_three_sides_or_a_single_node() -> None:
     cluster = settled(el.Raft(5))
     cluster.partition([1], [2], [3, 4, 5])
     assert cluster.is_cut(1, 2)
@@ -102,7 +102,7 @@ def test_three_sided_and_one_node_partitions() -> None:
     assert not cluster.is_cut(1, 2)
 
 
-def test_cut_and_mend_are_one_way_unless_told() -> None:
+def test_cut_and_heal_are_one_way_by_default() -> None:
     for make in (
         lambda c, *a, **k: c.cut(*a, **k),
         lambda c, *a, **k: c.act(el.actions.cut(*a, **k)),
@@ -119,7 +119,7 @@ def test_cut_and_mend_are_one_way_unless_told() -> None:
         assert cluster.is_cut(1, 2)
 
 
-def test_messages_on_the_way_are_lost_in_a_cut() -> None:
+def test_a_cut_loses_the_messages_in_flight() -> None:
     cluster = settled(el.Raft(3))
     cluster.run(lambda c: len(messages_in_flight(c)) > 0)
     flying = messages_in_flight(cluster)[0]
@@ -129,7 +129,7 @@ def test_messages_on_the_way_are_lost_in_a_cut() -> None:
     assert lost["reason"] == "cut"
 
 
-def test_set_link_for_all_and_for_some() -> None:
+def test_set_link_changes_all_links_or_selected_ones() -> None:
     cluster = settled(el.Raft(3))
     cluster.set_link(el.Link(one_way_delay_ms=33))
     cluster.run_for(1)
@@ -177,7 +177,7 @@ def test_loss_duplication_reordering_and_fifo_show_in_the_counts() -> None:
         assert numbers == sorted(numbers)
 
 
-def test_a_link_of_its_own() -> None:
+def test_a_single_link_can_have_its_own_delay() -> None:
     network = el.Network(one_way_delay_ms=5, links={(1, 2): el.Link(one_way_delay_ms=50)})
     cluster = el.Cluster(el.Bully(2), network=network, seed=1)
     cluster.run_for(500)
@@ -186,7 +186,7 @@ def test_a_link_of_its_own() -> None:
     assert delays == {(1, 50_000_000), (2, 5_000_000)}
 
 
-def test_clock_slow_and_disk() -> None:
+def test_clock_cpu_and_disk_faults_take_effect() -> None:
     cluster = settled(el.Raft(3))
     now = cluster.now
     due = cluster.node(1).timers_due_ms
@@ -208,7 +208,7 @@ def test_clock_slow_and_disk() -> None:
     assert rows(cluster.trace, kind="wait", node=slow)
 
 
-def test_a_clock_is_set_in_part() -> None:
+def test_clock_offset_and_drift_can_be_set_separately() -> None:
     cluster = settled(el.Raft(3))
     now = cluster.now
     cluster.set_clock(2, offset_ms=30)
@@ -226,7 +226,7 @@ def test_a_clock_is_set_in_part() -> None:
         cluster.set_clock(2)
 
 
-def test_pending_tells_what_waits_and_why() -> None:
+def test_pending_shows_queued_events_and_why_they_wait() -> None:
     cluster = settled(el.Raft(3, heartbeat_interval_ms=20))
     leader = cluster.leader
     assert leader is not None
@@ -254,7 +254,7 @@ def test_pending_tells_what_waits_and_why() -> None:
     assert (event.kind, event.message) == ("deliver", held[0].message)
 
 
-def test_faults_before_the_start() -> None:
+def test_faults_can_apply_before_the_first_event() -> None:
     cluster = el.Cluster(el.Raft(3), seed=1, actions=[el.actions.crash(3), el.actions.pause(2)])
     assert took(cluster, "crash") == took(cluster, "pause") == 1
     cluster.run_for(2000)
@@ -278,7 +278,7 @@ def test_faults_before_the_start() -> None:
             el.Cluster(el.Raft(3), actions=[action])
 
 
-def test_one_default_for_the_ways_of_a_cut() -> None:
+def test_cut_and_heal_as_dicts_are_one_way_by_default() -> None:
     ends = {"sender": [1], "receiver": [2]}
     cluster = settled(el.Raft(3))
     cluster.act({"action": "cut", **ends})
@@ -288,7 +288,7 @@ def test_one_default_for_the_ways_of_a_cut() -> None:
     assert (cluster.is_cut(1, 2), cluster.is_cut(2, 1)) == (False, True)
 
 
-def test_crash_in_a_write_loses_it() -> None:
+def test_a_crash_during_a_write_loses_the_write() -> None:
     cluster = el.Cluster(el.Raft(3), machine=el.Machine(write_delay_ms=20), seed=3)
     cluster.run(lambda c: any(n.role == "candidate" for n in c.nodes))
     [candidate] = [n.node for n in cluster.nodes if n.role == "candidate"]
@@ -316,7 +316,7 @@ FAULTS: dict[str, Callable[[], el.actions.Action]] = {
 
 @pytest.mark.parametrize("kind", FAULTS)
 @pytest.mark.parametrize("start", ["argument", "method"])
-def test_fault_at_a_time(kind: str, start: str) -> None:
+def test_a_fault_can_be_scheduled_at_a_time(kind: str, start: str) -> None:
     action = el.actions.at(123.5, FAULTS[kind]())
     cluster = el.Cluster(el.Raft(3), seed=1, actions=[action] if start == "argument" else [])
     if start == "method":
@@ -331,7 +331,7 @@ def test_fault_at_a_time(kind: str, start: str) -> None:
 
 
 @pytest.mark.parametrize("kind", FAULTS)
-def test_fault_at_a_condition(kind: str) -> None:
+def test_a_fault_can_be_triggered_by_a_condition(kind: str) -> None:
     cluster = el.Cluster(el.Raft(3), seed=1)
     cluster.when(FAULTS[kind](), role="leader")
     cluster.run(stop="leader", max_events=10_000)
@@ -346,7 +346,7 @@ def test_fault_at_a_condition(kind: str) -> None:
     assert cluster.fault_report["actions"][kind]["asked"] == 1
 
 
-def test_conditions_of_each_kind() -> None:
+def test_every_kind_of_condition_triggers() -> None:
     base = {"seed": 1, "network": el.Network(one_way_delay_ms=5)}
     cluster = el.Cluster(
         el.Raft(3), actions=[el.actions.when(el.actions.crash("trigger"), role="candidate")], **base
@@ -379,7 +379,7 @@ RANDOM: dict[str, tuple[Any, str]] = {
 
 
 @pytest.mark.parametrize("kind", RANDOM)
-def test_fault_at_random_and_its_repair(kind: str) -> None:
+def test_random_faults_are_injected_and_repaired(kind: str) -> None:
     action, repair = RANDOM[kind]
 
     def run(seed: int, plan_seed: int | None = None) -> el.Cluster:
@@ -420,7 +420,7 @@ def test_random_faults_without_repair_stop_at_keep_up() -> None:
     assert len(set(steps.tolist())) == cluster.events  # every event has a row
 
 
-def test_targets_by_name() -> None:
+def test_targets_can_be_named_by_role() -> None:
     cluster = settled(el.Raft(3))
     leader = cluster.leader
     assert cluster.pause("leader").node == leader
@@ -435,7 +435,7 @@ def test_targets_by_name() -> None:
     assert took(cluster, "crash") == 4
 
 
-def test_warm_start_write_modes_and_start_times() -> None:
+def test_initial_leader_write_mode_and_start_time_take_effect() -> None:
     warm = el.Cluster(el.Raft(3), initial_leader=2, seed=1)
     warm.run(max_events=3)
     assert warm.leader == 2

@@ -31,12 +31,12 @@ def reason(cluster: el.Cluster, within_ms: float = 5_000.0) -> str:
     ],
     ids=lambda value: getattr(value, "name", None),
 )
-def test_a_network_that_is_slower_than_every_timeout(protocol: Any, timeout: str) -> None:
+def test_the_reason_names_a_network_slower_than_every_timeout(protocol: Any, timeout: str) -> None:
     told = reason(el.Cluster(protocol, network=FAR, seed=1))
     assert f"a round trip takes longer than the {timeout} (about 1400 ms" in told
 
 
-def test_what_a_disk_or_a_processor_takes_belongs_to_the_round_trip() -> None:
+def test_disk_and_processing_delays_count_towards_the_round_trip() -> None:
     slow = el.Machine(write_delay_ms=400)
     assert "a round trip takes longer than the election timeout" in reason(
         el.Cluster(el.Raft(3), machine=slow, seed=1)
@@ -59,7 +59,7 @@ def test_two_near_nodes_of_three_are_enough_for_an_election() -> None:
     [el.ZkLock(3), el.ZkRecipe(3), el.Lease(3), el.KubernetesLease(3), el.EtcdRecipe(3)],
     ids=repr,
 )
-def test_a_service_that_nobody_can_use(protocol: Any) -> None:
+def test_the_reason_names_an_unavailable_service(protocol: Any) -> None:
     down = el.Cluster(protocol, seed=1)
     down.crash(4)
     assert "the service is down (node 4)" in reason(down)
@@ -76,7 +76,7 @@ def test_a_service_that_nobody_can_use(protocol: Any) -> None:
     assert "links are cut, and no node can talk to the service" in reason(cut)
 
 
-def test_too_few_nodes() -> None:
+def test_the_reason_names_too_few_live_nodes() -> None:
     cluster = el.Cluster(el.Raft(5), seed=1)
     for node in (1, 2, 3):
         cluster.crash(node)
@@ -91,7 +91,7 @@ def test_too_few_nodes() -> None:
     assert reason(held) == "no leader is possible: every node is paused"
 
 
-def test_nodes_that_are_switched_on_later() -> None:
+def test_the_reason_names_nodes_that_have_not_started() -> None:
     late = el.Cluster(el.Raft(3), machine=el.Machine(start_ms=10_000), seed=1)
     assert reason(late) == "no leader is possible: no node has started yet"
     two = {node: el.Machine(start_ms=10_000) for node in (2, 3)}
@@ -100,7 +100,7 @@ def test_nodes_that_are_switched_on_later() -> None:
     assert told == f"no leader is possible: {quorum}"
 
 
-def test_a_partition_without_a_majority() -> None:
+def test_the_reason_names_a_partition_without_a_majority() -> None:
     cluster = el.Cluster(el.Raft(5), seed=1)
     cluster.partition([1, 2], [3, 4], [5])
     told = "no leader is possible: links are cut, and no node can talk to a quorum"
@@ -114,14 +114,14 @@ def test_a_partition_without_a_majority() -> None:
     assert most.run_until_leader()
 
 
-def test_messages_that_are_lost() -> None:
+def test_the_reason_names_message_loss() -> None:
     nothing = el.Cluster(el.Raft(3), network=el.Network(loss_probability=1), seed=1)
     assert "links lose every message, and no node can talk to a quorum" in reason(nothing)
     little = el.Cluster(el.Raft(9), network=el.Network(loss_probability=0.9), seed=1)
     assert "% of all messages were lost" in reason(little)
 
 
-def test_elections_that_nobody_wins_or_wants() -> None:
+def test_the_reason_distinguishes_failed_elections_from_none() -> None:
     same = el.Raft(4, election_timeout_ms=100, heartbeat_interval_ms=50)
     told = reason(el.Cluster(same, network=el.Network(one_way_delay_ms=5), seed=1))
     assert "nodes ran for election" in told
@@ -130,7 +130,7 @@ def test_elections_that_nobody_wins_or_wants() -> None:
     assert "no node has run for election yet" in reason(el.Cluster(patient, seed=1), 1000)
 
 
-def test_a_leader_needs_no_excuse() -> None:
+def test_the_reason_is_empty_when_there_is_a_leader() -> None:
     cluster = el.Cluster(el.Raft(3), seed=1)
     assert cluster.run_until_leader(agreed=True)
     assert cluster.why_no_leader == ""

@@ -63,7 +63,7 @@ HELD: dict[str, Callable[[], Any]] = {
 
 
 @pytest.mark.parametrize("name", HELD)
-def test_it_comes_back(name: str) -> None:
+def test_public_objects_survive_pickling(name: str) -> None:
     held = HELD[name]()
     back = pickle.loads(pickle.dumps(held))
     assert type(back) is type(held)
@@ -71,7 +71,7 @@ def test_it_comes_back(name: str) -> None:
         assert repr(back) == repr(held)
 
 
-def test_a_cluster_with_a_resource_goes_on_as_it_would_have() -> None:
+def test_an_unpickled_cluster_with_a_resource_continues_identically() -> None:
     cluster = led(resource=el.Resource())
     back = pickle.loads(pickle.dumps(cluster))
     for run in (cluster, back):

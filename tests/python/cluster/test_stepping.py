@@ -22,7 +22,7 @@ PAGE = (ROOT / "docs/guides/stepping.md").read_text(encoding="utf-8")
 LINES = re.findall(r"^\| .* \| `(cluster\..*)` \| `(.*)` \|$", PAGE, re.M)
 
 
-def test_the_page_does_the_same_in_python_and_in_a_scenario() -> None:
+def test_the_documented_python_and_scenario_examples_agree() -> None:
     assert len(LINES) >= 15
     cluster = el.Cluster(el.Raft(3), seed=1)
     lines = ["cluster raft nodes=3 seed=1"]
@@ -35,7 +35,7 @@ def test_the_page_does_the_same_in_python_and_in_a_scenario() -> None:
         assert printed.splitlines() == list(cluster.trace.lines()), (number, python, scenario)
 
 
-def test_an_action_has_one_name() -> None:
+def test_an_action_has_the_same_name_everywhere() -> None:
     functions = {
         name
         for name, function in inspect.getmembers(actions, inspect.isfunction)
@@ -82,7 +82,7 @@ DONE: dict[str, Callable[[el.Cluster], Any]] = {
 
 @pytest.mark.parametrize("what", DONE)
 @pytest.mark.parametrize("record", [True, False])
-def test_what_is_done_by_hand_is_recorded(what: str, record: bool) -> None:
+def test_manual_actions_are_recorded(what: str, record: bool) -> None:
     cluster = settled(el.Raft(3), record=record)
     cluster.run({"message": "Heartbeat"})
     before, events, other = cluster.fingerprint, cluster.events, copy.copy(cluster)
@@ -104,7 +104,7 @@ def test_what_is_done_by_hand_is_recorded(what: str, record: bool) -> None:
     assert cluster.fingerprint == other.fingerprint
 
 
-def test_rows_tell_what_was_done_as_data_that_can_be_done_again() -> None:
+def test_rows_record_actions_as_replayable_data() -> None:
     cluster = settled(el.Raft(3))
     leader = cluster.leader
     others = [n for n in (1, 2, 3) if n != leader]
@@ -122,7 +122,7 @@ def test_rows_tell_what_was_done_as_data_that_can_be_done_again() -> None:
     assert repr(el.actions.set_state(2, current_term=3)) == "set_state(2, current_term=3)"
 
 
-def test_a_violation_that_was_brought_about_by_hand_shrinks() -> None:
+def test_a_violation_caused_by_manual_actions_shrinks() -> None:
     cluster = settled(el.Raft(3), one_leader_at_a_time=True)
     old = cluster.leader
     assert old
@@ -155,7 +155,7 @@ def test_settle_lets_no_time_pass_and_does_not_depend_on_delays(name: str) -> No
         assert len(outcomes) == 1
 
 
-def test_settle_ends_when_messages_do_not() -> None:
+def test_settle_gives_up_on_an_endless_exchange() -> None:
     class Echo(el.UserProtocol):
         messages = ("Ping",)
 
@@ -178,7 +178,7 @@ def test_settle_ends_when_messages_do_not() -> None:
     assert cluster.events == 500
 
 
-def test_settle_leaves_what_waits() -> None:
+def test_settle_leaves_queued_messages_pending() -> None:
     cluster = settled(el.Raft(3))
     leader = cluster.leader
     assert leader
@@ -189,7 +189,7 @@ def test_settle_leaves_what_waits() -> None:
     assert [p.node for p in cluster.pending if p.kind == "waiting"] == [other]
 
 
-def test_time_passes_at_one_node_only() -> None:
+def test_tick_advances_time_at_one_node_only() -> None:
     cluster = settled(el.Raft(3, heartbeat_interval_ms=50))
     leader = cluster.leader
     assert leader
@@ -204,7 +204,7 @@ def test_time_passes_at_one_node_only() -> None:
     assert cluster.node(leader).timers_due_ms == pytest.approx(due)
 
 
-def test_set_state_counts_as_written_and_blames_nobody() -> None:
+def test_set_state_is_durable_and_causes_no_violation() -> None:
     cluster = settled(el.Raft(3))
     cluster.set_state("follower", current_term=1, voted_for=0)
     cluster.set_state("leader", current_term=6)
@@ -234,7 +234,7 @@ def test_every_field_of_every_protocol_can_be_set() -> None:
             assert cluster.node(node.node) == before, name
 
 
-def test_a_message_that_nobody_would_send_breaks_no_engine() -> None:
+def test_an_unexpected_message_does_not_crash_the_engine() -> None:
     for name, protocol in el.protocols.PROTOCOLS.items():
         cluster = el.Cluster(protocol(3), seed=1)
         cluster.run_for(300)
@@ -247,7 +247,7 @@ def test_a_message_that_nobody_would_send_breaks_no_engine() -> None:
         assert cluster.events, name
 
 
-def test_a_node_starts_when_it_is_told_to() -> None:
+def test_a_node_can_be_started_manually() -> None:
     cluster = el.Cluster(el.Raft(3), seed=1, actions=[el.actions.start(3, after_ms=60_000)])
     assert cluster.run_until_leader()
     assert cluster.node(3).role == "down"
@@ -259,7 +259,7 @@ def test_a_node_starts_when_it_is_told_to() -> None:
         cluster.start(3)
 
 
-def test_run_until_a_condition_within_a_time() -> None:
+def test_run_until_a_condition_respects_its_time_limit() -> None:
     cluster = el.Cluster(el.Raft(3), seed=1)
     assert cluster.run({"role": "candidate"}, within_ms=1000)
     assert [node.role for node in cluster.nodes].count("candidate") == 1
@@ -292,7 +292,7 @@ def test_services_have_names() -> None:
         cluster.restart("manager")
 
 
-def test_names_stand_for_nodes_wherever_numbers_do() -> None:
+def test_node_names_are_accepted_wherever_numbers_are() -> None:
     cluster = settled(el.Raft(5))
     leader = cluster.leader
     assert leader
@@ -361,7 +361,7 @@ def test_a_timer_that_cannot_expire_says_why() -> None:
 
 @pytest.mark.parametrize("how", ["by hand", "by the network"])
 @pytest.mark.parametrize("which", [0, 1])
-def test_what_is_done_to_a_copy_is_done_to_that_copy(how: str, which: int) -> None:
+def test_an_action_on_a_duplicate_affects_only_that_copy(how: str, which: int) -> None:
     twice = el.Network(duplicate_probability=1.0 if how == "by the network" else 0.0)
     cluster = settled(el.Raft(3), network=twice)
     cluster.tick("leader", 60)
@@ -412,7 +412,7 @@ class Counter(el.UserProtocol):
         ctx.disk["sum"] += message.by
 
 
-def test_protocols_in_python_are_stepped_alike() -> None:
+def test_python_protocols_support_manual_stepping() -> None:
     cluster = el.Cluster(Counter(3), seed=1)
     cluster.settle()
     cluster.tick(1, 500)
@@ -425,7 +425,7 @@ def test_protocols_in_python_are_stepped_alike() -> None:
     assert whole_state(pickle.loads(pickle.dumps(cluster))) == whole_state(cluster)
 
 
-def test_the_session_steps_alike() -> None:
+def test_the_debugger_session_supports_manual_stepping() -> None:
     session = Session(el.Cluster(el.Raft(3), seed=1))
     for request in (
         {"do": "settle"},

@@ -194,7 +194,7 @@ class Program:
         )()  # fmt: skip
 
 
-def test_ten_thousand_random_programs() -> None:
+def test_random_programs_keep_the_history_consistent() -> None:
     done: dict[str, int] = {}
     for seed in range(10_000):
         program = Program(seed)
@@ -247,7 +247,7 @@ TestHistory.settings = settings(max_examples=60, stateful_step_count=25)
 
 
 @pytest.mark.parametrize("protocol", ENGINE)
-def test_everything_visible_comes_back(protocol: Any) -> None:
+def test_undo_restores_all_visible_state(protocol: Any) -> None:
     cluster = el.Cluster(protocol(4), seed=3, network=el.Network(loss_probability=0.05))
     states = [whole_state(cluster)]
     for number in range(1, 400):
@@ -274,7 +274,7 @@ def test_everything_visible_comes_back(protocol: Any) -> None:
     assert whole_state(cluster) == states[391]
 
 
-def test_undone_future_can_be_sought_until_something_else_happens() -> None:
+def test_undone_events_can_be_redone_until_the_run_diverges() -> None:
     cluster = settled(el.Raft(3))
     cluster.crash("leader")
     cluster.run_for(500)
@@ -290,7 +290,7 @@ def test_undone_future_can_be_sought_until_something_else_happens() -> None:
         cluster.seek(last)
 
 
-def test_refused_action_keeps_the_undone_future() -> None:
+def test_a_refused_action_keeps_the_redo_history() -> None:
     cluster = settled(el.Raft(3))
     last = cluster.last_event
     cluster.undo(3)
@@ -352,14 +352,14 @@ def test_copies_are_equal_and_independent(protocol: Any, copied: Any) -> None:
     assert cluster.events > 0
 
 
-def test_pickle_holds_no_memory_but_the_recipe() -> None:
+def test_a_pickle_does_not_grow_with_the_run() -> None:
     cluster = settled(el.Raft(5))
     size = len(pickle.dumps(cluster))
     cluster.run_for(60_000)
     assert len(pickle.dumps(cluster)) < size + 200
 
 
-def test_unrecorded_cluster_says_that_it_cannot_go_back() -> None:
+def test_an_unrecorded_cluster_refuses_to_undo() -> None:
     cluster = el.Cluster(el.Raft(3), seed=1, record=False)
     cluster.run_until_leader()
     assert not cluster.records
@@ -377,7 +377,7 @@ def test_unrecorded_cluster_says_that_it_cannot_go_back() -> None:
     assert cluster.peek()
 
 
-def test_peek_tells_what_will_happen_and_changes_nothing() -> None:
+def test_peek_predicts_the_next_event_and_changes_nothing() -> None:
     cluster = settled(el.Raft(3))
     cluster.crash("leader")
     for _ in range(60):
@@ -392,7 +392,7 @@ def test_peek_tells_what_will_happen_and_changes_nothing() -> None:
         assert list(cluster.trace.lines())[size:] == told
 
 
-def test_peek_of_a_message_a_timer_and_an_action() -> None:
+def test_peek_works_for_a_message_a_timer_and_an_action() -> None:
     cluster = el.Cluster(el.Raft(3), seed=5)
     with pytest.raises(ValueError, match="must wait its turn"):
         cluster.peek(cluster.pending[1])
@@ -429,7 +429,7 @@ def test_peek_at_the_end_is_empty() -> None:
     assert cluster.step() is None
 
 
-def test_message_that_has_not_left_cannot_arrive() -> None:
+def test_a_message_that_is_not_sent_yet_cannot_be_delivered() -> None:
     cluster = el.Cluster(el.Raft(3), machine=el.Machine(write_delay_ms=20), seed=3)
     cluster.run(lambda c: bool(messages_in_flight(c)))
     message = messages_in_flight(cluster)[0]
@@ -451,7 +451,7 @@ def test_memory_of_a_long_history_stays_bounded_in_copies() -> None:
         assert cluster.fingerprint == marks[event]
 
 
-def test_run_after_a_replay_is_bounded() -> None:
+def test_max_events_is_respected_after_a_replay() -> None:
     cluster = settled(el.Raft(3))
     cluster.run(max_events=500)
     for other in (pickle.loads(pickle.dumps(cluster)), cluster.trace.replay()):
@@ -464,7 +464,7 @@ def test_run_after_a_replay_is_bounded() -> None:
 
 
 @pytest.mark.parametrize("seed", range(40))
-def test_trace_is_the_same_whenever_somebody_looks(seed: int) -> None:
+def test_reading_the_trace_does_not_change_it(seed: int) -> None:
     """One cluster is looked at after everything, its twin now and then, a third at the end only."""
     looks = {"always": 1.0, "sometimes": 0.2, "at the end": 0.0}
     clusters = {name: some_cluster(random.Random(seed)) for name in looks}

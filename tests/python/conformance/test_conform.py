@@ -44,7 +44,7 @@ def assert_accepted(judge: Judge, lines: list[str], seed: int) -> None:
 
 
 @pytest.mark.parametrize("seed", range(2 * len(VARIANTS)))
-def test_storms_of_the_labs_raft_are_accepted(judge: Judge, seed: int) -> None:
+def test_runs_of_our_raft_under_random_faults_are_accepted(judge: Judge, seed: int) -> None:
     assert_accepted(judge, list(stormy_run(seed, same_members=seed % 3 == 0).file_lines()), seed)
 
 
@@ -67,7 +67,7 @@ def test_planted_bugs_are_refused_at_their_first_event(judge: Judge, bug: str) -
 @pytest.mark.parametrize(
     "name", [name for name, e in el.museum.EXHIBITS.items() if "raft" in e.broken.name]
 )
-def test_the_museum_is_judged_as_the_page_says(name: str) -> None:
+def test_museum_exhibits_get_the_documented_verdicts(name: str) -> None:
     exhibit = el.museum.EXHIBITS[name]
     found = exhibit.check(exhibit.broken)
     result = el.conform(el.museum.Shown(exhibit, found, found).run.cluster().trace)
@@ -88,7 +88,7 @@ def test_allowed_text_logs_are_accepted(what: str, count: int, tmp_path: Path) -
     assert main(what, count, tmp_path)
 
 
-def test_no_single_missing_line_leads_to_an_accusation(judge: Judge) -> None:
+def test_no_single_missing_line_leads_to_a_violation(judge: Judge) -> None:
     lines = lines_of(TRACES / "allowed_11.ndjson.gz")[:170]
     records = [lines[:cut] + lines[cut + 1 :] for cut in range(len(lines))]
     by_verdict = {judge(record).verdict: record for record in records}
@@ -156,7 +156,7 @@ def test_the_page_lists_every_rule() -> None:
     assert re.findall(r"^\| \**`(\w+)`", table, re.M) == list(RULES)
 
 
-def test_the_engine_decides(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_verdict_depends_on_the_engines_raft(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(spec, "_grants", spec._grants.__wrapped__)
     monkeypatch.setattr(
         spec, "RaftLog", lambda n, **more: el.RaftLog(n, mutations=["double_vote"], **more)
@@ -249,7 +249,7 @@ def test_a_node_that_lost_its_disk_may_stay_silent() -> None:
         ("0 Not granting vote to S1 at T7; 0 Leader, checking heartbeats", "unknown"),
     ],
 )  # fmt: skip
-def test_printed_lines(judge: Judge, events: str, expected: str) -> None:
+def test_printed_lines_get_the_expected_verdict(judge: Judge, events: str, expected: str) -> None:
     lines = printed(events)
     result = judge(lines, servers=3)
     assert (result.rule or result.verdict) == expected
@@ -278,7 +278,9 @@ def test_an_unrecorded_restart_or_a_new_test_explains_a_second_vote(judge: Judge
     ],
     ids=lambda value: str(value)[:20],
 )
-def test_bad_input(judge: Judge, line: str, options: dict[str, Any], message: str) -> None:
+def test_bad_input_is_refused(
+    judge: Judge, line: str, options: dict[str, Any], message: str
+) -> None:
     with pytest.raises(ValueError, match=message):
         judge([line], **options)
 
@@ -287,7 +289,7 @@ def test_bad_input(judge: Judge, line: str, options: dict[str, Any], message: st
     ("pattern", "message"),
     [("", "must have a rule"), ("line = (", "line 1"), ("line = x", "groups"), ("won = x", "won")],
 )
-def test_bad_patterns(judge: Judge, tmp_path: Path, pattern: str, message: str) -> None:
+def test_bad_patterns_are_refused(judge: Judge, tmp_path: Path, pattern: str, message: str) -> None:
     (tmp_path / "p").write_text(pattern)
     with pytest.raises(ValueError, match=message):
         judge(["x"], pattern=tmp_path / "p")

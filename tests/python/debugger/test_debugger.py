@@ -39,7 +39,7 @@ def ask(s: Session, do: str, **request: Any) -> dict[str, Any]:
 
 
 @pytest.mark.parametrize("name", sorted(el.protocols.PROTOCOLS))
-def test_steps_and_takes_them_back_with_every_protocol(name: str) -> None:
+def test_every_protocol_can_be_stepped_forward_and_back(name: str) -> None:
     s = session(el.protocols.PROTOCOLS[name](nodes=3))
     first = ask(s, "hello")
     assert first["about"]["actors"] == s.cluster.actors
@@ -57,7 +57,7 @@ def test_steps_and_takes_them_back_with_every_protocol(name: str) -> None:
     assert s.cluster.trace.replay().trace.hash == s.cluster.trace.hash
 
 
-def test_what_is_done_by_hand_is_in_the_trace_and_replays() -> None:
+def test_manual_actions_are_in_the_trace_and_replay() -> None:
     s = session()
     ask(s, "run_to", what="leader")
     leader = s.cluster.leader
@@ -75,7 +75,7 @@ def test_what_is_done_by_hand_is_in_the_trace_and_replays() -> None:
     assert json.loads(told[0])["journal"] == s.cluster.trace.recipe["journal"]
 
 
-def test_an_action_in_the_past_keeps_what_had_followed_as_a_branch() -> None:
+def test_an_action_in_the_past_keeps_the_old_future_as_a_branch() -> None:
     s = session()
     cluster = s.cluster
     ask(s, "run_to", what="leader")
@@ -93,7 +93,7 @@ def test_an_action_in_the_past_keeps_what_had_followed_as_a_branch() -> None:
     assert s.cluster.fingerprint == kept
 
 
-def test_two_branches_are_told_apart_since_they_parted() -> None:
+def test_two_branches_are_compared_from_where_they_diverge() -> None:
     s = session()
     ask(s, "run_to", what="leader")
     parted = s.cluster.events
@@ -110,7 +110,7 @@ def test_two_branches_are_told_apart_since_they_parted() -> None:
     assert since["there"]["more"] == 0
 
 
-def test_runs_to_a_second_leader_beside_the_first_also_without_epochs() -> None:
+def test_run_to_leader_finds_a_second_leader_even_without_epochs() -> None:
     s = session(el.Bully(nodes=3))
     ask(s, "run_to", what="leader")
     assert s.cluster.leader == 3
@@ -119,7 +119,7 @@ def test_runs_to_a_second_leader_beside_the_first_also_without_epochs() -> None:
     assert {n.node for n in s.cluster.nodes if n.role == "leader"} == {2, 3}
 
 
-def test_bookmarks_are_given_and_given_back(tmp_path: Path) -> None:
+def test_bookmarks_round_trip(tmp_path: Path) -> None:
     cluster = el.Cluster(el.Raft(nodes=3), seed=7)
     cluster.run(max_events=5)
     widget = cluster.debug(bookmarks={"early": 2})
@@ -134,7 +134,7 @@ def test_bookmarks_are_given_and_given_back(tmp_path: Path) -> None:
         cluster.trace.to_html(tmp_path / "run.html", bookmarks=[1])
 
 
-def test_a_fork_ends_here_and_goes_its_own_way() -> None:
+def test_a_fork_starts_an_independent_branch_at_the_current_event() -> None:
     s = session()
     ask(s, "run_to", what="leader")
     end = s.cluster.events
@@ -151,7 +151,7 @@ def test_a_fork_ends_here_and_goes_its_own_way() -> None:
     assert s.branches[0].last_event == end
 
 
-def test_time_passes_over_what_is_recorded_first_and_then_goes_on() -> None:
+def test_advance_replays_recorded_events_before_it_simulates_new_ones() -> None:
     s = session()
     s.cluster.run(until=250)
     recorded = s.cluster.trace
@@ -166,7 +166,7 @@ def test_time_passes_over_what_is_recorded_first_and_then_goes_on() -> None:
     assert s.cluster.events > recorded.columns["step"][-1]
 
 
-def test_what_the_page_foresees_comes_true_and_changes_nothing() -> None:
+def test_the_animation_preview_matches_the_run_and_changes_nothing() -> None:
     s = session()
     animation = ask(s, "animation", event=0)
     assert s.cluster.events == 0
@@ -184,7 +184,7 @@ def test_what_the_page_foresees_comes_true_and_changes_nothing() -> None:
     assert more["states"][0] == states[-1]
 
 
-def test_a_click_counts_at_the_moment_that_is_shown() -> None:
+def test_a_click_applies_at_the_displayed_time() -> None:
     s = session()
     animation = ask(s, "animation", event=0)
     begins = next(row for row in animation["rows"] if row["kind"] == "leader")
@@ -202,7 +202,7 @@ def test_a_click_counts_at_the_moment_that_is_shown() -> None:
 
 
 @pytest.mark.parametrize("recorded", [False, True])
-def test_what_was_done_can_be_taken_back(recorded: bool) -> None:
+def test_an_action_can_be_undone(recorded: bool) -> None:
     s = session()
     if recorded:
         s.cluster.run(max_events=40)
@@ -242,7 +242,7 @@ def test_a_search_that_finds_nothing_leaves_the_run_where_it_is() -> None:
     assert s.cluster.fingerprint == before
 
 
-def test_notices_what_is_done_from_python() -> None:
+def test_the_session_notices_changes_made_from_python() -> None:
     s = session()
     version = ask(s, "hello")["version"]
     assert "timeline" not in ask(s, "state", version=version)
@@ -270,7 +270,7 @@ def test_notices_what_is_done_from_python() -> None:
         ({"do": "bookmark", "remove": 0}, "remove=0: must be"),
     ],
 )
-def test_refuses_and_changes_nothing(request_: dict[str, Any], says: str) -> None:
+def test_a_refused_request_changes_nothing(request_: dict[str, Any], says: str) -> None:
     s = session()
     before = s.cluster.fingerprint
     reply = s.answer(request_)
@@ -279,7 +279,7 @@ def test_refuses_and_changes_nothing(request_: dict[str, Any], says: str) -> Non
     assert len(s.branches) == 1
 
 
-def test_actions_are_done_all_or_none() -> None:
+def test_a_batch_of_actions_is_atomic() -> None:
     s = session()
     s.cluster.run(max_events=6)
     reply = s.answer({"do": "act", "actions": [{"action": "crash", "node": 1},
@@ -289,7 +289,7 @@ def test_actions_are_done_all_or_none() -> None:
     assert s.cluster.journal() == []
 
 
-def test_refuses_what_it_cannot_show() -> None:
+def test_the_debugger_refuses_objects_that_it_cannot_show() -> None:
     with pytest.raises(ValueError, match="record=False"):
         Session(el.Cluster(el.Raft(3), seed=1, record=False))
     with pytest.raises(ValueError, match=r"positions\[1\]=\(1,\): must be two finite numbers"):
@@ -300,7 +300,7 @@ def test_refuses_what_it_cannot_show() -> None:
         el.Cluster(el.Raft(3), seed=1).debug(height=10)
 
 
-def test_a_counterexample_opens_at_its_start_and_nothing_comes_by_itself_after_it() -> None:
+def test_a_counterexample_opens_at_its_start_and_stops_at_its_end() -> None:
     result = el.check(
         el.Raft(3), "one_leader_at_a_time", bounds=el.checker.Bounds(epoch=2, copies=1), threads=1
     )
@@ -379,7 +379,7 @@ class Talker(el.UserProtocol):
 
 
 @pytest.mark.parametrize("text", HOSTILE)
-def test_hostile_names_cannot_leave_their_place_in_the_file(text: str) -> None:
+def test_hostile_names_are_escaped_in_the_file(text: str) -> None:
     cluster = el.Cluster(Talker(text), seed=1)
     cluster.run_for(20)
     page = html_of(cluster.trace, title=text, bookmarks={text: 1})

@@ -16,6 +16,6 @@ from electionlab.logs.formats import ETCD
         "2026-12-18T21:06:11.693000+0530",
     ],
 )
-def test_one_moment_in_several_zones(text: str) -> None:
+def test_one_instant_parses_equally_in_several_time_zones(text: str) -> None:
     (event,) = ETCD.events(f'{{"ts":"{text}","msg":"1f became follower at term 3"}}')
     assert event.wall_ns == 1_797_608_171_693_000_000

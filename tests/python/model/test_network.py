@@ -30,7 +30,7 @@ LINKS: list[tuple[dict[str, Any], str]] = [
 
 @pytest.mark.parametrize("kind", [el.Link, el.Network])
 @pytest.mark.parametrize(("values", "says"), LINKS)
-def test_links_and_networks(kind: Any, values: dict[str, Any], says: str) -> None:
+def test_bad_links_and_networks_are_refused(kind: Any, values: dict[str, Any], says: str) -> None:
     with pytest.raises(ValueError, match=f"^{says}"):
         kind(**values)
 
@@ -47,7 +47,7 @@ def test_links_and_networks(kind: Any, values: dict[str, Any], says: str) -> Non
         ([1], r"links=\[1\]"),
     ],
 )
-def test_exceptions_of_a_network(links: Any, says: str) -> None:
+def test_bad_link_overrides_are_refused(links: Any, says: str) -> None:
     with pytest.raises(ValueError, match=says):
         el.Network(links=links)
 
@@ -65,7 +65,7 @@ def test_exceptions_of_a_network(links: Any, says: str) -> None:
         ({"start_ms": (0, NAN)}, "start_ms=nan"),
     ],
 )
-def test_machines(values: dict[str, Any], says: str) -> None:
+def test_bad_machines_are_refused(values: dict[str, Any], says: str) -> None:
     with pytest.raises(ValueError, match=f"^{says}"):
         el.Machine(**values)
 
@@ -81,12 +81,12 @@ def test_machines(values: dict[str, Any], says: str) -> None:
         ({"jobs": -1}, "jobs=-1: must be a whole number of at least 0"),
     ],
 )
-def test_resources(values: dict[str, Any], says: str) -> None:
+def test_bad_resources_are_refused(values: dict[str, Any], says: str) -> None:
     with pytest.raises(ValueError, match=f"^{says}"):
         el.Resource(**values)
 
 
-def test_what_is_good_is_kept_as_it_was_given() -> None:
+def test_valid_values_are_kept_unchanged() -> None:
     delay = el.delays.lognormal(5, 0.5)
     network = el.Network(one_way_delay_ms=delay, links={(1, 2): el.Link(loss_probability=1)})
     assert network.one_way_delay_ms is delay

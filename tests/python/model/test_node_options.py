@@ -120,12 +120,12 @@ def test_a_service_has_options_by_name() -> None:
     assert cluster.metrics["split_brain_ms"] > 1000
 
 
-def test_a_scenario_has_them() -> None:
+def test_a_scenario_can_set_node_options() -> None:
     text = "cluster raft nodes=3 options={3: {election_timeout_ms: 20}}\nrun leader within_ms=90\n"
     assert "node 3 acts as leader" in _core.run_scenario(text + "leaders\n----")
 
 
-def test_a_sweep_varies_them_and_each_trial_starts_afresh() -> None:
+def test_a_sweep_varies_node_options_and_each_trial_starts_afresh() -> None:
     result = el.sweep(
         el.Raft(3),
         {"options.3.election_timeout_ms": [40, 80]},
@@ -137,7 +137,7 @@ def test_a_sweep_varies_them_and_each_trial_starts_afresh() -> None:
     assert list(result.column("elected_ms")) == [50] * 3 + [90] * 3
 
 
-def test_the_checker_explores_them_and_its_run_replays() -> None:
+def test_the_checker_explores_node_options_and_its_run_replays() -> None:
     buggy = {2: {"mutations": ["double_vote"]}}
     result = el.check(el.Raft(3), options=buggy, bounds=el.checker.Bounds(epoch=1))
     assert [v["node"] for v in result.counterexample.trace.replay().violations] == [2]
@@ -171,7 +171,7 @@ def test_a_protocol_in_python_takes_the_arguments_of_its_constructor() -> None:
 
 
 @pytest.mark.parametrize("policy", ["redrawn", "drawn_once", "redrawn_each_tick", "rounded"])
-def test_nodes_with_one_timeout_seed_draw_alike(policy: str) -> None:
+def test_nodes_with_the_same_timeout_seed_draw_the_same_timeouts(policy: str) -> None:
     raft, same = el.Raft(3, timeout_policy=policy), el.Machine(timeout_seed=1)
     assert not el.Cluster(raft, machine=same, seed=1).run_until_leader(5000)
     other = {3: el.Machine(timeout_seed=2)}

@@ -54,7 +54,9 @@ MACHINES = [el.Machine(), el.Machine(write_delay_ms=(1, 5), clock_drift_ppm=(-30
     ("engine", "python"), [(el.Bully, PythonBully), (el.Raft, PythonRaft)], ids=["bully", "raft"]
 )
 @pytest.mark.parametrize("seed", range(12))
-def test_rewrite_gives_the_same_run(engine: Any, python: Any, seed: int) -> None:
+def test_a_python_port_gives_the_same_run_as_the_built_in_protocol(
+    engine: Any, python: Any, seed: int
+) -> None:
     """The engine's draws depend on the order of messages and timers only, not on who runs them."""
     nodes = 2 + seed % 5
     both = [
@@ -90,7 +92,7 @@ def test_rewrite_gives_the_same_run(engine: Any, python: Any, seed: int) -> None
 
 @pytest.mark.parametrize("seed", range(40))
 @pytest.mark.parametrize("python", [PythonBully, PythonRaft])
-def test_leader_crash_at_a_random_moment(python: Any, seed: int) -> None:
+def test_a_leader_that_crashes_at_a_random_time_is_replaced(python: Any, seed: int) -> None:
     cluster = el.Cluster(python(3 + seed % 4), seed=seed)
     assert cluster.run_until_leader(agreed=True), seed
     cluster.run_for(random.Random(seed).uniform(0, 200))
@@ -115,7 +117,7 @@ def test_lost_disk_reaches_the_protocol() -> None:
 
 
 @pytest.mark.parametrize("make", [PythonBully, PythonRaft])
-def test_history_works_as_for_the_engine(make: Any, tmp_path: Path) -> None:
+def test_history_works_as_for_built_in_protocols(make: Any, tmp_path: Path) -> None:
     cluster = el.Cluster(make(3), seed=2, network=el.Network(loss_probability=0.1))
     states = [whole_state(cluster)]
     rng = random.Random(2)
@@ -152,7 +154,7 @@ def test_file_of_a_python_protocol_needs_that_protocol(protocol: Any, tmp_path: 
         el.Trace.load(tmp_path / "run.jsonl", protocol=protocol)
 
 
-def test_protocol_named_like_one_of_the_engine_is_still_itself(tmp_path: Path) -> None:
+def test_a_python_protocol_is_not_confused_with_a_built_in_of_the_same_name(tmp_path: Path) -> None:
     class Impostor(PythonBully):
         name = "bully"
 
@@ -165,7 +167,7 @@ def test_protocol_named_like_one_of_the_engine_is_still_itself(tmp_path: Path) -
 # --- every fault ----------------------------------------------------------------------------------
 
 
-def test_every_fault_works_on_it() -> None:
+def test_every_fault_works_on_a_python_protocol() -> None:
     cluster = el.Cluster(
         PythonRaft(5),
         network=el.Network(
@@ -239,7 +241,7 @@ class Watching(el.UserProtocol):
         return ("leader" if trusted[0] == ctx.node else "follower", trusted[0], 0)
 
 
-def test_detector_with_one_timer_for_each_peer(tmp_path: Path) -> None:
+def test_a_detector_can_have_one_timer_per_peer(tmp_path: Path) -> None:
     cluster = el.Cluster(Watching(4), seed=3)
     cluster.run(105)
     assert list(cluster.node(1).timers_due_ms) == [
@@ -294,7 +296,7 @@ def test_detector_with_one_timer_for_each_peer(tmp_path: Path) -> None:
         (lambda ctx: ctx.cancel_timer("suspect"), "about=0: must be a whole number from 1 to 3"),
     ],
 )
-def test_timer_about_nobody_or_the_wrong_one_is_named(call: Any, says: str) -> None:
+def test_a_timer_with_a_missing_or_wrong_peer_is_refused(call: Any, says: str) -> None:
     class Bad(Watching):
         def on_start(self, ctx: el.protocols.NodeContext) -> None:
             call(ctx)
@@ -359,7 +361,7 @@ def test_command_reaches_its_handler_and_a_replay(tmp_path: Path) -> None:
     assert cluster.node(1)["value"] == [7, {"a": None}]
 
 
-def test_command_that_is_not_known_is_named() -> None:
+def test_an_unknown_command_is_named() -> None:
     cluster = el.Cluster(Register(3), seed=1)
     cluster.run(10)
     state = whole_state(cluster)
@@ -374,7 +376,7 @@ def test_command_that_is_not_known_is_named() -> None:
         el.Cluster(PythonRaft(3), seed=1).command(1, "Write")
 
 
-def test_lost_disk_is_what_the_protocol_says() -> None:
+def test_the_protocol_defines_the_state_of_a_lost_disk() -> None:
     cluster = el.Cluster(Register(2), seed=1)
     cluster.run(10)
     cluster.command(1, "Write", value=3)
@@ -427,7 +429,7 @@ def test_paused_leaders_stale_write_is_refused_with_tokens() -> None:
     assert "its lease is over: it steps down" in str(cluster.trace)
 
 
-def test_services_stand_beside_the_members() -> None:
+def test_services_are_numbered_after_the_members() -> None:
     cluster = el.Cluster(LeaseElection(3, fencing=True), seed=3)
     cluster.run_until_leader(agreed=True)
     assert (cluster.members, cluster.actors) == (3, 5)
@@ -438,7 +440,7 @@ def test_services_stand_beside_the_members() -> None:
     assert {p.kind for p in cluster.pending} <= {"timer", "message"}
 
 
-def test_services_come_in_the_order_they_are_written_in() -> None:
+def test_services_keep_their_declaration_order() -> None:
     class Actors(el.UserProtocol):
         services: Mapping[str, int] = {"zebra": 2, "ant": 1}
 
@@ -451,7 +453,7 @@ def test_services_come_in_the_order_they_are_written_in() -> None:
         cluster.actor_kind(5)
 
 
-def test_faults_of_services() -> None:
+def test_services_can_crash_and_be_cut_off() -> None:
     cluster = el.Cluster(LeaseElection(3, fencing=True), seed=5)
     leader = cluster.run_until_leader()
     assert leader
@@ -585,7 +587,7 @@ def test_exception_propagates_and_nothing_is_lost(drive: str) -> None:
     assert whole_state(cluster.trace.replay()) == whole_state(cluster)
 
 
-def test_undone_future_survives_a_failing_action() -> None:
+def test_the_redo_history_survives_a_failing_action() -> None:
     protocol = Fragile(3, mishap)
     cluster = el.Cluster(protocol, seed=1)
     cluster.run_for(60)
@@ -600,7 +602,7 @@ def test_undone_future_survives_a_failing_action() -> None:
     assert whole_state(cluster) == end
 
 
-def test_unrecorded_cluster_refuses_to_go_on_after_half_an_event() -> None:
+def test_an_unrecorded_cluster_refuses_to_continue_after_a_partial_event() -> None:
     protocol = Fragile(3, mishap)
     cluster = el.Cluster(protocol, seed=1, record=False)
     cluster.run_for(37)
@@ -613,7 +615,7 @@ def test_unrecorded_cluster_refuses_to_go_on_after_half_an_event() -> None:
             drive()
 
 
-def test_observers_exception_comes_after_a_whole_event() -> None:
+def test_an_observers_exception_is_raised_after_the_event_completes() -> None:
     cluster = el.Cluster(PythonRaft(3), seed=1)
 
     def stumble(event: el.types.Event) -> None:
@@ -712,7 +714,7 @@ def test_bad_views_are_named(answer: Any, says: str) -> None:
     assert whole_state(cluster) == state
 
 
-def test_view_without_a_leader_may_say_none() -> None:
+def test_a_view_may_give_none_as_the_leader() -> None:
     cluster = el.Cluster(showing(("follower", None, 0)), seed=1)
     assert cluster.step().leader == 0  # type: ignore[union-attr]
 
@@ -758,7 +760,7 @@ def test_bad_number_of_nodes_is_named(nodes: Any) -> None:
         el.UserProtocol(nodes)
 
 
-def test_message_without_such_a_field_says_what_it_has() -> None:
+def test_an_unknown_message_field_lists_the_known_ones() -> None:
     message = el.protocols.Message("Ping", {"term": 3})
     assert message.term == 3
     with pytest.raises(AttributeError, match="Ping has no field 'trem'; it has term"):
@@ -867,13 +869,13 @@ class Remembering(el.UserProtocol):
         return "follower", 0, 0
 
 
-def test_handler_finds_the_state_as_deepcopy_makes_it() -> None:
+def test_a_handler_sees_the_state_as_deepcopy_would_copy_it() -> None:
     protocol = Remembering()
     el.Cluster(protocol, seed=1, record=False).run(max_events=500)
     assert protocol.compared == 499
 
 
-def test_event_takes_few_calls_in_python_and_no_deepcopy() -> None:
+def test_an_event_takes_few_python_calls_and_no_deepcopy() -> None:
     """What an event costs, as a count that is the same on every machine."""
     called: Counter[str] = Counter()
 
@@ -893,7 +895,7 @@ def test_event_takes_few_calls_in_python_and_no_deepcopy() -> None:
     assert called["user_protocol"] < 13_000
 
 
-def test_notes_are_told_as_they_are() -> None:
+def test_free_text_notes_are_recorded_verbatim() -> None:
     class Noted(el.UserProtocol):
         def on_start(self, ctx: el.protocols.NodeContext) -> None:
             ctx.note("a {} and a {0} of {{}} 100 % \\n ü")
@@ -909,7 +911,7 @@ def test_notes_are_told_as_they_are() -> None:
     assert cluster.trace.replay().trace.hash == cluster.trace.hash
 
 
-def test_messages_are_told_like_those_of_the_engine() -> None:
+def test_messages_are_formatted_like_built_in_ones() -> None:
     class Talker(el.UserProtocol):
         messages = ("Empty", "Full")
 
@@ -948,7 +950,7 @@ def test_non_determinism_is_found_by_a_replay(tmp_path: Path) -> None:
         el.Trace.load(tmp_path / "run.jsonl", protocol=Fickle(2, mishap))
 
 
-def test_own_clock_and_timers() -> None:
+def test_timers_follow_the_nodes_own_clock() -> None:
     class Clock(el.UserProtocol):
         timers = ("tick",)
 
@@ -978,7 +980,7 @@ def test_own_clock_and_timers() -> None:
     ]
 
 
-def test_notes_that_nobody_records_do_not_pile_up() -> None:
+def test_unrecorded_notes_do_not_accumulate() -> None:
     class Talker(el.UserProtocol):
         timers = ("tick",)
 
@@ -1025,7 +1027,7 @@ class Restless(el.UserProtocol):
         return "follower", 0, 0
 
 
-def test_time_that_stands_still_ends_the_run() -> None:
+def test_a_livelock_at_one_instant_ends_the_run() -> None:
     cluster = el.Cluster(Restless(2), seed=1, record=False)
     with pytest.raises(RuntimeError, match=r"events at 5\.000 ms: time stands still\. Does"):
         cluster.run_for(1000)
@@ -1035,7 +1037,7 @@ def test_time_that_stands_still_ends_the_run() -> None:
     assert cluster.now == 5.0
 
 
-def test_handlers_run_once_for_each_event_whoever_looks_at_the_trace() -> None:
+def test_reading_the_trace_does_not_rerun_handlers() -> None:
     class Counted(PythonBully):
         handled = 0
 
@@ -1122,7 +1124,7 @@ class Bad(Sends):
     [object(), b"x", 2**64, math.inf, lambda: 1, {1, "a"}, {"deep": [b"x"]}],
     ids=lambda value: type(value).__name__,
 )
-def test_a_value_that_no_message_has_is_refused_when_it_is_sent(value: Any) -> None:
+def test_an_unsupported_message_value_is_refused_when_it_is_sent(value: Any) -> None:
     protocol = Bad(2)
     protocol.value = value  # type: ignore[attr-defined]
     with pytest.raises(ValueError, match=r"Table\.row") as refused:

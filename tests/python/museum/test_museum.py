@@ -60,7 +60,7 @@ def broken_steps(exhibit: museum.Exhibit, run: el.checker.Run) -> list[int]:
 
 
 @EVERY
-def test_with_the_flag_it_breaks_in_as_many_steps_as_it_says(name: str) -> None:
+def test_an_exhibit_fails_in_the_stated_number_of_steps(name: str) -> None:
     exhibit = museum.EXHIBITS[name]
     result = shown(name).broken
     assert result.violated, result
@@ -69,7 +69,7 @@ def test_with_the_flag_it_breaks_in_as_many_steps_as_it_says(name: str) -> None:
 
 
 @EVERY
-def test_without_the_flag_the_same_bounds_are_exhausted_and_nothing_breaks(name: str) -> None:
+def test_an_exhibit_without_its_flag_passes_within_the_same_bounds(name: str) -> None:
     result = shown(name).repaired
     assert searched_through(result), result
     assert not result.violated, result
@@ -90,7 +90,7 @@ def test_the_flag_changes_the_run(name: str) -> None:
 
 
 @EVERY
-def test_where_it_hides_the_same_flag_breaks_nothing(name: str) -> None:
+def test_the_flag_is_harmless_in_the_setting_that_hides_it(name: str) -> None:
     exhibit = museum.EXHIBITS[name]
     assert (exhibit.hidden is None) == (exhibit.hides == "")
     if exhibit.hidden is not None:
@@ -100,7 +100,7 @@ def test_where_it_hides_the_same_flag_breaks_nothing(name: str) -> None:
 
 
 @EVERY
-def test_its_run_is_pinned_and_replays_byte_for_byte(name: str, tmp_path: Path) -> None:
+def test_each_exhibit_is_pinned_and_replays_byte_for_byte(name: str, tmp_path: Path) -> None:
     """ELECTIONLAB_REWRITE_GOLDEN=1 writes the file anew; the commit must say why it changed."""
     first, second = tmp_path / "first.jsonl", tmp_path / "second.jsonl"
     shown(name).save(first)
@@ -119,13 +119,13 @@ def _gone(pinned: list[str]) -> set[str]:
     return {line.split()[0] for line in pinned} - set(museum.names())
 
 
-def test_no_run_is_pinned_that_is_not_shown() -> None:
+def test_every_pinned_run_belongs_to_an_exhibit() -> None:
     pinned = GOLDEN.read_text(encoding="utf-8").splitlines()
     assert [line.split()[0] for line in pinned] == sorted(museum.names())
 
 
 @EVERY
-def test_what_is_told_of_it(name: str) -> None:
+def test_an_exhibit_prints_its_title_flag_sources_and_story(name: str) -> None:
     exhibit = museum.EXHIBITS[name]
     assert exhibit.name == name
     assert exhibit.sources
@@ -139,7 +139,7 @@ def test_what_is_told_of_it(name: str) -> None:
         assert part in text
 
 
-def test_states_of_a_cluster_are_those_of_the_checker() -> None:
+def test_cluster_states_match_the_checkers_states() -> None:
     run = shown("double-vote").run
     for step, state in enumerate(run.states):
         real = state_of(run.cluster(step))
@@ -147,7 +147,7 @@ def test_states_of_a_cluster_are_those_of_the_checker() -> None:
         assert sorted(map(repr, real.messages)) == sorted(map(repr, state.messages))
 
 
-def test_a_lasso_is_told_once_round() -> None:
+def test_a_lasso_prints_its_cycle_once() -> None:
     def agreed(state: el.checker.CheckedState) -> bool:
         return state.nodes[0]["leader"] > 0 and len({n["leader"] for n in state.nodes}) == 1
 
@@ -165,12 +165,12 @@ def test_a_lasso_is_told_once_round() -> None:
     assert exhibit.steps == "7 steps"
 
 
-def test_an_unknown_exhibit_is_refused_with_those_that_there_are() -> None:
+def test_an_unknown_exhibit_is_refused_with_the_known_names() -> None:
     with pytest.raises(ValueError, match=r"exhibit='moa': must be one of .*double-vote"):
         museum.run("moa")
 
 
-def test_axes_must_be_two() -> None:
+def test_plotting_an_exhibit_needs_two_axes() -> None:
     _, ax = plt.subplots()
     with pytest.raises(ValueError, match="must be two axes"):
         shown("double-vote").plot(ax=[ax])
@@ -203,6 +203,6 @@ def test_the_command_shows_draws_and_saves(tmp_path: Path) -> None:
     assert json.loads(call("double-vote", "--json").stdout)["length"] == 6
 
 
-def test_wrong_use_of_the_command() -> None:
+def test_the_command_refuses_bad_arguments() -> None:
     assert ", double-vote, " in call("moa", code=2).stderr
     assert "does not apply to a list" in call("museum", "--plot", "it.png", code=2).stderr

@@ -56,7 +56,7 @@ def bully(minimum_nodes: int) -> el.protocols.Protocol:
     [el.checker.Budget(partitions=1), el.checker.Budget(crashes=2, restarts=0)],
     ids=["cut", "crashes"],
 )
-def test_bully_that_asks_for_followers_is_safe_in_a_partition(
+def test_bully_that_requires_followers_is_safe_in_a_partition(
     faults: el.checker.Budget, initial_leader: int | None
 ) -> None:
     result = el.check(
@@ -72,7 +72,7 @@ def test_bully_that_asks_for_followers_is_safe_in_a_partition(
 
 
 @pytest.mark.parametrize("minimum_nodes", [1, 2])
-def test_a_pause_breaks_bully_whatever_it_asks_for(minimum_nodes: int) -> None:
+def test_a_pause_breaks_bully_even_if_it_requires_followers(minimum_nodes: int) -> None:
     result = el.check(
         bully(minimum_nodes),
         "one_leader_at_a_time",
@@ -83,7 +83,7 @@ def test_a_pause_breaks_bully_whatever_it_asks_for(minimum_nodes: int) -> None:
     assert result.violated, result
 
 
-def test_bully_that_asks_for_followers_leads_with_enough_of_them_only() -> None:
+def test_bully_that_requires_followers_leads_only_with_enough_of_them() -> None:
     cluster = el.Cluster(el.Bully(3, minimum_nodes=2), network=el.Network(one_way_delay_ms=5))
     assert cluster.run_until_leader().node == 3
     cluster.crash(3)
@@ -98,13 +98,13 @@ def test_bully_that_asks_for_followers_leads_with_enough_of_them_only() -> None:
 
 
 @pytest.mark.parametrize("minimum_nodes", [0, 4])
-def test_no_more_followers_can_be_asked_for_than_there_are(minimum_nodes: int) -> None:
+def test_bully_cannot_require_more_followers_than_exist(minimum_nodes: int) -> None:
     with pytest.raises(ValueError, match=f"minimum_nodes={minimum_nodes}"):
         el.Bully(3, minimum_nodes=minimum_nodes)
 
 
 @pytest.mark.parametrize("handling", ["ignore", "pause_minority"])
-def test_the_smaller_side_of_a_partition_goes_on_or_pauses(handling: str) -> None:
+def test_partition_handling_decides_whether_the_minority_keeps_its_leader(handling: str) -> None:
     cluster = el.Cluster(
         el.HeartbeatElection(3, partition_handling=handling),
         network=el.Network(one_way_delay_ms=5),
@@ -127,7 +127,7 @@ def test_the_smaller_side_of_a_partition_goes_on_or_pauses(handling: str) -> Non
 # --- the mistakes of textbooks --------------------------------------------------------------------
 
 
-def test_every_mistake_has_a_home_or_is_named_as_words() -> None:
+def test_every_textbook_mistake_has_an_exhibit_or_page_or_is_marked_words_only() -> None:
     assert list(museum.TEXTBOOK) == list(range(1, 24))
     assert [n for n, mistake in museum.TEXTBOOK.items() if mistake.words_only] == [14, 21]
     for number, mistake in museum.TEXTBOOK.items():

@@ -56,7 +56,7 @@ def opacity(frames: list[tuple[float, str]], percent: float) -> float:
     return float(last.split("opacity:")[1].split(";")[0])
 
 
-def test_nodes_look_as_they_are_at_every_moment(trace: el.Trace) -> None:
+def test_nodes_show_their_state_at_every_moment(trace: el.Trace) -> None:
     root, rules = read(trace.animate())
     looks = {(look.colour, text): role for role, look in style.ROLES.items() for text in "x"}
     role_of = {colour: role for (colour, _), role in looks.items()}
@@ -113,7 +113,9 @@ def test_keyframes_are_in_order_and_all_are_used(trace: el.Trace) -> None:
         assert places[-1] <= 100, name
 
 
-def test_it_is_shapes_and_nothing_that_runs_or_is_loaded(trace: el.Trace, tmp_path: Path) -> None:
+def test_the_animation_has_no_scripts_and_no_external_resources(
+    trace: el.Trace, tmp_path: Path
+) -> None:
     text = trace.animate(tmp_path / "animation.svg")
     assert (tmp_path / "animation.svg").read_text(encoding="utf-8") == text == trace.animate()
     root, _ = read(text)
@@ -146,7 +148,7 @@ class Hostile(el.UserProtocol):
         return "follower", 0, 0
 
 
-def test_names_are_data() -> None:
+def test_hostile_names_are_escaped() -> None:
     cluster = el.Cluster(Hostile(2), seed=1)
     cluster.run(until=8)
     root, _ = read(cluster.trace.animate())

@@ -138,7 +138,7 @@ def render(ax: Axes) -> None:
 # --- space-time -----------------------------------------------------------------------------------
 
 
-def test_a_yes_and_a_no_look_different_and_what_is_broken_covers_nothing() -> None:
+def test_granted_and_refused_votes_differ_and_violation_marks_cover_nothing() -> None:
     cluster = el.Cluster(el.Raft(4), seed=1)  # a split vote: two yes and four no
     cluster.run(until=200)
     ax = plot.plot_space_time(cluster.trace, start_ms=170)
@@ -192,7 +192,7 @@ def test_arrows_begin_and_end_where_the_messages_did(protocol: Any, seed: int) -
         assert sum(f.handled_ms > f.end_ms for f in found) == len(late)
 
 
-def test_messages_on_their_way_at_the_end_are_those_that_are_pending() -> None:
+def test_messages_in_flight_at_the_end_match_the_pending_ones() -> None:
     cluster = failover()
     for _ in range(40):
         flying = [f for f in timeline.flights(cluster.trace) if f.fate == "flying"]
@@ -266,7 +266,7 @@ def test_zoom_gives_most_of_the_width_to_the_elections() -> None:
     assert trace.plot(zoom=True, end_ms=100).get_xscale() == "linear"  # no election yet
 
 
-def test_marks_stand_where_the_frame_says() -> None:
+def test_marks_are_placed_at_the_events_of_the_trace() -> None:
     trace = failover().trace
     frame = trace.to_frame()
     ax = plot.plot_space_time(trace)
@@ -286,7 +286,7 @@ def test_marks_stand_where_the_frame_says() -> None:
     )
 
 
-def test_only_what_was_asked_for_is_drawn() -> None:
+def test_only_the_selected_items_are_drawn() -> None:
     trace = failover().trace
     frame = trace.to_frame()
     ax = plot.plot_space_time(
@@ -339,7 +339,7 @@ def test_late_messages_are_dashed() -> None:
     assert not any(entry.startswith("late") for entry in legend_of(never))
 
 
-def test_a_paused_receiver_takes_messages_up_later() -> None:
+def test_a_paused_receiver_handles_messages_later() -> None:
     cluster = el.Cluster(el.Raft(nodes=3), seed=2)
     leader = cluster.run_until_leader(agreed=True)
     other = leader.node % 3 + 1
@@ -355,7 +355,7 @@ def test_a_paused_receiver_takes_messages_up_later() -> None:
     assert {"pause", "resume", "paused", "queued at the receiver"} <= set(legend_of(ax))
 
 
-def test_a_message_dropped_by_hand_ends_where_it_was() -> None:
+def test_a_manually_dropped_message_ends_where_it_was_dropped() -> None:
     cluster = el.Cluster(el.Raft(nodes=3), seed=2, network=el.Network(one_way_delay_ms=8.0))
     cluster.run_until_leader()
     message = [p for p in cluster.pending if p.kind == "message"][-1]
@@ -370,7 +370,7 @@ def test_a_message_dropped_by_hand_ends_where_it_was() -> None:
     assert min(message.node, message.peer) - 1 < y < max(message.node, message.peer) - 1
 
 
-def test_names_stand_at_few_arrows_and_never_on_each_other() -> None:
+def test_only_a_few_arrows_are_labelled_and_labels_never_overlap() -> None:
     cluster = el.Cluster(el.Bully(nodes=3), seed=1, initial_leader=3)
     cluster.run(1.0)
     cluster.crash(3)
@@ -415,7 +415,7 @@ def test_bad_arguments_are_refused_by_name(options: dict[str, Any], message: str
 
 
 @pytest.mark.parametrize(("protocol", "seed"), TROUBLES)
-def test_bars_are_the_roles_that_the_rows_tell(protocol: Any, seed: int) -> None:
+def test_bars_match_the_roles_in_the_trace(protocol: Any, seed: int) -> None:
     """At random instants: the bar there, and the role in the last row of that node before."""
     trace = trouble(protocol, seed).trace
     frame = trace.to_frame()
@@ -438,7 +438,7 @@ def test_bars_are_the_roles_that_the_rows_tell(protocol: Any, seed: int) -> None
 
 
 @pytest.mark.parametrize(("protocol", "seed"), TROUBLES)
-def test_cut_links_are_those_that_the_cluster_has_cut(protocol: Any, seed: int) -> None:
+def test_drawn_cuts_match_the_clusters_cuts(protocol: Any, seed: int) -> None:
     cluster = trouble(protocol, seed)
     spans = timeline.cut_spans(cluster.trace)
     pairs = list(itertools.permutations(range(1, cluster.actors + 1), 2))
@@ -482,7 +482,7 @@ def test_split_brain_spans_add_up_to_the_measure(protocol: Any, seed: int) -> No
     assert all(a[1] < b[0] for a, b in itertools.pairwise(spans))
 
 
-def test_cuts_are_told_in_words() -> None:
+def test_cuts_are_described_in_words() -> None:
     both = frozenset({(1, 2), (2, 1), (1, 3)})
     assert timeline.describe_cut(both, 4) == "cut 1↔2, 1→3"
     many = frozenset((1, n) for n in range(2, 9))
@@ -532,7 +532,7 @@ def test_the_ring_shows_votes_quorum_messages_and_cuts() -> None:
         assert points(ax, f"nodes-{role}") == sum(n.role == role for n in cluster.nodes)
 
 
-def test_the_ring_shows_two_leaders_and_who_is_down() -> None:
+def test_the_ring_shows_two_leaders_and_crashed_nodes() -> None:
     cluster = two_leaders()
     events = range(cluster.events)
     assert any(cluster.seek(event) or cluster.acting_leaders == 2 for event in events)
@@ -567,7 +567,7 @@ def test_a_vote_of_an_older_term_is_not_drawn() -> None:
 
 
 @pytest.mark.parametrize("nodes", [1, 2, 9, 30, 150])
-def test_clusters_of_any_size_have_pictures(nodes: int) -> None:
+def test_clusters_of_any_size_can_be_plotted(nodes: int) -> None:
     cluster = el.Cluster(el.Raft(nodes=nodes), seed=5)
     cluster.run(250.0)
     if nodes > 1:
@@ -609,7 +609,7 @@ def test_the_band_is_that_of_dvoretzky_kiefer_and_wolfowitz() -> None:
     assert legend_of(ax) == ["a\n100 runs", "b\n100 runs", "95 % confidence band"]
 
 
-def test_values_come_in_many_shapes() -> None:
+def test_values_are_accepted_in_many_shapes() -> None:
     one = [1.0, 2.0, 4.0]
     never = [np.nan, np.nan]
     shapes: list[Any] = [one, np.array(one), {"x": one}, [one, never], np.array([one, one]), (3, 4)]
@@ -675,7 +675,7 @@ def test_without_axes_each_call_makes_one_figure() -> None:
     assert len(plt.get_fignums()) == len({id(ax.figure) for ax in made}) == 3
 
 
-def test_nothing_has_happened_yet() -> None:
+def test_an_empty_run_can_be_plotted() -> None:
     cluster = el.Cluster(el.Raft(nodes=3), seed=1)
     for ax in (cluster.trace.plot(), cluster.trace.plot_roles()):
         render(ax)
@@ -829,7 +829,7 @@ def test_a_notebook_shows_an_image_and_leaves_no_figure(make: Any) -> None:
     assert plt.get_fignums() == []
 
 
-def test_a_notebook_shows_no_image_that_nobody_could_read() -> None:
+def test_a_notebook_omits_an_unreadable_image() -> None:
     cluster = el.Cluster(el.Raft(nodes=5), seed=3)
     cluster.run(30_000.0)
     assert "Roles of Trace" in cluster.trace._repr_html_()  # too many messages for arrows

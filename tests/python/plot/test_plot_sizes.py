@@ -104,7 +104,7 @@ def compared() -> el.studies.Comparison:
 
 
 @pytest.mark.parametrize(("name", "size"), [*itertools.product(ALL, sizes.FORMATS)])
-def test_all_that_is_drawn_is_inside(
+def test_everything_drawn_is_inside_the_figure(
     name: str, size: str, cluster: el.Cluster, tmp_path: Path
 ) -> None:
     figure = first(ALL[name](cluster, size)).get_figure(root=True)
@@ -125,7 +125,7 @@ def test_all_that_is_drawn_is_inside(
 
 
 @pytest.mark.parametrize("size", sizes.FORMATS)
-def test_digits_in_a_map_do_not_touch(size: Any) -> None:
+def test_numbers_in_a_heat_map_do_not_overlap(size: Any) -> None:
     for columns in (3, 13, 40):
         over = {"nodes": range(3, 3 + columns), "heartbeat_interval_ms": [20, 40]}
         result = el.sweep(el.Raft(5), over, trials=2, seed=1)
@@ -140,7 +140,7 @@ def test_digits_in_a_map_do_not_touch(size: Any) -> None:
 
 
 @pytest.mark.parametrize("name", DRAW)
-def test_a_screen_is_what_there_is_without_a_size(name: str, cluster: el.Cluster) -> None:
+def test_the_default_size_is_screen(name: str, cluster: el.Cluster) -> None:
     plain = first(DRAW[name](cluster, None)).get_figure(root=True)
     screen = first(DRAW[name](cluster, "screen")).get_figure(root=True)
     assert plain is not None
@@ -148,7 +148,7 @@ def test_a_screen_is_what_there_is_without_a_size(name: str, cluster: el.Cluster
     assert tuple(plain.get_size_inches()) == tuple(screen.get_size_inches())
 
 
-def test_bad_sizes_are_refused_and_nothing_is_left_of_them(cluster: el.Cluster) -> None:
+def test_bad_sizes_are_refused_without_side_effects(cluster: el.Cluster) -> None:
     for bad in ("poster", 7, ("paper",)):
         with pytest.raises(ValueError, match=r"size=.*screen, paper, slide"):
             cluster.trace.plot(size=bad)
@@ -160,7 +160,7 @@ def test_bad_sizes_are_refused_and_nothing_is_left_of_them(cluster: el.Cluster) 
     assert sizes.current() is sizes.FORMATS["screen"]
 
 
-def test_every_picture_can_be_had_in_every_size() -> None:
+def test_every_plot_supports_every_size() -> None:
     found = {
         name: function
         for module in MODULES

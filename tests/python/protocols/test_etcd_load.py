@@ -12,7 +12,9 @@ import electionlab as el
     ("preset", "clients", "replaced"),
     [("etcd", 4, True), ("etcd", 0, False), ("hashicorp_raft", 4, False)],
 )
-def test_when_a_stalled_leader_is_replaced(preset: str, clients: int, replaced: bool) -> None:
+def test_a_stalled_leader_is_replaced_only_in_the_expected_cases(
+    preset: str, clients: int, replaced: bool
+) -> None:
     for seed in range(5):
         took_ms = etcd_load.simulated_failover(preset, "stall", clients, seed)
         assert (took_ms is not None) == replaced
@@ -31,7 +33,7 @@ def test_writes_join_a_queued_write_but_not_a_running_one(crash_ms: int, kept: i
 
 
 @pytest.mark.parametrize("name", list(el.presets))
-def test_presets_with_a_log(name: str) -> None:
+def test_only_raft_and_zab_presets_support_a_log(name: str) -> None:
     preset = el.presets[name]
     if preset.protocol not in ("raft", "zab"):
         with pytest.raises(ValueError, match="log=True: must be False"):

@@ -48,7 +48,7 @@ def _names() -> Iterator[str]:
     yield from (f"soak: {line}" for line in SUBJECTS)
 
 
-def test_each_promise_names_a_test() -> None:
+def test_each_guarantee_names_an_existing_test() -> None:
     names = list(_names())
     tests = {test for entries in PROMISES.values() for _, test in entries}
     assert not [test for test in tests if not any(name.startswith(test) for name in names)]

@@ -55,7 +55,7 @@ def after_a_commit(name: str, work: bool = False) -> el.Cluster:
     return cluster
 
 
-def test_these_are_all_protocols_with_a_log() -> None:
+def test_the_tests_cover_every_protocol_with_a_log() -> None:
     assert [n for n in sorted(PROTOCOLS) if el.Cluster(protocol(n), seed=1).logs] == NAMES
 
 
@@ -109,7 +109,7 @@ def test_a_leader_that_overwrites_an_entry_is_noticed(work: bool) -> None:
 
 @each_protocol
 @with_and_without_work
-def test_the_checker_and_the_simulator_ask_the_same_list(name: str, work: bool) -> None:
+def test_the_checker_and_the_simulator_check_the_same_invariants(name: str, work: bool) -> None:
     subject = protocol(name, 2, work)
     asked = el.check(subject, bounds=el.checker.Bounds(depth=1)).invariants
     assert [each for each in asked if each in PROMISES] == PROMISES

@@ -38,7 +38,7 @@ def test_a_vote_is_given_once_a_term_whatever_the_order() -> None:
     assert cluster.node(3)["voted_for"] == 2
 
 
-def test_a_leader_without_contact_gives_up_within_its_lease() -> None:
+def test_a_leader_without_contact_steps_down_within_its_lease() -> None:
     """Known from hashicorp/raft: the leader is cut off, and must step down by itself."""
     cluster = el.Cluster(el.Raft(2, check_quorum=True, pre_vote=True), seed=1)
     leader = cluster.run_until_leader()
@@ -50,7 +50,7 @@ def test_a_leader_without_contact_gives_up_within_its_lease() -> None:
     assert cluster.run_until_leader(2000, agreed=True)
 
 
-def test_a_follower_whose_clock_runs_ahead_disturbs_unless_the_others_hear_the_leader() -> None:
+def test_a_follower_with_a_fast_clock_disrupts_unless_the_others_hear_the_leader() -> None:
     """Known from etcd's raft: time passes at one follower only, and it campaigns."""
     for stickiness in (False, True):
         raft = el.Raft(3, leader_stickiness=stickiness, check_quorum=stickiness)

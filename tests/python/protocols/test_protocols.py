@@ -21,7 +21,7 @@ GOLDEN = ROOT / "tests/golden/python"
 
 @pytest.mark.parametrize("nodes", range(2, 10))
 @pytest.mark.parametrize("protocol", ENGINE)
-def test_leader_crash_at_any_moment(protocol: Any, nodes: int) -> None:
+def test_a_leader_that_crashes_at_any_time_is_replaced(protocol: Any, nodes: int) -> None:
     """The first acceptance test: many seeds, any moment, and one live leader that all name."""
     for seed in range(60):
         rng = random.Random(seed)
@@ -45,7 +45,7 @@ def test_leader_crash_at_any_moment(protocol: Any, nodes: int) -> None:
 
 
 @pytest.mark.parametrize("protocol", FAIL_OVER)
-def test_every_protocol_that_says_so_replaces_a_crashed_leader(protocol: Any) -> None:
+def test_every_protocol_with_failover_replaces_a_crashed_leader(protocol: Any) -> None:
     for nodes in (3, 5):
         for seed in range(5):
             cluster = el.Cluster(protocol(nodes), seed=seed, record=False)
@@ -61,7 +61,9 @@ def test_every_protocol_that_says_so_replaces_a_crashed_leader(protocol: Any) ->
 
 @pytest.mark.parametrize("nodes", range(2, 10))
 @pytest.mark.parametrize("protocol", ENGINE)
-def test_leader_crash_in_the_midst_of_the_first_election(protocol: Any, nodes: int) -> None:
+def test_a_leader_is_elected_despite_a_crash_during_the_first_election(
+    protocol: Any, nodes: int
+) -> None:
     for seed in range(30):
         cluster = el.Cluster(protocol(nodes), seed=seed, record=False)
         cluster.run_for(random.Random(seed).uniform(0, 400))
@@ -75,7 +77,7 @@ def test_leader_crash_in_the_midst_of_the_first_election(protocol: Any, nodes: i
         assert cluster.run_until_leader(10_000, agreed=True), (protocol, nodes, seed)
 
 
-def test_bully_and_ring_elect_the_highest_alive() -> None:
+def test_bully_and_ring_elect_the_highest_live_node() -> None:
     for protocol in (el.Bully, el.Ring):
         for down in range(4):
             cluster = settled(protocol(5))
@@ -255,7 +257,7 @@ def test_the_golden_run_has_every_kind_of_fault(name: str) -> None:
 
 
 @pytest.mark.parametrize("name", el.protocols.PROTOCOLS)
-def test_golden_runs(name: str) -> None:
+def test_runs_match_the_golden_files(name: str) -> None:
     """ELECTIONLAB_REWRITE_GOLDEN=1 writes the files anew; the commit must say why they changed."""
     runs = golden_runs(name)
     file = GOLDEN / f"{name}.json"
@@ -264,11 +266,11 @@ def test_golden_runs(name: str) -> None:
     assert runs == json.loads(file.read_text(encoding="utf-8"))
 
 
-def test_golden_files_are_of_protocols_that_exist() -> None:
+def test_every_golden_file_belongs_to_a_protocol() -> None:
     assert {file.stem for file in GOLDEN.iterdir()} == set(el.protocols.PROTOCOLS)
 
 
-def test_same_run_in_another_process_thread_fork_and_unrecorded(tmp_path: Path) -> None:
+def test_a_run_is_the_same_in_another_process_thread_or_fork_and_unrecorded(tmp_path: Path) -> None:
     def run(cluster: el.Cluster) -> el.Cluster:
         cluster.run_until_leader()
         cluster.crash("leader", restart_after_ms=77)
@@ -315,7 +317,7 @@ def test_same_run_in_another_process_thread_fork_and_unrecorded(tmp_path: Path) 
     assert whole_state(run(watched)) == whole_state(first)
 
 
-def test_catalogue_says_what_the_fields_and_limits_are() -> None:
+def test_catalogue_lists_fields_and_limits() -> None:
     about = el.Raft.about
     assert about["max_nodes"] == 10_000
     assert (about["peer_timers"], about["properties"]) == ([], [])
@@ -354,7 +356,7 @@ LATE = {
 
 
 @pytest.mark.parametrize("name", LATE)
-def test_signs_of_life_that_come_too_late_are_allowed_with_a_warning(name: str) -> None:
+def test_heartbeats_slower_than_the_timeout_are_allowed_with_a_warning(name: str) -> None:
     """One rule for all: it is seen what happens, safety holds, and time goes on."""
     ((option, value),) = LATE[name].items()
     with pytest.warns(UserWarning, match=rf"{option}={value}(\.0)?: not below \w+="):
@@ -368,7 +370,7 @@ def test_signs_of_life_that_come_too_late_are_allowed_with_a_warning(name: str) 
     assert below.options[option] == value - 1
 
 
-def test_every_protocol_with_signs_of_life_and_a_silence_is_held_to_that_rule() -> None:
+def test_the_slow_heartbeat_test_covers_every_protocol_with_heartbeats() -> None:
     signs = {"heartbeat_interval_ms", "check_interval_ms", "ping_timeout_ms"}
     with_both = {
         name
@@ -388,7 +390,7 @@ WITHOUT_SUSPICION = {
 
 
 @pytest.mark.parametrize("name", el.protocols.PROTOCOLS)
-def test_a_comparison_sets_the_time_outs_of_every_protocol_that_has_some(name: str) -> None:
+def test_a_comparison_sets_the_timeouts_of_every_protocol_that_has_any(name: str) -> None:
     """A protocol that was forgotten would silently run with its own time-outs."""
     fast, slow = (el.studies.comparable(name, timeout_ms=t).options for t in (500, 1000))
     changed = {option for option in fast if fast[option] != slow[option]}

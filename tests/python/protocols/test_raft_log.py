@@ -100,7 +100,7 @@ def test_symmetry_and_stale_messages_shrink_the_search() -> None:
 
 
 @pytest.mark.parametrize("raft", [el.Raft, el.RaftLog])
-def test_a_late_reply_does_not_end_the_promise_behind_a_lease(raft: Any) -> None:
+def test_a_late_reply_does_not_end_the_vote_withholding_behind_a_lease(raft: Any) -> None:
     cluster = el.Cluster(raft(3, reads="lease"), seed=1)
     cluster.settle()
     for node in (1, 2):
@@ -122,7 +122,7 @@ def test_a_late_reply_does_not_end_the_promise_behind_a_lease(raft: Any) -> None
 
 @pytest.mark.parametrize("raft", [el.Raft, el.RaftLog])
 @pytest.mark.parametrize("part", ["non_voters", "witnesses"])
-def test_counting_ticks_does_not_make_a_learner_or_a_witness_run(raft: Any, part: str) -> None:
+def test_counting_ticks_does_not_make_a_learner_or_a_witness_campaign(raft: Any, part: str) -> None:
     ticks = {"timeout_policy": "quantised", "leader_stickiness": True, "stickiness_by_ticks": True}
     cluster = el.Cluster(raft(3, **ticks, **{part: [3]}), seed=1, initial_leader=1)
     cluster.settle()

@@ -67,14 +67,14 @@ def test_partial_networks_are_judged_by_changes_and_by_acknowledged_time(
         assert (share > 0.9) if of_use else (share < 0.05)
 
 
-def test_a_look_at_the_end_would_not_tell() -> None:
+def test_the_final_state_does_not_reveal_a_deadlock() -> None:
     """Deadlocked, there is a leader at the end as well as when all is well."""
     links, leader, down = DEADLOCK
     for options in (PREVOTE, BOTH):
         assert played(links, leader, down, **options).leader is not None
 
 
-def test_acknowledged_spans_are_what_a_hand_count_gives() -> None:
+def test_acknowledged_spans_match_a_hand_calculation() -> None:
     """Constant delays: an answer is back 10 ms after each heartbeat, sent every 50 ms."""
     network = el.Network(one_way_delay_ms=5)
     cluster = el.Cluster(el.Raft(nodes=3), network=network, seed=1, initial_leader=1)
@@ -97,7 +97,7 @@ def test_acknowledged_spans_are_what_a_hand_count_gives() -> None:
     np.testing.assert_allclose(of_1["to_ms"] - of_1["from_ms"], 20)
 
 
-def test_the_share_counts_a_moment_once_though_two_leaders_are_acknowledged() -> None:
+def test_two_acknowledged_leaders_count_once_in_the_share() -> None:
     cluster = played(*CHAIN)
     spans = cluster.trace.acknowledged()
     assert (spans["to_ms"] - spans["from_ms"]).sum() > END_MS
@@ -138,7 +138,7 @@ def test_acknowledged_counts_voters_only_and_refuses_what_it_cannot_judge() -> N
         (el.Quorum.weighted([5, 1, 1, 1, 1]), [], 1.0),  # a quorum by itself
     ],
 )
-def test_acknowledged_asks_the_quorum_of_the_run(
+def test_acknowledged_uses_the_runs_quorum(
     quorum: el.Quorum, beside: list[int], share: float
 ) -> None:
     cluster = el.Cluster(el.Raft(nodes=5, quorum=quorum), seed=1, initial_leader=1)
@@ -152,7 +152,7 @@ def test_acknowledged_asks_the_quorum_of_the_run(
     assert cluster.trace.acknowledged_share() == pytest.approx(share, abs=0.04)
 
 
-def test_who_is_down_or_paused_is_not_acknowledged() -> None:
+def test_a_crashed_or_paused_leader_is_not_acknowledged() -> None:
     for done in (el.actions.crash(1), el.actions.pause(1)):
         cluster = el.Cluster(
             el.Raft(nodes=5, quorum=el.Quorum.weighted([5, 1, 1, 1, 1])), seed=1, initial_leader=1
@@ -200,7 +200,7 @@ def test_quorums_are_values() -> None:
             el.Raft(nodes=4, quorum=bad)
 
 
-def test_an_unsafe_quorum_gives_two_leaders_of_one_term_and_it_is_seen() -> None:
+def test_an_unsafe_quorum_gives_a_detected_second_leader_in_one_term() -> None:
     raft = el.Raft(nodes=4, quorum=el.Quorum.at_least(2, unsafe=True))
     cluster = el.Cluster(raft, seed=2)
     cluster.run(until=1)
@@ -237,7 +237,7 @@ def stated(text: str) -> set[float]:
 
 
 @pytest.mark.parametrize("name", list(el.presets))
-def test_every_number_of_a_preset_stands_in_its_source(name: str) -> None:
+def test_every_number_of_a_preset_appears_in_its_source(name: str) -> None:
     preset = el.presets[name]
     numbers = stated(f"{preset.source}; {preset.differs}")
     for option, value in preset.options.items():
@@ -267,7 +267,7 @@ def test_a_preset_sets_every_time_and_limit_that_matters(name: str) -> None:
     assert unset <= (set() if yarn else LEFT.get(preset.protocol, set()))
 
 
-def test_presets_of_raft_elect_within_what_their_timing_says() -> None:
+def test_raft_presets_elect_within_their_timing_bounds() -> None:
     """After a crash: the timeout from the last heartbeat, and little else."""
     for name in ("raft_paper", "etcd", "hashicorp_raft", "kafka_kraft"):
         protocol = el.presets[name].make(nodes=5)
@@ -282,7 +282,7 @@ def test_presets_of_raft_elect_within_what_their_timing_says() -> None:
         assert low - heartbeat <= took <= 3 * high, name
 
 
-def test_disks_may_have_a_term_at_first() -> None:
+def test_nodes_can_start_with_a_term_on_disk() -> None:
     cluster = el.Cluster(el.Raft(3, terms=[4, 4, 2]), seed=3)
     cluster.step()
     assert [cluster.node(n).disk["current_term"] for n in (1, 2, 3)] == [4, 4, 2]
@@ -291,7 +291,7 @@ def test_disks_may_have_a_term_at_first() -> None:
     assert leader.epoch >= 4
 
 
-def test_what_bugs_break_is_not_assumed_where_states_are_saved() -> None:
+def test_state_reductions_make_no_assumption_that_a_mutation_breaks() -> None:
     buggy = el.Raft(3, mutations={"double_vote"})
     bounds = el.checker.Bounds(epoch=1, copies=1, depth=8)
     whole = el.check(buggy, [], bounds=bounds)

@@ -18,7 +18,7 @@ from electionlab import experiments
 
 
 @pytest.mark.parametrize("targets", [(2,), (2, 3)])
-def test_check_quorum_ends_an_isolated_leader_whatever_is_asked_of_it(
+def test_check_quorum_deposes_an_isolated_leader_despite_commands(
     targets: tuple[int, ...],
 ) -> None:
     cluster = el.Cluster(el.Raft(5, check_quorum=True), seed=1, initial_leader=1)
@@ -124,13 +124,13 @@ def test_an_initial_leader_leads_above_all_terms_and_logs() -> None:
     ],
     ids=repr,
 )
-def test_who_could_not_be_elected_does_not_lead_from_the_start(options: dict[str, Any]) -> None:
+def test_initial_leader_must_be_electable(options: dict[str, Any]) -> None:
     with pytest.raises(ValueError, match="initial_leader=1: must be a node that"):
         el.Cluster(el.Raft(3, **options), initial_leader=1)
     assert el.Cluster(el.Raft(3, **options), initial_leader=2).run_until_leader()
 
 
-def test_no_term_lies_behind_the_log() -> None:
+def test_an_initial_term_is_never_lower_than_the_last_log_term() -> None:
     cluster = el.Cluster(el.Raft(3, logs=[(2, 3), (1, 9), (2, 2)]), seed=2)
     assert cluster.run_until_leader()
     assert cluster.node(cluster.leader or 0).epoch >= 3
@@ -145,7 +145,7 @@ def test_no_term_lies_behind_the_log() -> None:
 
 
 @pytest.mark.parametrize("nodes", range(2, 10))
-def test_zab_keeps_its_promises_from_a_warm_start(nodes: int) -> None:
+def test_zab_keeps_its_invariants_from_a_warm_start(nodes: int) -> None:
     for leader in range(1, nodes + 1):
         cluster = el.Cluster(el.Zab(nodes), seed=1, initial_leader=leader)
         cluster.run(until=200)
@@ -163,7 +163,7 @@ def test_swim_agrees_after_a_one_way_cut(nodes: int) -> None:
     assert cluster.run_until_leader(2000, agreed=True)
 
 
-def test_a_node_that_swim_was_told_is_dead_comes_back() -> None:
+def test_a_node_that_swim_declared_dead_rejoins() -> None:
     cluster = el.Cluster(el.Swim(2), seed=1, initial_leader=2)
     cluster.isolate(1)  # it never hears that node 2 takes it for dead
     cluster.run_for(100)
@@ -198,7 +198,7 @@ def test_garcia_molina_never_calls_itself() -> None:
     assert cluster.leader == 2
 
 
-def test_a_low_leader_from_the_start_lets_garcia_molina_elect() -> None:
+def test_garcia_molina_elects_despite_a_low_initial_leader() -> None:
     cluster = el.Cluster(el.GarciaMolina(6), seed=1, initial_leader=1)
     for node in (2, 3):
         cluster.crash(node)
@@ -209,7 +209,7 @@ def test_a_low_leader_from_the_start_lets_garcia_molina_elect() -> None:
 
 
 @pytest.mark.parametrize("flavour", ["kafka", "yarn"])
-def test_who_resigned_leads_again_only_with_a_new_lock(flavour: str) -> None:
+def test_a_node_that_resigned_leads_again_only_with_a_new_lock(flavour: str) -> None:
     for wait_ms in range(0, 60, 3):
         protocol = el.ZkLock(2, flavour=flavour)
         cluster = el.Cluster(protocol, seed=1, one_leader_at_a_time=True)
@@ -231,7 +231,7 @@ def test_who_resigned_leads_again_only_with_a_new_lock(flavour: str) -> None:
         assert not cluster.violations
 
 
-def test_who_gave_its_lease_back_leads_again_only_with_a_new_one() -> None:
+def test_a_node_that_released_its_lease_leads_again_only_with_a_new_one() -> None:
     cluster = el.Cluster(el.Lease(1), seed=1, initial_leader=1)
     cluster.run(until=100)
     cluster.command(1, "Resign")
@@ -241,7 +241,7 @@ def test_who_gave_its_lease_back_leads_again_only_with_a_new_one() -> None:
     assert found.epoch == 2
 
 
-def test_an_elector_that_is_run_while_it_releases_its_lease_runs() -> None:
+def test_an_elector_restarted_during_a_release_keeps_running() -> None:
     cluster = el.Cluster(el.KubernetesLease(2, release_on_cancel=True), seed=1, initial_leader=1)
     cluster.run(until=5000)
     cluster.cut(1, 3, both_ways=True)  # the release is lost
@@ -261,7 +261,7 @@ def test_an_elector_that_is_cancelled_while_it_releases_its_lease_stops() -> Non
     assert cluster.node(1)["phase"] == "stopped"
 
 
-def test_who_campaigns_in_etcd_while_it_resigns_campaigns_after_it() -> None:
+def test_an_etcd_campaign_during_a_resignation_starts_after_it() -> None:
     cluster = el.Cluster(el.EtcdRecipe(1, session_ttl_ms=2000), seed=1, initial_leader=1)
     cluster.run(until=1000)
     epoch = cluster.node(1).epoch
@@ -288,7 +288,7 @@ def test_a_late_release_does_not_end_a_lease_that_was_renewed_since(late_ms: flo
 
 
 @pytest.mark.parametrize("nodes", [9, 10, 15])
-def test_a_ring_of_which_few_are_left_elects(nodes: int) -> None:
+def test_a_ring_with_few_survivors_elects(nodes: int) -> None:
     for seed in range(5):
         cluster = el.Cluster(el.Ring(nodes), seed=seed)
         assert cluster.run_until_leader(agreed=True)
@@ -364,7 +364,7 @@ def test_agreement_does_not_wait_for_a_node_that_is_down(down_from_ms: float) ->
     assert metrics["failures_survived"] == 1
 
 
-def test_who_keeps_all_from_agreement_is_named() -> None:
+def test_the_node_that_prevents_agreement_is_named() -> None:
     late = {3: el.Machine(start_ms=10_000)}
     cluster = el.Cluster(el.Raft(5), seed=1, machines=late)
     found = cluster.run_until_leader(5000, agreed=True)
@@ -374,7 +374,7 @@ def test_who_keeps_all_from_agreement_is_named() -> None:
     assert cluster.run_until_leader(10_000, agreed=True)
 
 
-def test_a_leader_that_wakes_up_replaced_is_no_change_of_leader() -> None:
+def test_resuming_a_replaced_leader_is_not_a_leader_change() -> None:
     cluster = el.Cluster(
         el.presets["etcd"].make(nodes=5), network=el.Network(one_way_delay_ms=5), seed=1
     )
@@ -386,7 +386,7 @@ def test_a_leader_that_wakes_up_replaced_is_no_change_of_leader() -> None:
     assert cluster.metrics["false_elections"] == 10
 
 
-def test_a_leader_that_hears_nobody_is_no_leader_to_count_on() -> None:
+def test_a_leader_that_receives_nothing_does_not_count_as_connected() -> None:
     cluster = el.Cluster(el.Raft(5), seed=1, initial_leader=1)
     cluster.cut([2, 3, 4, 5], 1)
     cluster.run(until=5000)
@@ -398,7 +398,7 @@ def test_a_leader_that_hears_nobody_is_no_leader_to_count_on() -> None:
 
 
 @pytest.mark.parametrize("cause", ["pause", "write", "message"])
-def test_a_leader_at_a_halt_does_not_act_whatever_the_cause(cause: str) -> None:
+def test_a_stalled_leader_does_not_count_as_acting_whatever_the_cause(cause: str) -> None:
     cluster = el.Cluster(el.MultiPaxos(5), seed=1, initial_leader=1)
     cluster.run(until=100)
     if cause == "pause":
@@ -418,7 +418,7 @@ def test_a_leader_at_a_halt_does_not_act_whatever_the_cause(cause: str) -> None:
     assert cluster.agreed
 
 
-def test_an_ordinary_write_is_no_loss_of_a_leader() -> None:
+def test_an_ordinary_write_does_not_count_as_downtime() -> None:
     machine = el.Machine(write_delay_ms=5)
     cluster = el.Cluster(el.MultiPaxos(5), seed=1, initial_leader=1, machine=machine)
     for value in range(50):
@@ -490,7 +490,7 @@ def test_early_heartbeats_are_not_followed_by_silence(detector: str) -> None:
 
 
 @pytest.mark.parametrize("between", ["pause", "crash", "nothing"])
-def test_a_busy_node_takes_commands_in_the_order_in_which_they_came(between: str) -> None:
+def test_a_busy_node_handles_commands_in_arrival_order(between: str) -> None:
     cluster = el.Cluster(el.KubernetesLease(1), seed=1, machines={1: el.Machine(processing_ms=100)})
     cluster.run(until=50)  # the node is busy with the API server's first reply
     (free_ms,) = (event.at_ms for event in cluster.pending if event.kind == "waiting")

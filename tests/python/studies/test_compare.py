@@ -50,14 +50,14 @@ T = 5000.0
         ("n^3", lambda n: n**3 / 8 + 2),
     ],
 )
-def test_the_order_of_a_closed_form_is_found(order: str, cost: Any) -> None:
+def test_the_growth_order_of_a_closed_form_is_found(order: str, cost: Any) -> None:
     found = fitted_order(SIZES, [cost(n) for n in SIZES])
     assert found.order == found.name == order
     assert math.isfinite(found.factor)
     assert math.isfinite(found.offset)
 
 
-def test_orders_that_chance_cannot_tell_apart_are_both_named() -> None:
+def test_statistically_indistinguishable_orders_are_both_named() -> None:
     rng = np.random.default_rng(2)
     found = fitted_order(SIZES, [4 * n + rng.normal(0, 3) for n in SIZES])
     assert found.name == "n .. n log n"
@@ -68,7 +68,7 @@ def test_orders_that_chance_cannot_tell_apart_are_both_named() -> None:
     assert str(fitted_order(SIZES, [0.0] * len(SIZES))) == "constant"
 
 
-def test_an_order_needs_three_figures() -> None:
+def test_fitting_an_order_needs_three_points() -> None:
     assert fitted_order([3, 5, 7], [1.0, math.nan, 2.0])[0] == ""
     assert fitted_order([3, 5, 7], [9.0, 5.0, 1.0])[0] == ""  # it shrinks
     assert str(fitted_order([3, 5, 7], [9.0, 5.0, 1.0])) == "unknown"
@@ -76,7 +76,7 @@ def test_an_order_needs_three_figures() -> None:
     assert found[:3] == ("n", pytest.approx(2.0), pytest.approx(-2.0))
 
 
-def test_comparable_timeouts_are_the_timeouts() -> None:
+def test_comparable_protocols_get_the_requested_timeouts() -> None:
     assert comparable("raft", 3, 100).options["election_timeout_ms"] == [100, 200]
     assert comparable("bully", 3, 100).options["leader_timeout_ms"] == 100
     for name in el.protocols.PROTOCOLS:
@@ -93,7 +93,7 @@ def test_every_fault_really_happens() -> None:
     assert {node.clock_ms for node in cluster.nodes} != {1000.0}
 
 
-def test_partitions_put_services_on_a_side_too_and_come_out_again() -> None:
+def test_partitions_include_services_and_are_reproducible() -> None:
     protocol = el.ZkRecipe(4)
     assert (actors_of(protocol), actors_of(el.Raft(4))) == (5, 4)
     assert actors_of(el.Lease(4).with_workload(el.Resource(fencing="token"))) == 5
@@ -137,7 +137,7 @@ def test_drift_breaks_a_lease_and_late_messages_break_bully() -> None:
     assert found.to_frame().set_index("measure").value["runs_with_two_leaders_at_once"] > 0.5
 
 
-def test_a_pause_counts_the_instants_in_which_the_old_leader_acts_on() -> None:
+def test_a_pause_counts_the_instants_at_which_the_old_leader_still_acts() -> None:
     found = requirements(comparable("raft", 5, T), "pause", runs=10, seconds=300, patience_s=60)
     value = found.to_frame().set_index("measure").value
     assert value["time_with_two_leaders"] == 0
@@ -180,7 +180,7 @@ def test_kubernetes_at_the_tables_timeouts_is_not_an_artefact_of_whole_seconds()
     ],
 )
 @pytest.mark.parametrize("nodes", [3, 5])
-def test_messages_of_a_failover_are_the_closed_form(name: str, cost: Any, nodes: int) -> None:
+def test_failover_message_counts_match_the_closed_forms(name: str, cost: Any, nodes: int) -> None:
     subject = Subject(name, None, T)
     found = [measure_election(subject, nodes, 200 * T, seed).messages for seed in range(1, 16)]
     assert np.median(found) == cost(nodes), found
@@ -198,7 +198,7 @@ def test_rings_in_random_orders_grow_as_their_papers_say(rings: Comparison) -> N
     assert orders == dict.fromkeys(orders, "n log n") | {"le_lann": "n^2"}
 
 
-def test_chang_and_roberts_on_average_and_at_worst(rings: Comparison) -> None:
+def test_chang_roberts_matches_its_average_and_worst_case(rings: Comparison) -> None:
     for n in (5, 25, *LARGE_SIZES):
         usual = rings.measurement("chang_roberts", "first_messages", nodes=n)
         mean = n * sum(1 / k for k in range(1, n + 1)) + n
@@ -210,7 +210,7 @@ def test_chang_and_roberts_on_average_and_at_worst(rings: Comparison) -> None:
 
 
 @pytest.mark.parametrize("n", [3, 5, 8, 13])
-def test_orders_of_a_ring_are_orders(n: int) -> None:
+def test_ring_orders_are_permutations(n: int) -> None:
     assert all(sorted(order) == list(range(1, n + 1)) for order in orders_to_try(n))
 
 
@@ -254,7 +254,7 @@ def test_protocols_that_elect_once_are_tried_in_every_fault(rings: Comparison) -
     assert re.match(r"one leader [\d.]+ % \[", rings.verdict("le_lann", "pause"))
 
 
-def test_viewstamped_stays_without_a_primary_when_too_many_have_forgotten() -> None:
+def test_viewstamped_has_no_primary_when_too_many_nodes_lost_their_state() -> None:
     """Recovery counts as a failure: when more than a minority is at it, nobody can answer."""
     stuck = 0
     for seed in range(1, 41):
@@ -274,7 +274,7 @@ def test_viewstamped_stays_without_a_primary_when_too_many_have_forgotten() -> N
 # --- requirements ---------------------------------------------------------------------------------
 
 
-def test_requirements_tell_bully_from_raft_in_a_partition() -> None:
+def test_requirements_distinguish_bully_from_raft_in_a_partition() -> None:
     frames = {
         cls.name: requirements(comparable(cls.name), "partition", runs=20)
         .to_frame()
@@ -300,7 +300,7 @@ def test_requirements_are_the_same_in_one_thread_and_in_three() -> None:
     pd.testing.assert_frame_equal(frame(1), frame(3))
 
 
-def test_a_fault_of_ones_own() -> None:
+def test_requirements_accept_custom_faults() -> None:
     lossy = {
         "lossy": {"network": el.Network(loss_probability=1.0)},
         "seeded": lambda seed: {"network": el.Network(loss_probability=0.1 * (seed == 1))},
@@ -316,7 +316,7 @@ def test_a_fault_of_ones_own() -> None:
     assert "none" in str(report)
 
 
-def test_network_and_machine_hold_where_the_trouble_leaves_them_open() -> None:
+def test_network_and_machine_apply_unless_the_fault_overrides_them() -> None:
     def sent(**arguments: Any) -> float:
         found = requirements(el.Raft(3), runs=2, seconds=5, **arguments)
         return float(found.to_frame().set_index("measure").value["messages_per_s"])
@@ -359,7 +359,7 @@ class LowestLeads(el.UserProtocol):
         return ("leader" if leader == ctx.node else "follower"), leader, 0
 
 
-def test_protocols_of_ones_own_are_reported_and_compared() -> None:
+def test_user_protocols_are_reported_and_compared() -> None:
     mine = LowestLeads(3)
     report = requirements(
         mine, ["crash", "partition"], runs=2, seconds=30, patience_s=5, timeout_ms=500, threads=2
@@ -397,7 +397,7 @@ def test_protocols_of_ones_own_are_reported_and_compared() -> None:
         ({"threads": 1.5}, "threads=1.5: must be"),
     ],
 )
-def test_bad_requests(arguments: dict[str, Any], said: str) -> None:
+def test_bad_requirements_arguments_are_refused(arguments: dict[str, Any], said: str) -> None:
     with pytest.raises(ValueError, match=said):
         requirements(**{"protocol": el.Raft(3), **arguments})
 
@@ -405,7 +405,7 @@ def test_bad_requests(arguments: dict[str, Any], said: str) -> None:
 # --- the table ------------------------------------------------------------------------------------
 
 
-def test_the_table_has_every_figure_with_seed_runs_and_interval(three: Comparison) -> None:
+def test_the_table_has_every_measurement_with_seed_runs_and_interval(three: Comparison) -> None:
     frame = three.to_frame()
     assert set(frame.protocol) == {"raft", "bully", "le_lann"}
     assert (frame.runs[frame.value.notna()] > 0).all()
@@ -437,7 +437,7 @@ def test_costs_agree_with_the_closed_forms(three: Comparison) -> None:
     assert three.orders["bully"].name == "n^2"
 
 
-def test_speed_is_at_least_what_the_timeouts_say(three: Comparison) -> None:
+def test_failover_is_no_faster_than_the_timeouts_allow(three: Comparison) -> None:
     for name, least in (("raft", T * 2 / 3 - 10), ("bully", T * 2 / 3 - 10)):
         assert three.measurement(name, "detection_ms_p05").value >= least
         low, mid, high = (
@@ -467,7 +467,7 @@ def test_fencing_with_the_epoch_helps_raft_and_not_bully(three: Comparison) -> N
     assert stale["bully", "token"] > 0
 
 
-def test_the_familiar_table_stands_beside_it(three: Comparison) -> None:
+def test_the_textbook_table_is_shown_beside_the_measurements(three: Comparison) -> None:
     familiar = three.familiar()
     assert list(familiar.index) == ["bully", "raft"]
     assert FAMILIAR["raft"] == ("medium", "strong", "medium")
@@ -489,7 +489,7 @@ def test_the_familiar_table_stands_beside_it(three: Comparison) -> None:
         three.measurement("raft", "beauty")
 
 
-def test_another_number_of_nodes() -> None:
+def test_a_comparison_accepts_another_cluster_size() -> None:
     seven = compare(["raft", "le_lann"], nodes=7, runs=3, trials=5, hours=1, threads=2)
     assert seven.nodes == 7
     assert seven.measurement("raft", "downtime_ms_p50").nodes == 7
@@ -499,7 +499,7 @@ def test_another_number_of_nodes() -> None:
     assert list(seven.familiar().index) == ["raft"]
 
 
-def test_the_picture_shows_every_protocol(three: Comparison) -> None:
+def test_the_plot_shows_every_protocol(three: Comparison) -> None:
     import matplotlib.pyplot as plt
 
     axes = three.plot()
@@ -533,7 +533,7 @@ def test_the_picture_shows_every_protocol(three: Comparison) -> None:
         ({"hours": 0}, "hours=0"),
     ],
 )
-def test_bad_comparisons(arguments: dict[str, Any], said: str) -> None:
+def test_bad_comparisons_are_refused(arguments: dict[str, Any], said: str) -> None:
     with pytest.raises(ValueError, match=said):
         compare(**{"protocols": ["raft"], **arguments})
 
@@ -547,7 +547,7 @@ def run(*arguments: str) -> str:
     return result.stdout
 
 
-def test_compare_on_the_command_line(tmp_path: Any) -> None:
+def test_compare_runs_from_the_command_line(tmp_path: Any) -> None:
     few = ["compare", "raft", "chang_roberts", "--runs", "3", "--trials", "5", "--hours", "1",
            "-q"]  # fmt: skip
     csv, picture = tmp_path / "figures.csv", tmp_path / "picture.png"
@@ -570,7 +570,7 @@ def test_compare_on_the_command_line(tmp_path: Any) -> None:
     assert {f["protocol"] for f in document["figures"]} == {"raft", "chang_roberts"}
 
 
-def test_requirements_on_the_command_line() -> None:
+def test_requirements_run_from_the_command_line() -> None:
     told = run(
         "compare",
         "--requirements",
@@ -623,5 +623,5 @@ def test_requirements_under_the_users_own_faults() -> None:
     [(0, "0"), (1e-9, "< 0.01"), (0.00009, "< 0.01"), (0.0123, "1.23"), (1, "100"),
      (0.99999, "> 99.99"), (0.9995, "99.95")],
 )  # fmt: skip
-def test_a_small_share_does_not_read_as_none(share: float, text: str) -> None:
+def test_a_small_share_is_not_printed_as_zero(share: float, text: str) -> None:
     assert share_text(share) == text

@@ -46,7 +46,7 @@ def test_phi_is_the_normal_tail_to_1e_9_far_into_the_tail() -> None:
     )
 
 
-def test_phi_takes_arrays_and_refuses_what_is_no_deviation() -> None:
+def test_phi_accepts_arrays_and_refuses_a_bad_deviation() -> None:
     assert isinstance(el.sweeps.formulas.phi(120, mean_ms=100, deviation_ms=10), float)
     assert np.shape(el.sweeps.formulas.phi([[1, 2, 3]], mean_ms=[[1], [2]], deviation_ms=1)) == (
         2,
@@ -63,7 +63,7 @@ def test_phi_takes_arrays_and_refuses_what_is_no_deviation() -> None:
 
 
 @pytest.mark.parametrize("kind", DELAYS)
-def test_survival_is_that_of_the_engines_draws(kind: str) -> None:
+def test_the_survival_function_matches_the_engines_samples(kind: str) -> None:
     delay = DELAYS[kind]
     drawn = delay.sample_ms(200_000, seed=1)
     later, corners = survival(delay)
@@ -75,7 +75,7 @@ def test_survival_is_that_of_the_engines_draws(kind: str) -> None:
 
 @pytest.mark.parametrize("kind", DELAYS)
 @pytest.mark.parametrize("delta", [0.0, 15.0, 50.0, 130.0])
-def test_closed_form_by_another_road(kind: str, delta: float) -> None:
+def test_the_closed_form_matches_an_independent_integration(kind: str, delta: float) -> None:
     """Theorem 5 written down a second time, with another integrator."""
     eta, loss = 50.0, 0.1
     quality = el.sweeps.formulas.nfd_s_quality(
@@ -105,7 +105,7 @@ def test_closed_form_by_another_road(kind: str, delta: float) -> None:
     assert quality.query_accuracy == pytest.approx(1 - area / eta, abs=1e-8)
 
 
-def test_degenerate_links() -> None:
+def test_the_closed_form_handles_perfect_and_dead_links() -> None:
     def quality(**changes: float) -> el.sweeps.formulas.NfdQuality:
         given = {"heartbeat_interval_ms": 50, "freshness_shift_ms": 30, "one_way_delay_ms": 10}
         return el.sweeps.formulas.nfd_s_quality(**{**given, **changes})
@@ -131,7 +131,7 @@ def test_degenerate_links() -> None:
         ({"one_way_delay_ms": -1}, "one_way_delay_ms=-1"),
     ],
 )
-def test_closed_form_refuses_by_name(changes: dict[str, float], message: str) -> None:
+def test_the_closed_form_names_a_bad_argument(changes: dict[str, float], message: str) -> None:
     given = {"heartbeat_interval_ms": 50, "freshness_shift_ms": 30, "one_way_delay_ms": 10}
     with pytest.raises(ValueError, match=message):
         el.sweeps.formulas.nfd_s_quality(**{**given, **changes})
@@ -184,7 +184,9 @@ def curve() -> el.studies.DetectorCurve:
     )  # fmt: skip
 
 
-def test_the_same_from_any_number_of_threads(curve: el.studies.DetectorCurve) -> None:
+def test_the_curve_does_not_depend_on_the_number_of_threads(
+    curve: el.studies.DetectorCurve,
+) -> None:
     again = el.studies.detector_curve(
         {"nfd_s": [100], "fixed": [150]}, trials=40, observe_ms=10_000, seed=3, threads=1
     )
@@ -196,7 +198,7 @@ def test_the_same_from_any_number_of_threads(curve: el.studies.DetectorCurve) ->
         assert line.equals(same), (line, same)
 
 
-def test_patience_trades_speed_for_rightness(curve: el.studies.DetectorCurve) -> None:
+def test_a_longer_timeout_trades_speed_for_accuracy(curve: el.studies.DetectorCurve) -> None:
     for detector in curve.detectors:
         lines = curve.figures[curve.figures["detector"] == detector]
         assert lines["mistakes_per_s"].is_monotonic_decreasing, detector
@@ -205,7 +207,7 @@ def test_patience_trades_speed_for_rightness(curve: el.studies.DetectorCurve) ->
         assert lines["mistakes"].iloc[0] > 50 * max(lines["mistakes"].iloc[-1], 1), detector
 
 
-def test_frame_adds_up(curve: el.studies.DetectorCurve) -> None:
+def test_the_columns_of_the_curve_are_consistent(curve: el.studies.DetectorCurve) -> None:
     f = curve.figures
     assert (f["parameter"] == f["detector"].map(PARAMETERS)).all()
     assert (f["observed_s"] == 400).all()
@@ -229,7 +231,7 @@ def test_frame_adds_up(curve: el.studies.DetectorCurve) -> None:
     np.testing.assert_allclose(none["mistakes_high_per_s"], -math.log(0.025) / 400)
 
 
-def test_a_crash_at_once_is_seen_at_once() -> None:
+def test_detection_time_without_jitter_matches_the_formula() -> None:
     # Without jitter or loss nothing is random but the moment of the crash: delta + eta minus a
     # uniform part of eta.
     c = el.studies.detector_curve(
@@ -263,12 +265,12 @@ def test_a_crash_at_once_is_seen_at_once() -> None:
         ({"options": {"nonsense": 1}}, "nonsense"),
     ],
 )
-def test_curve_refuses_by_name(arguments: dict[str, object], message: str) -> None:
+def test_the_curve_names_a_bad_argument(arguments: dict[str, object], message: str) -> None:
     with pytest.raises(ValueError, match=message):
         el.studies.detector_curve(**arguments)  # type: ignore[arg-type]
 
 
-def test_engine_refuses_nodes_that_are_not_there() -> None:
+def test_the_engine_refuses_unknown_nodes() -> None:
     given = {
         "warm_up_ms": 0, "observe_ms": 1, "crash_after_ms": 0, "horizon_ms": 1, "seed": 1,
         "trials": 1,
@@ -295,7 +297,7 @@ def test_any_protocol_can_be_watched(protocol: str) -> None:
 # --- pictures and the command ---------------------------------------------------------------------
 
 
-def test_picture(curve: el.studies.DetectorCurve) -> None:
+def test_the_plot_shows_each_detectors_curve(curve: el.studies.DetectorCurve) -> None:
     ax = el.studies.plot_detector_curve(curve)
     assert ax.get_xscale() == ax.get_yscale() == "log"
     assert ax.get_xlabel() == "mean detection time of a crash (ms)"
@@ -318,7 +320,7 @@ def test_picture(curve: el.studies.DetectorCurve) -> None:
     plt.close("all")
 
 
-def test_table_is_for_people(curve: el.studies.DetectorCurve) -> None:
+def test_the_table_is_readable(curve: el.studies.DetectorCurve) -> None:
     lines = str(curve).splitlines()
     assert len(lines) == 2 + len(curve.figures)
     assert all(len(line) <= 100 for line in lines)
@@ -331,7 +333,9 @@ def test_default_values_are_in_order() -> None:
         assert list(values) == sorted(values)
 
 
-def test_command(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_command_prints_the_curve_and_refuses_bad_options(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("MPLBACKEND", "Agg")
     run = CliRunner()

@@ -54,7 +54,7 @@ def test_published_numbers_are_those_that_the_paper_quotes() -> None:
         assert 0.999 not in beside.quantiles_ms or curve != "150-150"  # one step is one percent
 
 
-def test_ks_distance_by_hand() -> None:
+def test_ks_distance_matches_a_hand_calculation() -> None:
     quantiles = {0.25: 10.0, 0.5: 20.0, 0.75: 30.0}
     assert fig16.ks_distance([10, 20, 30, 40], quantiles) == 0.0
     assert fig16.ks_distance([11, 20, 30, 40], quantiles) == 0.25  # F(10) = 0 instead of 0.25
@@ -69,7 +69,7 @@ def test_ks_distance_by_hand() -> None:
 # --- the experiment -------------------------------------------------------------------------------
 
 
-def test_every_curve_is_as_close_as_the_model_is(fitted: fig16.Fig16) -> None:
+def test_every_curve_is_within_the_models_distance_of_the_paper(fitted: fig16.Fig16) -> None:
     """Two distances add up: the model's own, and that of 1,000 trials to the model.
 
     The second is above sqrt(ln(2/0.001)/2000) = 0.062 in one sample of a thousand at most
@@ -82,7 +82,7 @@ def test_every_curve_is_as_close_as_the_model_is(fitted: fig16.Fig16) -> None:
         assert table["ks"][curve] <= distance + noise, (curve, fitted.seed)
 
 
-def test_a_plain_model_is_not_close() -> None:
+def test_a_naive_model_is_not_close_to_the_paper() -> None:
     """No jitter, 5 ms for a message and for a write: what the band above would not let pass."""
     plain = fig16.Model(name="plain", one_way_delay_ms=5.0, write_delay_ms=5.0, processing_ms=0.0)
     table = fig16.run(1000, curves=["150-155", "150-200", "12-24"], model=plain).summary()
@@ -116,7 +116,7 @@ def test_more_spread_ends_split_votes(fitted: fig16.Fig16) -> None:
     assert scaled == sorted(scaled)
 
 
-def test_threads_do_not_matter_nor_do_other_curves() -> None:
+def test_a_curve_depends_on_neither_threads_nor_other_curves() -> None:
     one = fig16.run(700, 3, ["150-155", "25-50"], threads=1)
     two = fig16.run(700, 3, ["25-50", "150-155"], threads=2)
     assert set(one.curves) == set(two.curves)
@@ -164,7 +164,7 @@ def test_a_deposed_leader_falls_silent() -> None:
 # --- results --------------------------------------------------------------------------------------
 
 
-def test_summary_columns_are_what_they_say(fitted: fig16.Fig16) -> None:
+def test_summary_columns_match_their_definitions(fitted: fig16.Fig16) -> None:
     table = fitted.summary().set_index("curve")
     known = fig16.published()
     for curve, times in fitted.downtime_ms.items():

@@ -20,7 +20,7 @@ SEED = 1
 
 
 @pytest.mark.parametrize("line", configurations.SUBJECTS)
-def test_all_agree_after_every_storm(line: str) -> None:
+def test_all_nodes_agree_after_every_fault_schedule(line: str) -> None:
     told = []
     configurations.soaked([line], each=lambda _, found: told.append(found), faults=4000, seed=SEED)
     (found,) = told
@@ -35,7 +35,7 @@ def test_every_kind_of_fault_is_injected() -> None:
     assert el.studies.soak(el.Raft(5), faults=3000, kinds=["command"]).faults["commands"] >= 3000
 
 
-def test_a_broken_promise_becomes_a_short_scenario(tmp_path: Path) -> None:
+def test_a_violation_becomes_a_short_scenario(tmp_path: Path) -> None:
     forgetful = el.Raft(3, mutations=["vote_not_persisted"])
     found = el.studies.soak(forgetful, faults=50_000, seed=SEED, save=tmp_path, max_failures=1)
     assert found.broken
@@ -79,12 +79,12 @@ def test_a_known_limit_is_counted_apart_from_failures() -> None:
     assert "1 did not agree because of a known limit" in str(found)
 
 
-def test_a_seed_fixes_a_soak() -> None:
+def test_a_seed_makes_a_soak_reproducible() -> None:
     one, same, other = (el.studies.soak(el.Zab(3), faults=1000, seed=seed) for seed in (5, 5, 6))
     assert one == same != other
 
 
-def test_a_function_that_makes_protocols_gets_all_sizes() -> None:
+def test_a_protocol_factory_is_called_with_all_sizes() -> None:
     sizes = set()
 
     def make(nodes: int) -> el.protocols.Protocol:
@@ -95,7 +95,7 @@ def test_a_function_that_makes_protocols_gets_all_sizes() -> None:
     assert sizes == {2, 3, 4, 5, 6, 7}
 
 
-def test_what_is_wrong_is_named() -> None:
+def test_bad_arguments_are_named() -> None:
     with pytest.raises(ValueError, match="protocol='raft'"):
         el.studies.soak("raft")  # type: ignore[arg-type]
     with pytest.raises(ValueError, match=r"kinds=\['crsh'\]: must be some of crash, lost disk"):
@@ -108,7 +108,7 @@ def test_what_is_wrong_is_named() -> None:
         el.studies.soak(el.Raft(1), kinds=["partition"])
 
 
-def test_the_counts_are_those_of_the_trace() -> None:
+def test_the_counts_match_the_trace() -> None:
     kinds = ["crash", "slow node"]
     zero = el.Cluster(el.Raft(3)).config["every_node"]["processing_ms"]
     for storm in itertools.islice(_storms([el.Raft(3)], kinds, None, SEED, False), 4):

@@ -43,7 +43,7 @@ def result() -> el.sweeps.Sweep:
 # --- closed forms ---------------------------------------------------------------------------------
 
 
-def test_closed_forms_by_hand() -> None:
+def test_closed_forms_match_hand_calculations() -> None:
     assert formulas.first_timeout_ms(4, (150, 300)) == 180
     assert formulas.first_timeout_ms(1, (150, 300)) == 225
     # Five nodes, one down: a split needs two more within a tenth: 1 - 0.9^4 - 4 0.1 0.9^3.
@@ -75,7 +75,7 @@ def agrees(result: el.sweeps.Sweep, formula: str, measure: str, statistic: str) 
         assert half > 0
 
 
-def test_measured_curves_are_those_of_the_closed_forms(result: el.sweeps.Sweep) -> None:
+def test_measured_curves_match_the_closed_forms(result: el.sweeps.Sweep) -> None:
     agrees(result, "split_vote", "split_votes", "share")
     agrees(result, "first_timeout", "detection_ms", "mean")
     five = el.Network(one_way_delay_ms=5)
@@ -100,7 +100,7 @@ def test_closed_forms_are_left_out_where_they_do_not_hold() -> None:
 # --- pictures -------------------------------------------------------------------------------------
 
 
-def test_lines_show_figures_intervals_and_the_closed_form(result: el.sweeps.Sweep) -> None:
+def test_lines_show_estimates_intervals_and_the_closed_form(result: el.sweeps.Sweep) -> None:
     ax = result.plot_lines("nodes", "split_votes", "share", formula="split_vote")
     assert (ax.get_xlabel(), ax.get_ylabel()) == ("nodes", "share of trials with split votes")
     measured, expected = ax.containers[0], ax.lines[3]
@@ -118,13 +118,13 @@ def test_lines_show_figures_intervals_and_the_closed_form(result: el.sweeps.Swee
     np.testing.assert_allclose(by_function.lines[3].get_ydata(), [3, 5, 9])
 
 
-def test_ranges_stand_side_by_side(result: el.sweeps.Sweep) -> None:
+def test_ranges_are_plotted_as_categories(result: el.sweeps.Sweep) -> None:
     ax = result.plot_lines("election_timeout_ms", "agreed_ms", "p99")
     assert [text.get_text() for text in ax.get_xticklabels()] == ["150-200", "150-300"]
     assert ax.get_ylabel() == "99 % quantile of time to agreement (ms)"
 
 
-def test_trials_of_pooled_points_are_taken_together() -> None:
+def test_trials_of_pooled_points_are_combined() -> None:
     orders = el.sweep(
         el.ChangRoberts(nodes=4), {"nodes": [4, 8], "shuffle": range(1, 201)},
         experiment=el.experiments.cold_start(), trials=1,
@@ -178,9 +178,7 @@ def test_distributions_are_labelled_by_their_point(result: el.sweeps.Sweep) -> N
         (lambda r: r.plot_ecdf("agreed_ms", ax=3), "ax=3"),
     ],
 )
-def test_bad_names_in_pictures_are_refused(
-    result: el.sweeps.Sweep, draw: Any, message: str
-) -> None:
+def test_bad_names_in_plots_are_refused(result: el.sweeps.Sweep, draw: Any, message: str) -> None:
     with pytest.raises(ValueError, match=message):
         draw(result)
 
@@ -294,7 +292,7 @@ def test_sweep_command_resumes(file: Path, tmp_path: Path) -> None:
         ('protocol = "raft"\n[experiment]\nkind="schedule"\nactions=[3]', "experiment.actions=3"),
     ],
 )
-def test_bad_files_are_told_in_one_line(text: str, message: str, tmp_path: Path) -> None:
+def test_bad_files_are_reported_in_one_line(text: str, message: str, tmp_path: Path) -> None:
     file = tmp_path / "bad.toml"
     file.write_text(text)
     refused = call("sweep", file, "--out", tmp_path / "r.parquet")
@@ -305,7 +303,7 @@ def test_bad_files_are_told_in_one_line(text: str, message: str, tmp_path: Path)
     assert not list(tmp_path.glob("r.*"))
 
 
-def test_bad_use_is_told_in_one_line(file: Path, tmp_path: Path) -> None:
+def test_bad_options_are_reported_in_one_line(file: Path, tmp_path: Path) -> None:
     foreign = tmp_path / "foreign.parquet"
     foreign.write_bytes(file.read_bytes())
     for arguments, message in (

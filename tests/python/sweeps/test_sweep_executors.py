@@ -58,7 +58,7 @@ def test_any_order_of_chunks_gives_the_same_result() -> None:
     assert run(executor=late, trials=64).digest == run(trials=64).digest
 
 
-def test_what_a_worker_raises_ends_the_sweep_and_keeps_the_journal(tmp_path: Path) -> None:
+def test_a_workers_exception_ends_the_sweep_and_keeps_the_journal(tmp_path: Path) -> None:
     path = tmp_path / "run.journal"
     run(save=path, trials=20)
     late = Late(fails=True)

@@ -80,7 +80,7 @@ def trials_in(path: Path) -> list[tuple[str, int]]:
     return found
 
 
-def test_cut_anywhere_and_resumed_it_is_the_same(
+def test_a_truncated_journal_resumes_to_the_same_result(
     journal: Path, reference: tuple[bytes, str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     data, ends = journal.read_bytes(), ends_of_records(journal)
@@ -125,7 +125,7 @@ for line in sys.stdin:
 """
 
 
-def test_killed_at_random_moments_and_resumed_it_is_the_same(tmp_path: Path) -> None:
+def test_a_killed_sweep_resumes_to_the_same_result(tmp_path: Path) -> None:
     path, script = tmp_path / "run.journal", tmp_path / "killer.py"
     script.write_text(KILLER)
     rng = random.Random(2)

@@ -74,7 +74,7 @@ def whole() -> el.sweeps.Sweep:
     count=st.integers(1, 40),
     threads=st.integers(1, 5),
 )
-def test_point_and_trial_come_out_the_same_in_any_company(
+def test_a_trial_does_not_depend_on_the_other_points_and_trials(
     whole: el.sweeps.Sweep, picked: list[int], first: int, count: int, threads: int
 ) -> None:
     count = min(count, 40 - first)
@@ -155,7 +155,7 @@ def test_common_random_numbers_give_every_point_the_same_seed() -> None:
     ],
     ids=str,
 )
-def test_every_kind_of_name_is_swept(over: dict[str, Any], changes: str) -> None:
+def test_every_kind_of_parameter_can_be_swept(over: dict[str, Any], changes: str) -> None:
     result = raft(over, trials=3)
     definitions = [point.definition[changes] for point in result.points]
     assert all(a != b for a, b in itertools.pairwise(definitions))
@@ -176,7 +176,7 @@ def test_fault_plans_of_a_function_are_swept_by_its_parameters() -> None:
         raft({"faults.often": [1]}, faults=crashes)
 
 
-def test_grids_pairs_and_latin_hypercubes() -> None:
+def test_grids_zips_and_latin_hypercubes_give_the_right_points() -> None:
     over = {"nodes": [3, 5], "network.loss_probability": [0, 0.1]}
     assert len(el.sweeps.grid(over)) == 4
     assert el.sweeps.zipped(over)[1] == {"nodes": 5, "network.loss_probability": 0.1}
@@ -268,7 +268,7 @@ def test_function_drives_a_cluster_in_each_trial() -> None:
         raft(experiment=experiments.custom(lambda cluster: 3))
 
 
-def test_protocol_written_in_python_is_swept_as_any_other() -> None:
+def test_a_python_protocol_is_swept_like_any_other() -> None:
     result = el.sweep(Highest(3), {"nodes": [2, 4]}, trials=5, seed=1)
     assert result.column("agreed_ms").shape == (10,)
     assert (result.column("agreed_ms") > 0).all()
@@ -302,7 +302,7 @@ def test_protocol_rewritten_in_python_has_the_same_trials(engine: Any, python: A
             )
 
 
-def test_trial_in_which_time_stands_still_ends_with_an_error() -> None:
+def test_a_livelocked_trial_ends_with_an_error() -> None:
     class Restless(Highest):
         timers = ("restless",)
 
@@ -321,7 +321,7 @@ def test_trial_in_which_time_stands_still_ends_with_an_error() -> None:
 # --- experiments ----------------------------------------------------------------------------------
 
 
-def test_experiments_do_what_they_say() -> None:
+def test_each_experiment_has_its_documented_effect() -> None:
     late = raft({"experiment.at": [0.0, 0.9]}, trials=300)
     early_ms, late_ms = (late.estimate("detection_ms", "mean", point=k) for k in (0, 1))
     # Followers wait from the last heartbeat on: 45 ms later means 45 ms sooner.
@@ -437,7 +437,7 @@ def test_a_table_shows_what_was_swept_and_what_was_asked_for(whole: el.sweeps.Sw
     assert list(asked) == ["trials", *figures("detection_p50"), *means]
 
 
-def test_estimates_by_hand() -> None:
+def test_estimates_match_hand_calculations() -> None:
     values = np.array([1.0, 2.0, 3.0, 4.0, np.nan])
     median = estimate(values, "median")
     assert (median.value, median.trials, median.missing) == (3.0, 5, 1)
@@ -460,7 +460,7 @@ def test_estimates_by_hand() -> None:
     ["median", "p90", "mean", "share", np.mean],
     ids=["median", "p90", "mean", "share", "a function"],
 )
-def test_intervals_hold_as_often_as_they_say(statistic: Any) -> None:
+def test_intervals_have_their_nominal_coverage(statistic: Any) -> None:
     rng = np.random.default_rng(11)
     runs, held = 60 if callable(statistic) else 200, 0
     truth = {"median": np.log(2), "p90": np.log(10), "share": np.exp(-1)}.get(statistic, 1.0)
@@ -479,7 +479,7 @@ def test_ecdf_steps_at_every_value(whole: el.sweeps.Sweep) -> None:
     assert share[10] == np.mean(values <= x[10])
 
 
-def test_results_add_up_where_they_fit(whole: el.sweeps.Sweep) -> None:
+def test_only_compatible_results_can_be_added(whole: el.sweeps.Sweep) -> None:
     over = {"election_timeout_ms": RANGES, "nodes": [3, 5]}
     halves = raft(over, trials=25) + raft(over, trials=15, first_trial=25)
     assert halves.digest == whole.digest
@@ -525,7 +525,7 @@ def test_only_the_measures_asked_for_are_kept() -> None:
     assert result.measures == ("agreed_ms", "measured", "censored", "violated")
 
 
-def test_progress_hears_every_trial() -> None:
+def test_the_progress_callback_sees_every_trial() -> None:
     heard: list[tuple[int, int]] = []
     raft({"nodes": [3, 5]}, progress=lambda done, planned: heard.append((done, planned)))
     assert heard[-1] == (80, 80)

@@ -75,7 +75,7 @@ def refused(path: Path, data: bytes) -> str:
 
 @pytest.mark.parametrize("protocol", ENGINE)
 @pytest.mark.parametrize("seed", range(4))
-def test_file_gives_the_same_run_back(protocol: Any, seed: int, tmp_path: Path) -> None:
+def test_a_saved_run_loads_unchanged(protocol: Any, seed: int, tmp_path: Path) -> None:
     cluster = busy_cluster(protocol, seed)
     path = tmp_path / "run.jsonl"
     cluster.trace.save(path)
@@ -94,7 +94,7 @@ def test_file_gives_the_same_run_back(protocol: Any, seed: int, tmp_path: Path) 
 
 
 @pytest.mark.parametrize("protocol", ENGINE)
-def test_file_keeps_to_the_schema(protocol: Any, tmp_path: Path) -> None:
+def test_a_saved_file_follows_the_schema(protocol: Any, tmp_path: Path) -> None:
     jsonschema.Draft202012Validator.check_schema(SCHEMA)
     header, row, end = (
         jsonschema.Draft202012Validator({**SCHEMA["$defs"][name], "$defs": SCHEMA["$defs"]})
@@ -128,7 +128,7 @@ def test_file_keeps_to_the_schema(protocol: Any, tmp_path: Path) -> None:
             "wait"} <= kinds  # fmt: skip
 
 
-def test_schema_names_what_the_engine_names() -> None:
+def test_the_schema_uses_the_engines_names() -> None:
     trace = el.Cluster(el.Raft(1), seed=1).trace
     row = SCHEMA["$defs"]["row"]["properties"]
     assert row["kind"]["enum"] == trace.row_kinds
@@ -138,7 +138,7 @@ def test_schema_names_what_the_engine_names() -> None:
     assert SCHEMA["$defs"]["action_kind"]["enum"] == list(frame["action"].cat.categories)
 
 
-def test_empty_run_has_a_file(tmp_path: Path) -> None:
+def test_an_empty_run_can_be_saved(tmp_path: Path) -> None:
     cluster = el.Cluster(el.Ring(3), seed=1)
     cluster.trace.save(tmp_path / "run.jsonl")
     loaded = el.Cluster.load(tmp_path / "run.jsonl")
@@ -153,7 +153,7 @@ def test_empty_run_has_a_file(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     "name", ["a b.jsonl", "ÄÖ😀.jsonl", "-rf", "new\nline", "*?[x]", "x" * 255, ".hidden", "a'b\"c"]
 )
-def test_hostile_file_names(name: str, tmp_path: Path) -> None:
+def test_unusual_file_names_are_handled(name: str, tmp_path: Path) -> None:
     lines = small_file(tmp_path / name)
     assert el.Trace.load(tmp_path / name).nodes == 3
     assert el.Trace.load(str(tmp_path / name)).nodes == 3
@@ -161,7 +161,7 @@ def test_hostile_file_names(name: str, tmp_path: Path) -> None:
     refused(tmp_path / name, b"".join(lines[:-1]))
 
 
-def test_bytes_are_replaced_at_once_or_not_at_all(tmp_path: Path) -> None:
+def test_saving_is_atomic(tmp_path: Path) -> None:
     path = tmp_path / "run.jsonl"
     small_file(path)
     before = path.read_bytes()
@@ -217,7 +217,7 @@ def test_flipped_byte_is_refused_or_means_the_same(tmp_path: Path) -> None:
     assert same < 5
 
 
-def test_flipped_byte_under_a_new_checksum(tmp_path: Path) -> None:
+def test_a_flipped_byte_is_detected_despite_a_valid_checksum(tmp_path: Path) -> None:
     """The rows still must be those of the replay; another seed or option is another run."""
     lines = small_file(tmp_path / "good")
     body = b"".join(lines[:-1])
@@ -452,7 +452,7 @@ def test_random_values_anywhere_in_the_header_never_crash(tmp_path: Path) -> Non
 # --- in memory ------------------------------------------------------------------------------------
 
 
-def test_columns_are_views_of_one_memory() -> None:
+def test_columns_are_views_of_one_buffer() -> None:
     trace = busy_cluster().trace
     first, second = trace.columns, trace.columns
     for name, column in first.items():
@@ -478,7 +478,7 @@ def test_taking_a_trace_copies_no_rows() -> None:
     assert np.shares_memory(cluster.trace.columns["step"], cluster.trace.columns["step"])
 
 
-def test_views_never_change_whatever_becomes_of_the_cluster() -> None:
+def test_views_do_not_change_when_the_cluster_does() -> None:
     cluster = el.Cluster(el.Raft(5), seed=2)
     kept: list[tuple[el.Trace, dict[str, Any], dict[str, Any], str, list[str]]] = []
     rng = random.Random(0)
@@ -611,7 +611,7 @@ def test_trace_can_be_copied_and_pickled() -> None:
         assert (other.hash, other.recipe) == (trace.hash, trace.recipe)
 
 
-def test_hash_sees_every_difference() -> None:
+def test_the_hash_detects_every_difference() -> None:
     hashes = set()
     for seed in range(50):
         cluster = settled(el.Raft(3), seed=seed)

@@ -199,7 +199,7 @@ def calls_with_one_bad_argument(name: str) -> Iterator[tuple[str, Any, tuple[Any
 
 @pytest.mark.parametrize("name", CALLS)
 @pytest.mark.filterwarnings("ignore")
-def test_an_argument_of_another_kind_is_named(name: str) -> None:
+def test_an_argument_of_the_wrong_type_is_named(name: str) -> None:
     call = CALLS[name][0]
     for argument, bad, args, given in calls_with_one_bad_argument(name):
         try:
@@ -277,19 +277,19 @@ def test_arguments_that_do_not_fit_are_explained(name: str) -> None:
         (lambda: trace().plot(size="papr"), "did you mean 'paper'[?] Must be one of screen"),
     ],
 )
-def test_the_name_that_was_meant_comes_first(call: Callable[[], Any], says: str) -> None:
+def test_the_closest_name_is_suggested_first(call: Callable[[], Any], says: str) -> None:
     with pytest.raises(ValueError, match=says):
         call()
 
 
-def test_a_name_that_the_package_does_not_have() -> None:
+def test_a_misspelt_package_attribute_gets_a_suggestion() -> None:
     with pytest.raises(AttributeError, match="no attribute 'Raff'; did you mean 'Raft'"):
         el.Raff  # type: ignore[attr-defined]  # noqa: B018
     with pytest.raises(AttributeError, match=r"no attribute 'zzz'$"):
         el.zzz  # type: ignore[attr-defined]  # noqa: B018
 
 
-def test_what_a_users_function_raises_comes_out_as_it_is() -> None:
+def test_an_exception_in_a_users_function_propagates_unchanged() -> None:
     def broken(cluster: el.Cluster) -> bool:
         return cluster.events < None  # type: ignore[operator]
 
@@ -298,7 +298,7 @@ def test_what_a_users_function_raises_comes_out_as_it_is() -> None:
     assert not isinstance(raised.value, ValueError)
 
 
-def test_functions_that_explain_themselves_are_still_those_of_their_modules() -> None:
+def test_wrapped_functions_keep_their_signatures_and_can_be_pickled() -> None:
     for made in (el.actions.crash, el.sweep, el.Cluster, el.experiments.schedule, plot.plot_ecdf):
         assert pickle.loads(pickle.dumps(made)) is made
     assert list(inspect.signature(el.actions.crash).parameters) == [

@@ -31,7 +31,7 @@ LONG: dict[str, Any] = {
 
 
 @pytest.mark.parametrize("name", LONG)
-def test_long_work_shows_how_far_it_is(name: str, capsys: pytest.CaptureFixture[str]) -> None:
+def test_long_work_shows_progress(name: str, capsys: pytest.CaptureFixture[str]) -> None:
     LONG[name]()
     assert re.search(r"\[\d\d:\d\d", capsys.readouterr().err)  # the elapsed time
     LONG[name](progress=False)
@@ -47,7 +47,7 @@ def test_short_work_is_silent(
     assert capsys.readouterr().err == ""
 
 
-def test_a_part_of_other_work_has_no_bar_of_its_own(capsys: pytest.CaptureFixture[str]) -> None:
+def test_nested_work_has_no_bar_of_its_own(capsys: pytest.CaptureFixture[str]) -> None:
     told: list[tuple[int, int]] = []
     with progress.counted(lambda done, planned: told.append((done, planned)), "part") as outer:
         LONG["sweep"]()
@@ -56,7 +56,7 @@ def test_a_part_of_other_work_has_no_bar_of_its_own(capsys: pytest.CaptureFixtur
     assert capsys.readouterr().err == ""
 
 
-def test_a_search_without_bounds_ends_before_the_memory_does() -> None:
+def test_an_unbounded_search_stops_before_memory_runs_out() -> None:
     assert el.checker.Bounds().memory_bytes == 1_000_000_000
     assert el.checker.Bounds(memory_bytes=None).memory_bytes is None
     small = el.checker.Bounds(memory_bytes=3_000_000)

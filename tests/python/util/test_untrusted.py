@@ -80,7 +80,7 @@ def test_only_regular_files_are_opened(read: Callable[[Path], object], tmp_path:
 
 
 @pytest.mark.parametrize("name", ["trace", "grade", "task", "seeds", "calibration", "scenario"])
-def test_large_and_packed_files_are_refused(name: str, tmp_path: Path) -> None:
+def test_large_files_and_decompression_bombs_are_refused(name: str, tmp_path: Path) -> None:
     sparse, bomb = tmp_path / "sparse.jsonl", tmp_path / "bomb.jsonl.gz"
     with sparse.open("wb") as file:
         file.truncate(2**40)
@@ -113,7 +113,7 @@ def _trace(path: Path) -> bytes:
     ],
     ids=["crlf", "cr", "no-end", "empty-lines", "bom", "utf-16", "notepad", "gzip", "two-parts"],
 )
-def test_what_editors_and_mail_do_to_a_trace_is_no_harm(
+def test_a_trace_survives_changes_by_editors_and_mail(
     change: Callable[[bytes], bytes], tmp_path: Path
 ) -> None:
     path = tmp_path / "run.jsonl"
@@ -121,7 +121,7 @@ def test_what_editors_and_mail_do_to_a_trace_is_no_harm(
     assert el.Cluster.load(path).events == 149
 
 
-def test_a_packed_file_that_ends_early_is_refused(tmp_path: Path) -> None:
+def test_a_truncated_compressed_file_is_refused(tmp_path: Path) -> None:
     path = tmp_path / "run.jsonl.gz"
     packed = gzip.compress(_trace(path))
     for data, said in (
@@ -147,13 +147,13 @@ def test_a_packed_file_that_ends_early_is_refused(tmp_path: Path) -> None:
         ("9" * 5000, "digits"),
     ],
 )
-def test_json_of_a_sensible_size(text: str, said: str) -> None:
+def test_json_beyond_the_limits_is_refused(text: str, said: str) -> None:
     with pytest.raises(ValueError, match=said):
         untrusted.parse_json(text.encode())
     assert untrusted.parse_json(b'[{"\\ud83d\\ude00": [1.5, null]}]') == [{"😀": [1.5, None]}]
 
 
-def test_what_a_terminal_would_obey_is_escaped() -> None:
+def test_terminal_control_codes_are_escaped() -> None:
     assert untrusted.shown("Zoë 😀 3\u00a0%") == "Zoë 😀 3\u00a0%"
     assert (
         untrusted.shown("a\nb\x1b[8m\x9b\u202e\ud800\x00")
@@ -256,7 +256,7 @@ def test_a_scenario_may_not_run_forever(monkeypatch: pytest.MonkeyPatch, tmp_pat
         READERS["scenario"](path)
 
 
-def test_a_scenario_cannot_speak_to_the_terminal(tmp_path: Path) -> None:
+def test_a_scenario_cannot_print_terminal_control_codes(tmp_path: Path) -> None:
     path = tmp_path / "odd\x1b[8m.scenario"
     path.write_bytes(b"# a \x1b[8m comment\r\ncluster raft nodes=3\r\n")
     result = CliRunner().invoke(app, ["run", str(path)])
@@ -295,7 +295,7 @@ def _observed(change: Callable[[dict[str, Any], list[dict[str, Any]]], object]) 
         (lambda h, rows: rows[2].update(time_ns=10**15), "out of order"),
     ],
 )
-def test_traces_of_real_servers_are_held_to_bounds(
+def test_traces_of_real_servers_have_size_limits(
     change: Callable[..., object], said: str, tmp_path: Path
 ) -> None:
     path = tmp_path / "real.jsonl"
@@ -307,7 +307,7 @@ def test_traces_of_real_servers_are_held_to_bounds(
         el.Trace.load(path)
 
 
-def test_a_recorder_notes_what_servers_say_in_plain_characters() -> None:
+def test_a_recorder_escapes_control_characters_from_servers() -> None:
     recorder = Recorder("etcd", 1, {"server": "etcd\x1b[8m"})
     recorder.add(0, "note", node=1, text="a\nnode 1 acts as leader")
     assert str(recorder.trace(1)).endswith("node 1: a\\nnode 1 acts as leader")
