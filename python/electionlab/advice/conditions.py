@@ -42,7 +42,7 @@ class Time:
         self.median, self.p99 = self.exceeded_by(0.5), self.exceeded_by(0.01)
 
     def above(self, ms: Any, *, heavy: bool = False) -> Array:
-        """The probability of a longer time.
+        """Returns the probability that this random time exceeds ``ms``.
 
         With ``heavy``, a power law replaces the tail beyond the last given percentile. It starts
         with the slope of the log-normal tail, so the measurements cannot tell the two apart.
@@ -58,7 +58,9 @@ class Time:
         return np.where(ms > last, share * (last / np.maximum(ms, last)) ** power, usual)
 
     def exceeded_by(self, share: float) -> float:
-        """The shortest time that at most this share of all times exceeds."""
+        """Returns the quantile that at most the fraction ``share`` of all samples exceeds, in
+        ms.
+        """
         low, high = 1e-7, 1e9
         for _ in range(6):
             times = np.geomspace(low, high, 64)
@@ -74,7 +76,7 @@ class Time:
 
 @dataclasses.dataclass(frozen=True)
 class Stalls:
-    """Something that holds up the leader from time to time.
+    """A recurring fault that blocks the leader for a while, such as a pause or a slow fsync.
 
     Attributes:
         kind: "pause", "disk", or the way in which the API server fails.
@@ -91,7 +93,7 @@ class Stalls:
 
 @dataclasses.dataclass(frozen=True, kw_only=True)
 class Conditions:
-    """Everything about a cluster except its settings."""
+    """The environment of a cluster: its size, network, disks, write load and stalls."""
 
     members: int
     round_trips: RoundTrips

@@ -1,4 +1,7 @@
-"""Measures what one choice of settings costs. docs/validation/advice_method.md explains the estimators."""
+"""Simulates one choice of settings to estimate its failover time and needless leader changes.
+
+docs/validation/advice_method.md explains the estimators.
+"""
 
 from __future__ import annotations
 
@@ -20,11 +23,12 @@ from electionlab.sweeps.run import sweep
 
 HOURS_PER_MONTH = 30 * 24
 MONTH_MS = HOURS_PER_MONTH * 3_600_000
-#: The ratio between the longest and the shortest stall of one class.
+#: Stalls are grouped into classes by length. This is the ratio of a class's upper to its lower
+#: limit.
 _CLASS_RATIO = 1.07
-#: With this many leader changes in a plain simulation, the count replaces the formula.
+#: If a plain simulation shows this many leader changes, their count is used instead of the formula.
 _ENOUGH_EVENTS = 20
-#: The formula for the network is trusted up to this factor in either direction.
+#: The interval around the result of `network_formula` extends by this factor in each direction.
 _FORMULA_FACTOR = 10
 
 
@@ -37,7 +41,7 @@ class Rate:
 
 
 def _mean(values: Array) -> Estimate:
-    """The mean of many values that are not negative, by the normal approximation."""
+    """Returns the mean of non-negative values, with a 95% interval by the normal approximation."""
     mean, half = float(values.mean()), 1.96 * float(values.std(ddof=1)) / math.sqrt(values.size)
     return Estimate(mean, max(0.0, mean - half), mean + half, values.size, 0)
 
@@ -54,11 +58,14 @@ class Costs:
         self._slowest_ms = max(trip.median for trip in conditions.round_trips.values())
 
     def _run(self, experiment: Any, trials: int, **changes: Any) -> dict[str, Array]:
-        """Shares the trials among the possible leaders. Every call uses the same random numbers."""
+        """Runs an experiment with the trials split among the possible leaders.
+
+        Every call uses the same random numbers.
+        """
         leaders = self.conditions.leaders
         each = math.ceil(trials / len(leaders))
         setup = {"protocol": self.model.protocol, "network": self._network, **changes}
-        # Slow fsyncs are a cause of their own, which the other experiments must not count again.
+        # Use a constant fsync time, because slow fsyncs are counted separately as stalls.
         setup.setdefault("machine", Machine(write_delay_ms=self.conditions.fsync.median))
         parts = [
             sweep(
@@ -95,7 +102,8 @@ class Costs:
         return np.asarray(times[runs["measured"] > 0])
 
     def _hashicorp_detection_ms(self, size: int) -> Array:
-        """When the first member becomes a candidate, which is later than in the simulated Raft.
+        """Samples the time from a crash to the first candidate, which the simulated Raft
+        underestimates.
 
         A follower of hashicorp/raft checks every T to 2T whether the leader has been silent for T,
         and refuses to vote until then.
@@ -111,7 +119,11 @@ class Costs:
     # --- without faults ---------------------------------------------------------------------------
 
     def idle(self, trials: int, **changes: Any) -> tuple[Estimate, Estimate, int]:
-        """Messages a minute, leader changes a month, and the number of changes that were seen."""
+        """Simulates the cluster without faults.
+
+        Returns the messages per minute, the leader changes per month, and the number of changes
+        seen.
+        """
         span_ms = 200 * self.model.interval_ms
         start = (self.model.patience_ms, self.model.patience_ms + self.model.interval_ms)
         watch = experiments.schedule(
@@ -120,7 +132,8 @@ class Costs:
         runs = self._run(watch, trials, **changes)
         changed = runs["leaderships"]
         sent = runs["messages"]
-        if self.family == "hashicorp":  # the model replicates once per heartbeat, which is too rare
+        # Real servers send empty appends more often than the model, so correct the count.
+        if self.family == "hashicorp":
             sent = (
                 sent / 2 + 2 * (self.conditions.members - 1) * span_ms / self.model.replication_ms
             )
@@ -128,13 +141,17 @@ class Costs:
         return messages, _mean(changed * (MONTH_MS / span_ms)), int(changed.sum())
 
     def lease_writes(self) -> Estimate:
-        """Writes a minute. Only the leader writes, and each write takes two messages."""
+        """Estimates the lease writes per minute. Only the leader writes, with two messages per
+        write.
+        """
         alone = make_protocol("kubernetes_lease", 1, self.model.protocol.options)
         sent, _, _ = self.idle(50, protocol=alone)
         return Estimate(sent.value / 2, sent.low / 2, sent.high / 2, sent.trials, 0)
 
     def of_network(self) -> tuple[Estimate, Rate]:
-        """Messages a minute, and the leader changes that packet loss and latency spikes cause."""
+        """Estimates the messages per minute, and the leader changes due to loss and latency
+        spikes.
+        """
         messages, counted, events = self.idle(max(30, self.trials // 20))
         usual, heavy = self.network_formula(), self.network_formula(heavy=True)
         low, high = usual / _FORMULA_FACTOR, usual * _FORMULA_FACTOR
@@ -143,14 +160,16 @@ class Costs:
         return messages, Rate(Estimate(usual, low, high, 0, 0), heavy)
 
     def network_formula(self, *, heavy: bool = False) -> float:
-        """How often a month so many links are silent at once that the leader has no majority."""
+        """Computes how often per month so many links are silent that the leader loses its
+        majority.
+        """
         rates = []
         for leader in self.conditions.leaders:
             trips = [trip for (a, _), trip in self.conditions.round_trips.items() if a == leader]
             trips = trips[:1] if self.family == "kubernetes" else trips
             onsets, shares = np.transpose([self._silence(trip, heavy) for trip in trips])
             spare = len(trips) // 2  # the leader can do without this many links
-            if self.family == "etcd":  # it looks only once per election timeout
+            if self.family == "etcd":  # etcd checks its quorum only once per election timeout
                 rate = _how_many(shares)[spare + 1 :].sum() / self.model.patience_ms
             else:
                 rate = onsets @ [_how_many(np.delete(shares, i))[spare] for i in range(len(trips))]
@@ -158,7 +177,9 @@ class Costs:
         return float(np.mean(rates))
 
     def _silence(self, trip: Time, heavy: bool) -> tuple[float, float]:
-        """How often per ms a link exceeds the leader's patience, and for what share of the time."""
+        """Returns how often per ms a link is silent beyond the leader's timeout, and the fraction
+        of the time for which it is.
+        """
         loss, interval, losses = self.conditions.loss, self.model.interval_ms, np.arange(12)
         chance = (1 - loss) * loss**losses
         wait = (RETRANSMISSION_MS + trip.median) * (2.0**losses - 1)
@@ -175,7 +196,11 @@ class Costs:
     # --- stalls -----------------------------------------------------------------------------------
 
     def of_stalls(self, stalls: Stalls) -> Rate:
-        """Simulates stalls of each length, and weights the outcomes by how often that occurs."""
+        """Estimates the leader changes per month that stalls cause.
+
+        It simulates stalls of each length, and weights the outcomes by how often that length
+        occurs.
+        """
         per_month, length = stalls.per_hour * HOURS_PER_MONTH, stalls.length
         longest = 1.2 * self.model.longest_ms + 4 * (self._slowest_ms + self.conditions.fsync.p99)
         top = math.ceil(math.log(longest / self.model.patience_ms, _CLASS_RATIO))
@@ -190,7 +215,7 @@ class Costs:
             typical = length.exceeded_by(above[k] - shares[k] / 2)
             return self._deposes(stalls, float(np.clip(typical, edges[k], edges[k] * _CLASS_RATIO)))
 
-        # If one class deposes every leader, the longer ones need no simulation.
+        # If stalls of one length depose the leader in every trial, longer ones need no simulation.
         certain = bisect.bisect(classes, False, key=lambda k: not simulate(k).all())
         outcomes, heavy, unseen = [], [], 0.0
         for k in classes:
@@ -200,7 +225,9 @@ class Costs:
             if not lost.any():  # shorter stalls count as harmless
                 borderline = self._deposes(stalls, float(edges[k] * _CLASS_RATIO**1.5)).any()
                 if borderline and self.family != "hashicorp":
-                    unseen = float(per_month * shares[k] * 3 / lost.size)  # the rule of three
+                    # The "rule of three" gives the 95% upper limit for an event that was never
+                    # seen.
+                    unseen = float(per_month * shares[k] * 3 / lost.size)
                 break
         if not outcomes:
             return Rate(Estimate(0.0, 0.0, 0.0, 0, 0), 0.0)
@@ -213,7 +240,7 @@ class Costs:
         return Rate(usual, float(average(np.sum(heavy, axis=0))))
 
     def _deposes(self, stalls: Stalls, length_ms: float) -> Array:
-        """Whether one stall of this length costs the leader its role, for each trial."""
+        """Returns for each trial whether one stall of this length deposes the leader."""
         model, trials = self.model, max(30, self.trials // 10)
         if self.family == "hashicorp":  # on waking, the leader finds that its lease has expired
             since_contact_ms = np.linspace(0, model.replication_ms, trials)
@@ -275,7 +302,9 @@ def _how_many(chances: Array) -> Array:
 
 
 def _with_lasting_timeouts(rates: Array) -> float:
-    """Changes a month if each term keeps the rate of one trial, but lasts a month at most.
+    """Returns the leader changes per month if each term has the rate of one of the trials.
+
+    A term is assumed to last a month at most.
 
     An etcd follower draws its timeout once per term, so terms with long timeouts last longer.
     """

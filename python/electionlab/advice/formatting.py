@@ -1,16 +1,16 @@
 """Formats times and rates for the table and the figure."""
 
-#: Fewer changes a month than this, about one in eight years, are not told apart.
+#: Rates below this many changes a month, about one in eight years, all count as equal.
 NEGLIGIBLE = 0.01
 
 
 def duration(ms: float) -> str:
-    """A time with its unit, to three digits."""
+    """Formats a time with its unit and three significant digits."""
     return f"{ms:.3g} ms" if ms < 999.5 else f"{float(f'{ms / 1000:.3g}'):g} s"
 
 
 def rate(value: float) -> str:
-    """Changes a month, to two digits."""
+    """Formats a number of changes per month with two significant digits."""
     if value < NEGLIGIBLE:
         return f"<{NEGLIGIBLE}"
     value = float(f"{value:.2g}")

@@ -31,7 +31,7 @@ def _number(text: str) -> float:
 
 
 class _Page:
-    """The samples of one member, from a file or from the page's text."""
+    """One member's Prometheus samples, parsed from a file or from the text of its /metrics page."""
 
     def __init__(self, given: Any, number: int) -> None:
         if isinstance(given, str) and ("\n" in given or not given):
@@ -64,7 +64,7 @@ class _Page:
 def read_metrics(
     family: str, sources: Any, given: dict[str, Any], members: int | None = None
 ) -> tuple[dict[str, Any], str, tuple[str, ...]]:
-    """Fills in those arguments of `advise` that are None.
+    """Derives from the Prometheus pages those arguments of `advise` that are None.
 
     Returns:
         The arguments, what was assumed to find them, and any warnings.
@@ -160,7 +160,10 @@ def _fsyncs_per_second(page: _Page) -> float:
 
 
 def _uptime_s(page: _Page) -> float:
-    """A page has no timestamp, but Go collects garbage at least every two minutes."""
+    """Estimates a member's uptime from its last garbage collection, as a page has no timestamp.
+
+    Go collects garbage at least every two minutes.
+    """
     start = page.value("process_start_time_seconds")
     return start and page.value("go_memstats_last_gc_time_seconds") - start
 

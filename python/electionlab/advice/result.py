@@ -66,7 +66,7 @@ class Row:
 
 
 def _fastest(rows: list[Row]) -> Row | None:
-    """The most stable of the rows that are within 10 % of the fastest."""
+    """Returns the row with the fewest needless changes among those within 10% of the fastest."""
     best = min((row.failover_median_ms.value for row in rows), default=0)
     close = [row for row in rows if row.failover_median_ms.value <= 1.1 * best]
     return min(close, key=lambda row: max(row.needless_per_month.high, NEGLIGIBLE), default=None)
@@ -79,7 +79,7 @@ def _main_cause(row: Row) -> str:
 @explained
 @dataclasses.dataclass(frozen=True, kw_only=True, repr=False)
 class Advice:
-    """What each choice of settings costs, and which one to use. Print it to see the table.
+    """The costs of each choice of settings, and the recommended one. Print it to see the table.
 
     Attributes:
         system: The system's name, as passed to `advise`.
@@ -109,7 +109,9 @@ class Advice:
 
     @property
     def recommended(self) -> Row | None:
-        """The fastest setting whose whole interval of needless changes is tolerable, if any."""
+        """The fastest setting whose upper estimate of needless leader changes is tolerable, or
+        None.
+        """
         return _fastest(self._stable)
 
     def label(self, row: Row) -> str:
@@ -118,7 +120,7 @@ class Advice:
 
     @property
     def reason(self) -> str:
-        """Why that setting is recommended, or why none is."""
+        """A text that explains why the recommended setting was chosen, or why there is none."""
         best, limit = self.recommended, self.tolerated_per_month
         goal = f"within {limit:g} needless leader change{'' if limit == 1 else 's'} a month"
         if best is None:

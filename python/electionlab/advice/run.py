@@ -1,4 +1,6 @@
-"""`advise`: from an operator's measurements to a table of settings and their costs."""
+"""Implements `advise`, which turns an operator's measurements into a table of settings and
+costs.
+"""
 
 from __future__ import annotations
 
@@ -148,7 +150,8 @@ def _conditions(
 def _rows(
     system: System, conditions: Conditions, settings: Any, cautious: bool, trials: int, seed: int
 ) -> tuple[Row, ...]:
-    trials = whole_number("trials", trials, 400, 10**6)  # fewer give p99 no upper limit
+    # With fewer than 400 trials, the confidence interval of p99 has no upper limit.
+    trials = whole_number("trials", trials, 400, 10**6)
     if settings is None:
         settings = [dict(zip(system.default, each, strict=True)) for each in system.choices]
     if not isinstance(settings, (list, tuple)) or not settings:

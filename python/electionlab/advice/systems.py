@@ -14,7 +14,7 @@ from electionlab.protocols.presets import presets
 
 @dataclasses.dataclass(frozen=True)
 class Model:
-    """A system with one choice of settings.
+    """The simulated protocol and the timing of a real system with one choice of settings.
 
     Attributes:
         protocol: The protocol to simulate.
@@ -98,7 +98,8 @@ def _hashicorp(members: int, multiplier: int, *, nomad: bool) -> Model:
         heartbeat_interval_ms=interval,
         quorum_timeout_ms=lease,
     )
-    # Appends follow after 1 to 2 times the CommitTimeout of 50 ms, which only Nomad scales.
+    # An idle leader sends an append after 1 to 2 CommitTimeouts of 50 ms. Only Nomad applies the
+    # multiplier to that timeout.
     return Model(protocol, interval, lease, high, 75 * (multiplier if nomad else 1))
 
 

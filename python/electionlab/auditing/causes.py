@@ -1,4 +1,4 @@
-"""Decides what took a leader away.
+"""Determines why a leader lost its leadership.
 
 Each rule names a cause only if the logs rule out the others. The old leader's own log decides most
 cases, because a dead, a frozen and an unreachable leader look alike to its followers. `network` has
@@ -17,7 +17,7 @@ from electionlab.auditing.timeline import seconds
 from electionlab.logs.events import LogEvent
 from electionlab.logs.formats import ETCD, HASHICORP, ZOOKEEPER
 
-#: What each cause means.
+#: The possible causes of a leader change, each with its description.
 CAUSES = {
     "killed": "The leader's process died.",
     "stopped": "The leader was told to stop.",
@@ -34,7 +34,7 @@ CAUSES = {
 
 
 def judge(case: Incident) -> Verdict:
-    """The verdict of the first rule that applies."""
+    """Returns the cause of a leader change, as found by the first rule that applies."""
     rules = (
         _handed_over, _own_words, _process_ended, _log_missing, _clocks_unaligned, _reported_stall,
         _stopped_ticking, _overslept, network.quorum_lost, _timeout_too_short, network.slow,
@@ -47,10 +47,13 @@ def judge(case: Incident) -> Verdict:
 
 
 def _has_the_logs_for(case: Incident, verdict: Verdict) -> bool:
-    """Some causes rest on what was not logged, so missing lines could hide another cause."""
+    """Checks that the logs are complete enough for a verdict that relies on the absence of
+    lines.
+    """
     if verdict.cause not in ("isolated", "oneway") or case.has_all_logs():
         return True
-    # If the others went on without the leader, they were well, and the winner speaks for them.
+    # If the others elected a leader without the old one, they were healthy, so the logs of the two
+    # leaders are enough.
     return case.covered(case.old) and case.covered(case.new) and network.was_left_out(case)
 
 
@@ -62,7 +65,7 @@ def _incomplete(case: Incident) -> Verdict:
 
 
 def after_unseen_leader(case: Incident) -> Verdict:
-    """The verdict if the logs may lack an election between the two of an incident."""
+    """Returns the "unknown" verdict for an incident in which the logs may have missed a leader."""
     text = (
         f"It is not known who led last, because the logs may lack an election after {case.name} "
         f"stopped leading; {_needed(case)}"
@@ -81,7 +84,7 @@ def _transfer(case: Incident) -> LogEvent | None:
         events = case.record.all("transfer handover", case.since, case.elected + case.slack)
         recent = min(case.left, case.elected) - case.timeout - case.slack
         return next((e for e in events if case.term in (0, e.term) and e.at > recent), None)
-    if case.form is HASHICORP:  # only a transfer makes a candidate without a timeout
+    if case.form is HASHICORP:  # only a leadership transfer starts an election without a timeout
         for candidate in case.record.all(
             "candidate", case.since - 60 * bool(case.term), case.elected
         ):
@@ -107,7 +110,8 @@ def _handed_over(case: Incident) -> Verdict | None:
         text = f"{case.name} was told to stop, and handed over its leadership first"
         return Verdict("stopped", text, [stop, transfer], at)
     if case.form is HASHICORP and not case.exited("follower"):
-        # A missing line about a timeout looks the same, but then the old leader would be away.
+        # A timeout whose log line is missing looks like a transfer, but after a timeout the old
+        # leader would be unreachable.
         answers = case.record.all("reached", at, case.elected + 0.2 * case.timeout, case.old)
         if not (case.old and answers) or case.doubts:
             return None
@@ -167,7 +171,7 @@ def _process_ended(case: Incident) -> Verdict | None:
         and closed[0].at > case.elected - case.timeout / 2
         and not restart
     ):
-        return None  # nobody waited for a timeout, so it may have handed over
+        return None  # The election came too soon for a timeout, so the leader may have handed over.
     began = closed[0].at if closed and case.form is not HASHICORP else None
     evidence = [*closed[:1], case.first_doubt, restart or refusal]
     before = max(case.since, case.noticed - 3 * case.timeout)
@@ -224,7 +228,9 @@ def _log_missing(case: Incident) -> Verdict | None:
 
 
 def _clocks_unaligned(case: Incident) -> Verdict | None:
-    """The remaining rules compare times across logs."""
+    """Returns "unknown" if the clocks are not aligned, because the later rules compare times across
+    logs.
+    """
     if case.clock_error < case.timeout:
         return None
     text = (
@@ -236,7 +242,9 @@ def _clocks_unaligned(case: Incident) -> Verdict | None:
 
 
 def _reported_stall(case: Incident) -> Verdict | None:
-    """A stalled leader reports it when it wakes, but etcd blames the disk for every stall.
+    """Looks for a stall that the leader reported afterwards, and decides between disk and pause.
+
+    etcd blames the disk for every stall, so its report alone does not decide.
 
     An etcd server that waits for its disk still logs the vote requests that arrive. A paused one
     logs nothing, and reports a slow sync if the pause happened to interrupt one. The other systems
@@ -270,7 +278,10 @@ def _reported_stall(case: Incident) -> Verdict | None:
 
 
 def _stopped_ticking(case: Incident) -> Verdict | None:
-    """A blocked write is not reported, but it stops the loop that also counts etcd's ticks."""
+    """Detects a blocked disk write in etcd from a tick counter that stands still.
+
+    etcd does not report a blocked write, but the write stops the loop that also counts the ticks.
+    """
     requests = case.own.all("asked", case.noticed - case.slack, case.left)
     for a, b in itertools.pairwise(event for event in requests if not event.coarse):
         ticks = [re.findall(r"remaining ticks: (\d+)", event.text) for event in (a, b)]
@@ -285,22 +296,26 @@ def _stopped_ticking(case: Incident) -> Verdict | None:
 
 
 def _overslept(case: Incident) -> Verdict | None:
-    """A running leader that has lost its majority steps down by a deadline, even if cut off."""
+    """Detects a paused leader by the fact that it stepped down too late.
+
+    A running leader that has lost its majority steps down by a deadline, even if it is cut off.
+    """
     if not case.exit:
         return None
     woke = case.own.first(ALIVE, case.noticed - case.timeout / 2) or case.exit
     late = min(woke.at, case.left) > case.deadline()
     if case.form is HASHICORP and case.exited("no_quorum"):
-        # It logs how long each follower has been silent, unless that is over three leases.
+        # The leader logs how long each follower has been silent, unless that is over three leases.
         logs = (case.own, case.record.unsigned)
         spans = [e.span for log in logs for e in log.all("silence", case.left - 0.2, case.left)]
         if not spans and case.exit is case.own.events[0] and case.left < case.elected:
-            return None  # its log may begin just after those lines
+            return None  # the leader's log may begin just after those lines
         late = not spans or (
             min(spans) > 1.3 * case.settings.lease if case.settings.lease else late
         )
     elif case.form is HASHICORP and not late and case.new != case.old:
-        # Without a common clock: it missed nobody, and the winner could not reach it.
+        # This test needs no common clock. A paused leader reported no silent follower, and the new
+        # leader could not reach it.
         missed = case.own.first("silence", case.since, case.left)
         unreachable = case.record.all(
             "silence", case.elected, case.elected + case.timeout, case.old
@@ -311,12 +326,13 @@ def _overslept(case: Incident) -> Verdict | None:
         and not late
         and min(woke.at, case.left) > case.deadline() - case.settings.heartbeat
     ):
-        # Its own reads would have timed out when those of its followers did.
+        # A running leader's reads would have timed out at the same time as its followers' reads.
         late = all("timed out" in doubt.detail for doubt in case.doubts.values())
         late = late and bool(case.doubts) and woke.kind != "resigns" and "timed" not in woke.detail
     elif case.form is ETCD and not case.knows_timeout():
         late = late and not case.exited("no_quorum")
-    if not late or (case.form is ZOOKEEPER and case.closed()):  # a frozen process closes nothing
+    # A frozen process does not close its connections.
+    if not late or (case.form is ZOOKEEPER and case.closed()):
         return None
     text = (
         f"{case.name} was paused or starved of CPU: it missed the "
@@ -354,7 +370,7 @@ def _timeout_too_short(case: Incident) -> Verdict | None:
             wait = min([wait, *_waits(case, timeout)])
             link = case.own.all("reached silence link", case.since, case.left, member)
             if timeout.peer == case.old and link and link[-1].kind == "reached":
-                limit = 0.6 * case.timeout  # the leader never missed an answer from it
+                limit = 0.6 * case.timeout  # the leader never reported this follower as silent
         if wait <= limit:
             text = (
                 f"{record.called(member)} times out within {seconds(wait)}, which is too short "
@@ -366,7 +382,7 @@ def _timeout_too_short(case: Incident) -> Verdict | None:
 
 
 def _deposed(case: Incident) -> Verdict | None:
-    """The leader learned of a higher term while a majority still followed it."""
+    """Detects a healthy leader that was deposed by a higher term while a majority followed it."""
     if not (exit := case.exited("higher follower")) or exit.at > case.elected + case.slack:
         return None
     record = case.record
@@ -388,7 +404,7 @@ def _deposed(case: Incident) -> Verdict | None:
         and case.form is HASHICORP
         and not case.own.all("silence", case.since, exit.at, member)
     ):
-        return None  # a running leader would have missed that follower
+        return None  # a running leader would have reported that follower as silent
     if not away and case.doubts.get(member) and network.unevenly_late(case, member):
         text = (
             f"{record.called(member)} timed out and deposed {case.name}, but it is not known "
@@ -404,7 +420,7 @@ def _deposed(case: Incident) -> Verdict | None:
 
 
 def _timeout_seems_usual(case: Incident, member: str, rounds: list[LogEvent]) -> bool:
-    """Whether the logs would have shown it if a member's timeout were too short."""
+    """Whether the logs rule out that the member's election timeout is too short."""
     wait = settings_at(case.record, case.settings, member, case.left).timeout
     if wait <= 0.2 and not case.own.first("election" if case.form is ETCD else "won"):
         return False  # the leader may have the default heartbeat interval of 100 ms

@@ -12,7 +12,7 @@ from electionlab.auditing.timeline import seconds
 
 
 def iso(at: datetime.datetime) -> str:
-    """A time in UTC as ISO 8601, with milliseconds."""
+    """Formats a time in UTC as ISO 8601, with milliseconds."""
     return at.isoformat(timespec="milliseconds").replace("+00:00", "Z")
 
 
@@ -71,7 +71,7 @@ class Change:
         return "about " * self.estimated + seconds(self.without_leader_ms / 1e3)
 
     def summary(self) -> dict[str, Any]:
-        """The entry that ``--json`` prints."""
+        """Returns this change as the dict that ``--json`` prints."""
         entry = {name.rstrip("_"): value for name, value in vars(self).items()}
         return entry | {
             "at": iso(self.at),
@@ -113,7 +113,7 @@ class Member:
 
     @property
     def clock(self) -> str:
-        """The offset in words."""
+        """The member's clock offset and its uncertainty, as text."""
         offset, (low, high) = self.clock_offset_ms, self.clock_bounds_ms
         if offset is None:
             return "not known"
@@ -125,7 +125,7 @@ class Member:
 
 
 def wrapped(text: str, indent: str) -> list[str]:
-    """A paragraph as lines for a terminal."""
+    """Wraps a paragraph into lines of 100 columns."""
     return textwrap.wrap(
         text, 100, initial_indent=indent, subsequent_indent="  ", break_on_hyphens=False
     )

@@ -42,7 +42,9 @@ class Clock:
     paradoxes: list[tuple[float, float]] = dataclasses.field(default_factory=list)
 
     def error(self, after: float, before: float) -> float:
-        """By how much corrected times may be off in a period."""
+        """Returns how many seconds the corrected times may be off between ``after`` and
+        ``before``.
+        """
         near = (size for at, size in self.paradoxes if after - size - 1 < at < before + size + 1)
         return self.doubt + max(near, default=0.0)
 
@@ -54,7 +56,10 @@ class _Bounds:
         self.most = {(a, b): 0.0 if a == b else math.inf for a in members for b in members}
 
     def add(self, a: str, b: str, limit: float) -> None:
-        """Adds a bound, as far as it does not contradict the others."""
+        """Records that b's clock is at most ``limit`` ahead of a's, and tightens the other bounds.
+
+        A limit that contradicts the known bounds is relaxed until it fits.
+        """
         most = self.most
         allowed = max(limit, -most[b, a])
         if allowed < most[a, b]:
@@ -88,16 +93,18 @@ def align(record: ClusterLog) -> dict[str, Clock]:
 
 
 def _delay(cause: LogEvent, effect: LogEvent) -> float:
-    """The longest time between two events that their rounded times allow."""
+    """Returns the longest possible time between two events, given that timestamps are rounded."""
     return effect.at - cause.at + (1.0 if cause.coarse or effect.coarse else 0.001)
 
 
 def _note_errors(record: ClusterLog, clocks: dict[str, Clock], ordered: _Pairs) -> None:
     if (skew := max(abs(clock.ahead) for clock in clocks.values())) > 0.2:
         for clock in clocks.values():
-            if record.unsigned.first("stop late fsync silence"):  # their times are not corrected
+            # Lines with an unknown author keep their uncorrected times.
+            if record.unsigned.first("stop late fsync silence"):
                 clock.doubt = skew
-            elif record.form is not HASHICORP:  # whose rules rely less on a common clock
+            # the rules for hashicorp/raft rely less on a common clock
+            elif record.form is not HASHICORP:
                 clock.doubt = min((clock.high - clock.low) / 2, 30)
     for cause, effect in ordered:
         if (delay := _delay(cause, effect)) < -0.01:
@@ -125,7 +132,10 @@ def _bounds(record: ClusterLog, ordered: _Pairs) -> _Bounds:
 
 
 def _estimate(low: float, high: float) -> float:
-    """The simplest offset within the bounds: none, a time zone, or the smallest that fits."""
+    """Picks a clock offset within the bounds, and prefers zero or a time zone's offset.
+
+    Otherwise it takes the middle of narrow bounds, and the end nearest to zero of wide ones.
+    """
     nearest = min(max(0.0, low), high)
     if low <= (zone := round(nearest / ZONE_STEP) * ZONE_STEP) <= high:
         return float(zone)
@@ -176,7 +186,10 @@ def _etcd_votes(record: ClusterLog) -> Iterator[tuple[LogEvent, LogEvent]]:
 
 
 def _zookeeper_votes(record: ClusterLog) -> Iterator[tuple[LogEvent, LogEvent]]:
-    """A member sends a ballot only after it has entered the election, and also to itself."""
+    """Pairs the start of a member's election with each receipt of the ballot that it then sent.
+
+    A member sends a ballot only after it has entered the election, and also sends it to itself.
+    """
     ballots = [(event, ballot(event)) for event in record.all("asked")]
     entered: dict[object, LogEvent | None] = {}
     for event, vote in ballots:
@@ -189,7 +202,10 @@ def _zookeeper_votes(record: ClusterLog) -> Iterator[tuple[LogEvent, LogEvent]]:
 
 
 def _etcd_reactions(a: EventIndex, b: EventIndex) -> Iterator[tuple[LogEvent, list[LogEvent]]]:
-    """Like `_hashicorp_reactions`. Both ends log a new connection, and voters answer at once."""
+    """Yields each line of etcd member b that reacts promptly to member a, with its possible causes.
+
+    Both ends log a new connection, and voters answer a request at once.
+    """
     me, other = b.events[0].member, a.events[0].member
     connections = a.all("reached", peer=me)
     for reached in b.all("reached", peer=other)[:40]:
@@ -199,14 +215,15 @@ def _etcd_reactions(a: EventIndex, b: EventIndex) -> Iterator[tuple[LogEvent, li
 
 
 def _hashicorp_reactions(a: EventIndex, b: EventIndex) -> Iterator[tuple[LogEvent, list[LogEvent]]]:
-    """Lines of b that promptly follow a line of a, each with the lines that it may follow."""
+    """Yields each line of member b that reacts promptly to member a, with its possible causes."""
     me, other = b.events[0].member, a.events[0].member
-    campaigns = collections.defaultdict(list)  # by the leader that a gave up on
+    campaigns = collections.defaultdict(list)  # keyed by the leader on which a timed out
     for candidate in a.all("candidate"):
         if timeout := a.last("timeout", before=candidate.at):
             campaigns[timeout.peer].append(candidate)
     for asked in b.all("asked", peer=other)[:100]:
-        if asked.detail not in ("", me):  # a leader may have been paused
+        # Skip requests that b received as leader, because it may have been paused.
+        if asked.detail not in ("", me):
             yield asked, campaigns[asked.detail]
     wins = {event.term: event for event in a.all("won")}
     for follower in b.all("follower"):
@@ -217,16 +234,19 @@ def _hashicorp_reactions(a: EventIndex, b: EventIndex) -> Iterator[tuple[LogEven
         elif before and before.kind == "leader" and (own := b.last("won", before=before.at)):
             if not (won := wins.get(own.term + 1)):
                 continue
-            if not a.last("timeout retry", won.at - 3, won.at):  # a transfer
+            if not a.last("timeout retry", won.at - 3, won.at):  # no timeout, so it was a transfer
                 yield follower, a.all("candidate", won.at - 1, won.at)
-            elif not b.last("silence", follower.at - 10, follower.at):  # it wakes from a pause
+            # Member b reported no silent follower, so it is waking from a pause.
+            elif not b.last("silence", follower.at - 10, follower.at):
                 yield follower, a.all("reached backs_up", won.at, won.at + 9, me)[:1]
     for behind in b.all("behind")[:100]:
         yield behind, a.all("backs_up", peer=me)
 
 
 def _commonest_gap(record: ClusterLog, bounds: _Bounds, a: str, b: str) -> tuple[int, float]:
-    """The offset of b from a that explains the most reactions, and how many it explains.
+    """Finds the clock offset of b from a that explains the most reactions.
+
+    Returns the number of reactions that it explains, and the offset.
 
     hashicorp/raft does not log granted votes, and its other lines do not say which request they
     answer, so they have to be matched by their rhythm.

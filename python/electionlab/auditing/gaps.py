@@ -15,7 +15,8 @@ from electionlab.auditing.timeline import EventIndex
 from electionlab.logs.events import Format, LogEvent
 from electionlab.logs.formats import ETCD, HASHICORP, ZOOKEEPER
 
-#: Stands for the time before a log begins, when the member presumably led or followed a leader.
+#: A placeholder for the time before a log begins, when the member was presumably a leader or a
+#: follower.
 _CALM = LogEvent("calm", -math.inf)
 #: For each kind of line, the kinds that may come before it. A start may come at any time.
 _COMES_AFTER = {
@@ -53,7 +54,7 @@ _Gaps = Iterator[tuple[LogEvent, LogEvent]]
 
 
 def gaps_in(log: EventIndex, form: Format) -> list[tuple[float, float]]:
-    """The periods in which at least one line is certainly missing."""
+    """Returns the periods in which at least one line of the log is certainly missing."""
     found = list(_out_of_order(log, _COMES_AFTER[form]))
     if form is ETCD:
         found += [*_etcd_terms(log), *_etcd_leaders(log)]
@@ -72,7 +73,9 @@ def _out_of_order(log: EventIndex, comes_after: dict[str, str]) -> _Gaps:
 
 
 def _etcd_terms(log: EventIndex) -> _Gaps:
-    """An etcd member's term rises only if it runs for election or reports a higher one."""
+    """Finds gaps where an etcd member's term rises without a candidacy or a report of a higher
+    term.
+    """
     before = _CALM
     for event in log.all("timeout candidate follower follows won asked answer higher"):
         expected = event.term - (event.kind == "candidate" and not event.detail)
@@ -86,7 +89,9 @@ def _etcd_terms(log: EventIndex) -> _Gaps:
 
 
 def _etcd_leaders(log: EventIndex) -> _Gaps:
-    """An etcd member reports the loss of each leader that it has followed."""
+    """Finds gaps where an etcd member's lines about following and losing a leader do not pair
+    up.
+    """
     before = _CALM
     for event in log.all("lost follows start won"):
         followed = before.peer if before.kind == "follows" else ""
@@ -102,7 +107,7 @@ def _etcd_leaders(log: EventIndex) -> _Gaps:
 
 
 def _hashicorp_terms(log: EventIndex) -> _Gaps:
-    """A candidate that stays a candidate skips no term."""
+    """Finds gaps where a hashicorp/raft candidate skips a term without becoming a follower."""
     before = _CALM
     for event in log.all("follower candidate won"):
         if before.kind == "candidate" and 0 < before.term < event.term - (event.kind != "won"):
@@ -111,7 +116,9 @@ def _hashicorp_terms(log: EventIndex) -> _Gaps:
 
 
 def _zookeeper_epochs(log: EventIndex) -> _Gaps:
-    """A member's vote for itself carries the last epoch that it has joined."""
+    """Finds gaps where a ZooKeeper member's own vote carries an epoch that it never logged
+    joining.
+    """
     before, joined = _CALM, 0
     for event in log.all("won follows asked"):
         if event.kind != "asked":

@@ -30,7 +30,7 @@ def report_of(
     png: bytes,
     changes: Sequence[Change],
 ) -> str:
-    """The page's text. The picture is left out if it is empty."""
+    """Returns the HTML of the report. The plot is left out if ``png`` is empty."""
     title, data = escape(headline), base64.b64encode(png).decode()
     return "\n".join([
         '<!doctype html>\n<html lang="en">\n<head>\n<meta charset="utf-8">',

@@ -15,7 +15,7 @@ from electionlab.logs.events import LogEvent
 from electionlab.logs.formats import ETCD, HASHICORP, ZOOKEEPER
 from electionlab.logs.lines import first_time
 
-#: Lines that show that a member's process is running.
+#: The kinds of log line that show that a member's process is running.
 ALIVE = (
     "timeout retry candidate won follower follows asked answer heard higher no_quorum resigns "
     "silence link probe reached learner"
@@ -27,7 +27,7 @@ CLOSED = re.compile(r"EOF|reset|refused|[bB]roken pipe")
 
 @dataclasses.dataclass(frozen=True)
 class Verdict:
-    """A cause, its sentence, its evidence, and the time of the failure if a line shows it."""
+    """The cause of a leader change, with its explanation, evidence and time of failure if known."""
 
     cause: str
     text: str
@@ -73,7 +73,7 @@ class Incident:
         if self.exit and not self._is_seamless(self.exit):
             self.exit, self.witnessed = None, False
         if not self.exit and record.all("asked answer reached", self.noticed, peer=self.old):
-            self.witnessed = False  # it lived on, so its log was cut off
+            self.witnessed = False  # the old leader was still running, so its log is truncated
 
     @property
     def left(self) -> float:
@@ -81,16 +81,20 @@ class Incident:
         return self.exit.at if self.exit else math.inf
 
     def exited(self, kinds: str) -> LogEvent | None:
-        """`exit`, if it is of one of these kinds."""
+        """Returns the line in which the old leader stopped leading, if it is of one of these
+        kinds.
+        """
         return self.exit if self.exit and self.exit.kind in kinds.split() else None
 
     @property
     def onset(self) -> float:
-        """When the first line tells of the trouble."""
+        """The time of the first log line that shows the failure."""
         return min(self.noticed, self.left)
 
     def covered(self, member: str) -> bool:
-        """Whether a member's log seems complete for the incident, so that its silence counts."""
+        """Whether a member's log seems complete for the incident, so that absent lines are
+        evidence.
+        """
         events = self.record.log(member).events
         end = min(self.elected, self.onset + 20 * self.timeout)
         if not events or self.record.has_gap(member, self.onset - self.timeout, end):
@@ -100,7 +104,7 @@ class Incident:
             return False
         if events[-1].at > end - self.slack - 0.1 * self.timeout:
             return True
-        if self.form is HASHICORP:  # a follower may have nothing to say, unlike a candidate
+        if self.form is HASHICORP:  # a healthy follower may log nothing, unlike a candidate
             role = self.record.log(member).last("follower timeout candidate won")
             heard = self.record.all("asked timeout", events[-1].at + self.timeout, peer=member)
             waits = not role or role.kind == "follower" or role.at > end - 2.1 * self.timeout
@@ -116,14 +120,18 @@ class Incident:
         return sum(map(self.covered, self.record.logs)) >= self.record.size
 
     def knows_timeout(self) -> bool:
-        """Whether etcd's timeout is certain. One that was logged only later may be a new one."""
+        """Whether etcd's election timeout during the incident is known.
+
+        A value that was only logged after the election may have been changed since.
+        """
         logged = self.record.all("election", before=self.elected)
         return self.settings.source == "given" or bool(logged)
 
     def _exit(self) -> LogEvent | None:
         # hashicorp/raft may report a higher term long after the term that it concerned.
         found = self.own.first(_EXITS + " higher" * (self.form is ETCD), self.since)
-        if found and found.kind == "follower" and self.form is ETCD:  # also its first line of all
+        # etcd also logs "became follower" on starting, so look for a start right after it.
+        if found and found.kind == "follower" and self.form is ETCD:
             return self.own.first("start", found.at, found.at + 0.2 + found.coarse) or found
         return found
 
@@ -131,7 +139,7 @@ class Incident:
         log = self.record.log(member)
         if self.form is HASHICORP:
             doubts = log.all("timeout", self.since, self.elected, self.old)
-            if self.term and not doubts:  # the term identifies it even if the clocks are off
+            if self.term and not doubts:  # match by term, which works even if the clocks are off
                 near = log.all("timeout", self.elected - 60, self.elected + 60, self.old)
                 doubts = [e for e in near if e.term == self.term and e.at < self.elected]
             stale = min(self.left, self.elected) - 4 * self.timeout
@@ -157,14 +165,17 @@ class Incident:
         return began < self.noticed - self.timeout or bool(self.own.first("won", before=self.left))
 
     def _is_seamless(self, exit: LogEvent) -> bool:
-        """Whether a leader of this term can write that line next. If not, lines are missing."""
+        """Whether ``exit`` can be the line that ends this leader's term. If not, lines are
+        missing.
+        """
         if exit.kind != "stop" and self.record.has_gap(self.old, exit.at - 1e-6, exit.at):
             return False
         if self.own.first("won leader", self.since + 30, exit.at) and self.since > -math.inf:
             return False
         if self.new == self.old and exit.at > self.elected + self.slack:
             return False
-        # If it rejoined under a later leader long before, the line belongs to a later term.
+        # If the old leader rejoined under a later leader long before this line, the line belongs to
+        # a later term.
         margin = self.slack + (10 if self.form is HASHICORP else 2) * self.timeout
         kinds = "reached backs_up asked" if self.form is HASHICORP else "asked answer"
         if self.form is not ZOOKEEPER and self.record.all(
@@ -187,12 +198,13 @@ class Incident:
             right = not self.term or terms.get(exit.kind, self.term) == self.term
             return right and exit.kind not in ("follower", "candidate")
         if exit.kind == "start" and not self.own.last("won", before=exit.at):
-            return exit.at > self.noticed - 4 * self.timeout  # or else it came before this term
+            # An earlier start came before this term.
+            return exit.at > self.noticed - 4 * self.timeout
         if exit.kind == "follower":
             if exit.at > self.elected + self.slack and self.record.all(
                 "asked", self.noticed, exit.at + self.timeout / 2, self.old
             ):
-                return False  # it had already stepped down and run for election
+                return False  # the old leader had already stepped down and run for election
             logs = (self.own, self.record.unsigned)
             tidies_up = any(log.first("aborts higher", exit.at - 1, exit.at + 1) for log in logs)
             return self.form is HASHICORP and (tidies_up or exit.at < self.elected + self.slack)
@@ -203,7 +215,7 @@ class Incident:
         return exit.kind != "candidate"
 
     def deadline(self) -> float:
-        """By when a leader that is running but has lost its majority must have stepped down."""
+        """Returns the time by which a running leader without a majority must have stepped down."""
         doubts = sorted(doubt.at for doubt in self.doubts.values())
         needed, beat = (self.record.size + 1) // 2, self.settings.heartbeat
         lost = doubts[needed - 1] if len(doubts) >= needed else self.elected
@@ -227,7 +239,9 @@ class Incident:
         return bool(self.exited("no_quorum resigns")) and in_time
 
     def unseen_leader(self) -> LogEvent | None:
-        """A line which implies a leader in between, whose election no log shows."""
+        """Returns a line that implies another leader between the two, whose election is not
+        logged.
+        """
         if self.form is not HASHICORP or self.won.term <= self.term + 1:
             return None
         for leads in self.record.all("silence no_quorum", self.since, self.elected):
@@ -246,13 +260,14 @@ class Incident:
         return None
 
     def last_before_lull(self) -> LogEvent | None:
-        """The last line before a period in which the missing logs may hide another leader."""
+        """Returns the last line before a period in which missing logs may hide another leader."""
         if not self.term or self.won.term == self.term + 1:
             return None
         log = self.record.log(self.won.member)
         if self.form is HASHICORP and (ran := log.last("candidate", before=self.elected)):
             before = log.last("timeout retry follower", before=ran.at)
-            if before and before.kind == "follower":  # whoever led the term before handed over
+            # the previous term had a leader, which handed over
+            if before and before.kind == "follower":
                 return ran
             late = log.events[0].kind != "asked" and self._first_line(ran.member) > self.onset
             if late and self.new not in (self.old, *self.doubts):
@@ -261,7 +276,8 @@ class Incident:
             return None
         if not self.covered(self.won.member):
             return self.won
-        if self.form is not HASHICORP:  # whoever saw the election would have seen the other one
+        # A member that logged this election would also have logged one in between.
+        if self.form is not HASHICORP:
             seen = self.form is ETCD and (self.won.member != self.old or self.new == self.old)
             return None if seen and not log.first("start", self.onset, self.elected) else self.won
         tries = self.record.all("timeout retry no_quorum", self.onset - 1e-6, self.elected)
@@ -271,7 +287,7 @@ class Incident:
         return next((a for a, b in pairs if b.at - a.at > 3 * self.timeout), None)
 
     def errors(self, after: float, before: float) -> list[LogEvent]:
-        """The others' failures to talk to the old leader."""
+        """Returns the lines in which other members report errors in reaching the old leader."""
         return self.record.all("link probe", after, before, self.old) if self.old else []
 
     def closed(self) -> list[LogEvent]:
@@ -287,7 +303,7 @@ class Incident:
         return next((event for event in errors if "refused" in event.detail), None)
 
     def stall(self, member: str, kinds: str, at: float) -> LogEvent | None:
-        """A member's report of a stall that explains a timeout at the time ``at``."""
+        """Returns a member's report of a stall that explains a timeout at the time ``at``."""
         logs = [self.record.log(member), *[self.record.unsigned] * (member == self.old)]
         patience = self.timeout - 3 * self.settings.heartbeat
         for log in logs:
@@ -300,13 +316,15 @@ class Incident:
         return None
 
     def deliveries(self, sender: str, receiver: str, before: float) -> list[tuple[LogEvent, float]]:
-        """The vote requests that arrived in the incident, each with its least possible delay."""
+        """Returns the vote requests that arrived during the incident, each with its minimum
+        delay.
+        """
         after = max(self.since, self.onset - 2 * self.slack)
         found = []
         for asked in self.record.log(receiver).all("asked", after, before, sender):
             sent = self.record.log(sender).last("candidate pre_vote", before=asked.at + self.slack)
             if sent and self._is_cut(sender, sent.at, asked.at - self.slack - 0.1 * self.timeout):
-                continue  # it may have asked again since
+                continue  # the sender's log has a gap, which may hide a later request
             unknown = 0.0 if self.form is ETCD and asked.at < self.left else math.nan
             found.append((asked, asked.at - sent.at if sent else unknown))
         return found
@@ -316,13 +334,17 @@ class Incident:
         return after < before and (ended or self.record.has_gap(member, after, before))
 
     def prompt(self, sender: str, receiver: str, before: float) -> LogEvent | None:
-        """The first vote request that arrived without delay."""
+        """Returns the first vote request from sender to receiver that arrived without notable
+        delay.
+        """
         found = self.deliveries(sender, receiver, before)
         limit = 0.1 * self.timeout + self.slack
         return next((asked for asked, delay in found if delay < limit), None)
 
     def failed_at(self, verdict: Verdict) -> float:
-        """When the old leader stopped working. If no line says, the timeouts suggest a time."""
+        """Returns when the old leader failed. If no line shows it, it is estimated from the
+        timeouts.
+        """
         began = verdict.began
         if began is None:
             # The first of several random timeouts tends to be a little above the minimum.

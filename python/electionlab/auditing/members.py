@@ -1,4 +1,4 @@
-"""Works out which member wrote each line. File names are only the last resort."""
+"""Works out which member wrote each log line. File names are used only as a last resort."""
 
 from __future__ import annotations
 
@@ -24,13 +24,13 @@ _ID_FIELD = re.compile(r'(?:leader|server)-id(?:=|\\?":)[\\"]*([^ \\",}]+)')
 _ADDRESS_FIELD = re.compile(r'(?:leader|server)-addr(?:ess)?(?:=|\\?":)[\\"]*([^ \\",}]+)')
 _NAMED = re.compile(r"([^ ]+) \(Addr: (?:tcp/)?([^ )]+)")
 _ROTATION = re.compile(r"(?:[-._]\d{4}[-\dT._]{4,}|\.\d+|\.gz|\.log|\.jsonl?|\.txt)(?=$|[-.])")
-#: Lines that do not name their author, and the line that it always writes next.
+#: Maps kinds of line that do not name their author to the kind that the same member logs next.
 _FOLLOWED_BY = {
     "won": "leader", "timeout": "candidate", "retry": "candidate", "no_quorum": "follower",
     "start": "follower", "higher": "follower", "stop": "handover", "resigns": "candidate",
     "silence": "follower",
 }  # fmt: skip
-#: In hashicorp/raft, a member never writes these about itself.
+#: The kinds of hashicorp/raft line whose peer is never the author itself.
 _ABOUT_OTHERS = {"replicates", "reached", "aborts", "link", "silence", "asked", "timeout"}
 
 Piece = list[LogEvent]
@@ -126,7 +126,7 @@ def _authors(events: Piece) -> set[str]:
 
 
 def _pieces(events: Piece) -> Iterator[Piece]:
-    """Splits a file into the parts that single members wrote, and signs their events."""
+    """Splits a file into the parts that single members wrote, and sets the author of each event."""
     hosts: dict[str, Piece] = collections.defaultdict(list)
     for event in events:
         hosts[re.sub(r" \S+\[\d+\]?$", "", event.source)].append(event)
@@ -159,7 +159,7 @@ def _sign(piece: Piece) -> None:
     authors = _authors(piece)
     signed = [event for event in piece if event.member]
     turns = sum(a.member != b.member for a, b in itertools.pairwise(signed))
-    if authors and turns < len(authors):  # one member after the other
+    if authors and turns < len(authors):  # the members' logs are concatenated, not interleaved
         before = signed[0]
         for after, event in zip(_next_signed(piece, signed[-1]), piece, strict=True):
             if event.member:
@@ -193,7 +193,7 @@ def _stem(event: LogEvent) -> str:
 
 
 def _sign_by_elimination(pieces: list[Piece], known: set[str]) -> None:
-    """Finds the authors of pieces that name none, or only an address that nobody else uses.
+    """Finds the authors of log pieces that name no author, or only an otherwise unknown address.
 
     The author is not among the peers that the piece mentions, and it wrote no other piece at the
     same time. If that leaves several, the piece goes with the file that it was rotated from.
@@ -202,7 +202,8 @@ def _sign_by_elimination(pieces: list[Piece], known: set[str]) -> None:
     todo = [p for p in alone if not p[0].member or (known and p[0].member not in known)]
     done = [piece for piece in alone if piece not in todo]
 
-    # Without a list of the servers, an even number of them are probably the peers of one author.
+    # Clusters usually have an odd size. So if no line lists the servers, an even number of known
+    # ids probably lacks the author.
     listed = any(e.kind == "start" and _SERVER.search(e.text) for piece in pieces for e in piece)
     all_known = len(known) > 2 and (listed or len(known) % 2 == 1)
 
@@ -251,7 +252,8 @@ def _timeline(events: Piece) -> EventIndex:
     events = list(filter(is_new, events))
     runs = [list(run) for _, run in itertools.groupby(events, lambda e: e.coarse and e.at)]
     for place, run in enumerate(runs):
-        if run[0].coarse:  # exact lines in the same second narrow the time down
+        # Precise timestamps in the same second narrow down a time given in whole seconds.
+        if run[0].coarse:
             low, high = run[0].at, run[0].at + 1
             if place and low < runs[place - 1][-1].at < high:
                 low = runs[place - 1][-1].at
@@ -293,7 +295,7 @@ def _size(record: ClusterLog) -> int:
 
 
 def mixed(why: str) -> ValueError:
-    """The error for logs that contradict each other."""
+    """Returns the error for logs that contradict each other."""
     return ValueError(
         f"the logs are from different clusters, or the cluster was rebuilt: {shown(why)}; pass "
         "the logs of one cluster"
@@ -311,7 +313,7 @@ def _check_one_cluster(record: ClusterLog) -> None:
             first, known = firsts.setdefault(index[1], (start, addresses))
             if (first.member, first.file) != (start.member, start.file) and not known & addresses:
                 raise mixed(f"{first.file} and {start.file} list entirely different servers")
-    if record.form is not ZOOKEEPER:  # whose members are numbered alike in every cluster
+    if record.form is not ZOOKEEPER:  # ZooKeeper's member ids are the same in every cluster
         circles = {m: {m, *(e.peer for e in log.events)} - {""} for m, log in record.logs.items()}
         for a, b in itertools.combinations(circles, 2):
             linked = any(c & circles[a] and c & circles[b] for c in circles.values())

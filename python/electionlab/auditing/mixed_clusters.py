@@ -43,12 +43,12 @@ def _place(event: LogEvent) -> str:
 
 
 def _check_ballots(record: ClusterLog) -> None:
-    """Two members that exchanged votes must have logged some of the same transaction ids."""
+    """Raises a ValueError if two members exchanged votes but logged different transaction ids."""
     heard = {
         member: [(e.peer, (v := ballot(e))[1], v[2], v[3]) for e in log.all("asked")]
         for member, log in record.logs.items()
-    }  # the sender, the round, the epoch and the id
-    # An id holds an epoch and a counter. Ids whose counter is 0 occur in every cluster.
+    }  # each vote is (sender, round, epoch, zxid)
+    # A zxid holds an epoch and a counter. Those whose counter is 0 occur in every cluster.
     zxids = {member: {v[3] for v in votes if v[3] % 2**32} for member, votes in heard.items()}
     for a, b in itertools.combinations(filter(zxids.get, zxids), 2):
         ours, theirs = (
@@ -64,7 +64,9 @@ def _check_ballots(record: ClusterLog) -> None:
 
 
 def doubts(record: ClusterLog, clocks: dict[str, Clock]) -> Iterator[str]:
-    """Notes on logs that may not belong together, although they could."""
+    """Yields warnings about logs that may come from different clusters, without proof that they
+    do.
+    """
     facts = {member: _history(log, record.form) for member, log in record.logs.items()}
     for a, b in itertools.combinations(filter(facts.get, facts), 2):
         if not any(link & facts[a] and link & facts[b] for link in facts.values()):
@@ -83,7 +85,7 @@ def doubts(record: ClusterLog, clocks: dict[str, Clock]) -> Iterator[str]:
 
 
 def _history(log: EventIndex, form: Format) -> set[object]:
-    """Facts that other members of the same cluster log too."""
+    """Returns the elections in a log, in a form that can be compared with other members' logs."""
     if form is ZOOKEEPER:
         ballots = {ballot(event)[1:] for event in log.all("asked")}
         return {vote for vote in ballots if vote[1]}  # every cluster's first election looks alike

@@ -1,4 +1,6 @@
-"""Why a running leader lost its majority: the followers failed, or the links were slow or cut."""
+"""Rules that explain why a running leader lost its majority: failed followers, slow or cut
+links.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +18,7 @@ _Delays = list[tuple[LogEvent, float]]
 
 
 def quorum_lost(case: Incident) -> Verdict | None:
-    """The leader stepped down, and too many of the others were down or stalled at that time."""
+    """Detects a leader that stepped down because too many other members were down or stalled."""
     if not case.stepped_down():
         return None
     record = case.record
@@ -24,9 +26,9 @@ def quorum_lost(case: Incident) -> Verdict | None:
     stalled = {m: sign for m in case.others if m not in down and (sign := _stalled(case, m))}
     heard = case.own.all("asked heard", case.left, case.elected, case.new)
     if was_left_out(case) and (case.form is HASHICORP or not heard):
-        stalled = {}  # followers that merely woke up would have reached it
+        stalled = {}  # followers that had only stalled would have reached the old leader on waking
     if stalled and _lagging(case):
-        stalled = {}  # late heartbeats also put off their timeouts
+        stalled = {}  # late heartbeats also explain the followers' late timeouts
     if record.size - len(down) - len(stalled) > record.size // 2:
         return None
     states = [
@@ -58,18 +60,21 @@ def _down(case: Incident, member: str) -> LogEvent | None:
         seen = alive.at < case.elected or refusal
         return alive if alive.kind == "start" and seen and not outlived else None
     if case.new != case.old and case.refusal(case.old, case.noticed - case.timeout, case.elected):
-        return None  # the leader was running, so it is a firewall that refuses
+        return None  # the leader was running, so the refusals come from a firewall
     return case.refusal(member, max(case.since, at - 2 * case.timeout - 5), case.elected)
 
 
 def _stalled(case: Incident, member: str) -> LogEvent | None:
-    """A running follower times out soon after its leader has stepped down."""
+    """Returns a line that shows that a follower was stalled, or None.
+
+    A running follower times out soon after its leader has stepped down.
+    """
     if stall := case.stall(member, "fsync pause", case.left):
         return stall
     log = case.record.log(member)
     timeout = max(case.timeout, settings_at(case.record, case.settings, member, case.left).timeout)
     if case.form is ETCD and not case.knows_timeout():
-        timeout = max(timeout, 1.0)  # it may still have had the default
+        timeout = max(timeout, 1.0)  # the follower may still have had the default of 1 s
     doubt = case.doubts.get(member)
     if not case.covered(member) or (doubt and doubt.at < case.left):
         return None
@@ -78,7 +83,8 @@ def _stalled(case: Incident, member: str) -> LogEvent | None:
     woke = log.first("timeout retry higher behind start", case.left - case.slack)
     limit = {ETCD: 2.1, HASHICORP: 2.6, ZOOKEEPER: 1.2}[case.form] * timeout
     if case.form is ZOOKEEPER and doubt and CLOSED.search(doubt.detail):
-        limit = 0.3 * timeout  # its read neither timed out nor noticed the closed connection
+        # the follower's read neither timed out nor noticed the closed connection
+        limit = 0.3 * timeout
     deadline = case.left + limit + case.slack
     if case.form is not ETCD and log.first("asked", case.left, deadline):
         return None
@@ -90,14 +96,16 @@ def _stalled(case: Incident, member: str) -> LogEvent | None:
 
 
 def _woke_with_backlog(case: Incident, member: str) -> LogEvent | None:
-    """A line which shows that a follower's timer stood still while its messages waited."""
+    """Returns a line that shows that a follower was frozen while its messages queued up."""
     doubt = case.doubts.get(member)
-    if case.form is ETCD:  # behind a cut of that length, it would have timed out first
+    # If the link had been cut for that long, the follower would have timed out first.
+    if case.form is ETCD:
         for asked, delay in case.deliveries(case.old, member, case.elected)[:1]:
             if delay > 0.1 * case.timeout + 2 * case.slack and not (doubt and doubt.at < asked.at):
                 return asked
     elif case.form is HASHICORP and not case.own.first("link", case.left, case.elected):
-        # Its overdue answer comes at the very moment at which an overdue timer fires.
+        # A follower that wakes up sends its overdue answer at the moment when its overdue timer
+        # fires.
         after = case.left + 0.2 * case.timeout
         answers = case.own.all("aborts", after, case.elected + 0.1, member)[:1]
         answers += case.own.all("pre_vote won", after, case.elected + 0.1)[:1] if doubt else []
@@ -108,11 +116,12 @@ def _woke_with_backlog(case: Incident, member: str) -> LogEvent | None:
 
 
 def _late_requests(case: Incident, before: float) -> Iterator[_Delays]:
-    """For each link that had any, the vote requests that were slow to arrive."""
+    """Yields the vote requests that arrived late, as one list per link."""
     patience = case.settings.lease or case.timeout
     for sender, receiver in itertools.permutations(case.record.logs, 2):
         found = case.deliveries(sender, receiver, before)
-        if case.form is ZOOKEEPER:  # only a round's first notification has a known time of sending
+        # The time of sending is known only for the first notification of a round.
+        if case.form is ZOOKEEPER:
             found = [pair for pair in found if re.search(r"e:LOOKING,|LOOKING \(n", pair[0].detail)]
             rounds = itertools.groupby(found, lambda pair: round(pair[0].at - pair[1], 4))
             found = [next(pairs) for _, pairs in rounds]
@@ -121,13 +130,16 @@ def _late_requests(case: Incident, before: float) -> Iterator[_Delays]:
 
 
 def _spread(case: Incident, late: _Delays) -> float:
-    """How many timeouts lie between the first and the last of these arrivals."""
+    """Returns the time from the first to the last of these arrivals, in election timeouts."""
     times = [event.at for event, _ in late] or [0.0]
     return (max(times) - min(times)) / case.timeout
 
 
 def _lagging(case: Incident) -> _Delays:
-    """The late requests on links that were slow repeatedly. After a repair, that happens once."""
+    """Returns the late requests on links that were slow repeatedly.
+
+    A cut link that heals delivers late requests only once.
+    """
     for timeouts, needed in ((1, 1), (8, 2)) if case.form is ETCD else ((0, 1),):
         links = list(_late_requests(case, case.elected + timeouts * case.timeout))
         again = [link for link in links if _spread(case, link) > 0.3]
@@ -139,13 +151,15 @@ def _lagging(case: Incident) -> _Delays:
 
 
 def unevenly_late(case: Incident, sender: str) -> bool:
-    """Whether a member's requests arrived late at different times, which no repair explains."""
+    """Whether a member's requests arrived late at different times, which a healed cut cannot
+    explain.
+    """
     firsts = [link[0] for link in _late_requests(case, case.elected) if link[0][0].peer == sender]
     return _spread(case, firsts) > 0.3
 
 
 def _slow_rounds(case: Incident) -> _Delays:
-    """The slow round trips of a hashicorp/raft winner, by its own clock."""
+    """Returns the slow round trips of a new hashicorp/raft leader, measured on its own clock."""
     log = case.record.log(case.new)
     if case.form is not HASHICORP or not (ran := log.last("candidate", before=case.elected)):
         return []
@@ -157,14 +171,15 @@ def _slow_rounds(case: Incident) -> _Delays:
 
 
 def slow(case: Incident) -> Verdict | None:
-    """Messages kept arriving, but late."""
+    """Detects a network that kept delivering messages, but too slowly for the timeout."""
     if case.record.all("link start", case.onset - case.timeout, case.elected):
         return None
     late = _lagging(case)
     if not late and case.stepped_down() and _back_in_touch(case) < case.elected + 2 * case.timeout:
         late = [pair for link in _late_requests(case, case.elected) for pair in link]
         if _spread(case, late) < 0.15 or case.won.coarse:
-            # A follower that the leader missed briefly, and then heard again, was late too.
+            # If the leader repeatedly reported brief silences of followers, that also indicates a
+            # slow network.
             recent = max(case.since, case.left - 10 * case.timeout)
             missed = case.own.all("silence", recent, case.left - case.timeout)
             briefly = len(missed) > 1 and all(e.span < 1.5 * case.settings.lease for e in missed)
@@ -180,11 +195,12 @@ def slow(case: Incident) -> Verdict | None:
 
 
 def cut(case: Incident) -> Verdict | None:
-    """The leader and its followers were running, but did not hear each other."""
+    """Detects a leader and followers that were all running, but could not reach each other."""
     back = _back_in_touch(case)
     side = [m for m in (case.new, *case.doubts) if m != case.old and not _sided_with_old(case, m)]
     end = min(back, case.elected + 2 * case.timeout) - 0.1 * case.timeout
-    if case.form is not ETCD:  # they reconnect slowly, so a later message may follow the repair
+    # The other systems reconnect slowly, so a later message may have come after the cut healed.
+    if case.form is not ETCD:
         end = min(end, case.elected)
     heard = _first([case.prompt(m, case.old, case.elected + 2 * case.slack) for m in side])
     spoke = _first([case.prompt(case.old, m, end) for m in side])
@@ -229,7 +245,7 @@ def cut(case: Incident) -> Verdict | None:
 
 
 def _heard_in_vain(case: Incident) -> LogEvent | None:
-    """A vote that reached a former ZooKeeper leader while its own votes were long overdue."""
+    """Returns a vote that reached a former ZooKeeper leader while its own votes did not get out."""
     if case.form is not ZOOKEEPER or not case.stepped_down():
         return None
     logged = [member for member in case.others if member in case.record.logs]
@@ -273,7 +289,7 @@ def _first(events: list[LogEvent | None]) -> LogEvent | None:
 
 
 def _sided_with_old(case: Incident, member: str) -> bool:
-    """Whether a member was left out of the election too."""
+    """Whether a member was on the old leader's side of the cut, and so missed the election too."""
     if member == case.new:
         return False
     after = case.doubts[member].at
@@ -283,7 +299,8 @@ def _sided_with_old(case: Incident, member: str) -> bool:
 
 def was_left_out(case: Incident) -> bool:
     """Whether the election took place without the old leader."""
-    slack = 0.05 if case.form is HASHICORP else case.slack  # there, the winner logs both times
+    # With hashicorp/raft both times come from the winner's log, so clock errors do not matter.
+    slack = 0.05 if case.form is HASHICORP else case.slack
     return _back_in_touch(case) > case.elected + 0.2 * case.timeout + slack
 
 
@@ -306,10 +323,10 @@ def _back_in_touch(case: Incident) -> float:
 
 
 def _could_not_send(case: Incident, heard: LogEvent, left_out: bool) -> LogEvent | None:
-    """A line which shows that the outgoing links failed, and not the leader's disk."""
+    """Returns a line that shows that the leader's outgoing links failed, and not its disk."""
     first = case.first_doubt if case.form is ETCD else case.doubts.get(heard.peer)
     if first and heard.at > first.at + 0.2 * case.timeout + 2 * case.slack:
-        return None  # it missed an earlier request, so this one came after a repair
+        return None  # the leader missed an earlier request, so this one came after the cut healed
     if case.exited("no_quorum resigns") and case.form is not ETCD:
         return case.exit if left_out else None
     if case.exited("no_quorum") and heard.at < case.left:
@@ -323,13 +340,15 @@ def _could_not_send(case: Incident, heard: LogEvent, left_out: bool) -> LogEvent
 
 
 def _broken_link(case: Incident) -> LogEvent | None:
-    """A connection to the old leader that failed although neither end restarted.
+    """Returns the error of a connection to the old leader that failed although neither end
+    restarted.
 
     etcd's connections have heartbeats of their own, and time out after five seconds.
     """
     end = min(case.noticed + 5.5, case.until - case.timeout)
     if again := case.own.all("timeout", case.elected + case.timeout, end, case.new):
-        end = again[0].at - case.timeout  # it lost the new leader too, which is another fault
+        # The old leader then timed out on the new one, which is a separate fault.
+        end = again[0].at - case.timeout
     for error in case.errors(case.noticed - 2 * case.timeout, end):
         ends = (case.own, case.record.log(error.member))
         then = [log.first("start stop reached", error.at - 0.5) for log in ends]
@@ -340,7 +359,10 @@ def _broken_link(case: Incident) -> LogEvent | None:
 
 
 def _briefly_cut(case: Incident) -> Verdict | None:
-    """The cut healed before the leader's deadline. A pause does not break connections."""
+    """Detects a cut that healed before the leader's deadline to step down.
+
+    A broken connection tells it from a pause, which breaks none.
+    """
     alive = case.own.first(ALIVE, case.noticed - case.timeout, case.left - 0.2 * case.timeout)
     if case.form is ETCD and (broken := _broken_link(case)) and (alive or broken.at < case.left):
         text = f"{case.name} was cut off from the majority until after the election"
@@ -349,7 +371,7 @@ def _briefly_cut(case: Incident) -> Verdict | None:
 
 
 def _campaigned_unheard(case: Incident) -> bool:
-    """Whether the followers that the leader lacked ran for election without reaching it."""
+    """Whether at least half of the members ran for election without reaching the old leader."""
     heard = case.own.all("asked", case.noticed - case.slack, case.elected)
     unheard = [
         member for member, doubt in case.doubts.items()

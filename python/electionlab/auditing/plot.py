@@ -1,4 +1,4 @@
-"""The picture of an audit: the members' roles, with each outage and its cause."""
+"""Plots an audit: the members' roles over time, with each outage and its cause."""
 
 from __future__ import annotations
 
@@ -57,7 +57,7 @@ def plot_changes(
 
 
 def png_of(plot: Callable[..., Axes], members: int) -> bytes:
-    """Draws a picture for the report, without opening a window."""
+    """Renders the report's plot as a PNG image, without opening a window."""
     figure = Figure(figsize=(10, 1.9 + 0.45 * members), layout="constrained")
     plot(ax=figure.subplots())
     figure.savefig(image := io.BytesIO(), format="png", dpi=144)

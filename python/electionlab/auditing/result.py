@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from electionlab.plot.sizes import Size
 
 _COLUMNS = ("at", "from", "to", "term", "without_leader_ms", "cause", "sentence", "evidence")
-#: With more changes than this, the picture would be unreadable.
+#: The report omits its plot above this many changes, because it would be unreadable.
 _MAX_DRAWN = 100
 _SOURCES = {
     "given": "as given", "logged": "read from the logs", "inferred": "inferred from the logs",
@@ -99,7 +99,7 @@ class Audit:
         return f"<Audit of {self.headline}>"
 
     def summary(self) -> dict[str, Any]:
-        """The document that ``--json`` prints."""
+        """Returns the audit as the dict that ``--json`` prints."""
         return {name: value for name, value in vars(self).items() if name != "_views"} | {
             "members": [dataclasses.asdict(member) for member in self.members],
             "changes": [change.summary() for change in self.changes],

@@ -1,4 +1,4 @@
-"""Runs an audit from the files to the result."""
+"""Implements `audit`, which reads the log files and runs each step of the analysis."""
 
 from __future__ import annotations
 
@@ -83,7 +83,8 @@ def audit(
     clocks = align(record)
     record.notes += doubts(record, clocks)
     record.gaps = {member: gaps_in(log, record.form) for member, log in record.logs.items()}
-    if not (record.unsigned.events or any(log.thinned for log in logs)):  # those leave gaps too
+    # Lines without an author and thinned logs would cause false reports of gaps.
+    if not (record.unsigned.events or any(log.thinned for log in logs)):
         record.notes += _about_gaps(record)
     settings = settings_of(record, timeout, beat)
     terms = terms_of(record)

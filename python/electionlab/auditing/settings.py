@@ -42,7 +42,7 @@ class Settings:
 
 
 def settings_of(record: ClusterLog, timeout: float | None, heartbeat: float | None) -> Settings:
-    """The settings that were given, or else those that the logs show, or else the defaults."""
+    """Returns the cluster's timeouts: as given, or else as the logs show, or else the defaults."""
 
     def logged(kind: str) -> float:
         values = [value for e in record.all(kind) if (value := e.span or min(e.term, 1e7))]
@@ -64,7 +64,9 @@ def settings_of(record: ClusterLog, timeout: float | None, heartbeat: float | No
 
 
 def settings_at(record: ClusterLog, usual: Settings, member: str, at: float) -> Settings:
-    """The settings with which an etcd member was last started, which may be unusual."""
+    """Returns the timeouts with which an etcd member last started, which may differ from the
+    cluster's.
+    """
     timeout, beat = (record.log(member).last(kind, before=at) for kind in ("election", "heartbeat"))
     if timeout and beat and timeout.span and beat.span and usual.source != "given":
         return dataclasses.replace(usual, timeout=timeout.span, heartbeat=beat.span)
@@ -81,7 +83,7 @@ def timer_lengths(record: ClusterLog, member: str, after: float, before: float) 
 
 
 def _hashicorp(record: ClusterLog, given: float | None) -> Settings:
-    """Only Vault logs its settings, but timers that fire give them away."""
+    """Infers the timeouts of hashicorp/raft from when its timers fired, as only Vault logs them."""
     waits = [w for m in record.logs for w in timer_lengths(record, m, -math.inf, math.inf)[:3]]
     for log in record.logs.values():
         for timeout in log.all("timeout")[:10]:
@@ -108,7 +110,10 @@ def _hashicorp(record: ClusterLog, given: float | None) -> Settings:
 
 @functools.lru_cache(maxsize=16)
 def yardstick(form: Format, settings: Settings, size: int) -> tuple[float, float] | None:
-    """The range of 98% of simulated failovers after a silent crash of the leader, in seconds."""
+    """Returns the 1st and 99th percentile of the simulated failover time after a crash, in seconds.
+
+    Returns None if the settings or the size are outside the range that is simulated.
+    """
     timeout, beat = round(settings.timeout * 1e3), round(settings.heartbeat * 1e3)
     if not (3 <= size <= 15 and 2 <= 2 * beat <= timeout <= min(200 * beat, 100_000)):
         return None

@@ -1,4 +1,4 @@
-"""Finds who led in which term. Terms give the order, so this needs no common clock."""
+"""Finds the leader of each term. Terms give the order, so this needs no common clock."""
 
 from __future__ import annotations
 
@@ -41,13 +41,16 @@ def complete(record: ClusterLog) -> None:
         for won in log.all("won"):
             candidate = log.last("candidate won", won.at - 60, won.at)
             if candidate and candidate.kind == "candidate":
-                won.term = max(won.term, candidate.term)  # old versions omit it
+                # old versions do not log the term of a win
+                won.term = max(won.term, candidate.term)
     if record.form is ZOOKEEPER:
         _believe_winners(record)
 
 
 def _believe_winners(record: ClusterLog) -> None:
-    """A ZooKeeper leader's own word is better than what a follower's ballots suggest."""
+    """Corrects the leader that ZooKeeper followers' ballots suggest, using the winners' own
+    logs.
+    """
     winners = {won.term: won.member for won in record.all("won")}
     for member, log in record.logs.items():
         agrees = [
@@ -66,14 +69,17 @@ def _complete_hashicorp(log: EventIndex) -> None:
     for timeout in log.all("timeout"):
         if candidate := log.first("candidate", timeout.at, timeout.at + 2):
             timeout.term = candidate.term - 1
-    for follows in log.all("follows"):  # Consul's gossip, which a restarted member hears again
+    # These lines come from Consul's gossip, which a restarted member hears again.
+    for follows in log.all("follows"):
         after = log.first("timeout follows start", follows.at)
         if after and after.kind == "timeout" and after.peer == follows.peer:
             follows.term = after.term
 
 
 def ballot(event: LogEvent) -> tuple[int, ...]:
-    """A ZooKeeper notification as (decided, round, epoch, zxid, leader). The highest one wins."""
+    """Parses a ZooKeeper notification as (decided, round, epoch, zxid, leader). The highest
+    wins.
+    """
     pairs = re.findall(r"n\.(\w+):(\w+)", event.detail)
     pairs = pairs or [pair[::-1] for pair in re.findall(r"\b(\w+) \(n\.(\w+)", event.detail)]
     fields = {name.lower(): value for name, value in pairs}
@@ -116,7 +122,8 @@ def _complete_zookeeper(log: EventIndex, size: int) -> None:
         elif after and after.kind == "epoch":
             follows.term = after.term
         elif after and (own := log.all("asked", after.at, after.at + 1, follows.member)):
-            # Its first vote in the next election carries its epoch, unless it failed to sync.
+            # A member's first vote in the next election carries its epoch, unless it failed to
+            # sync.
             epoch = min(ballot(own[0])[2], 2**32)
             follows.term = epoch if epoch >= follows.term else 0
     for timeout in log.all("timeout"):
@@ -152,7 +159,9 @@ def terms_of(record: ClusterLog) -> list[Term]:
 
 
 def _leader_before(record: ClusterLog, first: LogEvent) -> str | None:
-    """Who led when the logs begin: an id, "" for somebody unknown, or None for nobody."""
+    """Returns the id of the leader at the start of the logs, "" if unknown, or None if there was
+    none.
+    """
     if first.term == 1 or (first.term == 2 and record.form is not ZOOKEEPER):
         return None  # the Raft systems spend term 1 on their initial configuration
     if lost := record.all("lost", before=first.at):
@@ -162,7 +171,8 @@ def _leader_before(record: ClusterLog, first: LogEvent) -> str | None:
         limit = first.at + 60 * (member != winner)  # a paused leader notices its successor late
         ended = log.first("no_quorum resigns aborts won chosen start timeout", before=limit)
         if ended and ended.kind in ("no_quorum", "resigns", "aborts"):
-            if votes := log.all("asked", ended.at, ended.at + 2, member):  # they state its epoch
+            # The member's own votes state its epoch.
+            if votes := log.all("asked", ended.at, ended.at + 2, member):
                 # A server also resigns if it was chosen but never got to lead.
                 led = "sufficient" in ended.detail or ended.at > first.at
                 return member if led and ballot(votes[0])[2] == first.term - 1 else ""

@@ -1,4 +1,4 @@
-"""The events of each member in order of time, and what is known about the cluster as a whole."""
+"""Indexes each member's log events by time, and holds the facts about the whole cluster."""
 
 from __future__ import annotations
 
@@ -40,13 +40,13 @@ class EventIndex:
     def first(
         self, kinds: str, after: float = -math.inf, before: float = math.inf
     ) -> LogEvent | None:
-        """The first such event."""
+        """Returns the first event of these kinds between the two times, or None."""
         return min(self._slices(kinds, after, before, slice(1)), key=time_of, default=None)
 
     def last(
         self, kinds: str, after: float = -math.inf, before: float = math.inf
     ) -> LogEvent | None:
-        """The last such event."""
+        """Returns the last event of these kinds between the two times, or None."""
         return max(self._slices(kinds, after, before, slice(-1, None)), key=time_of, default=None)
 
     def _slices(self, kinds: str, after: float, before: float, part: slice) -> list[LogEvent]:
@@ -92,7 +92,7 @@ class ClusterLog:
     def all(
         self, kinds: str, after: float = -math.inf, before: float = math.inf, peer: str = ""
     ) -> list[LogEvent]:
-        """Like `EventIndex.all`, for all logs together."""
+        """Returns the events of these kinds from all logs together, sorted by time."""
         logs = (*self.logs.values(), self.unsigned)
         return sorted((e for log in logs for e in log.all(kinds, after, before, peer)), key=time_of)
 
@@ -105,19 +105,19 @@ class ClusterLog:
         return shown(self.names.get(member, member), 80)
 
     def gist(self, event: LogEvent) -> str:
-        """An event's line without the clutter and with names for ids, safe to print."""
+        """Returns an event's message without boilerplate and with names for ids, safe to print."""
         text = _CLUTTER.sub("", self.form.message(event))
         return shown(_ID.sub(lambda id: self.names.get(id[0], id[0]), text), 180)
 
     def called(self, *members: str) -> str:
-        """How a sentence refers to some members."""
+        """Formats the names of some members for a sentence, such as "server 1 and server 2"."""
         names = sorted({self.name(member) or "the old leader" for member in members})
         *rest, last = (f"server {name}" if name.isdecimal() else name for name in names)
         return f"{', '.join(rest)} and {last}" if rest else last
 
 
 def seconds(span: float) -> str:
-    """A length of time for people."""
+    """Formats a duration in seconds with a suitable unit, from ms to hours."""
     if abs(span) < 0.9995:
         return f"{round(span * 1000)} ms"
     if abs(span) < 120:

@@ -1,4 +1,4 @@
-"""Turns an audit into a trace, for the pictures and the debugger."""
+"""Turns an audit into a trace, for the plots and the debugger."""
 
 from __future__ import annotations
 
@@ -25,7 +25,10 @@ class Views:
     cases: Sequence[tuple[Incident, Verdict]]
 
     def trace(self, first: int, last: int) -> ObservedTrace:
-        """The trace around the changes with these indexes. Its system's ``began`` is its zero."""
+        """Returns the trace around the changes with indexes from ``first`` to ``last``.
+
+        Its time 0 is the Unix time in ``system["began"]``.
+        """
         record, cases = self.record, self.cases[first : last + 1]
         times = [case.failed_at(verdict) for case, verdict in cases]
         for case, _ in cases:
@@ -50,7 +53,7 @@ class Views:
         return recorder.trace(_ns(max(times) + margin - start))
 
     def _deduced(self, member: str) -> Iterator[LogEvent]:
-        """What happened to a member without its log saying so."""
+        """Yields the events that the audit deduced for a member, which its log does not show."""
         for case, verdict in self.cases:
             failed = case.failed_at(verdict)
             if member == case.new:
@@ -58,7 +61,8 @@ class Views:
             if member == case.old:
                 yield LogEvent("leader", max(case.since, 0.0), term=case.term)
                 if case.elected - case.slack < case.left < case.elected + case.slack:
-                    yield LogEvent("follower", case.elected - 1e-5)  # too close to call an overlap
+                    # The times are within the clock error, so do not show two leaders at once.
+                    yield LogEvent("follower", case.elected - 1e-5)
                 if verdict.cause == "paused":
                     yield LogEvent("follower", failed + 1e-6)
                     yield from (LogEvent("pause", failed), LogEvent("resume", case.left - 1e-6))
