@@ -47,20 +47,18 @@ class Time:
         With ``heavy``, a power law replaces the tail beyond the last given percentile. It starts
         with the slope of the log-normal tail, so the measurements cannot tell the two apart.
         """
-        usual = self._survival(np.asarray(ms, dtype=float))
+        lognormal = self._survival(np.asarray(ms, dtype=float))
         if not heavy or not self.measured:
-            return usual
+            return lognormal
         last = self.measured[-1][1]
         share, further = self._survival(np.array([last, last * 1.001]))
         if further == 0:
-            return usual
+            return lognormal
         power = math.log(share / further) / math.log(1.001)
-        return np.where(ms > last, share * (last / np.maximum(ms, last)) ** power, usual)
+        return np.where(ms > last, share * (last / np.maximum(ms, last)) ** power, lognormal)
 
     def exceeded_by(self, share: float) -> float:
-        """Returns the quantile that at most the fraction ``share`` of all samples exceeds, in
-        ms.
-        """
+        """Returns the time in ms that at most the fraction ``share`` of samples exceeds."""
         low, high = 1e-7, 1e9
         for _ in range(6):
             times = np.geomspace(low, high, 64)

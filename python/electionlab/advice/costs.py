@@ -36,7 +36,7 @@ _FORMULA_FACTOR = 10
 class Rate:
     """Leader changes per month, with log-normal tails and with heavy tails."""
 
-    usual: Estimate
+    lognormal: Estimate
     heavy: float
 
 
@@ -102,8 +102,7 @@ class Costs:
         return np.asarray(times[runs["measured"] > 0])
 
     def _hashicorp_detection_ms(self, size: int) -> Array:
-        """Samples the time from a crash to the first candidate, which the simulated Raft
-        underestimates.
+        """Samples the time from a crash to the first candidate, which the model underestimates.
 
         A follower of hashicorp/raft checks every T to 2T whether the leader has been silent for T,
         and refuses to vote until then.
@@ -125,7 +124,10 @@ class Costs:
         seen.
         """
         span_ms = 200 * self.model.interval_ms
-        start = (self.model.patience_ms, self.model.patience_ms + self.model.interval_ms)
+        start = (
+            self.model.leader_timeout_ms,
+            self.model.leader_timeout_ms + self.model.interval_ms,
+        )
         watch = experiments.schedule(
             [(start, actions.heal())], measure_from=0, until="horizon", horizon_ms=span_ms
         )
@@ -141,28 +143,22 @@ class Costs:
         return messages, _mean(changed * (MONTH_MS / span_ms)), int(changed.sum())
 
     def lease_writes(self) -> Estimate:
-        """Estimates the lease writes per minute. Only the leader writes, with two messages per
-        write.
-        """
+        """Estimates the lease writes per minute. Each of the leader's writes is two messages."""
         alone = make_protocol("kubernetes_lease", 1, self.model.protocol.options)
         sent, _, _ = self.idle(50, protocol=alone)
         return Estimate(sent.value / 2, sent.low / 2, sent.high / 2, sent.trials, 0)
 
     def of_network(self) -> tuple[Estimate, Rate]:
-        """Estimates the messages per minute, and the leader changes due to loss and latency
-        spikes.
-        """
+        """Estimates the messages per minute, and the leader changes due to loss and latency."""
         messages, counted, events = self.idle(max(30, self.trials // 20))
-        usual, heavy = self.network_formula(), self.network_formula(heavy=True)
-        low, high = usual / _FORMULA_FACTOR, usual * _FORMULA_FACTOR
+        lognormal, heavy = self.network_formula(), self.network_formula(heavy=True)
+        low, high = lognormal / _FORMULA_FACTOR, lognormal * _FORMULA_FACTOR
         if events >= _ENOUGH_EVENTS or counted.low > high:
-            return messages, Rate(counted, counted.value + max(0, heavy - usual))
-        return messages, Rate(Estimate(usual, low, high, 0, 0), heavy)
+            return messages, Rate(counted, counted.value + max(0, heavy - lognormal))
+        return messages, Rate(Estimate(lognormal, low, high, 0, 0), heavy)
 
     def network_formula(self, *, heavy: bool = False) -> float:
-        """Computes how often per month so many links are silent that the leader loses its
-        majority.
-        """
+        """Computes how often per month silent links cost the leader its majority."""
         rates = []
         for leader in self.conditions.leaders:
             trips = [trip for (a, _), trip in self.conditions.round_trips.items() if a == leader]
@@ -170,22 +166,22 @@ class Costs:
             onsets, shares = np.transpose([self._silence(trip, heavy) for trip in trips])
             spare = len(trips) // 2  # the leader can do without this many links
             if self.family == "etcd":  # etcd checks its quorum only once per election timeout
-                rate = _how_many(shares)[spare + 1 :].sum() / self.model.patience_ms
+                rate = _count_distribution(shares)[spare + 1 :].sum() / self.model.leader_timeout_ms
             else:
-                rate = onsets @ [_how_many(np.delete(shares, i))[spare] for i in range(len(trips))]
+                rate = onsets @ [
+                    _count_distribution(np.delete(shares, i))[spare] for i in range(len(trips))
+                ]
             rates.append(rate * MONTH_MS)
         return float(np.mean(rates))
 
     def _silence(self, trip: Time, heavy: bool) -> tuple[float, float]:
-        """Returns how often per ms a link is silent beyond the leader's timeout, and the fraction
-        of the time for which it is.
-        """
+        """Returns the rate per ms of a link's timeouts, and the share of time spent in them."""
         loss, interval, losses = self.conditions.loss, self.model.interval_ms, np.arange(12)
         chance = (1 - loss) * loss**losses
         wait = (RETRANSMISSION_MS + trip.median) * (2.0**losses - 1)
         # Both the heartbeat and its reply may need retransmissions.
         chances, waits = np.outer(chance, chance).ravel(), np.add.outer(wait, wait).ravel()
-        limit = self.model.patience_ms
+        limit = self.model.leader_timeout_ms
         if self.family != "kubernetes":  # the silence began with the previous reply
             limit += trip.median - interval
         times = limit * np.geomspace(1, 30, 80)
@@ -203,8 +199,8 @@ class Costs:
         """
         per_month, length = stalls.per_hour * HOURS_PER_MONTH, stalls.length
         longest = 1.2 * self.model.longest_ms + 4 * (self._slowest_ms + self.conditions.fsync.p99)
-        top = math.ceil(math.log(longest / self.model.patience_ms, _CLASS_RATIO))
-        edges = self.model.patience_ms * _CLASS_RATIO ** np.arange(top, -25, -1.0)
+        top = math.ceil(math.log(longest / self.model.leader_timeout_ms, _CLASS_RATIO))
+        edges = self.model.leader_timeout_ms * _CLASS_RATIO ** np.arange(top, -25, -1.0)
         above = length.above(edges)
         shares = np.diff(above, prepend=0)
         heavy_shares = np.diff(length.above(edges, heavy=True), prepend=0)
@@ -236,17 +232,17 @@ class Costs:
         average = _with_lasting_timeouts if self.family == "etcd" else np.mean
         value = min(mean.value, float(average(rates)))
         low = mean.low * (value / mean.value) if value else 0.0
-        usual = dataclasses.replace(mean, value=value, low=low, high=mean.high + unseen)
-        return Rate(usual, float(average(np.sum(heavy, axis=0))))
+        lognormal = dataclasses.replace(mean, value=value, low=low, high=mean.high + unseen)
+        return Rate(lognormal, float(average(np.sum(heavy, axis=0))))
 
     def _deposes(self, stalls: Stalls, length_ms: float) -> Array:
         """Returns for each trial whether one stall of this length deposes the leader."""
         model, trials = self.model, max(30, self.trials // 10)
         if self.family == "hashicorp":  # on waking, the leader finds that its lease has expired
             since_contact_ms = np.linspace(0, model.replication_ms, trials)
-            return np.asarray(since_contact_ms + length_ms > model.patience_ms)
+            return np.asarray(since_contact_ms + length_ms > model.leader_timeout_ms)
         first = (8 if self.family == "kubernetes" else 2) * model.interval_ms + self._slowest_ms
-        last = first + math.ceil(model.patience_ms / model.interval_ms) * model.interval_ms
+        last = first + math.ceil(model.leader_timeout_ms / model.interval_ms) * model.interval_ms
         moments: list[Any] = [(first / 2, actions.heal())]  # heal() only marks a moment
         if stalls.kind == "pause":
             moments += [((first, last), actions.pause("leader", resume_after_ms=length_ms))]
@@ -259,7 +255,7 @@ class Costs:
             moments += [((first - model.interval_ms, first), actions.fire(1, "retry"))]
             moments += [(last, action) for action in begin]
             moments += [(last + length_ms, action) for action in end]
-        over = last + length_ms + model.patience_ms
+        over = last + length_ms + model.leader_timeout_ms
         stall = experiments.schedule(
             [*moments, (over, actions.heal())], measure_from=0, until="elected", horizon_ms=over
         )
@@ -286,14 +282,14 @@ class Costs:
             )
         begin, end = [actions.cut(electors, server)], [actions.heal()]
         if stalls.kind == "refusing":  # a refusal acts like a timeout after one round trip
-            usual = self.model.protocol.options["request_timeout_ms"]
+            timeout_ms = self.model.protocol.options["request_timeout_ms"]
             for node in electors:
                 begin.append(actions.set_options(node, request_timeout_ms=self._slowest_ms + 1))
-                end.append(actions.set_options(node, request_timeout_ms=usual))
+                end.append(actions.set_options(node, request_timeout_ms=timeout_ms))
         return begin, end
 
 
-def _how_many(chances: Array) -> Array:
+def _count_distribution(chances: Array) -> Array:
     """The probability that exactly 0, 1, 2, ... of some independent events happen."""
     counts: Array = np.ones(1)
     for chance in chances:

@@ -83,8 +83,8 @@ def _finish_rates(ax: Axes, panel: Axes, tolerated: float) -> None:
     panel.xaxis.set_major_formatter(FuncFormatter(lambda x, _: rate(x)))
     panel.minorticks_off()
 
-    def key(**looks: Any) -> Line2D:
-        return Line2D([], [], **{"color": style.GREY, "solid_capstyle": "butt", **looks})
+    def key(**properties: Any) -> Line2D:
+        return Line2D([], [], **{"color": style.GREY, "solid_capstyle": "butt", **properties})
 
     entries = [
         (key(linewidth=7), "median after a crash"),

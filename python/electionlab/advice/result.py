@@ -109,9 +109,7 @@ class Advice:
 
     @property
     def recommended(self) -> Row | None:
-        """The fastest setting whose upper estimate of needless leader changes is tolerable, or
-        None.
-        """
+        """The fastest setting whose needless changes are tolerable at their upper estimate."""
         return _fastest(self._stable)
 
     def label(self, row: Row) -> str:

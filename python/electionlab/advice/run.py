@@ -1,6 +1,4 @@
-"""Implements `advise`, which turns an operator's measurements into a table of settings and
-costs.
-"""
+"""Implements `advise`, which turns measurements into a table of settings and their costs."""
 
 from __future__ import annotations
 
@@ -160,7 +158,7 @@ def _rows(
     models = [system.model(conditions.members, *setting.values()) for setting in settings]
     shortest = 0.0
     if cautious and system.family != "hashicorp":  # HashiCorp itself recommends a multiplier of 1
-        shortest = system.model(conditions.members, *system.default.values()).patience_ms
+        shortest = system.model(conditions.members, *system.default.values()).leader_timeout_ms
     return tuple(
         _row(system, setting, Costs(system.family, model, conditions, trials, seed), shortest)
         for setting, model in zip(settings, models, strict=True)
@@ -173,18 +171,20 @@ def _row(system: System, setting: dict[str, int], costs: Costs, shortest_ms: flo
     rates = {"network": network}
     for stalls in costs.conditions.stalls:
         rates["api" if stalls.kind in _OUTAGES else stalls.kind] = costs.of_stalls(stalls)
-    parts = [dataclasses.astuple(rate.usual) for rate in rates.values()]
+    parts = [dataclasses.astuple(rate.lognormal) for rate in rates.values()]
     return Row(
         setting=setting,
         config=system.template.format(*system.values(setting)),
         failover_median_ms=estimate(failovers, "median"),
         failover_p99_ms=estimate(failovers, "p99"),
         needless_per_month=Estimate(*map(sum, zip(*parts, strict=True))),
-        needless_by_cause={cause: rate.usual.value for cause, rate in rates.items()},
+        needless_by_cause={cause: rate.lognormal.value for cause, rate in rates.items()},
         needless_with_heavy_tails=sum(rate.heavy for rate in rates.values()),
         messages_per_minute=messages,
         writes_per_minute=costs.lease_writes() if system.family == "kubernetes" else None,
-        objection=_UNPROVEN if costs.model.patience_ms < shortest_ms else costs.model.objection,
+        objection=_UNPROVEN
+        if costs.model.leader_timeout_ms < shortest_ms
+        else costs.model.objection,
     )
 
 

@@ -19,7 +19,7 @@ class Model:
     Attributes:
         protocol: The protocol to simulate.
         interval_ms: The time between heartbeats or renewals.
-        patience_ms: How long a leader carries on without an answer.
+        leader_timeout_ms: How long a leader carries on without an answer.
         longest_ms: A leader that is silent for this long is certain to be challenged.
         replication_ms: The mean time between the empty appends of an idle hashicorp/raft.
         objection: Why these settings must not be recommended, if there is a reason.
@@ -27,7 +27,7 @@ class Model:
 
     protocol: Protocol
     interval_ms: float
-    patience_ms: float
+    leader_timeout_ms: float
     longest_ms: float
     replication_ms: float = 0.0
     objection: str = ""

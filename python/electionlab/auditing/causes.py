@@ -36,9 +36,9 @@ CAUSES = {
 def judge(case: Incident) -> Verdict:
     """Returns the cause of a leader change, as found by the first rule that applies."""
     rules = (
-        _handed_over, _own_words, _process_ended, _log_missing, _clocks_unaligned, _reported_stall,
-        _stopped_ticking, _overslept, network.quorum_lost, _timeout_too_short, network.slow,
-        _deposed, network.cut,
+        _handed_over, _reported_exit, _process_ended, _log_missing, _clocks_unaligned,
+        _reported_stall, _stopped_ticking, _missed_deadline, network.quorum_lost,
+        _timeout_too_short, network.slow, _deposed, network.cut,
     )  # fmt: skip
     verdict = next((verdict for rule in rules if (verdict := rule(case))), None)
     if verdict and _has_the_logs_for(case, verdict):
@@ -47,9 +47,7 @@ def judge(case: Incident) -> Verdict:
 
 
 def _has_the_logs_for(case: Incident, verdict: Verdict) -> bool:
-    """Checks that the logs are complete enough for a verdict that relies on the absence of
-    lines.
-    """
+    """Checks that the logs are complete enough for a verdict that relies on absent lines."""
     if verdict.cause not in ("isolated", "oneway") or case.has_all_logs():
         return True
     # If the others elected a leader without the old one, they were healthy, so the logs of the two
@@ -61,7 +59,7 @@ def _incomplete(case: Incident) -> Verdict:
     what = f"It is not known why {case.name} stopped leading"
     if case.exited("no_quorum"):
         what = f"It is not known why no majority answered {case.name}, which made it step down"
-    return Verdict("unknown", f"{what}; {_needed(case)}", [case.first_doubt, case.exit])
+    return Verdict("unknown", f"{what}; {_needed(case)}", [case.first_suspicion, case.exit])
 
 
 def after_unseen_leader(case: Incident) -> Verdict:
@@ -70,7 +68,7 @@ def after_unseen_leader(case: Incident) -> Verdict:
         f"It is not known who led last, because the logs may lack an election after {case.name} "
         f"stopped leading; {_needed(case)}"
     )
-    return Verdict("unknown", text, [case.first_doubt, case.exit])
+    return Verdict("unknown", text, [case.first_suspicion, case.exit])
 
 
 def _needed(case: Incident) -> str:
@@ -91,7 +89,9 @@ def _transfer(case: Incident) -> LogEvent | None:
             log, at = case.record.log(candidate.member), candidate.at
             timer = log.last("timeout retry candidate follower won", before=at)
             timed_out = timer and timer.kind != "follower"
-            timed_out = timed_out or case.record.unsigned.last("timeout retry", at - 1, at + 0.01)
+            timed_out = timed_out or case.record.unattributed.last(
+                "timeout retry", at - 1, at + 0.01
+            )
             polls = (after := log.first("pre_vote won retry", at)) and after.kind == "pre_vote"
             if not (timed_out or polls or case.exited("no_quorum")) and (
                 candidate.term == (case.term + 1 if case.term else case.won.term)
@@ -105,7 +105,7 @@ def _handed_over(case: Incident) -> Verdict | None:
     if not (transfer := _transfer(case)):
         return None
     at = transfer.at
-    stop = case.exited("stop") or case.record.unsigned.last("stop", at - 8, at + case.slack)
+    stop = case.exited("stop") or case.record.unattributed.last("stop", at - 8, at + case.slack)
     if stop and (case.form is HASHICORP or stop.at < at + 2 * case.slack):
         text = f"{case.name} was told to stop, and handed over its leadership first"
         return Verdict("stopped", text, [stop, transfer], at)
@@ -113,7 +113,7 @@ def _handed_over(case: Incident) -> Verdict | None:
         # A timeout whose log line is missing looks like a transfer, but after a timeout the old
         # leader would be unreachable.
         answers = case.record.all("reached", at, case.elected + 0.2 * case.timeout, case.old)
-        if not (case.old and answers) or case.doubts:
+        if not (case.old and answers) or case.suspicions:
             return None
     gone = next((e for e in case.errors(case.elected, at + 2) if CLOSED.search(e.detail)), None)
     if gone and not (case.witnessed or case.exit):
@@ -137,7 +137,7 @@ def _handed_over(case: Incident) -> Verdict | None:
     return Verdict("transferred", text, [transfer, case.exit], at)
 
 
-def _own_words(case: Incident) -> Verdict | None:
+def _reported_exit(case: Incident) -> Verdict | None:
     words = {
         "stop": ("stopped", "was told to stop"),
         "died": ("killed", "crashed or was killed"),
@@ -150,7 +150,7 @@ def _own_words(case: Incident) -> Verdict | None:
         cause, text = words[case.exit.kind]
         began = closed[0].at if closed and case.form is not HASHICORP else case.left
         began = max(began, case.noticed - 3 * case.timeout)
-        return Verdict(cause, f"{case.name} {text}", [case.exit, case.first_doubt], began)
+        return Verdict(cause, f"{case.name} {text}", [case.exit, case.first_suspicion], began)
     return None
 
 
@@ -173,19 +173,19 @@ def _process_ended(case: Incident) -> Verdict | None:
     ):
         return None  # The election came too soon for a timeout, so the leader may have handed over.
     began = closed[0].at if closed and case.form is not HASHICORP else None
-    evidence = [*closed[:1], case.first_doubt, restart or refusal]
+    evidence = [*closed[:1], case.first_suspicion, restart or refusal]
     before = max(case.since, case.noticed - 3 * case.timeout)
-    if case.form is ZOOKEEPER and (closed or not any(d.detail for d in case.doubts.values())):
+    if case.form is ZOOKEEPER and (closed or not any(d.detail for d in case.suspicions.values())):
         text = (
             f"The process of {case.name} ended, but it is not known whether it was killed or told "
             "to stop, because ZooKeeper logs neither; its exit status would settle it"
         )
         return Verdict("unknown", text, evidence, began)
     if case.form is HASHICORP:
-        stop = case.record.unsigned.last("stop", before, case.noticed)
-        if stop and case.record.unsigned.first("aborts", stop.at, case.noticed):
+        stop = case.record.unattributed.last("stop", before, case.noticed)
+        if stop and case.record.unattributed.first("aborts", stop.at, case.noticed):
             return Verdict("stopped", f"{case.name} was told to stop", [stop, *evidence], stop.at)
-        if not case.witnessed or case.record.unsigned.first(
+        if not case.witnessed or case.record.unattributed.first(
             "stop aborts", before - case.slack, case.noticed + case.slack
         ):
             text = (
@@ -202,7 +202,7 @@ def _process_ended(case: Incident) -> Verdict | None:
     seen = "its connections closed" if closed else "it fell silent"
     seen += ", and it later started again" if restart else ""
     text = f"The process of {case.name} died without shutting down ({seen})"
-    if not closed and not case.doubts and restart:
+    if not closed and not case.suspicions and restart:
         text += "; nobody logged when, so the outage may have been much longer"
     return Verdict("killed", text, evidence, began)
 
@@ -216,21 +216,19 @@ def _log_missing(case: Incident) -> Verdict | None:
         what = (
             f"The connections to {case.name} closed, but it is not known whether its process ended"
         )
-    elif case.doubts:
-        who = case.record.called(*case.doubts)
+    elif case.suspicions:
+        who = case.record.called(*case.suspicions)
         what = f"It is not known why {who} stopped hearing from {case.name}"
     else:
         what = f"It is not known why {case.name} stopped leading"
     part = " from just before until after the change" if case.own.events else ""
     text = f"{what}; the log of {case.name}{part} would settle it"
     began = closed[0].at if closed and case.form is not HASHICORP else None
-    return Verdict("unknown", text, [*closed[:1], case.first_doubt], began)
+    return Verdict("unknown", text, [*closed[:1], case.first_suspicion], began)
 
 
 def _clocks_unaligned(case: Incident) -> Verdict | None:
-    """Returns "unknown" if the clocks are not aligned, because the later rules compare times across
-    logs.
-    """
+    """Returns "unknown" if the clocks are not aligned, as the later rules compare their times."""
     if case.clock_error < case.timeout:
         return None
     text = (
@@ -238,7 +236,7 @@ def _clocks_unaligned(case: Incident) -> Verdict | None:
         "with the others; one log per member that includes another election, but no change of a "
         "clock, would settle it"
     )
-    return Verdict("unknown", text, [case.first_doubt, case.exit])
+    return Verdict("unknown", text, [case.first_suspicion, case.exit])
 
 
 def _reported_stall(case: Incident) -> Verdict | None:
@@ -270,11 +268,11 @@ def _reported_stall(case: Incident) -> Verdict | None:
         what = "A disk sync" if sync else "The loop that writes to disk"
         text = f"{what} blocked the heartbeats of {case.name} for {length}"
         text += ", while the process kept running" if alive else ""
-        return Verdict("disk", text, [case.first_doubt, alive, stall], began)
+        return Verdict("disk", text, [case.first_suspicion, alive, stall], began)
     text = f"{case.name} was paused or starved of CPU for {length}"
     if unheard:
         text += "; it was not the disk, because it did not even log the vote requests it was sent"
-    return Verdict("paused", text, [case.first_doubt, stall, case.exit], began)
+    return Verdict("paused", text, [case.first_suspicion, stall, case.exit], began)
 
 
 def _stopped_ticking(case: Incident) -> Verdict | None:
@@ -291,11 +289,11 @@ def _stopped_ticking(case: Incident) -> Verdict | None:
                 f"The loop that writes to disk and sends heartbeats stood still on {case.name} "
                 "(its remaining ticks did not change), while the process kept running"
             )
-            return Verdict("disk", text, [case.first_doubt, a, b])
+            return Verdict("disk", text, [case.first_suspicion, a, b])
     return None
 
 
-def _overslept(case: Incident) -> Verdict | None:
+def _missed_deadline(case: Incident) -> Verdict | None:
     """Detects a paused leader by the fact that it stepped down too late.
 
     A running leader that has lost its majority steps down by a deadline, even if it is cut off.
@@ -306,7 +304,7 @@ def _overslept(case: Incident) -> Verdict | None:
     late = min(woke.at, case.left) > case.deadline()
     if case.form is HASHICORP and case.exited("no_quorum"):
         # The leader logs how long each follower has been silent, unless that is over three leases.
-        logs = (case.own, case.record.unsigned)
+        logs = (case.own, case.record.unattributed)
         spans = [e.span for log in logs for e in log.all("silence", case.left - 0.2, case.left)]
         if not spans and case.exit is case.own.events[0] and case.left < case.elected:
             return None  # the leader's log may begin just after those lines
@@ -320,15 +318,17 @@ def _overslept(case: Incident) -> Verdict | None:
         unreachable = case.record.all(
             "silence", case.elected, case.elected + case.timeout, case.old
         )
-        late = 2 * len(case.doubts) >= case.record.size and bool(unreachable) and not missed
+        late = 2 * len(case.suspicions) >= case.record.size and bool(unreachable) and not missed
     elif (
         case.form is ZOOKEEPER
         and not late
         and min(woke.at, case.left) > case.deadline() - case.settings.heartbeat
     ):
         # A running leader's reads would have timed out at the same time as its followers' reads.
-        late = all("timed out" in doubt.detail for doubt in case.doubts.values())
-        late = late and bool(case.doubts) and woke.kind != "resigns" and "timed" not in woke.detail
+        late = all("timed out" in suspicion.detail for suspicion in case.suspicions.values())
+        late = (
+            late and bool(case.suspicions) and woke.kind != "resigns" and "timed" not in woke.detail
+        )
     elif case.form is ETCD and not case.knows_timeout():
         late = late and not case.exited("no_quorum")
     # A frozen process does not close its connections.
@@ -340,7 +340,7 @@ def _overslept(case: Incident) -> Verdict | None:
     )
     if case.left > case.elected:
         text += f", and woke {seconds(case.left - case.elected)} after the election"
-    return Verdict("paused", text, [case.first_doubt, case.exit])
+    return Verdict("paused", text, [case.first_suspicion, case.exit])
 
 
 def _waits(case: Incident, timeout: LogEvent) -> list[float]:
@@ -386,13 +386,13 @@ def _deposed(case: Incident) -> Verdict | None:
     if not (exit := case.exited("higher follower")) or exit.at > case.elected + case.slack:
         return None
     record = case.record
-    doubters = [member for member, doubt in case.doubts.items() if doubt.at < exit.at]
+    suspecting = [member for member, suspicion in case.suspicions.items() if suspicion.at < exit.at]
     if case.form is ETCD and not re.fullmatch(r"Msg\w+Resp", exit.detail):
         return None
     higher = case.own.first("higher", exit.at - 0.1, exit.at + 0.1)
-    member = higher.peer if higher else doubters[0] if doubters else ""
+    member = higher.peer if higher else suspecting[0] if suspecting else ""
     log = record.log(member)
-    if not member or (2 * len(doubters) > record.size and not exit.coarse):
+    if not member or (2 * len(suspecting) > record.size and not exit.coarse):
         return None
     before = max(case.since, exit.at - 4 * case.timeout)
     rounds = log.all("candidate", case.since - 2 * case.timeout, exit.at + case.slack)
@@ -405,13 +405,13 @@ def _deposed(case: Incident) -> Verdict | None:
         and not case.own.all("silence", case.since, exit.at, member)
     ):
         return None  # a running leader would have reported that follower as silent
-    if not away and case.doubts.get(member) and network.unevenly_late(case, member):
+    if not away and case.suspicions.get(member) and network.unevenly_late(case, member):
         text = (
             f"{record.called(member)} timed out and deposed {case.name}, but it is not known "
             "whether its link was cut or slow; its network metrics would settle it"
         )
-        return Verdict("unknown", text, [case.doubts[member], exit], exit.at)
-    if not (_timeout_seems_usual(case, member, rounds) and (away or case.has_all_logs())):
+        return Verdict("unknown", text, [case.suspicions[member], exit], exit.at)
+    if not (_timeout_seems_normal(case, member, rounds) and (away or case.has_all_logs())):
         return _incomplete(case)
     how = "restarted" if away and away.kind == "start" else f"lost touch with {case.name}"
     text = f"{record.called(member)} {how} and raised its term, which deposed the healthy leader"
@@ -419,7 +419,7 @@ def _deposed(case: Incident) -> Verdict | None:
     return Verdict("disrupted", text, [away, *rounds[-1:], higher or exit], exit.at)
 
 
-def _timeout_seems_usual(case: Incident, member: str, rounds: list[LogEvent]) -> bool:
+def _timeout_seems_normal(case: Incident, member: str, rounds: list[LogEvent]) -> bool:
     """Whether the logs rule out that the member's election timeout is too short."""
     wait = settings_at(case.record, case.settings, member, case.left).timeout
     if wait <= 0.2 and not case.own.first("election" if case.form is ETCD else "won"):
@@ -450,4 +450,4 @@ def _undecided(case: Incident) -> Verdict:
             f"{case.name} was briefly silent, but it is not known whether it was paused or cut off"
         )
         need = "its CPU and network metrics"
-    return Verdict("unknown", f"{what}; {need} would settle it", [case.first_doubt, case.exit])
+    return Verdict("unknown", f"{what}; {need} would settle it", [case.first_suspicion, case.exit])

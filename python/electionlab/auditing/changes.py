@@ -22,7 +22,7 @@ class Evidence:
 
     Attributes:
         at: Its time, corrected for the member's clock.
-        member: Who wrote it, or "" if that is not known.
+        member: The member that wrote it, or "" if that is not known.
         file: The file that it is in.
         line: Its number in the file, from 1.
         text: The line itself.
@@ -51,7 +51,7 @@ class Change:
         cause: One of `CAUSES`.
         sentence: The cause in words. For "unknown", it says what would settle the question.
         evidence: The lines on which it rests.
-        yardstick: A warning if the change took longer than a simulated failover, or "".
+        failover_warning: A warning if the change took longer than a simulated failover, or "".
     """
 
     at: datetime.datetime
@@ -63,7 +63,7 @@ class Change:
     cause: str
     sentence: str
     evidence: tuple[Evidence, ...]
-    yardstick: str
+    failover_warning: str
 
     @property
     def outage(self) -> str:
@@ -84,7 +84,7 @@ class Change:
             f"{iso(self.at)}  {self.cause.upper()}  {self.from_ or '?'} -> {self.to}, "
             f"term {self.term}, {self.outage} without a leader",
             *wrapped(self.sentence, "  "),
-            *wrapped(self.yardstick, "  "),
+            *wrapped(self.failover_warning, "  "),
         ]
         for line in self.evidence:
             place = f"{os.path.basename(line.file)}:{line.line}"

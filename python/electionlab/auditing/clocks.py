@@ -31,22 +31,20 @@ class Clock:
 
     Attributes:
         ahead: The estimate, between the bounds ``low`` and ``high``.
-        doubt: By how much corrected times may be off in general.
-        paradoxes: When an effect still precedes its cause after the correction, and by how much.
+        uncertainty: By how much corrected times may be off in general.
+        inversions: When an effect still precedes its cause after the correction, and by how much.
     """
 
     ahead: float = 0.0
     low: float = -math.inf
     high: float = math.inf
-    doubt: float = 0.0
-    paradoxes: list[tuple[float, float]] = dataclasses.field(default_factory=list)
+    uncertainty: float = 0.0
+    inversions: list[tuple[float, float]] = dataclasses.field(default_factory=list)
 
     def error(self, after: float, before: float) -> float:
-        """Returns how many seconds the corrected times may be off between ``after`` and
-        ``before``.
-        """
-        near = (size for at, size in self.paradoxes if after - size - 1 < at < before + size + 1)
-        return self.doubt + max(near, default=0.0)
+        """Returns by how many seconds the corrected times may be off in this period."""
+        near = (size for at, size in self.inversions if after - size - 1 < at < before + size + 1)
+        return self.uncertainty + max(near, default=0.0)
 
 
 class _Bounds:
@@ -101,15 +99,15 @@ def _note_errors(record: ClusterLog, clocks: dict[str, Clock], ordered: _Pairs) 
     if (skew := max(abs(clock.ahead) for clock in clocks.values())) > 0.2:
         for clock in clocks.values():
             # Lines with an unknown author keep their uncorrected times.
-            if record.unsigned.first("stop late fsync silence"):
-                clock.doubt = skew
+            if record.unattributed.first("stop late fsync silence"):
+                clock.uncertainty = skew
             # the rules for hashicorp/raft rely less on a common clock
             elif record.form is not HASHICORP:
-                clock.doubt = min((clock.high - clock.low) / 2, 30)
+                clock.uncertainty = min((clock.high - clock.low) / 2, 30)
     for cause, effect in ordered:
         if (delay := _delay(cause, effect)) < -0.01:
             for event in (cause, effect):
-                clocks[event.member].paradoxes.append((event.at, -delay))
+                clocks[event.member].inversions.append((event.at, -delay))
     if (worst := max((-_delay(*pair) for pair in ordered), default=0.0)) > 0.1:
         record.notes.append(
             f"Some lines are {seconds(worst)} out of order, so a clock was set, lines are missing, "

@@ -73,9 +73,7 @@ def _out_of_order(log: EventIndex, comes_after: dict[str, str]) -> _Gaps:
 
 
 def _etcd_terms(log: EventIndex) -> _Gaps:
-    """Finds gaps where an etcd member's term rises without a candidacy or a report of a higher
-    term.
-    """
+    """Finds gaps where an etcd member's term rises without a line that explains why."""
     before = _CALM
     for event in log.all("timeout candidate follower follows won asked answer higher"):
         expected = event.term - (event.kind == "candidate" and not event.detail)
@@ -89,9 +87,7 @@ def _etcd_terms(log: EventIndex) -> _Gaps:
 
 
 def _etcd_leaders(log: EventIndex) -> _Gaps:
-    """Finds gaps where an etcd member's lines about following and losing a leader do not pair
-    up.
-    """
+    """Finds gaps where etcd's lines about following and losing a leader do not pair up."""
     before = _CALM
     for event in log.all("lost follows start won"):
         followed = before.peer if before.kind == "follows" else ""
@@ -116,9 +112,7 @@ def _hashicorp_terms(log: EventIndex) -> _Gaps:
 
 
 def _zookeeper_epochs(log: EventIndex) -> _Gaps:
-    """Finds gaps where a ZooKeeper member's own vote carries an epoch that it never logged
-    joining.
-    """
+    """Finds gaps where a ZooKeeper member votes with an epoch that it never logged joining."""
     before, joined = _CALM, 0
     for event in log.all("won follows asked"):
         if event.kind != "asked":

@@ -53,7 +53,7 @@ def _section(change: Change) -> str:
         for line in change.evidence
     )
     lines = "\n".join(f"{line.file}:{line.line}: {line.text}" for line in change.evidence)
-    warning = change.yardstick and f'<p class="note">{escape(change.yardstick)}</p>'
+    warning = change.failover_warning and f'<p class="note">{escape(change.failover_warning)}</p>'
     return (
         f'<section><h2>{iso(change.at)} <span class="cause {change.cause}">{change.cause}</span> '
         f"{escape(who)}, {change.outage} without a leader</h2>\n"

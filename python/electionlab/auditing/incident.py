@@ -43,9 +43,9 @@ class Incident:
         since, elected: When they were elected. ``until`` is when the one after them was.
         own: The old leader's log.
         exit: The first line in which the old leader no longer leads, if its log has one.
-        doubts: For each follower that gave up on the old leader, the line in which it did.
+        suspicions: For each follower that gave up on the old leader, the line in which it did.
         noticed: When the first of the followers that mattered gave up.
-        witnessed: Whether the old leader's log reaches back to before the trouble.
+        witnessed: Whether the old leader's log reaches back to before the failure.
         slack: By how much times in different logs may be off.
     """
 
@@ -63,12 +63,14 @@ class Incident:
         self.clock_error = clock_error
         self.slack = 0.02 + clock_error + 0.5 * won.coarse
         self.exit = self._exit()
-        self.doubts = {m: doubt for m in self.others if (doubt := self._doubt(m))}
-        latest = max((doubt.at for doubt in self.doubts.values()), default=self.elected)
+        self.suspicions = {m: suspicion for m in self.others if (suspicion := self._suspicion(m))}
+        latest = max((suspicion.at for suspicion in self.suspicions.values()), default=self.elected)
         anchor = min(latest, self.left)
-        recent = [d for d in self.doubts.values() if d.at > anchor - 2 * self.timeout - self.slack]
-        self.first_doubt = min(recent, key=time_of, default=None)
-        self.noticed = self.first_doubt.at if self.first_doubt else anchor
+        recent = [
+            d for d in self.suspicions.values() if d.at > anchor - 2 * self.timeout - self.slack
+        ]
+        self.first_suspicion = min(recent, key=time_of, default=None)
+        self.noticed = self.first_suspicion.at if self.first_suspicion else anchor
         self.witnessed = self._reaches_back()
         if self.exit and not self._is_seamless(self.exit):
             self.exit, self.witnessed = None, False
@@ -81,9 +83,7 @@ class Incident:
         return self.exit.at if self.exit else math.inf
 
     def exited(self, kinds: str) -> LogEvent | None:
-        """Returns the line in which the old leader stopped leading, if it is of one of these
-        kinds.
-        """
+        """Returns the line that ends the old leader's term, if it is of one of these kinds."""
         return self.exit if self.exit and self.exit.kind in kinds.split() else None
 
     @property
@@ -92,9 +92,7 @@ class Incident:
         return min(self.noticed, self.left)
 
     def covered(self, member: str) -> bool:
-        """Whether a member's log seems complete for the incident, so that absent lines are
-        evidence.
-        """
+        """Whether a member's log seems complete, so that absent lines count as evidence."""
         events = self.record.log(member).events
         end = min(self.elected, self.onset + 20 * self.timeout)
         if not events or self.record.has_gap(member, self.onset - self.timeout, end):
@@ -135,23 +133,25 @@ class Incident:
             return self.own.first("start", found.at, found.at + 0.2 + found.coarse) or found
         return found
 
-    def _doubt(self, member: str) -> LogEvent | None:
+    def _suspicion(self, member: str) -> LogEvent | None:
         log = self.record.log(member)
         if self.form is HASHICORP:
-            doubts = log.all("timeout", self.since, self.elected, self.old)
-            if self.term and not doubts:  # match by term, which works even if the clocks are off
+            suspicions = log.all("timeout", self.since, self.elected, self.old)
+            if (
+                self.term and not suspicions
+            ):  # match by term, which works even if the clocks are off
                 near = log.all("timeout", self.elected - 60, self.elected + 60, self.old)
-                doubts = [e for e in near if e.term == self.term and e.at < self.elected]
+                suspicions = [e for e in near if e.term == self.term and e.at < self.elected]
             stale = min(self.left, self.elected) - 4 * self.timeout
             last = log.last("follower candidate", before=self.elected)
             calm = last and last.kind == "follower" and last.at < stale
-            return doubts[-1] if doubts and not calm else None
+            return suspicions[-1] if suspicions and not calm else None
         followed = log.all("follows", self.since, self.elected, self.old)
         followed = [event for event in followed if event.term != self.won.term]
-        doubt = log.first(
+        suspicion = log.first(
             "timeout start", followed[-1].at if followed else self.since, self.elected
         )
-        return doubt if doubt and doubt.kind == "timeout" else None
+        return suspicion if suspicion and suspicion.kind == "timeout" else None
 
     def _first_line(self, member: str) -> float:
         first = self.record.log(member).events[0]
@@ -165,9 +165,7 @@ class Incident:
         return began < self.noticed - self.timeout or bool(self.own.first("won", before=self.left))
 
     def _is_seamless(self, exit: LogEvent) -> bool:
-        """Whether ``exit`` can be the line that ends this leader's term. If not, lines are
-        missing.
-        """
+        """Whether ``exit`` can be the line that ends this term. If not, lines are missing."""
         if exit.kind != "stop" and self.record.has_gap(self.old, exit.at - 1e-6, exit.at):
             return False
         if self.own.first("won leader", self.since + 30, exit.at) and self.since > -math.inf:
@@ -205,7 +203,7 @@ class Incident:
                 "asked", self.noticed, exit.at + self.timeout / 2, self.old
             ):
                 return False  # the old leader had already stepped down and run for election
-            logs = (self.own, self.record.unsigned)
+            logs = (self.own, self.record.unattributed)
             tidies_up = any(log.first("aborts higher", exit.at - 1, exit.at + 1) for log in logs)
             return self.form is HASHICORP and (tidies_up or exit.at < self.elected + self.slack)
         if exit.kind == "resigns" and (
@@ -216,9 +214,9 @@ class Incident:
 
     def deadline(self) -> float:
         """Returns the time by which a running leader without a majority must have stepped down."""
-        doubts = sorted(doubt.at for doubt in self.doubts.values())
+        suspicions = sorted(suspicion.at for suspicion in self.suspicions.values())
         needed, beat = (self.record.size + 1) // 2, self.settings.heartbeat
-        lost = doubts[needed - 1] if len(doubts) >= needed else self.elected
+        lost = suspicions[needed - 1] if len(suspicions) >= needed else self.elected
         if self.form is not ETCD:
             return lost + 1.5 * beat * (self.form is ZOOKEEPER) + self.slack
         if self.exited("no_quorum") or self.left < self.elected:
@@ -239,9 +237,7 @@ class Incident:
         return bool(self.exited("no_quorum resigns")) and in_time
 
     def unseen_leader(self) -> LogEvent | None:
-        """Returns a line that implies another leader between the two, whose election is not
-        logged.
-        """
+        """Returns a line that implies an unlogged election between those of the two leaders."""
         if self.form is not HASHICORP or self.won.term <= self.term + 1:
             return None
         for leads in self.record.all("silence no_quorum", self.since, self.elected):
@@ -250,7 +246,7 @@ class Incident:
             role = log.last("follower candidate won leader", after, leads.at)
             if role and role.kind in ("follower", "candidate") and role.term < self.won.term:
                 return leads
-        if not self.doubts.get(self.new):
+        if not self.suspicions.get(self.new):
             for follower in self.own.all("follower", self.since, self.elected)[::-1]:
                 calm = follower.at + 4 * self.timeout
                 if calm < self.elected and not self.own.first(
@@ -259,7 +255,7 @@ class Incident:
                     return None if self.settings.source == "assumed" else follower
         return None
 
-    def last_before_lull(self) -> LogEvent | None:
+    def last_before_silence(self) -> LogEvent | None:
         """Returns the last line before a period in which missing logs may hide another leader."""
         if not self.term or self.won.term == self.term + 1:
             return None
@@ -270,7 +266,7 @@ class Incident:
             if before and before.kind == "follower":
                 return ran
             late = log.events[0].kind != "asked" and self._first_line(ran.member) > self.onset
-            if late and self.new not in (self.old, *self.doubts):
+            if late and self.new not in (self.old, *self.suspicions):
                 return ran
         if self.has_all_logs():
             return None
@@ -281,7 +277,7 @@ class Incident:
             seen = self.form is ETCD and (self.won.member != self.old or self.new == self.old)
             return None if seen and not log.first("start", self.onset, self.elected) else self.won
         tries = self.record.all("timeout retry no_quorum", self.onset - 1e-6, self.elected)
-        if not (self.exit or self.doubts):
+        if not (self.exit or self.suspicions):
             return self.won
         pairs = itertools.pairwise([*tries, self.won])
         return next((a for a, b in pairs if b.at - a.at > 3 * self.timeout), None)
@@ -294,7 +290,7 @@ class Incident:
         """The lines in which others find their connections to the old leader closed."""
         wait = 0.5 if self.form is ZOOKEEPER else 2.2 * self.timeout
         found = self.errors(max(self.since, self.noticed - wait - self.slack), self.elected + 0.5)
-        found += self.doubts.values()
+        found += self.suspicions.values()
         return sorted((event for event in found if CLOSED.search(event.detail)), key=time_of)
 
     def refusal(self, member: str, after: float, before: float) -> LogEvent | None:
@@ -304,7 +300,7 @@ class Incident:
 
     def stall(self, member: str, kinds: str, at: float) -> LogEvent | None:
         """Returns a member's report of a stall that explains a timeout at the time ``at``."""
-        logs = [self.record.log(member), *[self.record.unsigned] * (member == self.old)]
+        logs = [self.record.log(member), *[self.record.unattributed] * (member == self.old)]
         patience = self.timeout - 3 * self.settings.heartbeat
         for log in logs:
             for event in log.all(kinds, at - self.slack - 0.2 * self.timeout, at + 3600):
@@ -316,9 +312,7 @@ class Incident:
         return None
 
     def deliveries(self, sender: str, receiver: str, before: float) -> list[tuple[LogEvent, float]]:
-        """Returns the vote requests that arrived during the incident, each with its minimum
-        delay.
-        """
+        """Returns the vote requests that arrived in the incident, with their minimum delays."""
         after = max(self.since, self.onset - 2 * self.slack)
         found = []
         for asked in self.record.log(receiver).all("asked", after, before, sender):
@@ -334,17 +328,13 @@ class Incident:
         return after < before and (ended or self.record.has_gap(member, after, before))
 
     def prompt(self, sender: str, receiver: str, before: float) -> LogEvent | None:
-        """Returns the first vote request from sender to receiver that arrived without notable
-        delay.
-        """
+        """Returns the first vote request from sender to receiver that was not delayed."""
         found = self.deliveries(sender, receiver, before)
         limit = 0.1 * self.timeout + self.slack
         return next((asked for asked, delay in found if delay < limit), None)
 
     def failed_at(self, verdict: Verdict) -> float:
-        """Returns when the old leader failed. If no line shows it, it is estimated from the
-        timeouts.
-        """
+        """Returns when the old leader failed, estimated from the timeouts if no line shows it."""
         began = verdict.began
         if began is None:
             # The first of several random timeouts tends to be a little above the minimum.
@@ -358,9 +348,9 @@ class Incident:
         if (
             self.form is HASHICORP
             and verdict.cause in ("stopped", "isolated", "oneway")
-            and (doubt := self.doubts.get(self.new))
+            and (suspicion := self.suspicions.get(self.new))
         ):  # the old leader's clock may be off, but the winner's timer limits the error
-            began = min(max(began, doubt.at - 4 * self.timeout), doubt.at - self.timeout)
+            began = min(max(began, suspicion.at - 4 * self.timeout), suspicion.at - self.timeout)
         return min(max(began, self.since) if self.since < self.elected else began, self.elected)
 
     def split_votes(self) -> list[LogEvent]:

@@ -46,19 +46,26 @@ def record_of(logs: Sequence[Log]) -> ClusterLog:
     events = [event for log in logs for event in log.events.get(form, ())]
     names, known = _resolve_addresses(events) if form is HASHICORP else ({}, set())
     pieces = [piece for log in logs for piece in _pieces(log.events.get(form, []))]
-    _sign_by_elimination(pieces, known)
+    _attribute_by_elimination(pieces, known)
     by_member: dict[str, list[LogEvent]] = collections.defaultdict(list)
     for piece in sorted(pieces, key=lambda piece: (piece[0].at, piece[-1].at)):
         for event in piece:
             by_member[event.member].append(event)
-    unsigned = EventIndex(by_member.pop("", ()))
+    unattributed = EventIndex(by_member.pop("", ()))
     mentioned = {event.peer for event in events if event.kind != "follows" or form is ETCD}
     members = sorted((mentioned | known | set(by_member)) - {""})
     if len(members) > MAX_MEMBERS:
         raise ValueError(f"the logs mention {len(members)} members: must be at most {MAX_MEMBERS}")
     timelines = {member: _timeline(by_member[member]) for member in sorted(by_member)}
     record = ClusterLog(
-        form, timelines, unsigned, members, names, 0, notes, {log.name: log.began for log in logs}
+        form,
+        timelines,
+        unattributed,
+        members,
+        names,
+        0,
+        notes,
+        {log.name: log.began for log in logs},
     )
     if form is ETCD:
         record.names = _etcd_names(record)
@@ -141,7 +148,7 @@ def _pieces(events: Piece) -> Iterator[Piece]:
             processes[event.source if shared else ""].append(event)
         for process in processes.values():
             for piece in [process] if len(_authors(process)) == 1 else _concatenated(process):
-                _sign(piece)
+                _attribute(piece)
                 yield piece
 
 
@@ -155,13 +162,13 @@ def _concatenated(events: Piece) -> list[Piece]:
     return pieces if len(pieces) <= MAX_MEMBERS else [events]
 
 
-def _sign(piece: Piece) -> None:
+def _attribute(piece: Piece) -> None:
     authors = _authors(piece)
-    signed = [event for event in piece if event.member]
-    turns = sum(a.member != b.member for a, b in itertools.pairwise(signed))
+    attributed = [event for event in piece if event.member]
+    turns = sum(a.member != b.member for a, b in itertools.pairwise(attributed))
     if authors and turns < len(authors):  # the members' logs are concatenated, not interleaved
-        before = signed[0]
-        for after, event in zip(_next_signed(piece, signed[-1]), piece, strict=True):
+        before = attributed[0]
+        for after, event in zip(_next_attributed(piece, attributed[-1]), piece, strict=True):
             if event.member:
                 before = event
             else:
@@ -184,7 +191,7 @@ def _sign(piece: Piece) -> None:
                     break
 
 
-def _next_signed(piece: Piece, last: LogEvent) -> Piece:
+def _next_attributed(piece: Piece, last: LogEvent) -> Piece:
     return [last := event if event.member else last for event in reversed(piece)][::-1]
 
 
@@ -192,7 +199,7 @@ def _stem(event: LogEvent) -> str:
     return event.source or _ROTATION.sub("", event.file)
 
 
-def _sign_by_elimination(pieces: list[Piece], known: set[str]) -> None:
+def _attribute_by_elimination(pieces: list[Piece], known: set[str]) -> None:
     """Finds the authors of log pieces that name no author, or only an otherwise unknown address.
 
     The author is not among the peers that the piece mentions, and it wrote no other piece at the
@@ -314,8 +321,8 @@ def _check_one_cluster(record: ClusterLog) -> None:
             if (first.member, first.file) != (start.member, start.file) and not known & addresses:
                 raise mixed(f"{first.file} and {start.file} list entirely different servers")
     if record.form is not ZOOKEEPER:  # ZooKeeper's member ids are the same in every cluster
-        circles = {m: {m, *(e.peer for e in log.events)} - {""} for m, log in record.logs.items()}
-        for a, b in itertools.combinations(circles, 2):
-            linked = any(c & circles[a] and c & circles[b] for c in circles.values())
-            if min(len(circles[a]), len(circles[b])) > 2 and not linked:
+        peer_sets = {m: {m, *(e.peer for e in log.events)} - {""} for m, log in record.logs.items()}
+        for a, b in itertools.combinations(peer_sets, 2):
+            linked = any(c & peer_sets[a] and c & peer_sets[b] for c in peer_sets.values())
+            if min(len(peer_sets[a]), len(peer_sets[b])) > 2 and not linked:
                 raise mixed(f"{record.called(a, b)} have no peer in common")

@@ -18,7 +18,7 @@ from electionlab.logs.formats import ETCD, ZOOKEEPER
 from electionlab.logs.lines import ZONE_STEP
 
 #: A clock offset of more than this many seconds is suspicious.
-_USUAL_SKEW = 2
+_MAX_NORMAL_SKEW = 2
 
 
 def check_one_history(record: ClusterLog) -> None:
@@ -63,10 +63,8 @@ def _check_ballots(record: ClusterLog) -> None:
             raise mixed(f"{files} show entirely different votes in epoch {min(epochs)}")
 
 
-def doubts(record: ClusterLog, clocks: dict[str, Clock]) -> Iterator[str]:
-    """Yields warnings about logs that may come from different clusters, without proof that they
-    do.
-    """
+def consistency_notes(record: ClusterLog, clocks: dict[str, Clock]) -> Iterator[str]:
+    """Yields warnings if the logs seem to come from different clusters, but nothing proves it."""
     facts = {member: _history(log, record.form) for member, log in record.logs.items()}
     for a, b in itertools.combinations(filter(facts.get, facts), 2):
         if not any(link & facts[a] and link & facts[b] for link in facts.values()):
@@ -76,7 +74,7 @@ def doubts(record: ClusterLog, clocks: dict[str, Clock]) -> Iterator[str]:
             )
             return
     for member, clock in clocks.items():
-        if abs(clock.ahead) > _USUAL_SKEW and clock.ahead % ZONE_STEP:
+        if abs(clock.ahead) > _MAX_NORMAL_SKEW and clock.ahead % ZONE_STEP:
             yield (
                 f"The logs fit together only if the clock of {record.called(member)} is off by "
                 f"{seconds(abs(clock.ahead))}. If it is not, they are from different clusters."

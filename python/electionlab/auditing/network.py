@@ -1,6 +1,4 @@
-"""Rules that explain why a running leader lost its majority: failed followers, slow or cut
-links.
-"""
+"""Rules for why a running leader lost its majority: failed followers, or slow or cut links."""
 
 from __future__ import annotations
 
@@ -55,8 +53,8 @@ def _down(case: Incident, member: str) -> LogEvent | None:
         return restart  # this holds even if the clocks could not be aligned
     alive = log.first("timeout retry asked voted behind follows start", at - case.slack)
     if alive:
-        doubt = case.doubts.get(member)
-        outlived = doubt and doubt.at > at - case.timeout
+        suspicion = case.suspicions.get(member)
+        outlived = suspicion and suspicion.at > at - case.timeout
         seen = alive.at < case.elected or refusal
         return alive if alive.kind == "start" and seen and not outlived else None
     if case.new != case.old and case.refusal(case.old, case.noticed - case.timeout, case.elected):
@@ -75,14 +73,14 @@ def _stalled(case: Incident, member: str) -> LogEvent | None:
     timeout = max(case.timeout, settings_at(case.record, case.settings, member, case.left).timeout)
     if case.form is ETCD and not case.knows_timeout():
         timeout = max(timeout, 1.0)  # the follower may still have had the default of 1 s
-    doubt = case.doubts.get(member)
-    if not case.covered(member) or (doubt and doubt.at < case.left):
+    suspicion = case.suspicions.get(member)
+    if not case.covered(member) or (suspicion and suspicion.at < case.left):
         return None
     if burst := _woke_with_backlog(case, member):
         return burst
     woke = log.first("timeout retry higher behind start", case.left - case.slack)
     limit = {ETCD: 2.1, HASHICORP: 2.6, ZOOKEEPER: 1.2}[case.form] * timeout
-    if case.form is ZOOKEEPER and doubt and CLOSED.search(doubt.detail):
+    if case.form is ZOOKEEPER and suspicion and CLOSED.search(suspicion.detail):
         # the follower's read neither timed out nor noticed the closed connection
         limit = 0.3 * timeout
     deadline = case.left + limit + case.slack
@@ -97,19 +95,21 @@ def _stalled(case: Incident, member: str) -> LogEvent | None:
 
 def _woke_with_backlog(case: Incident, member: str) -> LogEvent | None:
     """Returns a line that shows that a follower was frozen while its messages queued up."""
-    doubt = case.doubts.get(member)
+    suspicion = case.suspicions.get(member)
     # If the link had been cut for that long, the follower would have timed out first.
     if case.form is ETCD:
         for asked, delay in case.deliveries(case.old, member, case.elected)[:1]:
-            if delay > 0.1 * case.timeout + 2 * case.slack and not (doubt and doubt.at < asked.at):
+            if delay > 0.1 * case.timeout + 2 * case.slack and not (
+                suspicion and suspicion.at < asked.at
+            ):
                 return asked
     elif case.form is HASHICORP and not case.own.first("link", case.left, case.elected):
         # A follower that wakes up sends its overdue answer at the moment when its overdue timer
         # fires.
         after = case.left + 0.2 * case.timeout
         answers = case.own.all("aborts", after, case.elected + 0.1, member)[:1]
-        answers += case.own.all("pre_vote won", after, case.elected + 0.1)[:1] if doubt else []
-        timer = min(case.doubts.values(), key=time_of, default=None)
+        answers += case.own.all("pre_vote won", after, case.elected + 0.1)[:1] if suspicion else []
+        timer = min(case.suspicions.values(), key=time_of, default=None)
         if timer and not timer.coarse and any(abs(e.at - timer.at) < 0.03 for e in answers):
             return timer
     return None
@@ -151,9 +151,7 @@ def _lagging(case: Incident) -> _Delays:
 
 
 def unevenly_late(case: Incident, sender: str) -> bool:
-    """Whether a member's requests arrived late at different times, which a healed cut cannot
-    explain.
-    """
+    """Whether a member's requests were late at several times, which no healed cut explains."""
     firsts = [link[0] for link in _late_requests(case, case.elected) if link[0][0].peer == sender]
     return _spread(case, firsts) > 0.3
 
@@ -191,13 +189,15 @@ def slow(case: Incident) -> Verdict | None:
         f"Messages kept arriving but took {seconds(delay)} or more, so the timeout of "
         f"{seconds(case.settings.lease or case.timeout)} is too short for this network"
     )
-    return Verdict("timeout", text, [case.first_doubt, case.exit, asked])
+    return Verdict("timeout", text, [case.first_suspicion, case.exit, asked])
 
 
 def cut(case: Incident) -> Verdict | None:
     """Detects a leader and followers that were all running, but could not reach each other."""
     back = _back_in_touch(case)
-    side = [m for m in (case.new, *case.doubts) if m != case.old and not _sided_with_old(case, m)]
+    side = [
+        m for m in (case.new, *case.suspicions) if m != case.old and not _sided_with_old(case, m)
+    ]
     end = min(back, case.elected + 2 * case.timeout) - 0.1 * case.timeout
     # The other systems reconnect slowly, so a later message may have come after the cut healed.
     if case.form is not ETCD:
@@ -207,14 +207,14 @@ def cut(case: Incident) -> Verdict | None:
     left_out = was_left_out(case) and not case.own.first(
         "heard", case.left, case.elected + case.slack
     )
-    evidence = [case.first_doubt, case.exit]
+    evidence = [case.first_suspicion, case.exit]
     got_through = case.form is ZOOKEEPER and any(
         case.deliveries(case.old, member, case.elected) for member in side
     )
     broken = None
     if heard:
         broken = None if spoke or got_through else _could_not_send(case, heard, left_out)
-        broken = broken or _heard_in_vain(case)
+        broken = broken or _received_while_unheard(case)
     if broken:
         text = f"{case.name} still heard the others, but its own messages did not reach them"
         return Verdict("oneway", text, [*evidence, heard, broken])
@@ -244,7 +244,7 @@ def cut(case: Incident) -> Verdict | None:
     return None
 
 
-def _heard_in_vain(case: Incident) -> LogEvent | None:
+def _received_while_unheard(case: Incident) -> LogEvent | None:
     """Returns a vote that reached a former ZooKeeper leader while its own votes did not get out."""
     if case.form is not ZOOKEEPER or not case.stepped_down():
         return None
@@ -278,7 +278,7 @@ def _only_its_reads_failed(case: Incident) -> bool:
 def _kept_following(case: Incident) -> bool:
     """Whether etcd's followers timed out so late that they must have had heartbeats to the end."""
     requests = case.record.all("asked", case.left - 2 * case.timeout, case.elected)
-    signs = [*case.doubts.values(), *(event for event in requests if event.peer != case.old)]
+    signs = [*case.suspicions.values(), *(event for event in requests if event.peer != case.old)]
     latest = case.left + case.timeout - case.settings.heartbeat + 2 * case.slack
     sure = case.form is ETCD and case.settings.source != "assumed"
     return sure and bool(signs) and all(event.at > latest for event in signs)
@@ -292,7 +292,7 @@ def _sided_with_old(case: Incident, member: str) -> bool:
     """Whether a member was on the old leader's side of the cut, and so missed the election too."""
     if member == case.new:
         return False
-    after = case.doubts[member].at
+    after = case.suspicions[member].at
     joined = case.record.log(member).first("follows" if case.form is ETCD else "follower", after)
     return not joined or joined.at > case.elected + 0.2 * case.timeout + case.slack
 
@@ -309,7 +309,7 @@ def _back_in_touch(case: Incident) -> float:
     if case.new == case.old:
         return case.elected
     if case.form is HASHICORP:
-        logs = (case.record.log(case.new), case.record.unsigned)
+        logs = (case.record.log(case.new), case.record.unattributed)
         signs = [
             e
             for log in logs
@@ -324,7 +324,7 @@ def _back_in_touch(case: Incident) -> float:
 
 def _could_not_send(case: Incident, heard: LogEvent, left_out: bool) -> LogEvent | None:
     """Returns a line that shows that the leader's outgoing links failed, and not its disk."""
-    first = case.first_doubt if case.form is ETCD else case.doubts.get(heard.peer)
+    first = case.first_suspicion if case.form is ETCD else case.suspicions.get(heard.peer)
     if first and heard.at > first.at + 0.2 * case.timeout + 2 * case.slack:
         return None  # the leader missed an earlier request, so this one came after the cut healed
     if case.exited("no_quorum resigns") and case.form is not ETCD:
@@ -340,8 +340,7 @@ def _could_not_send(case: Incident, heard: LogEvent, left_out: bool) -> LogEvent
 
 
 def _broken_link(case: Incident) -> LogEvent | None:
-    """Returns the error of a connection to the old leader that failed although neither end
-    restarted.
+    """Returns the error of a link to the old leader that broke although neither end restarted.
 
     etcd's connections have heartbeats of their own, and time out after five seconds.
     """
@@ -366,7 +365,7 @@ def _briefly_cut(case: Incident) -> Verdict | None:
     alive = case.own.first(ALIVE, case.noticed - case.timeout, case.left - 0.2 * case.timeout)
     if case.form is ETCD and (broken := _broken_link(case)) and (alive or broken.at < case.left):
         text = f"{case.name} was cut off from the majority until after the election"
-        return Verdict("isolated", text, [case.first_doubt, broken, case.exit])
+        return Verdict("isolated", text, [case.first_suspicion, broken, case.exit])
     return None
 
 
@@ -374,8 +373,8 @@ def _campaigned_unheard(case: Incident) -> bool:
     """Whether at least half of the members ran for election without reaching the old leader."""
     heard = case.own.all("asked", case.noticed - case.slack, case.elected)
     unheard = [
-        member for member, doubt in case.doubts.items()
-        if doubt.at + case.timeout + case.slack
+        member for member, suspicion in case.suspicions.items()
+        if suspicion.at + case.timeout + case.slack
         < min((e.at for e in heard if e.peer == member), default=case.elected)
     ]  # fmt: skip
     return 2 * len(unheard) >= case.record.size
@@ -384,8 +383,12 @@ def _campaigned_unheard(case: Incident) -> bool:
 def _both_ends_timed_out(case: Incident) -> bool:
     """Whether a ZooKeeper leader and its followers waited for each other at the same time."""
     own = case.record.all("learner", case.left - case.timeout, case.left + case.slack)
-    theirs = [doubt for doubt in case.doubts.values() if doubt.at < case.left + case.timeout / 2]
-    silent = sum("timed out" in doubt.detail for doubt in theirs)
+    theirs = [
+        suspicion
+        for suspicion in case.suspicions.values()
+        if suspicion.at < case.left + case.timeout / 2
+    ]
+    silent = sum("timed out" in suspicion.detail for suspicion in theirs)
     return 2 * silent >= case.record.size and any("timed out" in event.detail for event in own)
 
 

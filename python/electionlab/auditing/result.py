@@ -147,12 +147,12 @@ class Audit:
 
     def to_html(self, path: str | os.PathLike[str]) -> None:
         """Writes a report as a single page without scripts, to attach to an incident."""
-        picture = b""
+        png = b""
         if 0 < len(self.changes) <= _MAX_DRAWN and importlib.util.find_spec("matplotlib"):
             from electionlab.auditing.plot import png_of
 
-            picture = png_of(self.plot, len(self.members))
-        page = report_of(self.headline, self.remarks, self.notes, picture, self.changes)
+            png = png_of(self.plot, len(self.members))
+        page = report_of(self.headline, self.remarks, self.notes, png, self.changes)
         path_of("path", path).write_text(page, encoding="utf-8")
 
     def to_debugger(self, path: str | os.PathLike[str]) -> None:

@@ -19,9 +19,9 @@ from electionlab.auditing.clocks import Clock, align
 from electionlab.auditing.gaps import gaps_in
 from electionlab.auditing.incident import Incident, Verdict
 from electionlab.auditing.members import MAX_MEMBERS, record_of
-from electionlab.auditing.mixed_clusters import check_one_history, doubts
+from electionlab.auditing.mixed_clusters import check_one_history, consistency_notes
 from electionlab.auditing.result import Audit
-from electionlab.auditing.settings import Settings, settings_at, settings_of, yardstick
+from electionlab.auditing.settings import Settings, expected_failover, settings_at, settings_of
 from electionlab.auditing.terms import Term, complete, terms_of
 from electionlab.auditing.timeline import ClusterLog, seconds, time_of
 from electionlab.auditing.to_trace import Views
@@ -81,15 +81,15 @@ def audit(
     complete(record)
     check_one_history(record)
     clocks = align(record)
-    record.notes += doubts(record, clocks)
+    record.notes += consistency_notes(record, clocks)
     record.gaps = {member: gaps_in(log, record.form) for member, log in record.logs.items()}
     # Lines without an author and thinned logs would cause false reports of gaps.
-    if not (record.unsigned.events or any(log.thinned for log in logs)):
+    if not (record.unattributed.events or any(log.thinned for log in logs)):
         record.notes += _about_gaps(record)
     settings = settings_of(record, timeout, beat)
     terms = terms_of(record)
     cases = list(_incidents(record, terms, settings, clocks))
-    usual = yardstick(record.form, settings, record.size)
+    expected = expected_failover(record.form, settings, record.size)
     return Audit(
         system=record.form.name,
         members=tuple(_member(record, m, clocks.get(m, Clock())) for m in record.members),
@@ -97,7 +97,9 @@ def audit(
         election_timeout_ms=round(settings.timeout * 1e3, 3),
         heartbeat_ms=round(settings.heartbeat * 1e3, 3),
         settings_source=settings.source,
-        crash_failover_ms=(round(usual[0] * 1e3), round(usual[1] * 1e3)) if usual else None,
+        crash_failover_ms=(round(expected[0] * 1e3), round(expected[1] * 1e3))
+        if expected
+        else None,
         notes=(*record.notes, *_about_logs(record), *_about_terms(record, terms)),
         _views=Views(record, cases),
     )
@@ -121,18 +123,18 @@ def _files(paths: Paths, example: bool) -> dict[str, Path]:
 
 
 def _incidents(
-    record: ClusterLog, terms: list[Term], usual: Settings, clocks: dict[str, Clock]
+    record: ClusterLog, terms: list[Term], common: Settings, clocks: dict[str, Clock]
 ) -> Iterator[tuple[Incident, Verdict]]:
     since = -math.inf
     for place, (old, new) in enumerate(itertools.pairwise(terms)):
         since = old.began.at if old.began else since
         if new.began:
             later = (term.began.at for term in terms[place + 2 : place + 9] if term.began)
-            settings = settings_at(record, usual, old.leader, since)
+            settings = settings_at(record, common, old.leader, since)
             span = (since, next(later, math.inf))
             error = clocks.get(old.leader, Clock()).error(*span)
             case = Incident(record, old, new.began, span, settings, error)
-            if followed := case.unseen_leader() or case.last_before_lull():
+            if followed := case.unseen_leader() or case.last_before_silence():
                 span = (followed.at, span[1])
                 later_case = Incident(record, Term(0, "", None), new.began, span, settings, error)
                 yield later_case, after_unseen_leader(case)
@@ -155,13 +157,13 @@ def _change(case: Incident, verdict: Verdict) -> Change:
     if barred := record.all("non_voter", case.elected - took, case.elected)[:1]:
         sentence += f"; {record.called(barred[0].member)} could not run, because it was not a voter"
     warning = ""
-    usual = yardstick(record.form, case.settings, record.size)
-    if usual and took > 1.15 * usual[1] + case.slack and verdict.cause != "quorum":
+    expected = expected_failover(record.form, case.settings, record.size)
+    if expected and took > 1.15 * expected[1] + case.slack and verdict.cause != "quorum":
         assumed = case.settings.source == "assumed"
         warning = (
             f"With {'the assumed' if assumed else 'your'} settings an election after a crash takes "
-            f"{seconds(usual[0])} to {seconds(usual[1])}; this one took {seconds(took)}, so look "
-            "for a second cause."
+            f"{seconds(expected[0])} to {seconds(expected[1])}; this one took {seconds(took)}, "
+            "so look for a second cause."
         )
     lines = {(e.file, e.line): e for e in (*verdict.evidence, *split[:2], *barred, case.won) if e}
     return Change(
@@ -174,14 +176,14 @@ def _change(case: Incident, verdict: Verdict) -> Change:
         cause=verdict.cause,
         sentence=re.sub("^(server|the) ", lambda word: word[0].capitalize(), sentence) + ".",
         evidence=tuple(_evidence(record, e) for e in sorted(lines.values(), key=time_of)),
-        yardstick=warning,
+        failover_warning=warning,
     )
 
 
 def _evidence(record: ClusterLog, event: LogEvent) -> Evidence:
     return Evidence(
         _utc(event.at), record.name(event.member), shown(event.file), event.line,
-        shown(event.text, 8000), record.gist(event),
+        shown(event.text, 8000), record.short_text(event),
     )  # fmt: skip
 
 
@@ -208,7 +210,7 @@ def _about_logs(record: ClusterLog) -> Iterator[str]:
             else f"{count} of {record.size} members"
         )
         yield f"Log lines are missing from {who}, so some causes may be unknown."
-    if record.unsigned.first("won late fsync silence"):
+    if record.unattributed.first("won late fsync silence"):
         yield "Some lines do not say who wrote them. One file per member gives better results."
     roles = record.all("follower candidate")
     if any(event.coarse for event in roles):

@@ -19,7 +19,7 @@ from electionlab.sweeps.failover import simulate_failovers
 
 _TRIALS = 400
 #: Likely values of hashicorp/raft's timeouts in seconds, the likeliest first.
-_USUAL = (1, 5, 2, 3, 0.5, 10, 7, 0.3, 0.2, 0.1, 0.05, 15)
+_COMMON_TIMEOUTS = (1, 5, 2, 3, 0.5, 10, 7, 0.3, 0.2, 0.1, 0.05, 15)
 
 
 @dataclasses.dataclass(frozen=True)
@@ -63,14 +63,12 @@ def settings_of(record: ClusterLog, timeout: float | None, heartbeat: float | No
     return dataclasses.replace(found, heartbeat=heartbeat or found.heartbeat)
 
 
-def settings_at(record: ClusterLog, usual: Settings, member: str, at: float) -> Settings:
-    """Returns the timeouts with which an etcd member last started, which may differ from the
-    cluster's.
-    """
+def settings_at(record: ClusterLog, common: Settings, member: str, at: float) -> Settings:
+    """Returns the timeouts with which an etcd member last started, or else the cluster's."""
     timeout, beat = (record.log(member).last(kind, before=at) for kind in ("election", "heartbeat"))
-    if timeout and beat and timeout.span and beat.span and usual.source != "given":
-        return dataclasses.replace(usual, timeout=timeout.span, heartbeat=beat.span)
-    return usual
+    if timeout and beat and timeout.span and beat.span and common.source != "given":
+        return dataclasses.replace(common, timeout=timeout.span, heartbeat=beat.span)
+    return common
 
 
 def timer_lengths(record: ClusterLog, member: str, after: float, before: float) -> list[float]:
@@ -101,7 +99,7 @@ def _hashicorp(record: ClusterLog, given: float | None) -> Settings:
     )
     if stated:
         lease = int(stated[1]) / 1e9
-    choices = (2 * lease, lease, *_USUAL)
+    choices = (2 * lease, lease, *_COMMON_TIMEOUTS)
     fits = next((t for t in choices if t and t <= typical <= 2.1 * t), 0.0)
     wait = given or (2 * lease if stated or (lease and fits > 2 * lease) else fits or 2 * lease)
     source = "logged" if stated else "inferred" if wait else "assumed"
@@ -109,7 +107,7 @@ def _hashicorp(record: ClusterLog, given: float | None) -> Settings:
 
 
 @functools.lru_cache(maxsize=16)
-def yardstick(form: Format, settings: Settings, size: int) -> tuple[float, float] | None:
+def expected_failover(form: Format, settings: Settings, size: int) -> tuple[float, float] | None:
     """Returns the 1st and 99th percentile of the simulated failover time after a crash, in seconds.
 
     Returns None if the settings or the size are outside the range that is simulated.

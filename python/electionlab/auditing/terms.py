@@ -44,13 +44,11 @@ def complete(record: ClusterLog) -> None:
                 # old versions do not log the term of a win
                 won.term = max(won.term, candidate.term)
     if record.form is ZOOKEEPER:
-        _believe_winners(record)
+        _correct_leaders(record)
 
 
-def _believe_winners(record: ClusterLog) -> None:
-    """Corrects the leader that ZooKeeper followers' ballots suggest, using the winners' own
-    logs.
-    """
+def _correct_leaders(record: ClusterLog) -> None:
+    """Corrects the leader that ZooKeeper followers' ballots suggest, using the winners' logs."""
     winners = {won.term: won.member for won in record.all("won")}
     for member, log in record.logs.items():
         agrees = [
@@ -77,9 +75,7 @@ def _complete_hashicorp(log: EventIndex) -> None:
 
 
 def ballot(event: LogEvent) -> tuple[int, ...]:
-    """Parses a ZooKeeper notification as (decided, round, epoch, zxid, leader). The highest
-    wins.
-    """
+    """Parses a ZooKeeper notification as (decided, round, epoch, zxid, leader)."""
     pairs = re.findall(r"n\.(\w+):(\w+)", event.detail)
     pairs = pairs or [pair[::-1] for pair in re.findall(r"\b(\w+) \(n\.(\w+)", event.detail)]
     fields = {name.lower(): value for name, value in pairs}
@@ -146,12 +142,12 @@ def terms_of(record: ClusterLog) -> list[Term]:
             found.setdefault(event.term, Term(event.term, event.peer, None))
     terms = [found[number] for number in sorted(found) if number > 0]
     if terms and (first := terms[0].began) and first.kind == "follows":
-        doubts = record.all("timeout", before=first.at)
+        suspicions = record.all("timeout", before=first.at)
         leads_on = record.form is ZOOKEEPER and any(
             ballot(vote)[2] == first.term and vote.peer == vote.member
             for vote in record.all("asked", before=first.at)
         )
-        if leads_on or any(doubt.term == first.term for doubt in doubts):
+        if leads_on or any(suspicion.term == first.term for suspicion in suspicions):
             terms[0].began = None  # a follower merely found its leader again
     if terms and terms[0].began and (earlier := _leader_before(record, terms[0].began)) is not None:
         terms.insert(0, Term(0, earlier, None))
@@ -159,9 +155,7 @@ def terms_of(record: ClusterLog) -> list[Term]:
 
 
 def _leader_before(record: ClusterLog, first: LogEvent) -> str | None:
-    """Returns the id of the leader at the start of the logs, "" if unknown, or None if there was
-    none.
-    """
+    """Returns the leader's id at the start of the logs, "" if unknown, or None if nobody led."""
     if first.term == 1 or (first.term == 2 and record.form is not ZOOKEEPER):
         return None  # the Raft systems spend term 1 on their initial configuration
     if lost := record.all("lost", before=first.at):

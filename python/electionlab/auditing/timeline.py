@@ -66,7 +66,7 @@ class ClusterLog:
     Attributes:
         form: The system.
         logs: The events of each member whose log was given, by its id.
-        unsigned: Events from a shared stream whose author is not known.
+        unattributed: Events from a shared stream whose author is not known.
         members: The ids of all members that are mentioned.
         names: The members' names by id, where known.
         size: The number of voting members.
@@ -77,7 +77,7 @@ class ClusterLog:
 
     form: Format
     logs: dict[str, EventIndex]
-    unsigned: EventIndex
+    unattributed: EventIndex
     members: list[str]
     names: dict[str, str]
     size: int
@@ -93,7 +93,7 @@ class ClusterLog:
         self, kinds: str, after: float = -math.inf, before: float = math.inf, peer: str = ""
     ) -> list[LogEvent]:
         """Returns the events of these kinds from all logs together, sorted by time."""
-        logs = (*self.logs.values(), self.unsigned)
+        logs = (*self.logs.values(), self.unattributed)
         return sorted((e for log in logs for e in log.all(kinds, after, before, peer)), key=time_of)
 
     def has_gap(self, member: str, after: float, before: float) -> bool:
@@ -104,7 +104,7 @@ class ClusterLog:
         """A member's name, or else its id, safe to print."""
         return shown(self.names.get(member, member), 80)
 
-    def gist(self, event: LogEvent) -> str:
+    def short_text(self, event: LogEvent) -> str:
         """Returns an event's message without boilerplate and with names for ids, safe to print."""
         text = _CLUTTER.sub("", self.form.message(event))
         return shown(_ID.sub(lambda id: self.names.get(id[0], id[0]), text), 180)

@@ -48,7 +48,7 @@ class Views:
         for _, verdict in cases:
             for event in verdict.evidence:
                 if event and event.member and event.at > start:
-                    at, text = _ns(event.at - start), f"logs: {record.gist(event)}"
+                    at, text = _ns(event.at - start), f"logs: {record.short_text(event)}"
                     recorder.add(at, "note", node=nodes[event.member], text=text)
         return recorder.trace(_ns(max(times) + margin - start))
 

@@ -1,8 +1,8 @@
 """Judges whether Raft allows a recorded run; see docs/guides/your_own_raft.md.
 
-Three readers (`etcd`, `native` and `text`) turn a file into the events of `record`. If the record is
-complete, `replay` reconstructs every server's state. If it has gaps, `search` looks for a run that
-explains it. Both ask the engine's Raft, through `spec`, what a server may do.
+Three readers (`etcd`, `native` and `text`) turn a file into the events of `record`. If the record
+is complete, `replay` reconstructs every server's state. If it has gaps, `search` looks for a run
+that explains it. Both ask the engine's Raft, through `spec`, what a server may do.
 """
 
 from pathlib import Path

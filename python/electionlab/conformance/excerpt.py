@@ -1,4 +1,4 @@
-"""Turns the events that lead to a verdict into a trace, for the pictures and the debugger."""
+"""Turns the events that lead to a verdict into a trace, for the plots and the debugger."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ _KINDS = ("VoteRequest", "VoteReply", *FROM_LEADER, "AppendReply", "HeartbeatRep
 
 
 class Excerpt:
-    """Some events of a record, one per millisecond, because recorded times may be skewed or absent.
+    """A part of a record as a trace, with events 1 ms apart because real times may be skewed.
 
     Args:
         record: The whole record.
@@ -56,7 +56,8 @@ class Excerpt:
                 now += _MS
                 self._add(now, e, view)
                 if e.line == line:
-                    for i, part in enumerate(textwrap.wrap(reason, 48)):  # the log is narrow
+                    # the debugger's log pane is narrow
+                    for i, part in enumerate(textwrap.wrap(reason, 48)):
                         kind = "note" if i else "violation"
                         self._rows.add(now, kind, node=self._nodes[e.server], text=part)
             else:
@@ -73,7 +74,7 @@ class Excerpt:
         }
 
     def _show(self, now: int, views: dict[str, _View]) -> None:
-        """Catches up with the changes of roles and terms in events that were left out."""
+        """Writes the pending changes of role and term to the trace, also of skipped events."""
         for server, (role, term, leader) in views.items():
             node = self._nodes[server]
             self._rows.view(now, node, role, self._nodes.get(leader, 0), min(term, 2**63 - 1))
@@ -104,7 +105,10 @@ class Excerpt:
 
 
 def _notable(record: Record, marked: Sequence[int]) -> list[tuple[RaftEvent, _View]]:
-    """The marked cluster's events that are worth showing, with the server's view after each."""
+    """Returns the events worth showing, each with its server's role, term and leader afterwards.
+
+    If the record holds several clusters, only the one with the marked lines is used.
+    """
     events: list[RaftEvent] = []
     for e in record.events:
         if e.kind != "reset":

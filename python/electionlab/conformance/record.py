@@ -29,11 +29,11 @@ class Log(NamedTuple):
     changes: tuple[tuple[int, Voters | None], ...] = ()
 
     def term_at(self, index: int) -> int | None:
-        """The term of an entry that the log has."""
+        """Returns the term of the entry at an existing index, or None if it is not known."""
         return self.terms[bisect.bisect(self.starts, index) - 1]
 
     def prefix(self, last: int) -> Log:
-        """The entries up to an index that the log has."""
+        """Returns the log truncated after the index ``last``, which must exist."""
         changes = self.changes
         while changes and changes[-1][0] > last:
             changes = changes[:-1]
@@ -108,18 +108,18 @@ FROM_LEADER = ("AppendEntries", "Heartbeat", "InstallSnapshot")
 
 @dataclasses.dataclass(slots=True, eq=False)
 class RaftEvent:
-    """What one line says about one server. A field is None if the line does not show it.
+    """One line of a record: an event on one server. A field is None if the line does not show it.
 
     Attributes:
         kind: "send", "receive", "crash", "restart", "write" (begins a write), "stored" (ends one),
             "change" (of members), "accept" or "discard" (entries), "apply", "read" (without asking
-            the others), "answer" (to any read), "broken" (the simulator reports a promise),
+            the others), "answer" (to any read), "broken" (the simulator reports a violation),
             "reset" (a new cluster begins), "elected" (before it appends anything), or just "state".
-        time: Only orders the events in pictures.
+        time: Only orders the events in plots.
         last: The index of the server's last entry.
         durable: Whether the message leaves only after the sender's state is on its disk.
         detail: For a change, the new voters. For a discard, the first index. For an apply, the
-            index and the value. For a broken promise, its name. For a restart in the lab, the line
+            index and the value. For a broken invariant, its name. For a simulated restart, the line
             of the last completed write, 0 if there was none, or -1 if the disk is lost.
     """
 
@@ -165,7 +165,7 @@ class Disk(NamedTuple):
 
 @dataclasses.dataclass
 class Record:
-    """The events of a file, and what else the file says about the run.
+    """The events of a recorded run, with its initial state and any signs that events are missing.
 
     Attributes:
         format: "etcd", "electionlab" or "text".

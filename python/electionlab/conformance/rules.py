@@ -1,4 +1,4 @@
-"""The rules that a run can break, and the accusations that both judges make."""
+"""The rules that a run can break, and the violations that the replay and the search both report."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from electionlab.conformance import spec
 from electionlab.conformance.record import NOBODY, Message, RaftEvent, Voters, in_order
 
-#: Each rule, and the promise that the checker or the museum reports once breaking it does harm.
+#: Maps each rule to the invariant that it protects, as the checker and the museum name it.
 RULES = {
     "term_never_decreases": "one_leader_per_epoch",
     "terms_come_from_elections": "one_leader_per_epoch",
@@ -39,24 +39,24 @@ RULES = {
 
 
 class BrokenRuleError(Exception):
-    """No allowed run explains the event that is being judged.
+    """Raised when no run that Raft allows can explain the event that is being judged.
 
     Attributes:
         rule: A key of `RULES`.
-        deed: What the event's server does, as a sentence without its subject.
+        description: What the event's server does, as a sentence without its subject.
         earlier: The line that the event contradicts, or 0.
-        server: The subject of `deed`, if it may be another server.
+        server: The subject of `description`, if it may be another server.
         line: The event's line.
     """
 
-    def __init__(self, rule: str, deed: str, earlier: int = 0) -> None:
-        super().__init__(deed)
-        self.rule, self.deed, self.earlier = rule, deed, earlier
+    def __init__(self, rule: str, description: str, earlier: int = 0) -> None:
+        super().__init__(description)
+        self.rule, self.description, self.earlier = rule, description, earlier
         self.server: str | None = None
         self.line = 0
 
     def by(self, server: str | None, line: int = 0) -> BrokenRuleError:
-        """Fills in `server` and `line`."""
+        """Sets the server and the line of this violation, and returns the violation."""
         self.server, self.line = server, line
         return self
 
@@ -68,7 +68,7 @@ class OutOfStepsError(Exception):
 class StepLimit:
     """Limits a search by steps rather than by time, so that all machines give the same verdict."""
 
-    #: What it costs to look at one event once.
+    #: The number of steps that one pass over one event costs.
     PER_EVENT = 10
     #: The steps that every record gets, in addition to those for its events.
     BASE = 3_000_000
@@ -78,20 +78,20 @@ class StepLimit:
         self._paid: set[object] = set()
 
     def spend(self, steps: int = 1) -> None:
-        """Raises `OutOfStepsError` if that many steps are not left."""
+        """Uses up some steps, and raises `OutOfStepsError` if the limit is exceeded."""
         self._left -= steps
         if self._left < 0:
             raise OutOfStepsError
 
     def spend_once(self, question: object, steps: int) -> None:
-        """Pays for a question whose answer is cached."""
+        """Uses up steps only the first time that a question is asked, as answers are cached."""
         if question not in self._paid:
             self._paid.add(question)
             self.spend(steps)
 
 
 def at(line: int) -> str:
-    """Says when something happened."""
+    """Returns "at line N" for a sentence, or "at the start" for line 0."""
     return f"at line {line}" if line else "at the start"
 
 
@@ -101,36 +101,36 @@ def listed(servers: Iterable[str]) -> str:
 
 
 def no_quorum(voters: Voters) -> str:
-    """Ends a sentence that lists too few servers."""
+    """Returns the clause "which is not a quorum of ..." for these voters."""
     return "which is not a quorum of " + " and of ".join(listed(half) for half in voters if half)
 
 
 def older_term(term: int, before: int, line: int) -> BrokenRuleError:
-    """A server's term decreases."""
-    deed = f"goes back to term {term}, but it was in term {before} {at(line)}"
-    return BrokenRuleError("term_never_decreases", deed, line)
+    """Returns the violation for a server whose term decreases."""
+    description = f"goes back to term {term}, but it was in term {before} {at(line)}"
+    return BrokenRuleError("term_never_decreases", description, line)
 
 
 def second_vote(term: int, to: str, first: str, line: int) -> BrokenRuleError:
-    """A server changes its vote."""
-    deed = f"grants its vote of term {term} to server {to}"
+    """Returns the violation for a server that changes its vote within a term."""
+    description = f"grants its vote of term {term} to server {to}"
     if to == NOBODY:
-        deed = f"shows no vote in term {term}"
-    deed += f", but it had granted it to server {first} {at(line)}"
-    return BrokenRuleError("one_vote_per_term", deed, line)
+        description = f"shows no vote in term {term}"
+    description += f", but it had granted it to server {first} {at(line)}"
+    return BrokenRuleError("one_vote_per_term", description, line)
 
 
 def same_term(role: str, term: int, before: str, line: int) -> BrokenRuleError:
-    """A server becomes candidate or leader without a new election."""
+    """Returns the violation for becoming candidate or leader without a new election."""
     if role == "candidate":
-        deed = f"runs for election without raising its term {term}"
-        return BrokenRuleError("terms_come_from_elections", deed, line)
-    deed = f"acts as the leader of term {term}, although it is a {before}"
-    return BrokenRuleError("leader_has_quorum", deed, line)
+        description = f"runs for election without raising its term {term}"
+        return BrokenRuleError("terms_come_from_elections", description, line)
+    description = f"acts as the leader of term {term}, although it is a {before}"
+    return BrokenRuleError("leader_has_quorum", description, line)
 
 
 def false_claim(m: Message, term: int | None, commit: int | None, last: int | None) -> str:
-    """Says what a message claims although its sender's state is different, if anything."""
+    """Describes the field of a message that contradicts its sender's state, or returns ""."""
     if term not in (None, m.term):
         return f"term {m.term}, but it is in term {term}"
     if m.kind.endswith("Reply") and not m.acknowledges:
@@ -144,43 +144,45 @@ def false_claim(m: Message, term: int | None, commit: int | None, last: int | No
 
 
 def false_message(m: Message, claim: str) -> BrokenRuleError:
-    """A message misstates its sender's state."""
-    deed = f"sends server {m.receiver} a message ({m.kind}) with {claim}"
-    return BrokenRuleError("message_matches_state", deed)
+    """Returns the violation for a message that misstates its sender's state."""
+    description = f"sends server {m.receiver} a message ({m.kind}) with {claim}"
+    return BrokenRuleError("message_matches_state", description)
 
 
 def second_leader(term: int, first: str, line: int) -> BrokenRuleError:
-    """A server leads a term that already has a leader."""
-    deed = f"leads term {term}, but server {first} led the same term {at(line)}"
-    return BrokenRuleError("one_leader_per_epoch", deed, line)
+    """Returns the violation for a server that leads a term that already has a leader."""
+    description = f"leads term {term}, but server {first} led the same term {at(line)}"
+    return BrokenRuleError("one_leader_per_epoch", description, line)
 
 
 def stale_log(to: str, theirs: tuple[int, int], own: tuple[int, int], line: int) -> BrokenRuleError:
-    """A server votes for a candidate whose log is behind. Logs are given as (term, index)."""
-    deed = (
+    """Returns the violation for a vote for an outdated log. Logs are given as (term, index)."""
+    description = (
         f"votes for server {to}, whose log ends with entry {theirs[1]} of term {theirs[0]}, "
         f"although its own log reaches entry {own[1]} of term {own[0]}"
     )
-    return BrokenRuleError("vote_for_up_to_date_log", deed, line)
+    return BrokenRuleError("vote_for_up_to_date_log", description, line)
 
 
 def stale_term(sender: str, term: int, own: int, line: int = 0) -> BrokenRuleError:
-    """A server obeys a message from an older term."""
-    deed = f"accepts a request of term {term} from server {sender}, although it is in term {own}"
-    return BrokenRuleError("stale_term_rejected", deed, line)
+    """Returns the violation for a server that accepts a request from an older term."""
+    description = (
+        f"accepts a request of term {term} from server {sender}, although it is in term {own}"
+    )
+    return BrokenRuleError("stale_term_rejected", description, line)
 
 
 def incomplete_leader(term: int, index: int, commit: RaftEvent) -> BrokenRuleError:
-    """A leader lacks a committed entry."""
-    deed = f"leads term {term} without entry {index}, which server {commit.server} committed"
-    return BrokenRuleError("leader_completeness", f"{deed} {at(commit.line)}", commit.line)
+    """Returns the violation for a leader that lacks a committed entry."""
+    description = f"leads term {term} without entry {index}, which server {commit.server} committed"
+    return BrokenRuleError("leader_completeness", f"{description} {at(commit.line)}", commit.line)
 
 
 def check_commit(commit: int, before: int, last: int | None) -> None:
-    """Checks the range of a commit index."""
+    """Raises `BrokenRuleError` if a commit index decreases or lies beyond the end of the log."""
     if commit != before and not spec.moves_commit(before, commit):
-        deed = f"lowers its commit index from {before} to {commit} without a restart"
-        raise BrokenRuleError("commit_never_decreases", deed)
+        description = f"lowers its commit index from {before} to {commit} without a restart"
+        raise BrokenRuleError("commit_never_decreases", description)
     if last is not None and not spec.may_commit(commit, last):
-        deed = f"has the commit index {commit}, but its log ends at entry {last}"
-        raise BrokenRuleError("commit_within_log", deed)
+        description = f"has the commit index {commit}, but its log ends at entry {last}"
+        raise BrokenRuleError("commit_within_log", description)

@@ -1,4 +1,4 @@
-"""Reads a record, chooses a judge for it, and returns the verdict."""
+"""Implements `conform`, which reads a record, replays or searches it, and returns the verdict."""
 
 from __future__ import annotations
 
@@ -31,16 +31,16 @@ if TYPE_CHECKING:
 
     from electionlab.plot.sizes import Size
 
-#: What a record may leave out.
+#: The values of the argument ``missing``, which says what a record may leave out.
 MISSING = {
     "nothing": "the record is complete",
     "events": "events may be missing, but every restart is recorded",
     "restarts": "any event may be missing, even a restart",
 }
 _MAX_BYTES = 256_000_000
-#: A large gap shows within this many lines.
+#: A violation within this many lines before the first sign of a gap may be due to that gap.
 _NEAR = 200
-#: The rules that even a small gap can seem to break before it leaves a sign.
+#: The rules that a few missing lines can appear to break before the gap itself is noticed.
 _LIKE_GAPS = (
     "commit_has_quorum", "commit_in_own_term", "commit_follows_leader", "terms_come_from_elections",
     "leader_has_quorum", "log_matching", "message_was_sent",
@@ -58,7 +58,7 @@ class Conformance:
         line: That event's line in the file, counted from 1, or None.
         rule: The rule that the event breaks, or None; docs/reference/conform.md lists the rules.
         sentence: The reason for the verdict.
-        protects: The promise that the checker reports once breaking this rule does harm, if any.
+        protects: The invariant that the checker reports once breaking this rule does harm, if any.
         evidence: The text of that line and of the line that it contradicts, by line number.
         explanation: For a valid record with gaps, the elections that need unrecorded votes.
         events: The number of events in the record.
@@ -146,11 +146,11 @@ def conform(
 
     Args:
         trace: A `Trace`, or a file of at most 256 MB, which may be gzipped. The file can be a state
-            trace of etcd's raft library, a trace of this lab, or a text log. "-" is the standard
+            trace of etcd's raft library, an electionlab trace, or a text log. "-" is the standard
             input.
         protocol: "raft", "raft_log", `Raft` or `RaftLog`. All mean the whole of Raft with any of
             its extensions. For a text log, an instance also supplies ``servers`` and the quorum.
-        pattern: A pattern file that describes a text log. The default is the ready pattern "mit".
+        pattern: A pattern file that describes a text log. The default is the built-in "mit".
         missing: What the record may leave out: "nothing", "events" (but no restart) or "restarts"
             (and any other event). By default, a trace counts as complete unless it shows signs of
             gaps, and a text log may leave out events.
@@ -195,7 +195,7 @@ def conform(
 
 
 def _in_utf8(data: bytes) -> bytes:
-    if data[:2] in (b"\xff\xfe", b"\xfe\xff"):  # as PowerShell redirects output
+    if data[:2] in (b"\xff\xfe", b"\xfe\xff"):  # PowerShell writes redirected output as UTF-16
         return data.decode("utf-16", errors="replace").encode()
     return data.removeprefix(b"\xef\xbb\xbf")
 
@@ -214,7 +214,7 @@ def _read(data: bytes, pattern: text.Pattern | None, servers: int | None) -> Rec
 
 
 class _Finding(NamedTuple):
-    """What a judge has found while it assumed that `missing` may be missing.
+    """The result of a replay or a search, under the assumption that ``missing`` names.
 
     Attributes:
         doubt: A reason why there is no verdict, even if a rule seems to be broken.
@@ -234,7 +234,7 @@ def _replay(record: Record, events: Iterable[RaftEvent], lenient: bool) -> _Find
         try:
             replay.judge(e)
         except BrokenRuleError as broken:
-            # Once a mistake is certain, its earlier occurrences need no other explanation.
+            # If the same rule seemed broken earlier but was excused, report that first occurrence.
             same = (first for first in replay.excused if first.rule == broken.rule)
             return _Finding("nothing", next(same, broken.by(e.server, e.line)), certain_at=e.line)
     if not replay.excused:
@@ -258,8 +258,11 @@ def _search(record: Record, missing: str) -> _Finding:
     return _Finding(missing, explanation=tuple(explanation))
 
 
-def _mistake_before_gap(record: Record) -> _Finding | None:
-    """Replays a trace up to its first sign of a gap, because a mistake can later look like one."""
+def _violation_before_gap(record: Record) -> _Finding | None:
+    """Looks for a violation before the trace's first sign of a gap.
+
+    A real violation can make later lines look as if something were missing.
+    """
     if record.gap is None or not record.replayable:
         return None
     sign = record.gap[0]
@@ -274,28 +277,29 @@ def _find(record: Record, asked: str | None) -> _Finding:
     missing = asked or record.missing
     if obstacle := _obstacle(record):
         return _Finding(missing, doubt=obstacle)
-    # Unlike the lab's traces, those of etcd do not say whether they are complete.
+    # Unlike electionlab's traces, those of etcd do not say whether they are complete.
     guessed = asked is None and record.format == "etcd"
-    if guessed and (found := _mistake_before_gap(record)):
+    if guessed and (found := _violation_before_gap(record)):
         return found
     if missing == "nothing" and record.replayable:
         found = _replay(record, record.events, guessed)
     else:
         found = _search(record, missing)
     if not found.broken and (e := next((e for e in record.events if e.kind == "broken"), None)):
-        deed = "breaks a promise in a part of its state that only the simulator could see"
-        return _Finding(missing, BrokenRuleError(e.detail, deed).by(e.server, e.line))
+        description = "breaks an invariant in a part of its state that only the simulator could see"
+        return _Finding(missing, BrokenRuleError(e.detail, description).by(e.server, e.line))
     return found
 
 
 def _obstacle(record: Record) -> str:
-    """Says why a record cannot be judged at all, if that is so."""
+    """Returns the reason why a record cannot be judged at all, or "" if it can."""
     if len(record.servers) > MAX_SERVERS:
         return f"the record names {len(record.servers)} servers, but the model has {MAX_SERVERS}"
     if not any(e.term is not None or e.message or e.detail or e.commit for e in record.events):
         if record.format == "text":
             return "the pattern finds no term, vote or entry in these lines, so adapt its phrases"
-        if not record.disks:  # the header of a lab trace already describes an allowed start
+        # The header of an electionlab trace already describes a valid initial state.
+        if not record.disks:
             return "no event shows a term, a vote or an entry"
     return ""
 
@@ -327,7 +331,7 @@ def _judge(record: Record, asked: str | None, data: bytes) -> Conformance:
         if missing == "nothing" and record.replayable:
             sentence = f"Raft allows all {len(lines):,} events"
         return Conformance(verdict="valid", sentence=sentence, explanation=explanation, **about)
-    sentence = untrusted.shown(f"server {broken.server} {broken.deed}", 600)
+    sentence = untrusted.shown(f"server {broken.server} {broken.description}", 600)
     if record.doubt and broken.line >= record.doubt[0]:
         doubt = record.doubt[1]
     if doubt:

@@ -28,7 +28,7 @@ def _prepared(protocol: RaftLog, node: int, **state: Any) -> Cluster:
     return cluster
 
 
-def _give(cluster: Cluster, kind: str, sender: int, node: int, **fields: Any) -> Any:
+def _deliver(cluster: Cluster, kind: str, sender: int, node: int, **fields: Any) -> Any:
     """Delivers a message, and returns the fields of the reply if there is one."""
     cluster.send(kind, sender, node, **fields)
     cluster.deliver(kind, sender, node)
@@ -47,30 +47,30 @@ def _rank(value: int, own: int) -> int:
 @_cached
 def _adopts(term: int) -> bool:
     cluster = _prepared(RaftLog(2), 1, current_term=2)
-    return bool(_give(cluster, "Heartbeat", 2, 1, term=term)["term"] == term)
+    return bool(_deliver(cluster, "Heartbeat", 2, 1, term=term)["term"] == term)
 
 
 def adopts(own: int, term: int) -> bool:
-    """Whether a server ends up in the term of a message that it handles."""
+    """Whether a server in term ``own`` is in ``term`` after handling a message of that term."""
     return _adopts(_rank(term, own))
 
 
 @_cached
-def leads_on() -> bool:
+def keeps_leading() -> bool:
     """Whether a leader still leads after it has adopted a newer term."""
     cluster = _leader(True, False)
-    _give(cluster, "HeartbeatReply", 2, 1, term=3)
+    _deliver(cluster, "HeartbeatReply", 2, 1, term=3)
     return cluster.node(1).role == "leader"
 
 
 @_cached
 def becomes(before: str, role: str) -> bool:
-    """Whether a server can take another role within a term, given the input that leads to it."""
+    """Whether a server can change from the role ``before`` to ``role`` within one term."""
     cluster = _prepared(RaftLog(2), 1, current_term=2, role=before, voted_for=1, votes=[1])
     if role == "leader":
-        _give(cluster, "VoteReply", 2, 1, term=2, granted=True)
+        _deliver(cluster, "VoteReply", 2, 1, term=2, granted=True)
     else:
-        _give(cluster, "TimeoutNow" if role == "candidate" else "Heartbeat", 2, 1, term=2)
+        _deliver(cluster, "TimeoutNow" if role == "candidate" else "Heartbeat", 2, 1, term=2)
     return (cluster.node(1).role, cluster.node(1).epoch) == (role, 2)
 
 
@@ -78,7 +78,7 @@ def becomes(before: str, role: str) -> bool:
 def _grants(vote: int, last_term: int, last: int) -> bool:
     cluster = _prepared(RaftLog(3), 1, current_term=4, voted_for=vote, log=_entries([2, 2]))
     end = {"term": last_term, "index": last}
-    return bool(_give(cluster, "VoteRequest", 2, 1, term=4, last_log=end)["granted"])
+    return bool(_deliver(cluster, "VoteRequest", 2, 1, term=4, last_log=end)["granted"])
 
 
 def grants_after(vote: str, candidate: str) -> bool:
@@ -104,7 +104,7 @@ def _appends(
     log: tuple[int, ...], previous: int, end: int, commit: int
 ) -> tuple[bool, int, int] | None:
     cluster = _prepared(RaftLog(2), 1, current_term=2, log=_entries(log))
-    reply = _give(
+    reply = _deliver(
         cluster, "AppendEntries", 2, 1, term=2, commit=commit,
         previous={"term": 2 if previous else 0, "index": previous},
         entries=_entries([2] * (end - previous)),
@@ -115,7 +115,7 @@ def _appends(
 
 
 def appends(own: Log, leaders: Log, message: Message) -> Appended | None:
-    """What a follower does with its leader's message, or None if it rejects the message.
+    """Returns a follower's state after its leader's message, or None if it rejects the message.
 
     One entry in the question stands for all entries between two indexes that matter. Its term is 2
     if it is the same as the leader's, and 1 if not.
@@ -133,7 +133,9 @@ def appends(own: Log, leaders: Log, message: Message) -> Appended | None:
 @_cached
 def _moves_commit(commit: int) -> bool:
     cluster = _prepared(RaftLog(2), 1, current_term=2, log=_entries([2, 2, 2]), commit_index=2)
-    _give(cluster, "AppendEntries", 2, 1, term=2, commit=commit, previous={"term": 2, "index": 3})
+    _deliver(
+        cluster, "AppendEntries", 2, 1, term=2, commit=commit, previous={"term": 2, "index": 3}
+    )
     return bool(cluster.node(1)["commit_index"] == commit)
 
 
@@ -148,36 +150,36 @@ def commits_old_entry() -> bool:
 
 
 @_cached
-def _keeps(promise: str, *nodes: tuple[str, int, tuple[int, ...], int]) -> bool:
-    """Whether the engine's promise holds for nodes with these roles, terms, logs and commits."""
+def _holds(invariant: str, *nodes: tuple[str, int, tuple[int, ...], int]) -> bool:
+    """Whether an engine invariant holds for nodes given as (role, term, log, commit index)."""
     cluster = _prepared(RaftLog(2), 1, current_term=1)
     for node, (role, term, log, commit) in enumerate(nodes, start=1):
         cluster.set_state(
             node, role=role, leader=node * (role == "leader"), current_term=term,
             log=_entries(log), commit_index=commit,
         )  # fmt: skip
-    return all(violation["invariant"] != promise for violation in cluster.violations)
+    return all(violation["invariant"] != invariant for violation in cluster.violations)
 
 
 def may_share_term() -> bool:
     """Whether two servers may lead the same term."""
-    return _keeps("one_leader_per_epoch", ("leader", 2, (), 0), ("leader", 2, (), 0))
+    return _holds("one_leader_per_epoch", ("leader", 2, (), 0), ("leader", 2, (), 0))
 
 
 def may_lead(commit_term: int, term: int, has_entry: bool) -> bool:
-    """Whether a server may lead a term, with or without an entry that some term has committed."""
+    """Whether a server may lead ``term`` with or without an entry committed in ``commit_term``."""
     leader = "leader", _rank(term, commit_term), (1,) * has_entry, 0
-    return _keeps("leader_completeness", ("follower", 2, (1,), 1), leader)
+    return _holds("leader_completeness", ("follower", 2, (1,), 1), leader)
 
 
 def may_both_commit(same: bool) -> bool:
     """Whether two servers may commit the same entry, or different entries, at one index."""
-    return _keeps("state_machine_safety", ("follower", 2, (2,), 1), ("follower", 2, (1 + same,), 1))
+    return _holds("state_machine_safety", ("follower", 2, (2,), 1), ("follower", 2, (1 + same,), 1))
 
 
 def may_commit(commit: int, last: int) -> bool:
     """Whether a server may have a commit index, given the length of its log."""
-    return _keeps("no_committed_entry_lost", ("follower", 2, (2, 2), _rank(commit, last)))
+    return _holds("no_committed_entry_lost", ("follower", 2, (2, 2), _rank(commit, last)))
 
 
 def _leader(established: bool, changing: bool) -> Cluster:
@@ -190,7 +192,7 @@ def _leader(established: bool, changing: bool) -> Cluster:
 
 @_cached
 def begins_change(established: bool, changing: bool) -> bool:
-    """Whether a leader appends a configuration.
+    """Whether a leader may begin a membership change.
 
     Args:
         established: Whether it has committed an entry of its own term.
@@ -203,14 +205,14 @@ def begins_change(established: bool, changing: bool) -> bool:
 
 @_cached
 def answers_read(established: bool) -> bool:
-    """Whether a leader answers a read; see `begins_change` for the argument."""
+    """Whether a leader answers a read, given whether it has committed an entry of its own term."""
     cluster = _leader(established, False)
     cluster.command(1, "Read")
     return bool(cluster.node(1)["extensions"]["reads"]["answered"])
 
 
 class Quorums(NamedTuple):
-    """The questions whose answers depend on the members of the cluster."""
+    """Asks the engine those questions about elections and commits that depend on the membership."""
 
     servers: tuple[str, ...]
     quorum: str
@@ -231,7 +233,8 @@ class Quorums(NamedTuple):
         """Returns a cluster, the server's node, and another node that can send to it."""
         node, nodes = self._id(server), max(len(self.servers), 2)
         quorum = json.loads(self.quorum) if len(self.servers) > 1 else "majority"
-        if isinstance(quorum, dict):  # it was checked for the voters, which may not be all nodes
+        # The quorum was validated for the voters, which may be fewer than all nodes.
+        if isinstance(quorum, dict):
             quorum["unsafe"] = True
         state.setdefault("configurations", [{"members": self._members(voters)}])
         cluster = _prepared(RaftLog(nodes, quorum=quorum), node, current_term=2, **state)
@@ -239,25 +242,25 @@ class Quorums(NamedTuple):
 
     @_cached
     def runs(self, server: str, voters: Voters) -> bool:
-        """Whether a server runs for election when it is told to."""
+        """Whether a server with these voters runs for election when it receives TimeoutNow."""
         cluster, node, other = self._prepared(server, voters)
-        _give(cluster, "TimeoutNow", other, node, term=2)
+        _deliver(cluster, "TimeoutNow", other, node, term=2)
         return cluster.node(node).epoch == 3
 
     @_cached
     def wins(self, server: str, voters: Voters, granted: frozenset[str]) -> bool:
         """Whether a candidate becomes leader once these servers have granted their votes."""
         cluster, node, other = self._prepared(server, voters)
-        _give(cluster, "TimeoutNow", other, node, term=2)
+        _deliver(cluster, "TimeoutNow", other, node, term=2)
         if cluster.node(node).role == "follower":  # a server may run while it is being removed
             cluster.set_state(node, role="candidate", current_term=3)
         for voter in sorted(granted - {server}):
-            _give(cluster, "VoteReply", self._id(voter), node, term=3, granted=True)
+            _deliver(cluster, "VoteReply", self._id(voter), node, term=3, granted=True)
         return cluster.node(node).role == "leader"
 
     @_cached
     def commits(self, server: str, voters: Voters, matched: tuple[int, ...]) -> int:
-        """How far a leader commits a log with one old entry and one entry of its own term.
+        """Returns a leader's commit index for a log with one old entry and one of its own term.
 
         Args:
             server: The leader.
@@ -268,7 +271,7 @@ class Quorums(NamedTuple):
         cluster, node, other = self._prepared(
             server, voters, role="leader", log=_entries([1, 2]), progress=progress
         )
-        _give(cluster, "HeartbeatReply", other, node, term=2)
+        _deliver(cluster, "HeartbeatReply", other, node, term=2)
         return int(cluster.node(node)["commit_index"])
 
     @_cached

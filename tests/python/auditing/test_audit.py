@@ -230,9 +230,9 @@ def test_the_audit_reports_settings_expected_failover_and_split_votes() -> None:
         "inferred",
     )
     assert "split votes in term 3" in whole("consul").changes[0].sentence
-    assert not whole("example").changes[1].yardstick
+    assert not whole("example").changes[1].failover_warning
     hurried = el.audit(example=True, election_timeout_ms=500, heartbeat_ms=50)
-    assert "this one took 1.8 s, so look for a second cause" in hurried.changes[1].yardstick
+    assert "this one took 1.8 s, so look for a second cause" in hurried.changes[1].failover_warning
 
 
 @pytest.mark.parametrize(

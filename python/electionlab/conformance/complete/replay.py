@@ -1,7 +1,8 @@
 """Judges a complete record by reconstructing each server's state, event by event.
 
 A server may always do less than the model. It may ignore a message, refuse a request, step down or
-commit late. It is accused only if it does something that the model would not do in the same state.
+commit late. A violation is reported only if it does something that the model would not do in the
+same state.
 """
 
 from __future__ import annotations
@@ -26,7 +27,7 @@ from electionlab.conformance.rules import BrokenRuleError, at, listed, no_quorum
 
 
 class _Request(NamedTuple):
-    """The request that a server is handling, with both logs as they were before it."""
+    """The request that a server is handling, with the sender's log and its own log at that time."""
 
     message: Message
     line: int
@@ -44,16 +45,20 @@ class _Server:
     log: Log = dataclasses.field(default_factory=Log)
     role: str = "follower"
     commit: int = 0
-    #: The lab does not show the commit index after a restart, so this is its upper bound.
+    #: An upper bound for the commit index after a restart, which electionlab's traces do not show.
     restored_commit: int = 0
     shown_voters: Voters | None = None
     term_line: int = 0
-    votes: dict[int, int] = dataclasses.field(default_factory=dict)  # the line, by term
-    writes: dict[int, Disk] = dataclasses.field(default_factory=dict)  # by line
+    # the line of its vote in each term
+    votes: dict[int, int] = dataclasses.field(default_factory=dict)
+    # the state saved by the write at each line
+    writes: dict[int, Disk] = dataclasses.field(default_factory=dict)
     request: _Request | None = None
     granted: set[str] = dataclasses.field(default_factory=set)
-    in_flight: set[Message] = dataclasses.field(default_factory=set)  # positive replies to it
-    #: As leader: its term, its first own entry, its latest change, and the acknowledgements.
+    # Positive replies that were sent to this server but have not arrived.
+    in_flight: set[Message] = dataclasses.field(default_factory=set)
+    #: The leader's state: the term that it led, the index of its first own entry, the index of its
+    #: latest membership change, and the highest index that each server has acknowledged.
     led: int | None = None
     first_own: int = 0
     change: int = 0
@@ -79,7 +84,7 @@ class Replay:
         lenient: Whether a reply may have arrived, or been repeated, without a line that says so.
 
     Attributes:
-        excused: The accusations that were dropped for this reason.
+        excused: The violations that were dropped for this reason.
     """
 
     def __init__(self, record: Record, lenient: bool) -> None:
@@ -89,7 +94,8 @@ class Replay:
         self._servers: dict[str, _Server] = {}
         self._queued: dict[Message, Queued] = {}
         self._leaders: dict[int, tuple[str, int]] = {}
-        #: Each time that the committed log grew: the leader's term, the log and the event.
+        #: The leader's term, the committed log and the event, for each time that the committed log
+        #: grew.
         self._commits: list[tuple[int, Log, RaftEvent]] = []
         self._highest_term = record.first_term
         for name, disk in record.disks.items():
@@ -133,7 +139,7 @@ class Replay:
             self._other(s, e)
 
     def _voters(self, s: _Server, back: int = 1) -> Voters | None:
-        """The server's voters if they are known, or with ``back=2`` those before them."""
+        """Returns the server's voters, or its previous ones if ``back=2``, or None if unknown."""
         if self._record.voters is None:
             return s.shown_voters
         return s.log.changes[-back][1] if len(s.log.changes) >= back else self._record.voters
@@ -143,21 +149,24 @@ class Replay:
     def _new_term(self, s: _Server, e: RaftEvent, term: int) -> None:
         if not spec.adopts(s.term, term):
             raise rules.older_term(term, s.term, s.term_line)
-        if s.role == e.role == "leader" and not spec.leads_on():
-            deed = f"moves from term {s.term} to term {term} without stepping down as leader"
-            raise BrokenRuleError("leader_keeps_its_term", deed, s.term_line)
+        if s.role == e.role == "leader" and not spec.keeps_leading():
+            description = f"moves from term {s.term} to term {term} without stepping down as leader"
+            raise BrokenRuleError("leader_keeps_its_term", description, s.term_line)
         runs = e.role != "follower"
-        # A message that records leave out, such as a refused PreVote, can carry any existing term.
+        # A follower may learn any existing term from a message that records leave out, such as a
+        # refused PreVote.
         if term - runs > self._highest_term:
-            deed = f"enters term {term}, but no election has gone beyond term {self._highest_term}"
-            raise BrokenRuleError("terms_come_from_elections", deed)
+            description = (
+                f"enters term {term}, but no election has gone beyond term {self._highest_term}"
+            )
+            raise BrokenRuleError("terms_come_from_elections", description)
         self._highest_term = max(self._highest_term, term)
         s.term, s.term_line, s.vote, s.role, s.granted = term, e.line, NOBODY, "follower", set()
         if runs:
             known = self._voters(s), self._voters(s, 2)
             if all(voters and not self._quorums.runs(s.name, voters) for voters in known):
-                deed = f"runs for election in term {term}, although it is not a voter"
-                raise BrokenRuleError("only_voters_run", deed)
+                description = f"runs for election in term {term}, although it is not a voter"
+                raise BrokenRuleError("only_voters_run", description)
             s.role, s.vote, s.votes[term] = "candidate", s.name, e.line
         s.changed(e.line)
 
@@ -172,8 +181,10 @@ class Replay:
         if asked is None:
             if to == s.name:
                 return
-            deed = f"votes for server {to} in term {s.term} without handling a request from it"
-            raise BrokenRuleError("message_was_sent", deed)
+            description = (
+                f"votes for server {to} in term {s.term} without handling a request from it"
+            )
+            raise BrokenRuleError("message_was_sent", description)
         theirs = asked.message.at_term or 0, asked.message.at or 0
         last_term = s.log.term_at(s.log.last)
         if last_term is not None and not spec.grants_log((last_term, s.log.last), theirs):
@@ -207,11 +218,11 @@ class Replay:
         voters = self._voters(s)
         if voters and not self._quorums.wins(s.name, voters, frozenset(s.granted)):
             votes = listed({s.name, *s.granted})
-            deed = f"leads term {s.term} with the votes of {votes}, {no_quorum(voters)}"
-            raise BrokenRuleError("leader_has_quorum", deed, s.term_line)
+            description = f"leads term {s.term} with the votes of {votes}, {no_quorum(voters)}"
+            raise BrokenRuleError("leader_has_quorum", description, s.term_line)
 
     def _needs_quorum(self, s: _Server, e: RaftEvent, count: Callable[[], None]) -> None:
-        """Counts the replies that have arrived, and if need be also those in flight."""
+        """Runs the quorum check ``count``. Lenient mode retries it with the replies in flight."""
         try:
             count()
         except BrokenRuleError as broken:
@@ -227,8 +238,8 @@ class Replay:
 
     def _new_length(self, s: _Server, e: RaftEvent, last: int) -> None:
         if s.role == "leader" and last < s.log.last:
-            deed = f"shortens its log from {s.log.last} to {last} entries while it leads"
-            raise BrokenRuleError("leader_append_only", deed)
+            description = f"shortens its log from {s.log.last} to {last} entries while it leads"
+            raise BrokenRuleError("leader_append_only", description)
         bootstraps = s.log.last == 0 and s.request is None and (s.term, e.commit) == (1, last)
         if s.role == "leader" or bootstraps:
             s.log = s.log.extended(last, s.term)
@@ -239,16 +250,20 @@ class Replay:
         if last < s.log.last:
             raise self._dropped(s, last + 1)
         if last > s.log.last:
-            deed = f"has {last} entries, but its leaders' messages leave it with {s.log.last}"
-            raise BrokenRuleError("log_matching", deed)
+            description = (
+                f"has {last} entries, but its leaders' messages leave it with {s.log.last}"
+            )
+            raise BrokenRuleError("log_matching", description)
 
     def _dropped(self, s: _Server, index: int) -> BrokenRuleError:
         rule = "no_committed_entry_lost" if index <= s.commit else "acknowledged_entries_kept"
-        deed = f"drops its entries from index {index} on, although no new entry conflicts with them"
-        return BrokenRuleError(rule, deed, s.request.line if s.request else 0)
+        description = (
+            f"drops its entries from index {index} on, although no new entry conflicts with them"
+        )
+        return BrokenRuleError(rule, description, s.request.line if s.request else 0)
 
     def _accept(self, s: _Server, e: RaftEvent) -> spec.Appended | None:
-        """Lets the server accept the message from a leader that it is handling, if there is one."""
+        """Applies to the server's log the leader's message that it is handling, if there is one."""
         if s.request is None or s.request.message.kind not in FROM_LEADER:
             return None
         m, line, leaders, own, _ = s.request
@@ -262,8 +277,10 @@ class Replay:
             reason = f"its own entry {previous} is from term {own.term_at(previous)}"
             if previous > own.last:
                 reason = f"its log ends at entry {own.last}"
-            deed = f"accepts what follows entry {previous} of term {m.at_term}, although {reason}"
-            raise BrokenRuleError("log_matching", deed, line)
+            description = (
+                f"accepts what follows entry {previous} of term {m.at_term}, although {reason}"
+            )
+            raise BrokenRuleError("log_matching", description, line)
         log, end = result.log, result.acknowledged
         if e.last == end and None in (own.term_at(end), leaders.term_at(end)):
             log = leaders.prefix(end)  # entries of unknown terms may have been in conflict
@@ -279,15 +296,19 @@ class Replay:
             self._needs_quorum(s, e, lambda: self._count_replicas(s, commit))
         elif accepted is None or commit > accepted.commit:
             allowed = max(s.commit, accepted.commit if accepted else 0)
-            deed = f"commits entry {commit}, but leaders have confirmed its log only to {allowed}"
-            raise BrokenRuleError("commit_follows_leader", deed, s.request.line if s.request else 0)
+            description = (
+                f"commits entry {commit}, but leaders have confirmed its log only to {allowed}"
+            )
+            raise BrokenRuleError(
+                "commit_follows_leader", description, s.request.line if s.request else 0
+            )
         s.commit = commit
         _, log, earlier = self._commits[-1] if self._commits else (0, Log(), e)
         index = min(commit, log.last)
         if not spec.may_both_commit(s.log.agrees(log, index)):
-            deed = f"commits a different entry {index} than server {earlier.server} did"
+            description = f"commits a different entry {index} than server {earlier.server} did"
             raise BrokenRuleError(
-                "state_machine_safety", f"{deed} {at(earlier.line)}", earlier.line
+                "state_machine_safety", f"{description} {at(earlier.line)}", earlier.line
             )
         if commit > log.last:
             self._commits.append((s.term, s.log.prefix(commit), e))
@@ -301,26 +322,28 @@ class Replay:
         if voters is None or self._quorums.commits(s.name, voters, ranks):
             return
         if self._quorums.commits(s.name, voters, tuple(2 * bool(rank) for rank in ranks)):
-            deed = (
+            description = (
                 f"commits entry {commit} from an earlier term by counting its copies, before a "
                 f"quorum has acknowledged an entry of its own term {s.term}"
             )
-            raise BrokenRuleError("commit_in_own_term", deed)
+            raise BrokenRuleError("commit_in_own_term", description)
         holders = listed(name for name, rank in zip(names, ranks, strict=True) if rank)
-        deed = f"commits entry {commit} with acknowledgements from {holders}, {no_quorum(voters)}"
-        raise BrokenRuleError("commit_has_quorum", deed)
+        description = (
+            f"commits entry {commit} with acknowledgements from {holders}, {no_quorum(voters)}"
+        )
+        raise BrokenRuleError("commit_has_quorum", description)
 
     # --- messages ---------------------------------------------------------------------------------
 
     def _receive(self, s: _Server, e: RaftEvent, m: Message) -> None:
         queued = self._queued.get(m)
         if queued is None or queued.lost:
-            deed = f"receives a message ({m.kind}) from server {m.sender}, which "
+            description = f"receives a message ({m.kind}) from server {m.sender}, which "
             if queued is None or not queued.lost:
-                raise BrokenRuleError("message_was_sent", deed + "never sent it")
+                raise BrokenRuleError("message_was_sent", description + "never sent it")
             rule, what, line = queued.lost
-            deed += f"had to store {what} first, but restarted without it at line {line}"
-            broken = BrokenRuleError(rule, deed, line).by(s.name, e.line)
+            description += f"had to store {what} first, but restarted without it at line {line}"
+            broken = BrokenRuleError(rule, description, line).by(s.name, e.line)
             if not (self._lenient and self._servers[m.sender].storage.could_repeat(m, line)):
                 raise broken
             self.excused.append(broken)
@@ -352,24 +375,31 @@ class Replay:
     def _reply(self, s: _Server, e: RaftEvent, m: Message) -> None:
         asked = s.request
         if asked and asked.message.term != s.term and spec.adopts(s.term, asked.message.term):
-            deed = f"answers a request of term {asked.message.term}, but stays in term {s.term}"
-            raise BrokenRuleError("newer_term_adopted", deed, asked.line)
+            description = (
+                f"answers a request of term {asked.message.term}, but stays in term {s.term}"
+            )
+            raise BrokenRuleError("newer_term_adopted", description, asked.line)
         if m.ok and m.kind == "VoteReply":
             self._grant(s, e, m.receiver)
-        # Committed entries match every later leader's, so etcd acknowledges them unseen.
+        # Committed entries match those of every later leader, so etcd acknowledges them without
+        # comparing.
         elif (
             m.ok and m.at and not (asked and asked.message.term == s.term and m.at <= asked.commit)
         ):
             accepted = self._accept(s, e)
             if accepted is None or m.at > accepted.acknowledged:
-                deed = f"acknowledges entry {m.at}, which it has not compared with the leader's"
-                raise BrokenRuleError("log_matching", deed, asked.line if asked else 0)
+                description = (
+                    f"acknowledges entry {m.at}, which it has not compared with the leader's"
+                )
+                raise BrokenRuleError("log_matching", description, asked.line if asked else 0)
             if e.last is not None and e.last != s.log.last:
-                deed = f"has {e.last} entries, but the accepted message leaves it with {s.log.last}"
-                raise BrokenRuleError("log_matching", deed, asked.line if asked else 0)
+                description = (
+                    f"has {e.last} entries, but the accepted message leaves it with {s.log.last}"
+                )
+                raise BrokenRuleError("log_matching", description, asked.line if asked else 0)
         s.request = None
 
-    # --- restarts, changes of members, and what only the lab records ------------------------------
+    # --- restarts, changes of members, and what only the simulator records ------------------------
 
     def _restart(self, s: _Server, e: RaftEvent) -> None:
         log, term, vote = None, e.term, e.vote or NOBODY
@@ -387,8 +417,10 @@ class Replay:
         if term is not None:
             rules.check_commit(e.commit or 0, 0, s.log.last)
             if self._commits and (e.commit or 0) > max(s.commit, self._commits[-1][1].last):
-                deed = f"restarts with the commit index {e.commit}, which no leader has reached"
-                raise BrokenRuleError("commit_follows_leader", deed)
+                description = (
+                    f"restarts with the commit index {e.commit}, which no leader has reached"
+                )
+                raise BrokenRuleError("commit_follows_leader", description)
             s.term, s.term_line, s.vote, s.commit = term, e.line, vote, e.commit or 0
             s.role, s.led, s.request = "follower", None, None
             s.storage.restarted(Disk(term, vote, s.log, e.line))
@@ -408,11 +440,13 @@ class Replay:
                 raise self._dropped(s, e.detail)
         elif e.kind == "read" and (term := max(self._leaders, default=0)) > s.term:
             name, line = self._leaders[term]
-            deed = f"answers a read in term {s.term}, but server {name} won term {term} {at(line)}"
-            raise BrokenRuleError("replaced_leaders_answer_no_read", deed, line)
+            description = (
+                f"answers a read in term {s.term}, but server {name} won term {term} {at(line)}"
+            )
+            raise BrokenRuleError("replaced_leaders_answer_no_read", description, line)
         elif e.kind == "answer" and not spec.answers_read(s.commit >= s.first_own):
-            deed = f"answers a read before it has committed an entry of its term {s.term}"
-            raise BrokenRuleError("read_after_own_commit", deed)
+            description = f"answers a read before it has committed an entry of its term {s.term}"
+            raise BrokenRuleError("read_after_own_commit", description)
 
     def _change(self, s: _Server, e: RaftEvent) -> None:
         # In etcd a change takes effect when it is applied, so it need not wait for the no-op.

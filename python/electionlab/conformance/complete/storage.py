@@ -16,7 +16,7 @@ from electionlab.conformance.rules import BrokenRuleError, at
 
 @dataclasses.dataclass(slots=True)
 class Queued:
-    """A message that a server has queued.
+    """An outgoing message, with the state that its sender must store before the message may leave.
 
     Attributes:
         log: The sender's log at that moment.
@@ -40,7 +40,7 @@ class Storage:
         self._queued: list[Queued] = []
 
     def queue(self, line: int, durable: bool) -> Queued:
-        """Notes a message that is queued in the current state."""
+        """Records that the server queues an outgoing message in its current state."""
         queued = Queued(line, self.states[-1].log)
         if durable:
             queued.needs = len(self.states) - 1
@@ -48,13 +48,13 @@ class Storage:
         return queued
 
     def arrived(self, queued: Queued, line: int) -> None:
-        """Notes that one of the server's messages has arrived."""
+        """Records the arrival of a message, which proves that its sender's state was stored."""
         if queued.needs > self._stored:
             self._stored = queued.needs
             self._proof = f" before its message of line {queued.line} arrived at line {line}"
 
     def could_repeat(self, reply: Message, line: int) -> bool:
-        """Whether the server has been in a state since a line in which it could send this reply."""
+        """Whether the server could have sent this reply again at any time after ``line``."""
         grants = reply.kind == "VoteReply" and reply.ok
         last = (reply.at or 0) if reply.acknowledges else 0
         since = self.states[bisect.bisect(self.states, line, key=lambda state: state.line) :]
@@ -64,7 +64,7 @@ class Storage:
         )
 
     def find_log(self, last: int) -> Log | None:
-        """The log of this length that a restart restores, or None if it was never that long.
+        """Returns the log of length ``last`` that a restart restores, or None if none fits.
 
         If several logs fit, the entries in which they differ get an unknown term.
         """
@@ -108,6 +108,6 @@ class Storage:
             queued.lost = queued.lost or losses.get(queued.needs)
 
     def restarted(self, disk: Disk) -> None:
-        """Begins the server's next life with the state that it has restored."""
+        """Records a restart. The restored state counts as stored, and queued messages are gone."""
         self.states.append(disk)
         self._stored, self._proof, self._queued = len(self.states) - 1, "", []

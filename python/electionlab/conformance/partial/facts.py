@@ -27,17 +27,18 @@ from electionlab.conformance.rules import BrokenRuleError, at
 
 @dataclasses.dataclass(slots=True)
 class _Memory:
-    """What a server must remember. Most fields come with the line that shows them."""
+    """The state that a server must not forget. Most fields are pairs of a value and its line."""
 
     term: tuple[int, int] = (0, 0)
     vote: tuple[str, int] = (NOBODY, 0)
     role: tuple[str, int] | None = None
-    kept: tuple[int, int] = (0, 0)  # the entries that it has led with or acknowledged in this term
+    # The log length that the server has had as leader, or has acknowledged, in this term.
+    kept: tuple[int, int] = (0, 0)
     commit: int = 0
 
 
 def _vote_in(e: RaftEvent) -> tuple[str, int, str] | None:
-    """The voter, the term and the candidate, if the event shows a vote."""
+    """Returns (voter, term, candidate) if the event shows a vote, and otherwise None."""
     m = e.message
     if m and m.kind == "VoteReply" and m.ok:
         return m.sender, m.term, m.receiver
@@ -48,7 +49,9 @@ def _vote_in(e: RaftEvent) -> tuple[str, int, str] | None:
 
 
 class Setting(NamedTuple):
-    """What the whole record says about one cluster, because a later line can excuse an earlier one.
+    """Facts about a cluster that are collected in a first pass over the whole record.
+
+    They are needed in advance, because a later line can explain an earlier one.
 
     Attributes:
         missing: What the record may leave out; see `electionlab.conform`.
@@ -67,7 +70,7 @@ class Setting(NamedTuple):
 
     @staticmethod
     def of(record: Record, events: Sequence[RaftEvent], missing: str) -> Setting:
-        """Reads all events of a cluster."""
+        """Collects the restarts, votes and voters from all events of a cluster."""
         restarts = dict.fromkeys(record.servers, math.inf if missing == "restarts" else 0)
         supporters, started = collections.defaultdict(set), set()
         for e in events:
@@ -84,7 +87,7 @@ class Setting(NamedTuple):
 
 
 class Facts:
-    """What some events of one cluster prove, whatever happened between them.
+    """The votes, leaders and acknowledgements that some events prove, despite any gaps.
 
     Attributes:
         final: The votes that no crash can have undone: the candidate and line, by term and voter.
@@ -120,23 +123,24 @@ class Facts:
                 raise
 
     def candidates_log(self, term: int, server: str) -> Entry | None:
-        """The last entry with which a server ran for a term, if that is certain."""
+        """Returns a server's last log entry as candidate in a term, or None if uncertain."""
         ends, timeline = self._log_ends.get((term, server)), self.timelines[server]
         if not ends or len(ends) > 1 or term in timeline.repeated:
             return None
         if self._hidden_restarts and (term, server) not in self._asked:
-            return None  # it may have crashed before its requests left, and run again
+            return None  # the server may have crashed before its requests left, and run again
         inherited = timeline.campaigns[term].inherited
         return None if inherited and inherited[0] != ends[0].at else ends[0]
 
     def _forget(self, e: RaftEvent) -> None:
-        """Forgets what a restart just before this event can have lost."""
+        """Resets the server to its stored state if it may have restarted just before this event."""
         memory, stored = self._memory[e.server], self._stored[e.server]
         if e.kind in ("crash", "restart"):
             self._memory[e.server] = _Memory(stored.term, stored.vote, ("follower", e.line))
         elif self._hidden_restarts and memory.term != stored.term:
             self._memory[e.server] = _Memory(stored.term, stored.vote, ("follower", memory.term[1]))
-        # A candidate or leader of its stored term cannot have restarted, or it would be a follower.
+        # A server that is candidate or leader in its stored term cannot have restarted, because a
+        # restart makes it a follower.
         elif self._hidden_restarts and (e.term != stored.term[0] or e.role in (None, "follower")):
             self._memory[e.server] = _Memory(stored.term, stored.vote, memory.role)
 
@@ -171,7 +175,8 @@ class Facts:
             return e.kind == "stored"
         if e.kind == "receive":
             return m.sender == e.server and m.term == e.term
-        # Without a number, the arrival could be that of an equal message from a later life.
+        # If messages are not numbered, the one that arrived could be an equal message that was sent
+        # after a restart.
         return m.number is not None and m in self._arrived
 
     def _message(self, e: RaftEvent, m: Message) -> None:
@@ -230,18 +235,20 @@ class Facts:
             index, value = e.detail
             first = self._applied.setdefault(index, e)
             if not spec.may_both_commit(first.detail == e.detail):
-                deed = (
+                description = (
                     f"applies {value} as entry {index}, but server {first.server} applied "
                     f"{first.detail[1]} {at(first.line)}"
                 )
-                raise BrokenRuleError("state_machine_safety", deed, first.line)
+                raise BrokenRuleError("state_machine_safety", description, first.line)
         if e.term is None:
             return
         last, (kept, line) = e.length, memory.kept
         if last is not None and last < kept:
             rule = "leader_append_only" if e.role == "leader" else "acknowledged_entries_kept"
-            deed = f"shortens its log to {last} entries, but it had {kept} in this term {at(line)}"
-            raise BrokenRuleError(rule, deed, line)
+            description = (
+                f"shortens its log to {last} entries, but it had {kept} in this term {at(line)}"
+            )
+            raise BrokenRuleError(rule, description, line)
         if e.role == "leader" and last is not None:
             memory.kept = last, e.line
         elif e.kind == "send" and e.message and e.message.acknowledges:

@@ -29,11 +29,12 @@ class History:
 
     def __init__(self, facts: Facts, budget: StepLimit) -> None:
         self._facts, self._budget = facts, budget
-        #: By term: the newest entry of an earlier term that its leader is known to have.
+        #: For each term, the newest entry of an earlier term that its leader is known to have.
         self._parent: dict[int, Entry] = {}
-        #: By term: its leader's last entry at the election, if that is known exactly.
+        #: For each term, its leader's last entry at the election, if that is known exactly.
         self._base: dict[int, Entry] = {}
-        #: By term: the most and the fewest entries that its leader inherited, each with its line.
+        #: For each term, the upper and lower bound on the number of entries that its leader
+        #: inherited, each with the line that shows it.
         self._most: dict[int, tuple[int, int]] = {}
         self._fewest: dict[int, tuple[int, int]] = {}
         self._commits: dict[int, tuple[int, int]] = collections.defaultdict(lambda: (0, 0))
@@ -46,10 +47,10 @@ class History:
         if not spec.commits_old_entry():
             self._add_own_commits()
         if not spec.may_lead(commit_term=1, term=2, has_entry=False):
-            self._hand_down_commits()
+            self._propagate_commits()
 
     def is_own(self, term: int, index: int) -> bool:
-        """Whether an index is certainly beyond what the leader of a term inherited."""
+        """Whether the term's leader certainly appended this entry instead of inheriting it."""
         return term in self._most and index > self._most[term][0]
 
     def newest(self, term: int, index: int, line: int = 0) -> Entry:
@@ -62,7 +63,7 @@ class History:
         return Entry(term, index, line)
 
     def committed_term(self, term: int, index: int) -> int:
-        """The lowest term that an entry can have if it is committed by the end of a term."""
+        """Returns the lowest term that the entry can have if it is committed by ``term``."""
         entry = self._newest_committed.get(term, _EMPTY)
         return self.newest(entry.term, min(index, entry.at)).term
 
@@ -94,14 +95,14 @@ class History:
             for line, (index, _) in self._facts.timelines[leader].campaigns[term].rises.items():
                 inherited, shown = self._fewest.get(term, (0, 0))
                 if index <= inherited:
-                    deed = (
+                    description = (
                         f"commits entry {index} from an earlier term {at(line)}, without an entry "
                         f"of its own term {term}"
                     )
-                    raise BrokenRuleError("commit_in_own_term", deed, shown).by(leader, line)
+                    raise BrokenRuleError("commit_in_own_term", description, shown).by(leader, line)
                 self._at_most(term, index - 1, line)
 
-    def _hand_down_commits(self) -> None:
+    def _propagate_commits(self) -> None:
         self._rule = "leader_completeness"
         commit, entry = (0, 0), _EMPTY
         for term in sorted({*self._commits, *self._most}):
@@ -114,7 +115,7 @@ class History:
             self.committed[term], self._newest_committed[term] = commit[0], entry
 
     def _has(self, term: int, entry: Entry) -> None:
-        """Puts an entry into the log of a term's leader, and so into the logs that it came from."""
+        """Records that a term's leader has an entry, as do the leaders that passed it on."""
         if entry.at == 0:
             return
         self._at_most(entry.term, entry.at - 1, entry.line)
@@ -152,8 +153,8 @@ class History:
 
     def _conflict(self, term: int, what: str, line: int, why: str, other: int) -> BrokenRuleError:
         source = "the commit" if self._rule == "leader_completeness" else "the log"
-        deed = (
+        description = (
             f"shows that the leader of term {term} has no possible log, because {source} "
             f"{at(line)} requires it to inherit {what}, but {why}"
         )
-        return BrokenRuleError(self._rule, deed, other).by(None, line)
+        return BrokenRuleError(self._rule, description, other).by(None, line)

@@ -21,20 +21,24 @@ from electionlab.conformance.rules import BrokenRuleError, StepLimit, listed, no
 
 
 class _Gap(NamedTuple):
-    """The line after which a server can do something, or the line that rules it out."""
+    """The line after which a server can have taken an unrecorded action.
+
+    If ``possible`` is False, the line rules the action out instead.
+    """
 
     line: int
     possible: bool = True
 
 
-#: Yields the accusation to make if the wait never ends, for as long as it has to wait.
+#: A generator that yields for as long as an event has to wait for its cause. Each value is the
+#: violation to report if the wait never ends.
 _Wait = Iterator[BrokenRuleError]
 #: A method that returns a `_Wait`, and its arguments.
 _Cause = tuple[Any, ...]
 
 
 class Schedule:
-    """The search for an order.
+    """Searches for an order of all servers' events in which every cause precedes its effect.
 
     Attributes:
         elections: Each election that needs unrecorded votes, as a sentence, by term.
@@ -46,7 +50,7 @@ class Schedule:
         self._quorums = spec.Quorums.of(facts.record)
         self._fixed = facts.record.voters if facts.record.fixed else None
         self._placed = dict.fromkeys(facts.record.servers, 0)  # each server's last placed line
-        self._line = 0  # of the event that is being placed
+        self._line = 0  # the line of the event that is being placed
         self._happened: set[_Cause] = set()
         self._held = self._held_entries()
         self.elections: dict[int, str] = {}
@@ -58,7 +62,8 @@ class Schedule:
             before = dict(self._placed)
             waits = {server: wait for server, run in runs.items() if (wait := next(run, None))}
             if waits and before == self._placed:
-                # The other servers merely wait for the one that looks furthest ahead.
+                # Report the wait that is blocked by the latest line, as the other waits follow from
+                # it.
                 raise max(waits.values(), key=lambda wait: (wait.earlier, -wait.line))
             runs = {server: runs[server] for server in waits}
             self._budget.spend(len(runs))
@@ -76,7 +81,7 @@ class Schedule:
             self._placed[server] = e.line
 
     def _causes(self, e: RaftEvent) -> Iterator[_Cause]:
-        """What must have happened before an event."""
+        """Yields the conditions that must hold before an event can be placed."""
         m = e.message
         if e.term and e.role == "leader":
             yield self._elected, e.term
@@ -119,15 +124,20 @@ class Schedule:
 
     def _wait(self, server: str, gap: _Gap, rule: str, what: str) -> _Wait:
         if not self._reached(server, gap):
-            deed = f"lacks {what} at line {gap.line}, but line {self._line} requires it by then"
-            wait = BrokenRuleError(rule, deed, gap.line).by(server)
+            description = (
+                f"lacks {what} at line {gap.line}, but line {self._line} requires it by then"
+            )
+            wait = BrokenRuleError(rule, description, gap.line).by(server)
             while not self._reached(server, gap):
                 yield wait
 
     def _gather(
         self, gaps: Mapping[str, _Gap], enough: Callable[[frozenset[str]], object]
     ) -> Iterator[tuple[frozenset[str], int]]:
-        """Waits for enough servers. Yields those that are ready, and the last line in the way."""
+        """Waits until enough servers have reached their gaps.
+
+        Until then, it yields the servers that are ready, and the last line that blocks another one.
+        """
         while not enough(ready := self._ready(gaps)):
             yield ready, max((gap.line for s, gap in gaps.items() if s not in ready), default=0)
 
@@ -136,7 +146,7 @@ class Schedule:
         return frozenset(server for server, gap in gaps.items() if self._reached(server, gap))
 
     def _gap_in(self, server: str, term: int, line: int) -> _Gap:
-        """Where a server can store something in a term, but not before a line."""
+        """Returns the earliest point, not before ``line``, at which a server can be in ``term``."""
         timeline = self._timelines[server]
         line = max(line, timeline.terms.last_below(term))
         return _Gap(line, not timeline.has_left(term, line))
@@ -167,8 +177,8 @@ class Schedule:
                 rule, who = "terms_come_from_elections", "no server can"
                 if len(candidates) == 1:
                     rule, who = "message_was_sent", f"the candidate {candidates[0]} cannot"
-                deed = f"shows that {who} have run for election in term {term} by then"
-                yield BrokenRuleError(rule, deed, line)
+                description = f"shows that {who} have run for election in term {term} by then"
+                yield BrokenRuleError(rule, description, line)
 
     def _voted(self, m: Message) -> _Wait:
         gap = self._vote_gap(m.sender, m.term, m.receiver)
@@ -179,7 +189,8 @@ class Schedule:
 
     def _compared_logs(self, e: RaftEvent, m: Message) -> _Wait:
         own = e.log_end
-        if own is None and e.last and e.commit:  # its last term is at least that of its commit
+        # The term of the voter's last entry is at least that of its last committed entry.
+        if own is None and e.last and e.commit:
             own = Entry(self._history.committed_term(m.term, e.commit), e.last, e.line)
         while refusal := self._refusal(m.sender, m.term, m.receiver, own):
             yield refusal
@@ -187,7 +198,7 @@ class Schedule:
     def _refusal(
         self, voter: str, term: int, to: str, own: Entry | None = None
     ) -> BrokenRuleError | None:
-        """Says why a server's log keeps it from voting for a candidate, if it does."""
+        """Returns a violation if the voter's log is newer than that of the candidate ``to``."""
         theirs = self._facts.candidates_log(term, to)
         if theirs and voter != to:
             for entry in [own] if own else self._entries_at_vote(voter, term, to):
@@ -197,7 +208,7 @@ class Schedule:
         return None
 
     def _entries_at_vote(self, voter: str, term: int, to: str) -> Iterator[Entry]:
-        """Entries that a server certainly has when it stores its vote of a term."""
+        """Yields the entries that a server certainly has when it stores its vote in a term."""
         held = self._held[voter]
         count = bisect.bisect(held, (term,))
         if count and held[count - 1][1].at:
@@ -205,13 +216,14 @@ class Schedule:
             # Any leader that lacks the entry could have overwritten it.
             if all(self._history.newest(t, entry.at)[:2] == entry[:2] for t in range(since, term)):
                 yield entry
-        # The winner can only have given it entries that would not have kept it from voting.
+        # Older entries that the voter shows later in this term count too. If the winner sent them,
+        # they cannot be newer than the winner's log.
         later = self._timelines[voter].holds.get(term)
         if later and later.term < term and self._leader(term) == to:
             yield later
 
     def _held_entries(self) -> dict[str, list[tuple[int, Entry]]]:
-        """For each server, entries that were on its disk, sorted by the term that it was in."""
+        """Returns the entries known to be on each server's disk, sorted by the server's term."""
         held = collections.defaultdict(list)
         for (server, term), (index, line) in self._facts.acknowledged.items():
             held[server].append((term, self._history.newest(term, index, line)))
@@ -224,11 +236,14 @@ class Schedule:
         leader, record = self._leader(term), self._record
         if leader and not (leader == record.leader and term == record.first_term):
             yield from self._won(term, leader)
-        elif self._fixed and term > record.first_term:  # only its entries are recorded
+        # The record shows entries of this term, but not its leader.
+        elif self._fixed and term > record.first_term:
             attempts = [self._won(term, server) for server in self._fixed[0]]
             while all(next(attempt, None) for attempt in attempts):
-                deed = f"shows that term {term} has entries, although no server can have won it"
-                yield BrokenRuleError("leader_has_quorum", deed)
+                description = (
+                    f"shows that term {term} has entries, although no server can have won it"
+                )
+                yield BrokenRuleError("leader_has_quorum", description)
 
     def _won(self, term: int, leader: str) -> _Wait:
         campaign, setting = self._timelines[leader].campaigns[term], self._facts.setting
@@ -252,8 +267,8 @@ class Schedule:
 
         for ready, line in self._gather(gaps, wins):
             votes = f"at most the votes of {listed({leader, *ready})}, {no_quorum(options[0])}"
-            deed = f"leads term {term} with {votes}"
-            yield BrokenRuleError("leader_has_quorum", deed, line).by(leader)
+            description = f"leads term {term} with {votes}"
+            yield BrokenRuleError("leader_has_quorum", description, line).by(leader)
         ready = self._ready(gaps)
         known, spare = ready & recorded, sorted(ready - recorded)
         count = bisect.bisect(range(len(spare)), False, key=lambda n: wins(known.union(spare[:n])))
@@ -312,8 +327,8 @@ class Schedule:
             return self._ask(self._quorums.commits, leader or voters[0][0], voters, matched)
 
         for ready, line in self._gather(gaps, commits):
-            deed = (
+            description = (
                 f"shows that entry {index} is committed in term {term} with copies on at most "
                 f"{listed(ready)}, {no_quorum(voters)}"
             )
-            yield BrokenRuleError("commit_has_quorum", deed, line)
+            yield BrokenRuleError("commit_has_quorum", description, line)

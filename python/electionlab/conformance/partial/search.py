@@ -17,7 +17,7 @@ from electionlab.conformance.partial.schedule import Schedule
 from electionlab.conformance.record import RaftEvent, Record
 from electionlab.conformance.rules import BrokenRuleError, OutOfStepsError, StepLimit
 
-#: Most contradictions involve only this many events before the one at which they show.
+#: Most contradictions involve only events within this distance of the one that reveals them.
 _NEAR = 3000
 
 
@@ -36,15 +36,18 @@ def explain(
         return search.elections
     with contextlib.suppress(OutOfStepsError):
         search.narrow()
-    raise search.accusation()
+    raise search.violation()
 
 
 class _Search:
-    """Any stretch of a record is itself a record with gaps, so it can be searched on its own."""
+    """Runs the search on slices of a record, to find the first event that has no explanation.
+
+    Any slice of a record is itself a record with gaps, so it can be searched on its own.
+    """
 
     def __init__(self, setting: Setting, events: Sequence[RaftEvent], budget: StepLimit) -> None:
         self._setting, self._events, self._budget = setting, events, budget
-        self._end = len(events)  # the events before this one have no explanation
+        self._end = len(events)  # the events before this index have no explanation
         self._broken: BrokenRuleError
         self.elections: list[str] = []
 
@@ -61,7 +64,7 @@ class _Search:
         return False
 
     def narrow(self) -> None:
-        """Moves the end back until the events before the last one have an explanation."""
+        """Bisects for the shortest prefix of the record that has no explanation."""
         while True:
             place = bisect.bisect(self._events, self._broken.line, key=lambda e: e.line)
             start = max(0, place - _NEAR)
@@ -75,10 +78,10 @@ class _Search:
             if start == 0 or not self.fails(0, self._end - 1):
                 return
 
-    def accusation(self) -> BrokenRuleError:
+    def violation(self) -> BrokenRuleError:
         e, broken = self._events[self._end - 1], self._broken
         if broken.server not in (None, e.server):
-            broken.deed = f"shows that server {broken.server} {broken.deed}"
+            broken.description = f"shows that server {broken.server} {broken.description}"
         if broken.earlier in (0, e.line):
             broken.earlier = broken.line
         return broken.by(e.server, e.line)

@@ -14,34 +14,34 @@ from electionlab.conformance.record import Entry, RaftEvent, Voters
 
 
 class Series:
-    """The values that one number takes, line by line."""
+    """The history of one number, such as a server's term, indexed for `last_below`."""
 
     __slots__ = ("_lines", "values")
 
     def __init__(self) -> None:
-        #: Only the values that are below all later ones.
+        #: The values that are smaller than all later ones, so the list is sorted.
         self.values: list[int] = []
         self._lines: list[int] = []
 
     def add(self, value: int | None, line: int) -> None:
-        """Notes the value on a line, unless the line does not show it."""
+        """Records the value that a line shows. None is ignored."""
         if value is not None:
             kept = bisect.bisect_left(self.values, value)
             self.values[kept:], self._lines[kept:] = [value], [line]
 
     def change(self, value: int | None) -> int:
-        """How far a value is above the latest one, or 0 if either is unknown."""
+        """Returns ``value`` minus the latest value, or 0 if either is unknown."""
         return value - self.values[-1] if self.values and value is not None else 0
 
     def last_below(self, value: int) -> int:
-        """The last line that shows less than a value, or 0."""
+        """Returns the last line at which the number was below ``value``, or 0 if there is none."""
         count = bisect.bisect_left(self.values, value)
         return self._lines[count - 1] if count else 0
 
 
 @dataclasses.dataclass(slots=True)
 class Campaign:
-    """What a server shows as the candidate and then the leader of one term.
+    """The recorded facts about one server as the candidate, and then the leader, of one term.
 
     Attributes:
         ran: Its last line as candidate.
@@ -78,12 +78,13 @@ class Campaign:
         before = self.led
         if before is None or before.commit is None or before.voters != e.voters:
             return None
-        # To change the voters and change them back, the leader would have to commit a new entry.
+        # The voters might have changed and changed back in between, but only if the leader had
+        # committed a new entry.
         return e.voters if commit <= (before.last or 0) else None
 
 
 class ServerTimeline:
-    """What one server's lines show.
+    """One server's recorded terms, votes, log lengths and campaigns, indexed by line.
 
     Args:
         last_restart: The line after which the server cannot have restarted.
@@ -106,15 +107,16 @@ class ServerTimeline:
         self.holds: dict[int, Entry] = {}
         self.campaigns: dict[int, Campaign] = collections.defaultdict(Campaign)
         self.repeated: set[int] = set()
-        self._firm = [(0, 0)]  # the terms that it cannot lose, each with the line from which on
+        # The terms that no crash can undo, each with the first line from which that holds.
+        self._durable_terms = [(0, 0)]
         self._unstored: list[int] = []  # the terms of campaigns that a crash could still undo
-        self._commits: dict[int, int] = {}  # the latest one that it shows in each term
+        self._commits: dict[int, int] = {}  # the server's latest commit index in each term
         self._leading: int | None = None
 
     def has_left(self, term: int, line: int) -> bool:
-        """Whether the server can never be in a term again after a line."""
-        later = bisect.bisect(self._firm, (term + 1, 0))
-        return later < len(self._firm) and self._firm[later][1] <= line
+        """Whether the server is permanently beyond ``term`` at ``line``, even if it crashes."""
+        later = bisect.bisect(self._durable_terms, (term + 1, 0))
+        return later < len(self._durable_terms) and self._durable_terms[later][1] <= line
 
     def add(self, e: RaftEvent, vote: str | None, stored: bool) -> None:
         """Notes the next event, the vote that it shows, and whether its state is on the disk."""
@@ -122,12 +124,12 @@ class ServerTimeline:
         falls = self.terms.change(e.term) < 0
         if e.kind in ("crash", "restart") or falls:
             for term in self._unstored:
-                if term > self._firm[-1][0] and (falls or not self.campaigns[term].led):
+                if term > self._durable_terms[-1][0] and (falls or not self.campaigns[term].led):
                     self._repeats(term)
             self._unstored, self._leading = [], None
         if e.term is None:
             return
-        last, end, firm = e.length, e.log_end, e.line > self.last_restart
+        last, end, durable = e.length, e.log_end, e.line > self.last_restart
         self.terms.add(e.term, e.line)
         if last is not None:
             self.lasts.add(last, e.line)
@@ -136,9 +138,9 @@ class ServerTimeline:
             self._commits[e.term] = e.commit
         if vote is not None:
             self.votes[e.term][vote] = e.line
-        if (firm or stored) and e.term > self._firm[-1][0]:
-            self._firm.append((e.term, e.line))
-        if end and (firm or (stored and e.kind == "send")):
+        if (durable or stored) and e.term > self._durable_terms[-1][0]:
+            self._durable_terms.append((e.term, e.line))
+        if end and (durable or (stored and e.kind == "send")):
             self.holds[e.term] = end
         goes_on = e.role is None and e.term == self._leading and not self._hidden_restarts
         if (e.role in ("candidate", "leader") or goes_on) and e.term not in self.repeated:
@@ -152,7 +154,8 @@ class ServerTimeline:
         campaign, commit, m = self.campaigns[term], e.commit, e.message
         sends = m and (e.kind, m.kind) == ("send", "AppendEntries")
         if commit is None and sends and m and m.commit is not None:
-            # The lab records a step's commit before the messages that it queued earlier.
+            # An electionlab trace records a step's commit before the messages that the step queued
+            # earlier.
             commit = max(m.commit, self._commits.get(term, 0))
         again = campaign.led and (e.role == "candidate" or self._leading != term)
         if again or campaign.lasts.change(last) < 0 or campaign.commits.change(commit) < 0:
@@ -160,7 +163,7 @@ class ServerTimeline:
             return
         if e.role == "candidate":
             campaign.ran = e.line
-        if e.role != "candidate" or not self._hidden_restarts or term == self._firm[-1][0]:
+        if e.role != "candidate" or not self._hidden_restarts or term == self._durable_terms[-1][0]:
             campaign.add(e, last, commit)
 
     def _repeats(self, term: int) -> None:

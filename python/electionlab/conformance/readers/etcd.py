@@ -29,14 +29,16 @@ _KINDS = {
     "MsgSnap": "InstallSnapshot",
 }  # fmt: skip
 _EVENTS = {"ChangeConf": "change", "BecomeLeader": "elected"}
-#: The events at which a longer log first shows.
+#: The events that are the first to show that a log has grown.
 _GROWS = ("SendAppendEntriesResponse", "ApplyConfChange")
-#: Events that react to a reply: its kind, and the events that the library writes just before.
+#: For each event that reacts to a reply, the kind of that reply and the events that the library
+#: writes just before.
 _CAUSES = {
     "BecomeLeader": ("VoteReply", "ReceiveRequestVoteResponse"),
     "Commit": ("AppendReply", "ReceiveAppendEntriesResponse", "ApplyConfChange"),
 }
-#: A single wrong line can look like this many gaps.
+#: A single wrong line can cause this many signs of a gap, so only more of them imply that restarts
+#: may be missing.
 _FEW_GAPS = 2
 
 
@@ -86,7 +88,10 @@ def read(lines: Iterable[bytes]) -> Record:
 
 
 def _second_cluster(events: list[RaftEvent]) -> int:
-    """The line at which unrelated voters appear or all servers start from scratch, or 0."""
+    """Returns the line at which a second cluster seems to begin, or 0.
+
+    The signs are that unrelated voters appear, or that all servers start from scratch.
+    """
     members: set[str] = set()
     active: set[str] = set()
     started: dict[str, int] = {}
@@ -109,7 +114,7 @@ def _second_cluster(events: list[RaftEvent]) -> int:
 
 
 class _Reader:
-    """Collects the events, and the signs that some are missing."""
+    """Collects the events of an etcd trace, and the signs that lines are missing."""
 
     def __init__(self) -> None:
         self.events: list[RaftEvent] = []
@@ -119,7 +124,8 @@ class _Reader:
         self._voters: dict[Any, Voters] = {}
         self._starting: set[str] = set()
         self._previous: dict[str, RaftEvent] = {}
-        self._unanswered: dict[str, tuple[Message, bool]] = {}  # and whether it needs an answer
+        # The request that each server is handling, and whether it must be answered.
+        self._unanswered: dict[str, tuple[Message, bool]] = {}
         self._highest_commit = 0
         self._sent: set[Message] = set()
         self._requests: set[tuple[bool, str, str, int]] = set()
@@ -201,7 +207,8 @@ class _Reader:
         else:
             m = Message(*head)
         e.kind, e.message = "send" if sends else "receive", m
-        # Applications may send requests, and all of a leader's messages, while they still write.
+        # An application may send requests, and any message of a leader, before its write to disk
+        # ends.
         e.durable = kind in ("VoteReply", "AppendReply") and (
             e.role != "leader" or other == e.server
         )
@@ -210,7 +217,7 @@ class _Reader:
         return self._pair(e, m)
 
     def _pair(self, e: RaftEvent, m: Message) -> None:
-        """Looks for the other half of each message and of each exchange."""
+        """Matches receipts with sends and replies with requests, and notes any gaps."""
         if e.kind == "receive":
             if m not in self._sent:
                 self.gaps.append((e.line, "receives a message that no earlier line sends"))
@@ -240,7 +247,7 @@ class _Reader:
         return (votes, request.sender, request.receiver, reply.term) not in self._requests
 
     def _follow(self, e: RaftEvent, name: str, role: str | None) -> None:
-        """Recognises restarts, and changes of state whose own event is missing."""
+        """Detects restarts, and notes a gap if the state changes without a causing event."""
         before, starting = self._previous.get(e.server), e.server in self._starting
         self._previous[e.server] = e
         loads = name == "ApplyConfChange" and e.term == 0 and (before is None or before.term != 0)

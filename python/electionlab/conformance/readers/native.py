@@ -1,4 +1,4 @@
-"""Reads the rows of one of the lab's own traces, without replaying the run.
+"""Reads the rows of an electionlab trace file, without replaying the run.
 
 Rows and fields may be missing, so the checksum is ignored. The header supplies the initial state.
 """
@@ -53,7 +53,7 @@ def read(header: dict[str, Any], lines: Iterable[bytes]) -> Record:
             try:
                 row = json.loads(text.decode())
             except (ValueError, RecursionError):
-                continue  # the count of rows reveals it
+                continue  # the check of the row count below reports the damaged line
             if "format" in row:
                 raise ValueError("a second trace begins here; each run needs a file of its own")
             if "checksum" not in row:
@@ -76,8 +76,8 @@ def read(header: dict[str, Any], lines: Iterable[bytes]) -> Record:
     return record
 
 
-def _beginning(header: dict[str, Any]) -> Record:
-    """The cluster before its first event."""
+def _initial_record(header: dict[str, Any]) -> Record:
+    """Builds a record without events, with the initial state that the trace's header describes."""
     if header.get("version") != VERSION:
         raise ValueError(f"version={header.get('version')!r}: must be {VERSION}")
     name = header["protocol"]["name"].removesuffix("_with_workload")
@@ -119,11 +119,11 @@ def _beginning(header: dict[str, Any]) -> Record:
 
 class _Reader:
     def __init__(self, header: dict[str, Any]) -> None:
-        self.record = _beginning(header)
+        self.record = _initial_record(header)
         setup = json.dumps(header)
         if re.search(r'"action": "(set_state|send)"', setup):
             self.record.doubt = 1, "states or messages in this run were made by hand"
-        self._static_logs = self.record.fixed  # as in the election-only Raft
+        self._static_logs = self.record.fixed  # logs never change in the election-only Raft
         if self.record.voters and "journal" in header:
             self.record.fixed |= not _CHANGE.search(setup)
         #: The row of each server's latest delivery, which shows its state after that step.
@@ -134,7 +134,7 @@ class _Reader:
         self._step = self._time = 0
         self._sent: set[int | None] = set()
         self._won = {self.record.leader}
-        #: Each server's writes since it started, as (when it completes, line).
+        #: Each server's disk writes since it started, as (completion time, line).
         self._writes: dict[str, list[tuple[int, int]]] = {s: [(0, 0)] for s in self.record.servers}
         #: The restarts of servers that have lost their disks, and have been silent ever since.
         self._retired: dict[str, RaftEvent] = {}
@@ -168,7 +168,7 @@ class _Reader:
         self.record.events.append(e)
 
     def _fill(self, e: RaftEvent, kind: str | None, row: dict[str, Any]) -> bool:
-        """Completes an event, and returns whether the row matters."""
+        """Fills in an event from a trace row, and returns whether the event is worth keeping."""
         if kind in ("view", "leader", "send"):
             if "role" not in row or "epoch" not in row:
                 self._gap(e.line)
@@ -242,7 +242,7 @@ class _Reader:
         if kind is None or term is None or peer not in self._writes:
             self._gap(e.line)
             return False
-        if term == 0:  # a failure detector's sign of life
+        if term == 0:  # a failure detector's heartbeat, which has no term
             return False
         end = fields.get("last_log", fields.get("previous", {"term": None, "index": None}))
         if "message" not in row or not _NEEDED.get(kind, set()) <= fields.keys() or len(end) < 2:
@@ -262,7 +262,7 @@ class _Reader:
                 self._gap(e.line, "receives a message that no earlier line sends")
             return True
         if m.number in self._sent and m.number is not None:
-            return False  # the network has made a copy
+            return False  # the network has duplicated this message
         self._sent.add(m.number)
         for index, entry in enumerate(entries if self._changes else (), start=(m.at or 0) + 1):
             members = entry.get("members") or {}

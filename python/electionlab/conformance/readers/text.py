@@ -13,7 +13,7 @@ from electionlab._util.validation import no_such
 from electionlab.conformance.record import NOBODY, Message, RaftEvent, Record, in_order
 from electionlab.logs.lines import COLOUR
 
-#: The kinds of events, and the fields without which they say nothing.
+#: The kinds of events, each with its required fields.
 WORDS = {
     "start": (), "follower": ("term",), "candidate": ("term",), "leader": ("term",),
     "grant": ("term", "to"), "granted": ("term", "from"), "stored": ("term",),
@@ -29,7 +29,7 @@ Pattern = list[tuple[str, re.Pattern[str]]]
 
 
 def read_pattern(path: str | os.PathLike[str]) -> Pattern:
-    """Reads a pattern file, or the ready one that is named "mit".
+    """Reads a pattern file, or the built-in pattern if the path is "mit".
 
     Raises:
         ValueError: The file is not a pattern; the message names the line.
@@ -57,7 +57,8 @@ def _rule(text: str) -> tuple[str, re.Pattern[str]]:
     if word not in ("line", "reset", *WORDS):
         raise no_such("word", word, ["line", "reset", *WORDS])
     with warnings.catch_warnings():
-        warnings.simplefilter("ignore")  # about syntax that a later Python may read differently
+        # The warnings are about regex syntax that a later Python may read differently.
+        warnings.simplefilter("ignore")
         regex = re.compile(source, re.IGNORECASE | re.ASCII)
     for group in regex.groupindex:
         if group not in _FIELDS:
@@ -119,7 +120,7 @@ def _meaning(phrases: Pattern, what: str) -> tuple[str, dict[str, str]]:
 
 
 def _name(text: str) -> str:
-    """Servers are often written as S1 in one place and as 1 in another."""
+    """Normalises a server's name, because logs often write S1 in one place and 1 in another."""
     return untrusted.shown(text[1:] if text[:1] in "Ss" and text[1:].isdecimal() else text, 80)
 
 
