@@ -43,7 +43,7 @@ def _views(cluster: Cluster) -> list[_View]:
 def _during(
     views: Sequence[_View], spans: Iterable[CutSpan]
 ) -> Iterator[tuple[CutSpan, list[_View]]]:
-    """Each of the spans, which follow each other, with the views that lie in it."""
+    """Yields each of the consecutive spans with the views that overlap it."""
     place, inside = 0, list[_View]()
     for span in spans:
         inside = [view for view in inside if view.end_ms > span.start_ms]
@@ -71,7 +71,8 @@ def _two_leaders(cluster: Cluster, bounds: Mapping[str, Any]) -> tuple[bool, str
         if quiet.metrics["split_brain_ms"] >= together:
             return False, f"with initial_leader={first}, two nodes lead this long without any fault"
     leading = [v for v in _views(cluster) if v.role == "leader" and v.end_ms > v.start_ms]
-    for before, view in itertools.pairwise(leading):  # until two overlap, each ends before the next
+    # The views are sorted by start, so the first overlap is between neighbours.
+    for before, view in itertools.pairwise(leading):
         if before.end_ms > view.start_ms:
             who = " and ".join(
                 f"node {one.node}" + (f" ({_epoch(cluster)} {one.epoch})" if one.epoch else "")
@@ -86,14 +87,14 @@ def _split_vote(cluster: Cluster, bounds: Mapping[str, Any]) -> tuple[bool, str]
     asked = int(bounds.get("at_least", 1))
     views = _views(cluster)
     last = max((view.epoch for view in views), default=0)
-    stood: dict[int, set[int]] = {}
+    candidates: dict[int, set[int]] = {}
     for view in views:
         if view.role == "candidate":
-            stood.setdefault(view.epoch, set()).add(view.node)
+            candidates.setdefault(view.epoch, set()).add(view.node)
     won = {view.epoch for view in views if view.role == "leader"}
     split = {
         epoch: nodes
-        for epoch, nodes in stood.items()
+        for epoch, nodes in candidates.items()
         if len(nodes) > 1 and epoch not in won and epoch < last
     }
     if not split:
@@ -105,7 +106,7 @@ def _split_vote(cluster: Cluster, bounds: Mapping[str, Any]) -> tuple[bool, str]
 
 
 def _minority_refused(cluster: Cluster, bounds: Mapping[str, Any]) -> tuple[bool, str]:
-    """In a partition: on a side without a majority somebody stands, and nobody wins."""
+    """Checks that a minority node runs for election and loses, while the majority has a leader."""
     from electionlab.traces import timeline
 
     views, members = _views(cluster), cluster.protocol.nodes
@@ -119,13 +120,13 @@ def _minority_refused(cluster: Cluster, bounds: Mapping[str, Any]) -> tuple[bool
         for group in groups:
             if 2 * len(group) > members:
                 continue
-            stood = [v for v in inside if v.node in group and v.role == "candidate"]
-            if not stood:
+            candidates = [v for v in inside if v.node in group and v.role == "candidate"]
+            if not candidates:
                 continue
             if any(v.node in group for v in began):
                 return False, f"{{{', '.join(map(str, group))}}}, a minority, elects a leader"
             winners = [v for v in inside if v.role == "leader" and v.node not in group]
-            said = f"node {stood[0].node} runs for election in the minority {group} and loses"
+            said = f"node {candidates[0].node} runs for election in the minority {group} and loses"
             if winners:
                 return True, f"{said}; node {winners[0].node} leads the others"
             said += ", but the other side has no leader either"
@@ -204,7 +205,7 @@ class Goal(NamedTuple):
     judge: Callable[[Cluster, Mapping[str, Any]], tuple[bool, str]]
 
 
-#: What a task can ask for.
+#: The goals that a task can set, by name.
 GOALS: dict[str, Goal] = {
     "two_leaders_at_once": Goal(
         "two nodes lead at the same time (split brain)", {"at_least_ms": float}, _two_leaders

@@ -26,18 +26,19 @@ from electionlab.classroom.goals import GOALS
 from electionlab.cluster.cluster import Cluster
 from electionlab.protocols.catalog import PROTOCOLS, WITH_WORKLOAD, make_protocol
 
-#: What repairs: these actions are free, all others count as faults.
+#: Actions that repair a fault. All other actions count as faults.
 REPAIRS = ("restart", "resume", "heal")
-_WAITING = ("at", "when", "at_random")  # the action inside counts, when it happens
-#: Always forbidden, because they can produce any outcome.
+# These actions only schedule another action, which is counted when it happens.
+_SCHEDULERS = ("at", "when", "at_random")
+#: These actions are always forbidden, because they can produce any outcome.
 _FORGERIES = ("set_state", "send", "set_options")
-#: What a student may choose in the configuration of a cluster; actions are counted as faults.
+#: The keys of a cluster's configuration that a student may change. Actions still count as faults.
 _CHOSEN = ("seed", "initial_leader", "actions", "one_leader_at_a_time")
 _MACHINES = ("every_node", "nodes", "write_mode")
 
 
 class Criterion(NamedTuple):
-    """One thing that a task asks for.
+    """One requirement of a task, and whether a run meets it.
 
     Attributes:
         name: What it is about: "file", "seed", "protocol", "options", "network", "faults" and the
@@ -81,7 +82,7 @@ class Grade:
 
     @property
     def points(self) -> float:
-        """Share of the goals that are met, 0 to 1; 0 when a rule was broken."""
+        """The fraction of the goals that are met, or 0 if the run breaks a rule of the task."""
         goals = [one for one in self.criteria if one.name in GOALS]
         if not goals or any(not one.met for one in self.criteria if one.name not in GOALS):
             return 0.0
@@ -237,7 +238,7 @@ class Task:
         Args:
             cluster: A cluster that has recorded its trace.
             who: Whose run it is.
-            seed: The seed that the run must have; None: any.
+            seed: The seed that the run must have, or None for any.
 
         Raises:
             ValueError: The cluster was made with ``record=False``.
@@ -337,11 +338,11 @@ class Task:
         return found
 
 
-# --- what a run has -------------------------------------------------------------------------------
+# --- validation and measurements ------------------------------------------------------------------
 
 
 def is_count(value: Any) -> bool:
-    """Whether it is a whole number of at least 0."""
+    """Whether the value is a whole number of at least 0."""
     return isinstance(value, int) and not isinstance(value, bool) and value >= 0
 
 
@@ -362,20 +363,20 @@ def _one_of(name: str, value: Any, allowed: Iterable[str]) -> None:
 
 
 def _names(name: str, value: Any) -> list[str]:
-    """Several names; a text would be taken letter by letter."""
+    """Checks that the value is a list of names, and not a single string or a mapping."""
     if isinstance(value, (str, Mapping)) or not isinstance(value, Iterable):
         raise ValueError(f"{name}={value!r}: must be a list of names")
     return list(value)
 
 
 def _words(protocol: str) -> str:
-    """A protocol's name in a trace, for people."""
+    """Formats a trace's protocol name for a message to the student."""
     plain = protocol.removesuffix("_with_workload")
     return plain if plain == protocol else f"{plain} with a resource"
 
 
 def _same(one: Any, other: Any) -> bool:
-    """Equal as JSON says it: a pair is a list."""
+    """Compares two values as JSON would, so that a tuple equals a list."""
 
     def plain(value: Any) -> Any:
         return [plain(item) for item in value] if isinstance(value, (list, tuple)) else value
@@ -384,7 +385,7 @@ def _same(one: Any, other: Any) -> bool:
 
 
 def _faults(cluster: Cluster) -> dict[str, int]:
-    """How often what was done to a run, without repairs, and what chance did to its messages."""
+    """Counts the faults of a run by kind, including random message losses and duplicates."""
     trace = cluster.trace
     columns = trace.columns
     faults: dict[str, int] = {}
@@ -396,12 +397,12 @@ def _faults(cluster: Cluster) -> dict[str, int]:
     actions = columns["kind"] == trace.row_kinds.index("action")
     for row in actions.nonzero()[0].tolist():
         name = _core.action_kinds[columns["detail"][row]]
-        if name not in (*_WAITING, *REPAIRS):
+        if name not in (*_SCHEDULERS, *REPAIRS):
             add(name)
         elif (done := trace.action(row)) and done.get("lose_disk"):
             add("lost disk")
-    for action in cluster.config["actions"]:  # done before the first event: no rows
-        if action["action"] not in (*_WAITING, *REPAIRS):
+    for action in cluster.config["actions"]:  # initial actions have no rows in the trace
+        if action["action"] not in (*_SCHEDULERS, *REPAIRS):
             add(action["action"])
     report = cluster.fault_report
     add("message lost by chance", report["messages_lost"])
@@ -420,17 +421,17 @@ def _longest_delay_ms(cluster: Cluster) -> float:
     return float(abs(columns["other_ns"][rows] - columns["time_ns"][rows]).max(initial=0)) / 1e6
 
 
-# --- homework that is there -----------------------------------------------------------------------
+# --- built-in tasks -------------------------------------------------------------------------------
 
 
 class Tasks(Named[Task]):
-    """Tasks by name."""
+    """A read-only mapping from names to homework tasks."""
 
     def __missing__(self, name: Any) -> Task:
         raise no_such("task", name, self, more=", or a JSON file")
 
 
-#: Homework that is there.
+#: The built-in homework tasks, by name.
 tasks: Tasks = Tasks(
     (task.name, task)
     for task in (

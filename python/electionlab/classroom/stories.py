@@ -1,6 +1,6 @@
-"""Eight runs that tell a story, sentence by sentence: one for each idea behind an election.
+"""Eight short runs with captions, one for each idea behind an election.
 
-Nothing is stored. Each story is a run of the engine, and its sentences name what happens in it.
+No trace is stored. Each story runs the engine, and attaches its sentences to the run's events.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 @dataclasses.dataclass(frozen=True)
 class Story:
-    """A run, and what a teacher says about it.
+    """A run with a teacher's captions.
 
     Attributes:
         title: What it is about.
@@ -35,7 +35,7 @@ class Story:
     sentences: dict[str, int]
 
     def __str__(self) -> str:
-        times = {event: f"{ms:8.0f} ms" for event, ms in _moments(self.trace)}
+        times = {event: f"{ms:8.0f} ms" for event, ms in _event_times(self.trace)}
         lines = (f"{times.get(event, times[0])}  {text}" for text, event in self.sentences.items())
         return "\n".join([self.title, *lines])
 
@@ -48,22 +48,22 @@ class Story:
         self.trace.to_html(path, title=self.title, bookmarks=self.sentences)
 
 
-def _moments(trace: Trace) -> Iterator[tuple[int, float]]:
-    """Each event with its time in ms; the start is event 0."""
+def _event_times(trace: Trace) -> Iterator[tuple[int, float]]:
+    """Yields the number and the time in ms of each event. The start is event 0."""
     yield 0, 0.0
     columns = trace.columns
     yield from zip(columns["step"].tolist(), (columns["time_ns"] / 1e6).tolist(), strict=True)
 
 
 class _Rows:
-    """Finds rows of a run one after the other."""
+    """A cursor that searches forward through the rows of a trace."""
 
     def __init__(self, cluster: Cluster) -> None:
         self.trace = cluster.trace
         self._next = 0
 
     def find(self, kind: str, **fields: Any) -> dict[str, Any]:
-        """The next row of this kind with these fields."""
+        """Returns the next row of this kind with these fields, or raises a LookupError."""
         for index in range(self._next, len(self.trace)):
             row = self.trace.row(index)
             known = {**row.get("fields", {}), **row}
@@ -74,7 +74,7 @@ class _Rows:
 
 
 def bully() -> Story:
-    """The live node with the highest number leads."""
+    """The story of Bully, in which the live node with the highest number leads."""
     # Node 2's clock runs fast, so that it is the first to miss the leader.
     fast = {2: Machine(clock_drift_ppm=300_000)}
     cluster = Cluster(catalog.Bully(5), seed=7, initial_leader=5, machines=fast)
@@ -102,7 +102,7 @@ def bully() -> Story:
 
 
 def ring() -> Story:
-    """A list travels around the ring, and the highest number on it leads."""
+    """The story of a list that travels around a ring and elects the highest number on it."""
     fast = {2: Machine(clock_drift_ppm=300_000)}
     cluster = Cluster(catalog.Ring(5), seed=7, initial_leader=5, machines=fast)
     cluster.run(until=60)
@@ -127,7 +127,7 @@ def ring() -> Story:
 
 
 def raft() -> Story:
-    """A majority of votes makes a leader, and a new one after a crash."""
+    """The story of Raft, in which a majority elects a leader, and another after a crash."""
     cluster = Cluster(catalog.Raft(5), seed=7)
     cluster.run_until_leader(agreed=True)
     cluster.run_for(140)
@@ -161,7 +161,7 @@ def raft() -> Story:
 
 
 def split_vote() -> Story:
-    """Two candidates share the votes, and nobody wins."""
+    """The story of two candidates that split the votes, so that nobody wins the term."""
     cluster = Cluster(catalog.Raft(4), seed=1)
     cluster.run(lambda c: sorted(len(node["votes"]) for node in c.nodes) == [0, 0, 2, 2])
     tie = cluster.events
@@ -187,7 +187,7 @@ def split_vote() -> Story:
 
 
 def partition() -> Story:
-    """Two leaders at once, of which only the one with a majority may answer."""
+    """The story of two leaders in a partition, where only the one with a majority may answer."""
     cluster = Cluster(catalog.Raft(5), seed=3)
     cluster.run_until_leader(agreed=True)
     cluster.run_for(60)
@@ -209,7 +209,7 @@ def partition() -> Story:
     rows = _Rows(cluster)
     candidate = rows.find("timer", timer="election", epoch=2)
     rows.find("action", action="command", node=new)
-    rows.find("note", node=new)  # it waits with the read
+    rows.find("note", node=new)  # skip the note that the read is waiting
     answer = rows.find("note", node=new)
     down = rows.find("view", node=old, role="follower")
     return Story("Two leaders", cluster.trace, {
@@ -229,7 +229,7 @@ def partition() -> Story:
 
 
 def paxos() -> Story:
-    """Two nodes outbid each other, until a majority has accepted one value."""
+    """The story of two proposers that outbid each other until a majority accepts one value."""
     protocol = catalog.Paxos(
         3, proposers=[1, 2], propose_after_ms=20, stagger_ms=5, backoff_ms=(0, 40),
         round_timeout_ms=1000,
@@ -260,7 +260,7 @@ def paxos() -> Story:
 
 
 def zookeeper() -> Story:
-    """Numbered entries in a service: the smallest number leads."""
+    """The story of ZooKeeper's recipe, in which the entry with the smallest number leads."""
     cluster = Cluster(catalog.ZkRecipe(3), seed=7)
     cluster.run_until_leader(agreed=True)
     cluster.run_for(60)
@@ -288,7 +288,7 @@ def zookeeper() -> Story:
 
 
 def lease() -> Story:
-    """A leader sleeps past the end of its lease, and a number keeps its late write out."""
+    """The story of a paused leader whose lease expires, and whose late write is fenced off."""
     storage = Resource(fencing="token")
     cluster = Cluster(catalog.Lease(3), seed=18, initial_leader=1, resource=storage)
     cluster.run(until=118)
@@ -317,7 +317,7 @@ def lease() -> Story:
     })  # fmt: skip
 
 
-#: By name, in the order in which a class may see them.
+#: The stories by name, in a suitable order for teaching.
 STORIES: dict[str, Callable[[], Story]] = {
     made.__name__: made
     for made in (bully, ring, raft, split_vote, partition, paxos, zookeeper, lease)
@@ -325,7 +325,7 @@ STORIES: dict[str, Callable[[], Story]] = {
 
 
 def story_named(name: str) -> Story:
-    """One of `STORIES`.
+    """Runs and returns the story with this name in `STORIES`.
 
     Raises:
         ValueError: There is no such story.
@@ -339,8 +339,8 @@ def write_stories(path: str | os.PathLike[str], names: Iterable[str] = tuple(STO
     """Writes stories as chapters of one page, which needs neither a server nor Python.
 
     Args:
-        path: The page; a file that was there is replaced at once or not at all.
-        names: Of `STORIES`, in this order.
+        path: The file to write. An existing file is replaced atomically.
+        names: The keys of `STORIES` to include, in order.
 
     Raises:
         ValueError: There is no such story.
@@ -349,7 +349,7 @@ def write_stories(path: str | os.PathLike[str], names: Iterable[str] = tuple(STO
     from electionlab import debugger
 
     target = path_of("path", path)
-    told = [story_named(name) for name in names]
+    stories = [story_named(name) for name in names]
     debugger.write_stories(
-        target, "How computers elect a leader", {s.title: (s.trace, s.sentences) for s in told}
+        target, "How computers elect a leader", {s.title: (s.trace, s.sentences) for s in stories}
     )

@@ -28,7 +28,7 @@ from electionlab.traces.trace import Trace, TraceError
 if TYPE_CHECKING:
     import pandas as pd
 
-#: Names under which traces are handed in; editors, browsers and mail programs add endings.
+#: The file names that count as traces. Editors, browsers and mail programs may add suffixes.
 _TRACE_NAME = re.compile(r"(?!\.).*?(\.jsonl?(\.txt)?(\.gz)?)", re.IGNORECASE | re.DOTALL)
 
 
@@ -127,12 +127,12 @@ def grades_frame(grades: Iterable[Grade]) -> pd.DataFrame:
 
 
 class _File(NamedTuple):
-    """A trace that was handed in.
+    """A trace file that a student has submitted.
 
     Attributes:
         path: Where it is.
-        who: Whose it is, as it is shown.
-        names: What may be the student's name, the likeliest first.
+        who: The student's name as it is printed.
+        names: The candidates for the student's name, the likeliest first.
     """
 
     path: Path
@@ -141,7 +141,7 @@ class _File(NamedTuple):
 
 
 def _files(paths: Sequence[str | os.PathLike[str]]) -> tuple[list[_File], list[str]]:
-    """The traces, and what is left out."""
+    """Returns the trace files among the paths, and the names of the files that are skipped."""
     found: list[_File] = []
     left_out: list[str] = []
     for given in paths:
@@ -174,7 +174,7 @@ def _files(paths: Sequence[str | os.PathLike[str]]) -> tuple[list[_File], list[s
 
 
 def _inside(folder: Path, left_out: list[str]) -> Iterator[str]:
-    """All files below a folder, by name; folders that are links, empty or closed are left out."""
+    """Yields all files below a folder, and adds linked, empty or unreadable ones to `left_out`."""
 
     def closed(error: OSError) -> None:
         left_out.append(shown(f"{error.filename}/ ({error.strerror})"))
@@ -193,9 +193,11 @@ def _inside(folder: Path, left_out: list[str]) -> Iterator[str]:
 
 
 def _grade(file: _File, task: Task, seeds: _Seeds | None) -> _Judged:
-    def judged(*criteria: Criterion, run: str = "", beginning: _Beginning | None = None) -> _Judged:
+    def judged(
+        *criteria: Criterion, run: str = "", prefixes: _PrefixHashes | None = None
+    ) -> _Judged:
         plain = tuple(one._replace(said=shown(one.said)) for one in criteria)
-        return _Judged(Grade(file.who, task.name, plain, run), beginning)
+        return _Judged(Grade(file.who, task.name, plain, run), prefixes)
 
     def refused(text: str) -> _Judged:
         return judged(Criterion("file", False, text))
@@ -206,22 +208,24 @@ def _grade(file: _File, task: Task, seeds: _Seeds | None) -> _Judged:
     try:
         trace = read_trace_file(file.path)
         rules = task.rules_of_header(trace.header, seed) if _is_recipe(trace.header) else []
-        if any(not rule.met for rule in rules):  # nothing else is worth a replay
+        if any(not rule.met for rule in rules):  # a run that breaks a rule needs no replay
             return judged(*rules)
         cluster = replayed(trace)
         valid = Criterion("file", True, f"replayed, {cluster.events} events")
         found = task.judge(cluster, seed=seed)
-        return judged(valid, *found.criteria, run=found.run, beginning=_Beginning.of(cluster.trace))
+        return judged(
+            valid, *found.criteria, run=found.run, prefixes=_PrefixHashes.of(cluster.trace)
+        )
     except TraceError as error:
         return refused(str(error).removeprefix(f"{shown(file.path)}: "))
     except OSError as error:
         return refused(error.strerror or str(error))
-    except Exception as error:  # whatever one file does, the others are judged
+    except Exception as error:  # one bad file must not stop the grading of the others
         return refused(f"cannot be judged: {type(error).__name__}: {error}")
 
 
 def _is_recipe(header: Mapping[str, Any]) -> bool:
-    """Whether the rules can be asked; if not, the replay tells what is wrong."""
+    """Whether a header has the fields that the task's rules need. If not, the replay reports it."""
     asked = header.get("protocol")
     return (
         isinstance(asked, dict)
@@ -267,7 +271,7 @@ def read_seeds(path: str | os.PathLike[str]) -> dict[str, int]:
 
 
 class _Seeds:
-    """Finds the seed of whoever handed in a file."""
+    """Looks up the seed that was assigned to the student who submitted a file."""
 
     def __init__(self, seeds: Mapping[str, int]) -> None:
         if not isinstance(seeds, Mapping) or not all(
@@ -280,11 +284,11 @@ class _Seeds:
 
     @staticmethod
     def _plain(name: str) -> str:
-        """Systems write one and the same name in several ways."""
+        """Normalises a name's Unicode form and case, which differ between systems."""
         return unicodedata.normalize("NFC", name).casefold().strip()
 
     def of(self, names: Iterable[str]) -> int | None:
-        """The seed of the first of these names that has one."""
+        """Returns the seed of the first of these names that has one, or None."""
         for given in names:
             name = self._names.get(self._plain(given))
             if name is not None:
@@ -299,20 +303,20 @@ class _Seeds:
 # --- runs that begin alike ------------------------------------------------------------------------
 
 
-class _Beginning(NamedTuple):
-    """Tells whether two runs begin alike, without keeping them.
+class _PrefixHashes(NamedTuple):
+    """Hashes of all prefixes of a run, to compare runs without keeping their traces.
 
     Attributes:
-        sums: For each row, a number that is equal where all rows up to it are.
-        telling: Rows up to the first thing that was done from outside; all, if nothing was. Runs of
-            one protocol and seed have the same rows before that, whoever made them.
+        sums: For each row, a hash of all rows up to it.
+        min_rows: The number of rows up to the first action, or of all rows if there is none.
+            Before that, all runs of one protocol and seed are equal.
     """
 
     sums: npt.NDArray[np.uint64]
-    telling: int
+    min_rows: int
 
     @staticmethod
-    def of(trace: Trace) -> _Beginning:
+    def of(trace: Trace) -> _PrefixHashes:
         columns = trace.columns
         mixed = np.zeros(len(trace), dtype=np.uint64)
         for name in ("time_ns", "kind", "node", "peer", "detail", "role", "leader", "epoch"):
@@ -320,12 +324,12 @@ class _Beginning(NamedTuple):
             mixed ^= mixed >> np.uint64(29)
         places = np.arange(1, len(trace) + 1, dtype=np.uint64) * np.uint64(0xBF58476D1CE4E5B9)
         acts = np.flatnonzero(columns["kind"] == trace.row_kinds.index("action"))
-        telling = int(acts[0]) + 1 if acts.size else len(trace)
-        return _Beginning(np.cumsum(mixed * (places | np.uint64(1)), dtype=np.uint64), telling)
+        min_rows = int(acts[0]) + 1 if acts.size else len(trace)
+        return _PrefixHashes(np.cumsum(mixed * (places | np.uint64(1)), dtype=np.uint64), min_rows)
 
-    def common(self, other: _Beginning) -> int:
-        """How many rows both runs begin with; 0 if that is less than half of the shorter one."""
-        least = min(self.telling, other.telling)
+    def common(self, other: _PrefixHashes) -> int:
+        """Returns the length of the common prefix in rows, or 0 if it is too short to matter."""
+        least = min(self.min_rows, other.min_rows)
         if not least or self.sums[least - 1] != other.sums[least - 1]:
             return 0
         shorter = min(len(self.sums), len(other.sums))
@@ -336,7 +340,7 @@ class _Beginning(NamedTuple):
 
 class _Judged(NamedTuple):
     grade: Grade
-    beginning: _Beginning | None = None
+    prefixes: _PrefixHashes | None = None
 
 
 def _with_hints(judged: Sequence[_Judged]) -> Iterator[Grade]:

@@ -1,4 +1,4 @@
-"""The museum: documented failures of elections, each put into a protocol by a flag, and checked.
+"""The museum of documented election bugs, each reproduced by a flag and found by the checker.
 
 >>> from electionlab import museum
 >>> shown = museum.run("double-vote")
@@ -20,7 +20,7 @@ _GROUPS = ("A", "B", "log", "membership", "textbook")
 
 
 class Exhibits(Named[Exhibit]):
-    """Exhibits by name."""
+    """A read-only mapping from names to exhibits."""
 
     kind = "exhibit"
 

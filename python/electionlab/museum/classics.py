@@ -1,4 +1,4 @@
-"""Bully, rings, Paxos, and mistakes of textbooks."""
+"""Exhibits about Bully, rings and Paxos, including mistakes in textbooks."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ def _paxos(**options: Any) -> Paxos:
     return Paxos(3, proposers=[1, 3], **options)
 
 
-def _hasty(*proposers: int) -> Paxos:
+def _without_backoff(*proposers: int) -> Paxos:
     return Paxos(
         3,
         proposers=proposers,
@@ -52,7 +52,7 @@ def _hasty(*proposers: int) -> Paxos:
     )
 
 
-# --- what is asked that has no name in the protocols ----------------------------------------------
+# --- properties that the protocols do not define themselves ---------------------------------------
 
 
 def one_election_at_a_time(state: CheckedState) -> bool:
@@ -63,12 +63,12 @@ def one_election_at_a_time(state: CheckedState) -> bool:
 
 def an_election_ends_for_all(state: CheckedState) -> bool:
     """No node remains a candidate once no list or announcement is in flight."""
-    under_way = any(m["kind"] in ("Election", "Coordinator") for m in state.messages)
-    return under_way or not any(node["role"] == "candidate" for node in state.nodes)
+    in_flight = any(m["kind"] in ("Election", "Coordinator") for m in state.messages)
+    return in_flight or not any(node["role"] == "candidate" for node in state.nodes)
 
 
 def a_list_goes_round_once(state: CheckedState) -> bool:
-    """The sender of a list is always its last entry."""
+    """The sender of a ring's election list is always the last entry on that list."""
     lists = [m for m in state.messages if m["kind"] == "Election"]
     return all(m["fields"]["visited"][-1] == m["from"] for m in lists)
 
@@ -81,7 +81,7 @@ def the_living_agree_on_a_live_leader(state: CheckedState) -> bool:
 
 
 def a_value_is_chosen(state: CheckedState) -> bool:
-    """Somebody has learned which value is chosen."""
+    """At least one node has learned the chosen value."""
     return any(node["disk"]["chosen"]["ballot"]["round"] > 0 for node in state.nodes)
 
 
@@ -323,8 +323,8 @@ _PAXOS = (
         Fix: A single proposer has no rival to outbid it
         """,
         flag="proposers=(1, 2)",
-        broken=_hasty(1, 2),
-        repaired=_hasty(1),
+        broken=_without_backoff(1, 2),
+        repaired=_without_backoff(1),
         breaks=a_value_is_chosen,
         eventually=True,
         bounds=Bounds(states=20_000),

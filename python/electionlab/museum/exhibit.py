@@ -147,7 +147,7 @@ def exhibit(
         text: These paragraphs: "name (group): title", the story, "Sources: ..." separated by
             semicolons, and optionally "Fix: ..." and "Hides: ...".
         repaired: The protocol without the flag.
-        broken: The protocol with it; None: `repaired` with the mutation of that name.
+        broken: The protocol with the flag. By default, `repaired` with the mutation `flag`.
         flag: The mutation or option that causes the bug. By default, the exhibit's name.
         asked: All other fields of an `Exhibit`.
     """
@@ -247,15 +247,17 @@ class Shown:
         other, ends = run.taken_by(self.exhibit.repaired)
         both = [(here, other.states[end]) for here, end in zip(run.states, ends, strict=False)]
         notes = run.notes()
-        told = [_joined(other.notes()[a:b]) for a, b in itertools.pairwise(ends)]
+        repaired_notes = [_joined(other.notes()[a:b]) for a, b in itertools.pairwise(ends)]
         seen = (step for step, (here, there) in enumerate(both) if _seen(here) != _seen(there))
-        said = (step for step, there in enumerate(told, 1) if tuple(notes[step - 1]) != there)
+        said = (
+            step for step, there in enumerate(repaired_notes, 1) if tuple(notes[step - 1]) != there
+        )
         kept = (step for step, (here, there) in enumerate(both) if step and here != there)
         refused = (len(ends), run.steps[len(ends) - 1]) if len(ends) <= len(run) else None
         parts = next(seen, None) or (refused[0] if refused else next(said, next(kept, None)))
         theirs: tuple[tuple[str, ...], tuple[str, ...]] = ((), ())
         if parts is not None and parts < len(ends):
-            theirs = tuple(notes[parts - 1]), told[parts - 1]
+            theirs = tuple(notes[parts - 1]), repaired_notes[parts - 1]
         return Beside(run=other, parts=parts, refused=refused, notes=theirs)
 
     def plot(self, *, ax: Sequence[Axes] | None = None, size: Size | None = None) -> list[Axes]:
@@ -301,7 +303,9 @@ def _joined(notes: Sequence[Sequence[str]]) -> tuple[str, ...]:
 
 
 def _seen(state: CheckedState) -> Any:
-    """What can be seen of a cluster from outside: not what its nodes keep in memory.
+    """Returns the externally visible part of a state, which excludes the nodes' memory.
+
+    The resource's fencing mode is left out too, because it is a setting and not an outcome.
 
     How a resource is set is left out as well: that is a flag, and nothing that happened.
     """

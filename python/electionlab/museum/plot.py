@@ -1,4 +1,4 @@
-"""Pictures of the museum: a run of a broken protocol above the same steps of the repaired one."""
+"""Plots an exhibit's failing run above the same steps of the repaired protocol."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ _WIDTH_IN, _LEFT_IN, _LANE_IN = 8.6, 1.0, 0.72
 def plot_shown(
     shown: Shown, *, ax: Sequence[Axes] | None = None, size: Size | None = None
 ) -> list[Axes]:
-    """The run of an exhibit, and below it the same steps taken by the repaired protocol.
+    """Draws an exhibit's run, and below it the same steps in the repaired protocol.
 
     Args:
         shown: What ``museum.run`` returned.
@@ -51,7 +51,8 @@ def plot_shown(
         cluster = run.cluster()
         cluster.run(until=end_ms)
         plot_space_time(cluster.trace, ax=one)
-        if run is beside.run and beside.refused is not None:  # what came next was not tried
+        # fade out the steps that were not replayed
+        if run is beside.run and beside.refused is not None:
             one.axvspan(run.trace.end_ms, end_ms, color="white", alpha=0.85, zorder=100)
         if beside.parts is not None:
             at_ms = shown.run.cluster(beside.parts).now
@@ -79,7 +80,7 @@ def _titles(shown: Shown) -> list[tuple[str, str]]:
 
 
 def _share_legend(upper: Axes, lower: Axes) -> None:
-    """Removes from the lower legend what the upper one already explains."""
+    """Removes the entries of the lower legend that the upper legend already has."""
     above, below = upper.get_legend(), lower.get_legend()
     if above is None or below is None:
         return

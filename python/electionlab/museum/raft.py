@@ -13,11 +13,11 @@ from electionlab.model.quorums import Quorum
 from electionlab.museum.exhibit import Exhibit, exhibit
 from electionlab.protocols.catalog import Raft
 
-# --- what is asked --------------------------------------------------------------------------------
+# --- properties to check --------------------------------------------------------------------------
 
 
 def leader_has_every_committed_entry(state: CheckedState) -> bool:
-    """Whether each leader's log is as up to date as those of a majority (5.4.1)."""
+    """Whether each leader's log is as up to date as those of a majority (Raft, section 5.4.1)."""
     logs = [node["disk"]["last_log"] for node in state.nodes]
     ends = sorted(((log["term"], log["index"]) for log in logs), reverse=True)
     on_a_majority = ends[len(ends) // 2]
@@ -40,7 +40,7 @@ def a_node_leads(state: CheckedState) -> bool:
     return bool(state.leaders)
 
 
-def a_node_stands(state: CheckedState) -> bool:
+def a_node_is_candidate(state: CheckedState) -> bool:
     """Whether there is a candidate."""
     return any(node["role"] == "candidate" for node in state.nodes)
 
@@ -65,10 +65,11 @@ def _waiting(node: Mapping[str, Any]) -> int:
     return int(node["memory"]["extensions"]["reads"]["waiting"])
 
 
-# --- how it is asked ------------------------------------------------------------------------------
+# --- search settings ------------------------------------------------------------------------------
 
 _ONE_TERM = Bounds(epoch=1, copies=1)
-#: Messages in a tick; a leader sends twice in the shortest election timeout.
+#: Every message takes one tick. With COARSE, a leader sends two heartbeats within the shortest
+#: election timeout.
 IN_TIME = Timing(tick_ms=10, one_way_delay_ms=10)
 COARSE: dict[str, Any] = {"election_timeout_ms": (40, 50), "heartbeat_interval_ms": 20}
 
@@ -322,9 +323,9 @@ _WATCHED: dict[str, Any] = {
     "quorum_timeout_ms": 30,
 }
 
-_office = functools.partial(exhibit, timing=IN_TIME, initial_leader=1, bounds=Bounds(epoch=2))
-_OFFICE = (
-    _office(
+_leadership = functools.partial(exhibit, timing=IN_TIME, initial_leader=1, bounds=Bounds(epoch=2))
+_LEADERSHIP = (
+    _leadership(
         """
         no-prevote (A): A node rejoins with a higher term and unseats a healthy leader
 
@@ -345,7 +346,7 @@ _OFFICE = (
         faults=_ISOLATED,
         length=13,
     ),
-    _office(
+    _leadership(
         """
         one-bad-link (A): One broken link unseats the leader
 
@@ -369,7 +370,7 @@ _OFFICE = (
         faults=_BAD_LINK,
         length=15,
     ),
-    _office(
+    _leadership(
         """
         removed-server-campaigns (B): A removed server runs for election and unseats the leader
 
@@ -388,7 +389,7 @@ _OFFICE = (
         faults=Budget(partitions=1, partition_family=[[{1, 2, 3}, {4}]]),
         length=15,
     ),
-    _office(
+    _leadership(
         """
         coarse-check-quorum (B): A leader checks its quorum too rarely and steps down too late
 
@@ -410,7 +411,7 @@ _OFFICE = (
         faults=_CUT_OFF,
         length=30,
     ),
-    _office(
+    _leadership(
         """
         check-quorum-off (B): An isolated leader keeps leading after it has been replaced
 
@@ -433,7 +434,7 @@ _OFFICE = (
     ),
 )
 
-# --- nobody leads any more ------------------------------------------------------------------------
+# --- elections that never succeed -----------------------------------------------------------------
 
 _ALL_AT_ONCE: dict[str, Any] = {"election_timeout_ms": 40, "heartbeat_interval_ms": 20}
 _BEHIND_IN_TERM: dict[str, Any] = {
@@ -457,9 +458,9 @@ _SOON_REPLACED: dict[str, Any] = {
     "logs": [(1, 3), (1, 2), (1, 1)],
 }
 
-_nobody = functools.partial(exhibit, breaks=a_node_leads, eventually=True, timing=IN_TIME)
-_NOBODY = (
-    _nobody(
+_leaderless = functools.partial(exhibit, breaks=a_node_leads, eventually=True, timing=IN_TIME)
+_LEADERLESS = (
+    _leaderless(
         """
         prevote-ignores-lower-term (B): Nodes in different terms ignore each other's PreVotes
         forever
@@ -480,7 +481,7 @@ _NOBODY = (
         faults=_CRASH,
         length=(7, 9),
     ),
-    _nobody(
+    _leaderless(
         """
         longer-and-later-log-check (B): Two nodes each reject the other's log, so neither is elected
 
@@ -501,7 +502,7 @@ _NOBODY = (
         faults=_CRASH,
         length=(7, 10),
     ),
-    _nobody(
+    _leaderless(
         """
         precandidate-keeps-leader (B): Nodes refuse each other's PreVotes for a leader that is gone
 
@@ -517,11 +518,11 @@ _NOBODY = (
         Fix: A node forgets the old leader when it times out
         """,
         repaired=Raft(3, **_SOON_REPLACED),
-        breaks=a_node_stands,
+        breaks=a_node_is_candidate,
         initial_leader=1,
         length=(9, 19),
     ),
-    _nobody(
+    _leaderless(
         """
         fixed-timeout (A): With equal timeouts, every election ends in a split vote
 
@@ -547,7 +548,8 @@ _NOBODY = (
 # --- reads ----------------------------------------------------------------------------------------
 
 _LEASED: dict[str, Any] = {**COARSE, "reads": "lease"}
-#: Whole ticks of 20 ms on clocks at 0.8 and 1.2: a heartbeat 1, a timeout 2.
+#: On clocks with the rates 0.8 and 1.2, these times are whole ticks of 20 ms. The slow leader's
+#: heartbeat interval is one tick, and a fast follower's timeout is two.
 _ON_CLOCKS: dict[str, Any] = {
     "election_timeout_ms": 48,
     "heartbeat_interval_ms": 16,
@@ -629,4 +631,4 @@ _READS = (
     ),
 )
 
-EXHIBITS: tuple[Exhibit, ...] = _VOTES + _OFFICE + _NOBODY + _READS
+EXHIBITS: tuple[Exhibit, ...] = _VOTES + _LEADERSHIP + _LEADERLESS + _READS

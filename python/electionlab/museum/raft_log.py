@@ -14,7 +14,7 @@ from electionlab.protocols.catalog import RaftLog
 
 
 def _cut(*sides: set[int], **faults: Any) -> Budget:
-    """A permanent partition. A node on neither side can reach both."""
+    """Returns a fault budget with a permanent partition. Nodes on neither side reach both."""
     return Budget(partition_family=[list(sides)], cut_from_start=True, heals=False, **faults)
 
 

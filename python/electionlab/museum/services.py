@@ -1,4 +1,4 @@
-"""Leases, locks and coordination services."""
+"""Exhibits about leases, locks and coordination services."""
 
 from __future__ import annotations
 
@@ -19,29 +19,29 @@ from electionlab.protocols.catalog import (
     ZkRecipe,
 )
 
-#: Sessions whose pings never meet their timeouts, as long as messages take 100 ms.
+#: With these settings no session times out by itself, as long as messages take 100 ms.
 _SESSIONS: dict[str, Any] = {
     "session_timeout_ms": 900,
     "tick_ms": 300,
     "connect_timeout_ms": (300, 300),
 }
 _IN_TIME = Timing(tick_ms=100, one_way_delay_ms=100)
-_SLEEP = Budget(pauses=1)
-#: Node 1 reaches nobody, for a while or forever; there are two nodes and a service.
+_ONE_PAUSE = Budget(pauses=1)
+#: Cuts node 1 off from the other node and from the service, for a while or forever.
 _CUT_OFF = Budget(partitions=1, partition_family=[[{1}, {2, 3}]])
 _IN_SECONDS = Timing(tick_ms=250, one_way_delay_ms=250, until_ms=8000)
 
-# --- what is asked --------------------------------------------------------------------------------
+# --- properties to check --------------------------------------------------------------------------
 
 
 def accepted_tokens_never_fall(state: CheckedState) -> bool:
-    """The resource accepts nothing with a token below one that it has seen."""
+    """The resource accepts no write whose token is below one that it has already seen."""
     resource = state.nodes[-1]["disk"]["resource"]
     return resource is None or resource["lower_tokens"] == 0
 
 
 def nobody_writes_after_a_takeover(state: CheckedState) -> bool:
-    """The resource accepts nothing from a leader that another has taken over from."""
+    """The resource accepts no write from a leader that has been replaced."""
     resource = state.nodes[-1]["disk"]["resource"]
     return resource is None or resource["stale"] == 0
 
@@ -91,8 +91,8 @@ def _recipe(nodes: int, *mutations: str, **options: Any) -> Protocol:
     return ZkRecipe(nodes, look_interval_ms=0, mutations=set(mutations), **_SESSIONS, **options)
 
 
-def _worked(protocol: Protocol, fencing: str) -> Protocol:
-    """One job each, that takes a tick."""
+def _with_one_job(protocol: Protocol, fencing: str) -> Protocol:
+    """Adds a workload in which each leader does one job that takes one tick."""
     return protocol.with_workload(
         Resource(fencing=fencing, work_ms=100, work_interval_ms=300, jobs=1)
     )
@@ -158,10 +158,10 @@ EXHIBITS: tuple[Exhibit, ...] = (
         Fix: With fencing tokens, the resource refuses the stale write
         """,
         flag="fencing='none'",
-        broken=_worked(_recipe(2), "none"),
-        repaired=_worked(_recipe(2), "token"),
+        broken=_with_one_job(_recipe(2), "none"),
+        repaired=_with_one_job(_recipe(2), "token"),
         breaks=accepted_tokens_never_fall,
-        faults=_SLEEP,
+        faults=_ONE_PAUSE,
         timing=_IN_TIME,
         initial_leader=1,
         length=44,
@@ -233,10 +233,10 @@ EXHIBITS: tuple[Exhibit, ...] = (
         Fix: A write with an old controller epoch is refused
         """,
         flag="fencing='none'",
-        broken=_worked(ZkLock(2, **_SESSIONS), "none"),
-        repaired=_worked(ZkLock(2, **_SESSIONS), "token"),
+        broken=_with_one_job(ZkLock(2, **_SESSIONS), "none"),
+        repaired=_with_one_job(ZkLock(2, **_SESSIONS), "token"),
         breaks=accepted_tokens_never_fall,
-        faults=_SLEEP,
+        faults=_ONE_PAUSE,
         timing=_IN_TIME,
         initial_leader=1,
         length=53,

@@ -1,4 +1,4 @@
-"""What widespread notes on leader election get wrong, and where the museum shows it."""
+"""Common mistakes in lecture notes on leader election, with the exhibits that refute them."""
 
 from __future__ import annotations
 
@@ -33,7 +33,8 @@ class Mistake:
         return not self.exhibits and not self.pages
 
 
-# The claim; what is right; who says so, and in brackets where it is shown.
+# Each entry has the claim, its correction after "=>", and the source after "--". The brackets list
+# the exhibits and pages that demonstrate it.
 _MISTAKES = """
 Bully: B(2) sends ELECTION to A(1), A answers because B is higher, so B leads.
 => ELECTION goes to higher nodes only, and an answer means that the sender has lost.
@@ -142,7 +143,7 @@ def _mistake(text: str) -> Mistake:
     return Mistake(claim=claim, right=right, source=source, exhibits=exhibits, pages=pages)
 
 
-#: By number; the order is that of the algorithms.
+#: The mistakes by number, grouped by algorithm.
 TEXTBOOK: dict[int, Mistake] = dict(enumerate(map(_mistake, _MISTAKES.strip().split("\n\n")), 1))
 
 __all__ = ["TEXTBOOK", "Mistake"]

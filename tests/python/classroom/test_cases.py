@@ -287,7 +287,7 @@ def test_only_a_lost_disk_allows_two_leaders_in_one_term() -> None:
     assert facts["disk_kept_two_leaders_of_one_term"] == "no"
     assert fact("lost_vote", "disk_lost_runs_with_two_leaders_of_one_term") >= 1
     assert fact("lost_vote", "disk_kept_runs_with_two_leaders_of_one_term") == 0
-    assert result("lost_vote").clusters["disk_lost"].seed == facts["told_seed"]
+    assert result("lost_vote").clusters["disk_lost"].seed == facts["example_seed"]
 
 
 # --- a partition's leader -------------------------------------------------------------------------

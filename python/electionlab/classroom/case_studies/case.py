@@ -35,7 +35,7 @@ class Findings:
     Attributes:
         facts: The measured values in display order. Each name includes its unit.
         clusters: The example runs, by label.
-        panels: What a picture shows, top to bottom.
+        panels: The panels of the figure, top to bottom.
     """
 
     facts: dict[str, Fact]
@@ -44,7 +44,7 @@ class Findings:
 
 
 def findings(facts: dict[str, Fact], clusters: dict[str, Cluster], *panels: Panel) -> Findings:
-    """Collects the results of a case's runs."""
+    """Bundles a case's measured values, example runs and panels as `Findings`."""
     return Findings(facts=facts, clusters=clusters, panels=panels)
 
 
@@ -125,7 +125,7 @@ class Case:
             runs: The number of runs behind each rate, at least 1.
 
         Returns:
-            The measured facts, the clusters and the pictures.
+            The measured facts, the clusters and the panels.
 
         Raises:
             ValueError: An argument is out of range.
@@ -149,7 +149,9 @@ def case(text: str) -> Callable[[Callable[[int, int], Findings]], Case]:
     name, kind, title = re.fullmatch(r"(\w+) \((\w+)\): (.*)", head).groups()  # type: ignore[union-attr]
 
     def decorate(play: Callable[[int, int], Findings]) -> Case:
-        play.__qualname__ += ".play"  # where pickle finds it once the case has taken its name
+        # The case replaces the function under its name, so pickle must find the function as
+        # `.play`.
+        play.__qualname__ += ".play"
         return Case(
             name=name, title=title, kind=kind, question=question, story=story, play=play,
             source=source.removeprefix("Source: "),
@@ -159,13 +161,13 @@ def case(text: str) -> Callable[[Callable[[int, int], Findings]], Case]:
 
 
 class Cases(Named[Case]):
-    """Cases by name."""
+    """A read-only mapping from names to case studies."""
 
     kind = "case"
 
 
 def shown(value: Fact) -> str:
-    """A fact as text, times to the tenth of a millisecond."""
+    """Formats a measured value, with at most three decimals."""
     return f"{value:,.3f}".rstrip("0").rstrip(".") if isinstance(value, float) else f"{value}"
 
 
@@ -173,11 +175,11 @@ def _filled(text: str) -> list[str]:
     return textwrap.wrap(text, _WIDTH)
 
 
-# --- what plays share -----------------------------------------------------------------------------
+# --- helpers for the cases ------------------------------------------------------------------------
 
 
 def median(values: npt.ArrayLike) -> float:
-    """The median, to the thousandth."""
+    """Returns the median, rounded to three decimals."""
     import numpy as np
 
     return round(float(np.median(np.asarray(values, float))), 3)

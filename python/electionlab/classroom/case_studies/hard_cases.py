@@ -1,4 +1,4 @@
-"""Known hard cases: where elections go wrong, and what cures them."""
+"""Case studies of the situations in which elections go wrong, and of their fixes."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ def _raft(
 def _split(
     name: str, seed: int, minority: Sequence[int], *, record: bool = True, **options: Any
 ) -> Cluster:
-    """A cluster led by its highest node, cut in two for a second."""
+    """Runs five nodes led by node 5, and partitions them for about a second."""
     cluster = Cluster(make_protocol(name, 5, options), seed=seed, initial_leader=5, record=record)
     cluster.run(until=100.0 + seed % 50)
     cluster.partition(minority, [n for n in range(1, 6) if n not in minority])
@@ -49,7 +49,7 @@ def _split(
 
 
 def _minority_elected(cluster: Cluster) -> bool:
-    """Whether a node on the side of node 1, the minority, leads that did not before."""
+    """Whether the minority side, which contains node 1, has elected a new leader."""
     side = [n for n in range(1, 5) if n == 1 or not cluster.is_cut(1, n)]
     return any(cluster.node(n).role == "leader" for n in side)
 
@@ -150,7 +150,7 @@ def _play_rejoining(seed: int, runs: int) -> Findings:
 _RUN_MS = 10_000.0
 
 
-def _cut_up(
+def _partially_connected(
     seed: int,
     cuts: Sequence[tuple[Sequence[int], Sequence[int]]],
     options: Mapping[str, Any],
@@ -159,7 +159,7 @@ def _cut_up(
     leader: int,
     down: int | None = None,
 ) -> Cluster:
-    """A Raft cluster in which some pairs cannot talk, for ten seconds."""
+    """Runs a Raft cluster for ten seconds with the given links cut."""
     cluster = _raft(seed, nodes, options, leader=leader)
     if down is not None:
         cluster.crash(down)
@@ -169,8 +169,8 @@ def _cut_up(
     return cluster
 
 
-#: A rate or median is over at most so many of these longer runs.
-_MOST = 10
+#: The maximum number of these ten-second runs behind each median.
+_MAX_RUNS = 10
 
 
 def _partial(
@@ -181,17 +181,21 @@ def _partial(
     end_ms: float,
     **how: Any,
 ) -> Findings:
-    """Judged by leader changes and majority-acknowledged heartbeats, not by one look at the end."""
-    runs = min(runs, _MOST)
+    """Measures each Raft variant on a partially connected network.
+
+    It counts leaderships and the share of time in which a majority acknowledges the leader, because
+    the final state alone would hide the problems.
+    """
+    runs = min(runs, _MAX_RUNS)
     facts: dict[str, Fact] = {"runs_of_medians": runs}
     clusters = {}
     for label, options in variants.items():
         found = measure(
-            seed, runs, _cut_up,
+            seed, runs, _partially_connected,
             lambda c: {"led": c.metrics["leaderships"], "share": c.trace.acknowledged_share()},
             options=options, **how,
         )  # fmt: skip
-        cluster = clusters[label] = _cut_up(seed, options=options, **how)
+        cluster = clusters[label] = _partially_connected(seed, options=options, **how)
         facts[f"{label}_leaderships"] = cluster.metrics["leaderships"]
         facts[f"{label}_leaderships_median"] = median(found["led"])
         facts[f"{label}_acknowledged_percent"] = round(100 * float(found["share"][0]), 1)
@@ -320,7 +324,7 @@ def _play_constrained(seed: int, runs: int) -> Findings:
 # --- a paused leader ------------------------------------------------------------------------------
 
 
-def _sleeper(name: str, fencing: str, seed: int, *, record: bool = True) -> Cluster:
+def _paused_leader(name: str, fencing: str, seed: int, *, record: bool = True) -> Cluster:
     cluster = Cluster(
         make_protocol(name, 3), seed=seed, initial_leader=3 if name == "bully" else 1,
         resource=Resource(fencing=fencing, work_interval_ms=40.0, work_ms=40.0), record=record,
@@ -336,7 +340,7 @@ def _stale(cluster: Cluster) -> int:
     return int(cluster.resource["stale"])
 
 
-_SLEEPERS = (("raft", "none"), ("raft", "token"), ("lease", "none"), ("lease", "token"),
+_PAUSE_SETUPS = (("raft", "none"), ("raft", "token"), ("lease", "none"), ("lease", "token"),
              ("bully", "token"), ("bully", "takeover"))  # fmt: skip
 
 
@@ -355,14 +359,14 @@ _SLEEPERS = (("raft", "none"), ("raft", "token"), ("lease", "none"), ("lease", "
 def _play_paused(seed: int, runs: int) -> Findings:
     facts: dict[str, Fact] = {}
     clusters: dict[str, Cluster] = {}
-    for name, fencing in _SLEEPERS:
+    for name, fencing in _PAUSE_SETUPS:
         label = f"{name}_{fencing}"
         # The run shown is the first in which the pause comes in the middle of a job.
-        clusters[label] = _sleeper(name, fencing, _mid_job(name, seed))
-        facts[f"{label}_told_seed"] = clusters[label].seed
+        clusters[label] = _paused_leader(name, fencing, _mid_job(name, seed))
+        facts[f"{label}_example_seed"] = clusters[label].seed
         facts[f"{label}_stale_writes"] = _stale(clusters[label])
         facts[f"{label}_runs_with_a_stale_write"] = count(
-            seed, runs, _sleeper, lambda c: _stale(c) > 0,
+            seed, runs, _paused_leader, lambda c: _stale(c) > 0,
             name=name, fencing=fencing, record=False,
         )  # fmt: skip
     kinds = ["TakeOver", "TakeOverReply", "Write", "WriteReply"]
@@ -376,14 +380,14 @@ def _play_paused(seed: int, runs: int) -> Findings:
              quantity=f"runs with a stale write, of {runs}", values={"measured": {
                  f"{name}\n{fencing}": float(
                      facts[f"{name}_{fencing}_runs_with_a_stale_write"])
-                 for name, fencing in _SLEEPERS}}),
+                 for name, fencing in _PAUSE_SETUPS}}),
     )  # fmt: skip
 
 
 def _mid_job(name: str, seed: int) -> int:
-    """The first seed from this one on whose pause comes in the middle of a job, or this one."""
+    """Returns the next seed for which the pause interrupts a job, or `seed` if none is found."""
     for number in range(seed, seed + 40):
-        if _stale(_sleeper(name, "none", number, record=False)):
+        if _stale(_paused_leader(name, "none", number, record=False)):
             return number
     return seed
 
@@ -392,7 +396,7 @@ def _mid_job(name: str, seed: int) -> int:
 
 
 def _drifting(seed: int, believed_ppm: int, ppm: int) -> Cluster:
-    """A slow holder is cut off from a fast manager."""
+    """Runs a lease whose holder has a slow clock and is cut off from a manager with a fast one."""
     lease = make_protocol(
         "lease", 2,
         {"lease_ttl_ms": 10_000.0, "renew_interval_ms": 3_000.0, "retry_interval_ms": 5.0,
@@ -500,7 +504,7 @@ def _duel(backoff: float | tuple[float, float], seed: int, *, record: bool = Tru
     )  # fmt: skip
     cluster = Cluster(paxos, seed=seed, network=Network(one_way_delay_ms=10.0), record=record)
     if cluster.run(until=_DUEL_MS, stop="leader"):
-        cluster.run_for(25.0)  # until all have heard
+        cluster.run_for(25.0)  # let all nodes learn the result
     return cluster
 
 
@@ -541,8 +545,8 @@ def _play_duel(seed: int, runs: int) -> Findings:
     )  # fmt: skip
 
 
-def _forgetful(lose_disk: bool, seed: int, *, record: bool = True) -> Cluster:
-    """Whoever votes first crashes right after, and is back at once."""
+def _voter_restart(lose_disk: bool, seed: int, *, record: bool = True) -> Cluster:
+    """Runs Raft with a voter that crashes right after it votes, and restarts 1 ms later."""
     again = actions.crash("trigger", restart_after_ms=1.0, lose_disk=lose_disk)
     cluster = Cluster(
         make_protocol("raft", 3, {"election_timeout_ms": (150.0, 160.0)}), seed=seed,
@@ -557,9 +561,9 @@ def _two_in_one_term(cluster: Cluster) -> bool:
 
 
 def _lost_votes(seed: int) -> int:
-    """The first seed from this one on in which a lost disk elects two; this one if none does."""
+    """Returns the next seed for which a lost disk gives two leaders, or `seed` if none is found."""
     for number in range(seed, seed + 500):
-        if _two_in_one_term(_forgetful(True, number, record=False)):
+        if _two_in_one_term(_voter_restart(True, number, record=False)):
             return number
     return seed
 
@@ -578,17 +582,17 @@ def _lost_votes(seed: int) -> int:
 """)
 def _play_lost_vote(seed: int, runs: int) -> Findings:
     facts: dict[str, Fact] = {}
-    told = _lost_votes(seed)
+    example_seed = _lost_votes(seed)
     clusters = {}
     for label, lose_disk in (("disk_kept", False), ("disk_lost", True)):
-        clusters[label] = _forgetful(lose_disk, told)
+        clusters[label] = _voter_restart(lose_disk, example_seed)
         facts[f"{label}_two_leaders_of_one_term"] = (
             "yes" if _two_in_one_term(clusters[label]) else "no"
         )
         facts[f"{label}_runs_with_two_leaders_of_one_term"] = count(
-            seed, runs, _forgetful, _two_in_one_term, lose_disk=lose_disk, record=False
+            seed, runs, _voter_restart, _two_in_one_term, lose_disk=lose_disk, record=False
         )
-    facts["told_seed"] = told
+    facts["example_seed"] = example_seed
     return findings(
         facts, clusters,
         Timeline(title="A node that loses its disk votes twice, so two nodes lead one term",

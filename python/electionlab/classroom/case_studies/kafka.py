@@ -1,9 +1,9 @@
-"""Kafka's partitions: their leaders are not elected but chosen, by the controller.
+"""A model of Kafka's partitions, whose leaders are appointed by the controller.
 
-The brokers elect one controller. For each partition the controller then picks a leader: the first
-of its replicas, in the order of their assignment, that lives and is in sync. Nobody votes. If no
-replica in sync lives, the partition has no leader, unless unclean choices are allowed: then the
-first that lives leads, and what only the others had is lost.
+The brokers elect one controller. For each partition, the controller picks as leader the first
+replica in the assignment that is alive and in sync. Nobody votes. If no such replica exists, the
+partition has no leader, unless unclean elections are allowed. In that case the first live replica
+leads, and the records that it lacks are lost.
 
 Source: Apache Kafka, ``PartitionStateMachine`` (offlinePartitionLeaderElection) and the
 documentation's section "Replication".
@@ -24,10 +24,10 @@ class TopicPartition:
         replicas: Brokers that keep it, the preferred leader first.
         unclean: Whether a replica that is not in sync may be chosen.
         in_sync: Replicas that have every acknowledged record (the ISR).
-        leader: Who leads it; None: nobody, it is offline.
+        leader: Its leader, or None if it is offline.
         epoch: How many leaders were chosen.
         records: How many records each replica has.
-        acknowledged: Records that every replica in sync had: producers were told that they stay.
+        acknowledged: The number of records that reached every in-sync replica.
         lost: Acknowledged records that no later leader had.
     """
 
@@ -46,7 +46,7 @@ class TopicPartition:
         self.choose(self.in_sync)
 
     def choose(self, living: set[int]) -> None:
-        """The controller picks a leader; it keeps the one that lives."""
+        """Picks a new leader for the partition, unless the current one is alive."""
         if self.leader in living:
             return
         clean = [r for r in self.replicas if r in living and r in self.in_sync]
@@ -60,16 +60,16 @@ class TopicPartition:
         kept = self.records[self.leader]
         self.lost += max(self.acknowledged - kept, 0)
         self.acknowledged = min(self.acknowledged, kept)
-        for replica in self.replicas:  # followers cut their logs back to the leader's
+        for replica in self.replicas:  # followers truncate their logs to the leader's
             self.records[replica] = min(self.records[replica], kept)
 
     def shrink(self, gone: int) -> None:
-        """A replica falls behind or dies: it leaves the ISR, but the last one stays."""
+        """Removes a dead or lagging replica from the in-sync set, unless it is the last one."""
         if len(self.in_sync) > 1:
             self.in_sync.discard(gone)
 
     def produce(self, living: set[int], lagging: set[int]) -> None:
-        """One record: first the leader has it, then all that live and keep up."""
+        """Appends one record at the leader and at every live replica that is not lagging."""
         if self.leader not in living or self.leader is None:
             return
         self.records[self.leader] += 1

@@ -1,4 +1,4 @@
-"""What the picture of a case is made of: panels as values, top to bottom."""
+"""The kinds of panel that make up the figure of a case study."""
 
 from __future__ import annotations
 
@@ -8,13 +8,13 @@ from collections.abc import Mapping, Sequence
 
 @dataclasses.dataclass(frozen=True, kw_only=True)
 class Timeline:
-    """A panel of a picture: roles over time, or the messages as well.
+    """A panel that shows the nodes' roles over time, and optionally their messages.
 
     Attributes:
         title: The message of the panel.
         cluster: Label of the cluster.
-        start_ms: From when.
-        end_ms: Until when; None: to the end.
+        start_ms: The start of the period shown.
+        end_ms: The end of the period shown, or None for the end of the run.
         messages: Draw the messages too (a space-time diagram).
         kinds: The kinds of messages to show. By default, all of them.
     """
@@ -29,12 +29,12 @@ class Timeline:
 
 @dataclasses.dataclass(frozen=True, kw_only=True)
 class Bars:
-    """A panel of a picture: numbers side by side.
+    """A panel with a bar chart.
 
     Attributes:
         title: The message of the panel.
         quantity: What the numbers are, with the unit.
-        values: For each series its numbers, by what stands below them.
+        values: The heights of the bars, by series and label.
         log: Whether the axis is logarithmic.
     """
 
@@ -46,7 +46,7 @@ class Bars:
 
 @dataclasses.dataclass(frozen=True, kw_only=True)
 class Shares:
-    """A panel of a picture: the share of the runs in which a time was at most x.
+    """A panel with the cumulative distribution of a time over many runs.
 
     Attributes:
         title: The message of the panel.
@@ -61,12 +61,12 @@ class Shares:
 
 @dataclasses.dataclass(frozen=True, kw_only=True)
 class Holders:
-    """A panel of a picture: who holds what over time.
+    """A panel that shows which node holds each resource over time.
 
     Attributes:
         title: The message of the panel.
         quantity: What is held.
-        lanes: For each thing its holders, (from ms, to ms, who); an empty text: nobody.
+        lanes: The holders of each resource as (from ms, to ms, name), with "" for nobody.
     """
 
     title: str

@@ -1,4 +1,4 @@
-"""Pictures of the cases: their runs one below the other."""
+"""Draws the panels of a case study, one below the other."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ from electionlab.plot.space_time import plot_space_time
 if TYPE_CHECKING:
     from electionlab.classroom.case_studies.case import CaseResult
 
-# Okabe and Ito (2008); hatches say the same without colour.
+# The colours are those of Okabe and Ito (2008). The hatches tell the bars apart in greyscale.
 _FILLS = (("#0072B2", ""), ("#E69F00", "///"), ("#009E73", "..."), ("#CC79A7", "xx"))
 _WIDTH_IN, _LEFT_IN = 8.6, 1.0
 
@@ -34,7 +34,7 @@ _WIDTH_IN, _LEFT_IN = 8.6, 1.0
 def plot_panels(
     result: CaseResult, *, ax: Sequence[Axes] | None = None, size: Size | None = None
 ) -> list[Axes]:
-    """The panels of a case that was run, top to bottom.
+    """Draws the panels of a case's result, from top to bottom.
 
     Args:
         result: What ``Case.run`` returned.
@@ -80,7 +80,7 @@ def _draw(result: CaseResult, panel: Panel, ax: Axes) -> None:
 
 
 def _new_axes(result: CaseResult) -> list[Axes]:
-    """Axes one below the other, each as high as its panel needs, with room for the legends."""
+    """Creates a figure with one row of axes per panel, and with room for the legends."""
     form = sizes.current()
     above, below = 0.62, 1.35 if form.columns else 0.62
     heights = [_height_in(result, panel) * form.height_share for panel in result.panels]

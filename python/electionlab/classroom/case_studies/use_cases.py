@@ -1,4 +1,4 @@
-"""Use cases: what leaders are elected for, and what that work sees of an election."""
+"""Case studies of the work that leaders are elected for, and of how elections affect it."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ def _two_primaries(name: str, fencing: str, seed: int, *, record: bool = True) -
     minority = [primary, 2]
     others = [node for node in range(1, 6) if node not in minority]
     if name == "lease":
-        others.append(6)  # the manager
+        others.append(6)  # node 6 is the lease manager
     cluster = Cluster(
         make_protocol(name, 5), seed=seed, initial_leader=primary, record=record,
         resource=Resource(fencing=fencing),
@@ -108,11 +108,11 @@ def _play_database(seed: int, runs: int) -> Findings:
 
 
 def _scheduler(name: str, fencing: str, seed: int, *, record: bool = True) -> Cluster:
-    storm = actions.at_random(
+    pauses = actions.at_random(
         actions.pause("leader"), every_ms=700.0, repair_after_ms=(300.0, 600.0), until_ms=3_500.0
     )
     cluster = Cluster(
-        make_protocol(name, 5), seed=seed, initial_leader=1, actions=[storm], record=record,
+        make_protocol(name, 5), seed=seed, initial_leader=1, actions=[pauses], record=record,
         resource=Resource(fencing=fencing, work_ms=40.0, work_interval_ms=10.0),
     )  # fmt: skip
     cluster.run(until=4_000.0)
@@ -181,7 +181,7 @@ class _Brokers:
         self.lagging: set[int] = set()
         self.offline_ms = [0.0] * len(self.partitions)
         self.chosen = 0
-        # Who led each partition when, as (from ms, to ms, broker).
+        # The leaders of each partition over time, as (from ms, to ms, broker).
         self.held: list[list[tuple[float, float, str]]] = [[] for _ in self.partitions]
 
     def run(self, until: float) -> None:
@@ -207,7 +207,7 @@ class _Brokers:
         self._note()
 
     def _note(self) -> None:
-        """Writes down who leads each partition from now on."""
+        """Records the current leader of each partition in `held`."""
         now = self.cluster.now
         for partition, spans in zip(self.partitions, self.held, strict=True):
             who = f"broker {partition.leader}" if partition.leader in self.up else ""
@@ -217,7 +217,7 @@ class _Brokers:
                 spans.append((now if spans else 0.0, now, who))
 
     def _control(self) -> None:
-        """What the controller knows: whose session the service has ended, and who is behind."""
+        """Lets the controller drop dead and lagging replicas, and appoint partition leaders."""
         if self.sessions != self.up:
             service = self.cluster.node(self.cluster.actors).disk["service"]
             self.sessions = {session["client"] for session in service["sessions"]}
@@ -232,7 +232,7 @@ class _Brokers:
 
 
 def _broker_dies(broker: int, seed: int, *, record: bool = True) -> _Brokers:
-    """A broker that leads one of three partitions dies; broker 1 is the controller as well."""
+    """Crashes a broker that leads one of three partitions. Broker 1 is also the controller."""
     partitions = [TopicPartition((1, 2, 3)), TopicPartition((2, 3, 4)), TopicPartition((3, 4, 1))]
     brokers = _Brokers(seed, partitions, record=record)
     brokers.run(300.0 + seed % 50)
@@ -242,7 +242,7 @@ def _broker_dies(broker: int, seed: int, *, record: bool = True) -> _Brokers:
 
 
 def _last_in_sync_dies(unclean: bool, seed: int) -> _Brokers:
-    """The followers fall behind, so that only the leader is in sync, and the leader dies."""
+    """Lets the followers fall behind, and then crashes the leader, the last replica in sync."""
     brokers = _Brokers(seed, [TopicPartition((2, 3, 4), unclean=unclean)])
     brokers.run(200.0)
     brokers.lagging = {3, 4}
@@ -274,23 +274,23 @@ def _play_kafka(seed: int, runs: int) -> Findings:
     clusters: dict[str, Cluster] = {}
     held: dict[str, dict[str, list[tuple[float, float, str]]]] = {}
     for label, broker in (("partition_leader_dies", 2), ("controller_dies", 1)):
-        told = _broker_dies(broker, seed)
-        clusters[label] = told.cluster
-        held[label] = {f"partition {n + 1}": spans for n, spans in enumerate(told.held)}
+        brokers = _broker_dies(broker, seed)
+        clusters[label] = brokers.cluster
+        held[label] = {f"partition {n + 1}": spans for n, spans in enumerate(brokers.held)}
         offline = measure(
             seed, runs, _broker_dies, lambda b: {"ms": sum(b.offline_ms)},
             broker=broker, record=False,
         )  # fmt: skip
-        facts[f"{label}_controllers_elected"] = told.cluster.metrics["leader_changes"]
-        facts[f"{label}_partition_leaders_chosen"] = told.chosen
+        facts[f"{label}_controllers_elected"] = brokers.cluster.metrics["leader_changes"]
+        facts[f"{label}_partition_leaders_chosen"] = brokers.chosen
         facts[f"{label}_partition_offline_median_ms"] = median(offline["ms"])
     for label, unclean in (("clean", False), ("unclean", True)):
-        told = _last_in_sync_dies(unclean, seed)
-        clusters[label] = told.cluster
-        partition = told.partitions[0]
-        facts[f"{label}_partition_offline_ms"] = told.offline_ms[0]
+        brokers = _last_in_sync_dies(unclean, seed)
+        clusters[label] = brokers.cluster
+        partition = brokers.partitions[0]
+        facts[f"{label}_partition_offline_ms"] = brokers.offline_ms[0]
         facts[f"{label}_acknowledged_records_lost"] = partition.lost
-        facts[f"{label}_controllers_elected"] = told.cluster.metrics["leader_changes"]
+        facts[f"{label}_controllers_elected"] = brokers.cluster.metrics["leader_changes"]
     offline_bars = {label: float(facts[f"{label}_partition_offline_ms"])
                     for label in ("clean", "unclean")}  # fmt: skip
     lost_bars = {label: float(facts[f"{label}_acknowledged_records_lost"])
@@ -317,7 +317,7 @@ def _play_kafka(seed: int, runs: int) -> Findings:
 def _resource_manager(
     seed: int, *, everybody: bool, record: bool = True, **options: Any
 ) -> Cluster:
-    """The active ResourceManager is cut off, from the service or from everybody."""
+    """Cuts the active ResourceManager off from the coordination service, or from all nodes."""
     cluster = Cluster(
         make_protocol("zk_lock", 3, options), seed=seed, initial_leader=1, record=record,
         network=Network(one_way_delay_ms=(5.0, 10.0)),
@@ -376,7 +376,7 @@ def _play_yarn(seed: int, runs: int) -> Findings:
 
 
 def _went_back(cluster: Cluster) -> tuple[int, float]:
-    """How often, and for how long, the stored configuration was an older leader's again."""
+    """Returns how often, and for how many ms, an older leader's write replaced a newer one's."""
     trace = cluster.trace
     columns, kinds, names = trace.columns, trace.row_kinds, trace.message_kinds
     write, reply = names.index("Write"), names.index("WriteReply")
@@ -398,7 +398,7 @@ def _went_back(cluster: Cluster) -> tuple[int, float]:
 
 
 def _stale_reads(reads: str, seed: int) -> dict[str, int]:
-    """A client asks the old leader, which was cut off, for the configuration: stale, answered."""
+    """Sends 50 reads to an isolated leader, and counts the answers and the stale ones."""
     raft = make_protocol("raft", 5, {"reads": reads})
     cluster = Cluster(raft, seed=seed, initial_leader=1, record=False)
     cluster.run(until=200.0)
@@ -408,9 +408,9 @@ def _stale_reads(reads: str, seed: int) -> dict[str, int]:
         cluster.run_for(20.0)
         before = cluster.node(1)["extensions"]["reads"]["answered"]
         cluster.command(1, "Read")
-        told = cluster.node(1)["extensions"]["reads"]["answered"] - before
-        answered += told
-        stale += told * any(n.role == "leader" and n.epoch > 1 for n in cluster.nodes[1:])
+        new = cluster.node(1)["extensions"]["reads"]["answered"] - before
+        answered += new
+        stale += new * any(n.role == "leader" and n.epoch > 1 for n in cluster.nodes[1:])
     return {"answered": answered, "stale": stale}
 
 
@@ -511,13 +511,13 @@ _NODES = _GROUPS = 5
 
 
 def _raft_for(leader: int) -> Protocol:
-    """A group whose leader is to be this node, or else the next one round."""
+    """Returns a Raft whose priorities favour this node, and then the nodes after it."""
     priorities = [100 - 20 * ((node - leader) % _NODES) for node in range(1, _NODES + 1)]
     return make_protocol("raft", _NODES, {"priorities": priorities})
 
 
 def _group(leader: int, groups: int, seed: int) -> Cluster:
-    """One group of several that share the same jobs; node 1 dies after 2 seconds."""
+    """Runs for two seconds one of several Raft groups that share the same jobs."""
     resource = Resource(work_ms=5.0, work_interval_ms=25.0 * groups - 5.0)
     cluster = Cluster(_raft_for(leader), seed=seed, initial_leader=leader, resource=resource)
     cluster.run(until=2_000.0)
