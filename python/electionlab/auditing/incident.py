@@ -79,7 +79,7 @@ class Incident:
 
     @property
     def left(self) -> float:
-        """When the old leader's log shows that it no longer leads."""
+        """The time at which the old leader logged that it no longer leads, or infinity."""
         return self.exit.at if self.exit else math.inf
 
     def exited(self, kinds: str) -> LogEvent | None:
@@ -342,7 +342,8 @@ class Incident:
             if self.exited("no_quorum") and self.form is HASHICORP and self.left <= self.noticed:
                 began = self.left - (self.settings.lease or self.timeout / 2)
             elif self.exited("no_quorum") and self.form is ETCD and self.left <= self.noticed:
-                began = self.left - 1.5 * self.timeout  # it takes one to two timeouts to notice
+                # etcd needs one to two timeouts to notice that it has lost its quorum.
+                began = self.left - 1.5 * self.timeout
             elif self.exited("no_quorum resigns"):
                 began = min(began, self.left - self.timeout)
         if (

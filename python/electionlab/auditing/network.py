@@ -305,7 +305,7 @@ def was_left_out(case: Incident) -> bool:
 
 
 def _back_in_touch(case: Incident) -> float:
-    """When the old leader was first in touch with the new one."""
+    """Returns the time of the first contact between the old leader and the new one."""
     if case.new == case.old:
         return case.elected
     if case.form is HASHICORP:

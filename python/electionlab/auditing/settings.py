@@ -72,7 +72,7 @@ def settings_at(record: ClusterLog, common: Settings, member: str, at: float) ->
 
 
 def timer_lengths(record: ClusterLog, member: str, after: float, before: float) -> list[float]:
-    """How long a hashicorp/raft candidate waited each time, which is one to two timeouts."""
+    """Returns how long a hashicorp/raft candidate waited before each retry (1 to 2 timeouts)."""
     log = record.log(member)
     pairs = (
         (log.last("candidate pre_vote", after, e.at), e) for e in log.all("retry", after, before)

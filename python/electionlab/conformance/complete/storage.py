@@ -1,4 +1,4 @@
-"""What a server may find on its disk after a crash.
+"""Tracks which states a server may find on its disk after a crash.
 
 A record shows when a server's state changes, but not when the change is stored. A restart may
 therefore restore any earlier state, back to the last one that was certainly stored. A state was

@@ -33,7 +33,7 @@ class _Gap(NamedTuple):
 #: A generator that yields for as long as an event has to wait for its cause. Each value is the
 #: violation to report if the wait never ends.
 _Wait = Iterator[BrokenRuleError]
-#: A method that returns a `_Wait`, and its arguments.
+#: A condition that an event waits for, as a method that returns a `_Wait` and its arguments.
 _Cause = tuple[Any, ...]
 
 
