@@ -1,7 +1,7 @@
 """Compares `electionlab conform` with the truth; docs/reference/conform.md has the results.
 
-python bench/accuracy/conformance.py lab 440    # storms of the lab's own Raft
-python bench/accuracy/conformance.py text 60    # such storms as text logs
+python bench/accuracy/conformance.py lab 440    # our own Raft under random faults
+python bench/accuracy/conformance.py text 60    # such runs as text logs
 python bench/accuracy/conformance.py etcd 200   # runs of etcd's library; needs Go
 python bench/accuracy/conformance.py bugs 50    # the same, with bugs planted in a copy of it
 python bench/accuracy/conformance.py cuts 1     # recorded runs without each single line in turn
@@ -30,7 +30,7 @@ import brute_force
 
 import electionlab as el
 from electionlab.real.harness import golang
-from electionlab.studies.soak_testing.nemesis import KINDS, storm
+from electionlab.studies.soak_testing.nemesis import KINDS, fault_schedule
 
 DRIVER = Path(__file__).with_name("etcd_raft_driver")
 #: Recorded with the driver. A trace with a bug ends at the event that shows the bug.
@@ -112,7 +112,7 @@ BUGS = {
 }  # fmt: skip
 
 
-def stormy_run(seed: int, ms: float = 3000, same_members: bool = False) -> el.Trace:
+def run_with_faults(seed: int, ms: float = 3000, same_members: bool = False) -> el.Trace:
     """Runs one variant of either Raft under the random faults that it is meant to survive."""
     draw = random.Random(seed)
     options = dict(VARIANTS[seed // 2 % len(VARIANTS)])
@@ -121,7 +121,9 @@ def stormy_run(seed: int, ms: float = 3000, same_members: bool = False) -> el.Tr
     if seed % 2:
         options |= {"snapshot_threshold": draw.choice([0, 3]), "max_entries": draw.choice([1, 64])}
     protocol = (el.RaftLog if seed % 2 else el.Raft)(nodes, **options)
-    faults = storm(protocol, nodes, [kind for kind in KINDS if kind not in spared], ms, seed)
+    faults = fault_schedule(
+        protocol, nodes, [kind for kind in KINDS if kind not in spared], ms, seed
+    )
     if same_members:
         faults = [x for x in faults if not re.search("Voter|Learner|Member", str(dict(x)))]
     slow = [el.actions.set_disk(node, draw.choice([0, 30])) for node in range(1, nodes + 1)]
@@ -238,7 +240,7 @@ def _with_bugs(folder: Path) -> Path:
 def _text(runs: int, folder: Path) -> bool:
     verdicts: collections.Counter[str] = collections.Counter()
     for seed in range(runs):
-        trace = stormy_run(2 * len(VARIANTS) * seed + 1, same_members=True)
+        trace = run_with_faults(2 * len(VARIANTS) * seed + 1, same_members=True)
         lines = as_text(trace, folder)
         verdicts[judged(lines, folder, servers=trace.nodes).verdict] += 1
         for share in SHARES:
@@ -329,7 +331,7 @@ def _tiny(count: int, folder: Path) -> bool:
 
 def main(what: str, runs: int, folder: Path) -> bool:
     if what == "lab":
-        traces = (stormy_run(seed, same_members=seed % 3 == 0) for seed in range(runs))
+        traces = (run_with_faults(seed, same_members=seed % 3 == 0) for seed in range(runs))
         return _accepts((list(trace.file_lines()) for trace in traces), folder)
     if what == "etcd":
         paths = _drive(golang.build(DRIVER, tags=["with_tla"]), folder, runs)

@@ -118,8 +118,8 @@ def _shown_action(action: Mapping[str, Any]) -> str:
     elif kind == "set_options":
         parts = [repr(given["node"]), *_shown_fields(given["options"])]
     elif kind == "command":
-        said = _shown_fields(given.get("fields", {}))
-        parts = [repr(given["node"]), repr(given["command"]), *said]
+        arguments = _shown_fields(given.get("fields", {}))
+        parts = [repr(given["node"]), repr(given["command"]), *arguments]
     elif kind == "at":
         parts = [repr(given["at_ms"]), _shown_action(given["do"])]
     elif kind == "when":
@@ -144,7 +144,7 @@ def _action(kind: str, **entries: Any) -> Action:
     return Action({"action": kind, **{k: plain(v) for k, v in entries.items() if v is not None}})
 
 
-def _lost(lose_disk: bool) -> Any:
+def _lose_disk_entry(lose_disk: bool) -> Any:
     """The value of ``lose_disk``, or None if it is false. The engine rejects non-booleans."""
     kept = type(lose_disk).__name__ in ("bool", "bool_") and not lose_disk
     return None if kept else lose_disk
@@ -186,14 +186,14 @@ def crash(
         lose_disk: Restart it with an empty disk.
     """
     return _action(
-        "crash", node=node, restart_after_ms=restart_after_ms, lose_disk=_lost(lose_disk)
+        "crash", node=node, restart_after_ms=restart_after_ms, lose_disk=_lose_disk_entry(lose_disk)
     )
 
 
 @explained
 def restart(node: NodeLike, *, lose_disk: bool = False) -> Action:
     """Restarts a crashed node. It keeps its disk unless ``lose_disk`` is true."""
-    return _action("restart", node=node, lose_disk=_lost(lose_disk))
+    return _action("restart", node=node, lose_disk=_lose_disk_entry(lose_disk))
 
 
 @explained
@@ -499,7 +499,7 @@ def fire(
     return _action("fire", node=node, timer=timer, about=about)
 
 
-def _check_said(name: str, value: Any) -> None:
+def _check_field(name: str, value: Any) -> None:
     if isinstance(value, float) and not math.isfinite(value):
         raise ValueError(f"{name}={value!r}: must be finite")
     if isinstance(value, Mapping):
@@ -508,7 +508,7 @@ def _check_said(name: str, value: Any) -> None:
         value = value.values()
     if isinstance(value, Iterable) and not isinstance(value, (str, bytes)):
         for item in value:
-            _check_said(name, item)
+            _check_field(name, item)
 
 
 @explained
@@ -528,7 +528,7 @@ def command(node: NodeLike, name: str, /, **fields: Any) -> Action:
         ValueError: The command is unknown, or a field is missing, unknown or out of range.
     """
     for field, value in fields.items():
-        _check_said(f"{name}.{field}", value)
+        _check_field(f"{name}.{field}", value)
     return Action({"action": "command", "node": node, "command": name, "fields": plain(fields)})
 
 

@@ -20,8 +20,8 @@ from electionlab import _core
 from electionlab._util.call_errors import explained
 from electionlab._util.validation import meant, milliseconds, no_such, truth, whole_number
 from electionlab.actions import Action, crash, heal, restart
-from electionlab.actions import partition as cut_apart
-from electionlab.actions import pause as hold
+from electionlab.actions import partition as partition_action
+from electionlab.actions import pause as pause_action
 
 if TYPE_CHECKING:
     from typing_extensions import Self
@@ -30,7 +30,7 @@ if TYPE_CHECKING:
 #: the time limit is reached.
 UNTIL: tuple[str, ...] = ("agreed", "elected", "horizon")
 
-Moment = tuple[Any, Action]
+TimedAction = tuple[Any, Action]
 
 
 def _fraction(name: str, value: Any) -> float | tuple[float, float]:
@@ -130,7 +130,7 @@ class Experiment:
         leader = getattr(self, "leader", 0)
         return whole_number("leader", leader, 1, protocol.nodes) if leader else None
 
-    def moments(self, protocol: Any) -> list[Moment]:
+    def moments(self, protocol: Any) -> list[TimedAction]:
         """The schedule for a protocol, as pairs of a time (or range) in ms and an action."""
         return []
 
@@ -244,7 +244,7 @@ class LeaderCrash(WithLeader):
         if self.restart_after_ms is not None:
             milliseconds("restart_after_ms", self.restart_after_ms)
 
-    def moments(self, protocol: Any) -> list[Moment]:
+    def moments(self, protocol: Any) -> list[TimedAction]:
         """Schedules the crash of the leader."""
         lost = crash("leader", restart_after_ms=self.restart_after_ms)
         return [(self.moment_ms(protocol), lost)]
@@ -267,9 +267,9 @@ class Pause(WithLeader):
         super()._check()
         milliseconds("lasting_ms", self.lasting_ms)
 
-    def moments(self, protocol: Any) -> list[Moment]:
+    def moments(self, protocol: Any) -> list[TimedAction]:
         """Schedules the pause of the leader, which ends after ``lasting_ms``."""
-        held = hold("leader", resume_after_ms=self.lasting_ms)
+        held = pause_action("leader", resume_after_ms=self.lasting_ms)
         return [(self.moment_ms(protocol), held)]
 
 
@@ -307,7 +307,7 @@ class Partition(WithLeader):
         if self.leader_side is not None:
             whole_number("leader_side", self.leader_side, 1)
 
-    def moments(self, protocol: Any) -> list[Moment]:
+    def moments(self, protocol: Any) -> list[TimedAction]:
         """Schedules the partition and its healing."""
         n = protocol.nodes
         leader = self.initial_leader(protocol) or 1
@@ -318,7 +318,7 @@ class Partition(WithLeader):
         side = sorted((leader - 1 + k) % n + 1 for k in range(size))
         others = [node for node in range(1, n + 1) if node not in side]
         at = cast("float", self.moment_ms(protocol))
-        return [(at, cut_apart(side, others)), (_later(at, self.lasting_ms), heal())]
+        return [(at, partition_action(side, others)), (_later(at, self.lasting_ms), heal())]
 
     def measured(self) -> tuple[int, bool]:
         """Measures from the cut, whether or not a leader is lost."""
@@ -359,13 +359,13 @@ class RollingRestart(Experiment):
         if self.leader_goes not in ("first", "last"):
             raise ValueError(f"leader_goes={self.leader_goes!r}: must be 'first' or 'last'")
 
-    def moments(self, protocol: Any) -> list[Moment]:
+    def moments(self, protocol: Any) -> list[TimedAction]:
         """Schedules a crash and a restart for each node."""
         leader = self.initial_leader(protocol)
         order = [node for node in range(1, protocol.nodes + 1) if node != leader]
         if leader is not None:
             order.insert(0 if self.leader_goes == "first" else len(order), leader)
-        found: list[Moment] = []
+        found: list[TimedAction] = []
         for k, node in enumerate(order):
             at = cast("float", self.start_ms) + k * self.every_ms
             found += [(at, crash(node)), (at + self.down_ms, restart(node))]
@@ -423,7 +423,7 @@ class Watch(Experiment):
 
 @explained
 @dataclasses.dataclass(frozen=True, kw_only=True, repr=False)
-class _Called(Experiment):
+class _FunctionExperiment(Experiment):
     """Base class of experiments that call a user's function, whose parameters can be swept."""
 
     given: Mapping[str, Any] = dataclasses.field(default_factory=dict)
@@ -479,7 +479,7 @@ def check_parameters(
 
 @explained
 @dataclasses.dataclass(frozen=True, kw_only=True, repr=False)
-class Schedule(_Called):
+class Schedule(_FunctionExperiment):
     """An experiment with your own timed actions. Create one with `schedule`."""
 
     kind: ClassVar[str] = "schedule"
@@ -502,11 +502,11 @@ class Schedule(_Called):
         if self._function is None:
             self._read()
 
-    def _read(self) -> list[Moment]:
+    def _read(self) -> list[TimedAction]:
         entries = self.actions(**self.given) if callable(self.actions) else self.actions
         if isinstance(entries, (str, bytes, Mapping)) or not isinstance(entries, Iterable):
             raise ValueError(f"actions={entries!r}: must be a list of (at_ms, action)")
-        found: list[Moment] = []
+        found: list[TimedAction] = []
         for entry in entries:
             if isinstance(entry, Mapping) and entry.get("action") == "at":
                 entry = entry["at_ms"], entry["do"]
@@ -521,7 +521,7 @@ class Schedule(_Called):
             whole_number("measure_from", self.measure_from, 0, len(found) - 1)
         return found
 
-    def moments(self, protocol: Any) -> list[Moment]:
+    def moments(self, protocol: Any) -> list[TimedAction]:
         """Returns the user's timed actions."""
         return self._read()
 
@@ -532,7 +532,7 @@ class Schedule(_Called):
 
 @explained
 @dataclasses.dataclass(frozen=True, kw_only=True, repr=False)
-class Custom(_Called):
+class Custom(_FunctionExperiment):
     """An experiment in which your function drives each trial. Create one with `custom`."""
 
     kind: ClassVar[str] = "custom"

@@ -62,8 +62,10 @@ def _wrapped(function: Callable[P, T], name: str, described_by: object = None) -
         except (TypeError, ValueError, AttributeError, IndexError) as error:
             problem = None
             if type(error) is TypeError:
-                problem = _problem(function, name, described_by or function, args, kwargs)
-            problem = problem or _strange(function, args, kwargs, error)
+                problem = _signature_mismatch(
+                    function, name, described_by or function, args, kwargs
+                )
+            problem = problem or _wrong_type(function, args, kwargs, error)
             if problem is None:
                 raise
         raise CallError(problem)
@@ -71,7 +73,7 @@ def _wrapped(function: Callable[P, T], name: str, described_by: object = None) -
     return call
 
 
-def _problem(
+def _signature_mismatch(
     function: Callable[..., Any],
     name: str,
     described_by: object,
@@ -114,7 +116,7 @@ def _problem(
     return f"{missing[0]}: must be given to {name}{about}"
 
 
-def _strange(
+def _wrong_type(
     function: Callable[..., Any], args: Sequence[Any], given: Mapping[str, Any], error: Exception
 ) -> str | None:
     """Describes the first argument of the wrong type, unless the error already names it."""

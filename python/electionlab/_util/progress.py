@@ -18,11 +18,11 @@ from electionlab._util.validation import truth
 if TYPE_CHECKING:
     from tqdm import tqdm
 
-Told = Callable[[dict[str, Any]], "bool | None"]
-Counted = Callable[[int, int], object]
+SearchCallback = Callable[[dict[str, Any]], "bool | None"]
+CountCallback = Callable[[int, int], object]
 
 #: By default, a progress bar appears after this many seconds.
-PATIENCE_S = 2.0
+BAR_DELAY_S = 2.0
 
 #: Refreshes the progress bar of the enclosing task.
 _outer: ContextVar[Callable[[], None] | None] = ContextVar("outer", default=None)
@@ -42,8 +42,8 @@ def _bar(progress: bool | None, **options: Any) -> Iterator[Callable[[], tqdm[An
     """Yields a function that returns the progress bar, or None while no bar is shown.
 
     Args:
-        progress: Whether to show a bar. With None, it appears after `PATIENCE_S`, and a nested task
-            refreshes the enclosing task's bar instead.
+        progress: Whether to show a bar. With None, it appears after `BAR_DELAY_S`, and a nested
+            task refreshes the enclosing task's bar instead.
         options: Options for tqdm.
     """
     outer = _outer.get()
@@ -51,13 +51,13 @@ def _bar(progress: bool | None, **options: Any) -> Iterator[Callable[[], tqdm[An
         yield lambda: outer()
         return
     began = time.time()
-    since = time.monotonic() + (PATIENCE_S if progress is None else 0.0)
+    since = time.monotonic() + (BAR_DELAY_S if progress is None else 0.0)
     with ExitStack() as made:
         bars: list[tqdm[Any]] = []
 
         def bar() -> tqdm[Any] | None:
             if not bars and progress is not False and time.monotonic() >= since:
-                bar = made.enter_context(_new_bar(patient=progress is None, **options))
+                bar = made.enter_context(_new_bar(delayed=progress is None, **options))
                 bar.start_t = began
                 bars.append(bar)
             return bars[0] if bars else None
@@ -73,22 +73,22 @@ def _bar(progress: bool | None, **options: Any) -> Iterator[Callable[[], tqdm[An
             _outer.reset(token)
 
 
-def _new_bar(*, patient: bool, **options: Any) -> tqdm[Any]:
+def _new_bar(*, delayed: bool, **options: Any) -> tqdm[Any]:
     with warnings.catch_warnings():
         # Without ipywidgets, tqdm falls back to its text bar in a notebook, which is good enough.
         warnings.filterwarnings("ignore", message="IProgress not found")
         from tqdm.auto import tqdm
     # Pass the width explicitly, because tqdm prints nothing if a terminal does not report it.
-    wide = shutil.get_terminal_size().columns if tqdm.__module__ != "tqdm.notebook" else None
+    columns = shutil.get_terminal_size().columns if tqdm.__module__ != "tqdm.notebook" else None
     # Redraw rarely if stderr is a file, because a file keeps every update.
-    watched = sys.stderr.isatty() or wide is None or not patient
+    interactive = sys.stderr.isatty() or columns is None or not delayed
     return tqdm(
-        leave=False, delay=1e-9, ncols=wide, mininterval=0.1 if watched else 10.0, **options
+        leave=False, delay=1e-9, ncols=columns, mininterval=0.1 if interactive else 10.0, **options
     )
 
 
 @contextmanager
-def counted(progress: bool | Counted | None, unit: str) -> Iterator[Counted]:
+def counted(progress: bool | CountCallback | None, unit: str) -> Iterator[CountCallback]:
     """Yields a callback for (finished, total): the given function, or one that draws a bar."""
     if callable(progress):
         with _bar(False):
@@ -110,7 +110,7 @@ def counted(progress: bool | Counted | None, unit: str) -> Iterator[Counted]:
 
 
 @contextmanager
-def told(progress: bool | Told | None) -> Iterator[Told | None]:
+def search_progress(progress: bool | SearchCallback | None) -> Iterator[SearchCallback | None]:
     """Yields a search's progress callback: the given function, or one that draws a bar."""
     if progress is False or callable(progress):
         with _bar(False):
@@ -138,9 +138,7 @@ def told(progress: bool | Told | None) -> Iterator[Told | None]:
 
 @contextmanager
 def ctrl_c() -> Iterator[threading.Event]:
-    """Yields an event that Ctrl-C sets. This works only in the main thread, which gets the
-    signals.
-    """
+    """Yields an event that Ctrl-C sets. Only the main thread receives the signal."""
     pressed = threading.Event()
     if threading.current_thread() is not threading.main_thread():
         yield pressed
@@ -154,4 +152,4 @@ def ctrl_c() -> Iterator[threading.Event]:
             signal.signal(signal.SIGINT, before)
 
 
-__all__ = ["bytes_text", "counted", "ctrl_c", "told"]
+__all__ = ["bytes_text", "counted", "ctrl_c", "search_progress"]

@@ -34,7 +34,7 @@ MAX_TEXT = 4_000_000
 #: The maximum number of values in a JSON text. Parsed values need far more memory than their text.
 MAX_VALUES = 2_000_000
 #: The maximum nesting depth.
-DEEPEST = 50
+MAX_DEPTH = 50
 #: A replay's limit in CPU seconds, and the number of file bytes that adds one second to it.
 REPLAY_S, REPLAY_BYTES_PER_S = 10.0, 500_000
 #: A replay's memory limit: a fixed amount plus a multiple of the file size.
@@ -56,36 +56,36 @@ class UntrustedFileError(ValueError):
 # --- reading --------------------------------------------------------------------------------------
 
 
-def read_bytes(path: str | os.PathLike[str], most: int = MAX_BYTES) -> bytes:
+def read_bytes(path: str | os.PathLike[str], limit: int = MAX_BYTES) -> bytes:
     """Reads a regular file, and decompresses it if it is a gzip file.
 
     Raises:
-        UntrustedFileError: It is a pipe, a device or a socket, is larger than ``most``, or is a damaged
-            gzip file.
+        UntrustedFileError: It is a pipe, a device or a socket, is larger than ``limit``, or is a
+            damaged gzip file.
         OSError: It cannot be read.
     """
     source = path_of("path", path)
     # Check the type first, because merely opening a device can have side effects.
-    refuse_others(os.stat(source), source)
+    require_regular_file(os.stat(source), source)
     flags = os.O_RDONLY | os.O_NONBLOCK | os.O_CLOEXEC | os.O_NOCTTY
     with open(os.open(source, flags), "rb") as file:
         found = os.fstat(file.fileno())
-        refuse_others(found, source)
-        data = file.read(most + 1) if found.st_size <= most else b""
-    if found.st_size > most or len(data) > most:
-        raise UntrustedFileError(f"larger than {most / 1e6:g} MB")
-    return _unpacked(data, most) if data[:2] == b"\x1f\x8b" else data
+        require_regular_file(found, source)
+        data = file.read(limit + 1) if found.st_size <= limit else b""
+    if found.st_size > limit or len(data) > limit:
+        raise UntrustedFileError(f"larger than {limit / 1e6:g} MB")
+    return _unpacked(data, limit) if data[:2] == b"\x1f\x8b" else data
 
 
-def read_input(most: int = MAX_BYTES) -> bytes:
+def read_input(limit: int = MAX_BYTES) -> bytes:
     """Like `read_bytes`, for the standard input."""
-    data = sys.stdin.buffer.read(most + 1)
-    if len(data) > most:
-        raise UntrustedFileError(f"the standard input must have at most {most:,} bytes")
-    return _unpacked(data, most) if data[:2] == b"\x1f\x8b" else data
+    data = sys.stdin.buffer.read(limit + 1)
+    if len(data) > limit:
+        raise UntrustedFileError(f"the standard input must have at most {limit:,} bytes")
+    return _unpacked(data, limit) if data[:2] == b"\x1f\x8b" else data
 
 
-def read_text(path: str | os.PathLike[str], most: int = MAX_TEXT) -> bytes:
+def read_text(path: str | os.PathLike[str], limit: int = MAX_TEXT) -> bytes:
     r"""Reads a text file as UTF-8 bytes, with all line endings converted to "\n".
 
     A byte order mark is removed. A UTF-16 file is converted if it has such a mark.
@@ -94,15 +94,13 @@ def read_text(path: str | os.PathLike[str], most: int = MAX_TEXT) -> bytes:
         UntrustedFileError: As for `read_bytes`, or it is not text.
         OSError: It cannot be read.
     """
-    data = read_bytes(path, most)
+    data = read_bytes(path, limit)
     try:
         if data[:2] in (b"\xff\xfe", b"\xfe\xff"):
             data = data.decode("utf-16").encode()
         data = data.removeprefix(b"\xef\xbb\xbf")
         decoder = codecs.getincrementaldecoder("utf-8")()
-        for start in range(
-            0, len(data), 1 << 20
-        ):
+        for start in range(0, len(data), 1 << 20):
             decoder.decode(data[start : start + (1 << 20)])
         decoder.decode(b"", True)
     except UnicodeError:
@@ -151,7 +149,7 @@ def log_blocks(path: str | os.PathLike[str]) -> Iterator[bytes]:
             found = os.stat(path)
             inherited = os.fspath(path).startswith(("/dev/fd/", "/proc/self/fd/", "/dev/stdin"))
             if not (inherited and stat.S_ISFIFO(found.st_mode)):
-                refuse_others(found, path)
+                require_regular_file(found, path)
             file = stack.enter_context(open(path, "rb"))
         if not hasattr(file, "peek"):
             file = io.BufferedReader(file)
@@ -174,11 +172,11 @@ def log_blocks(path: str | os.PathLike[str]) -> Iterator[bytes]:
         yield bytes(pending) + b"\n"
 
 
-def last_words(path: str | os.PathLike[str], most: int = 1500) -> str:
+def log_tail(path: str | os.PathLike[str], limit: int = 1500) -> str:
     """Returns the end of a log with control characters escaped, for use in an error message."""
     with open(path, "rb") as file:
-        file.seek(max(0, os.stat(path).st_size - most))
-        lines = file.read(most).decode(errors="replace").splitlines()
+        file.seek(max(0, os.stat(path).st_size - limit))
+        lines = file.read(limit).decode(errors="replace").splitlines()
     return "\n".join(map(shown, lines))
 
 
@@ -192,23 +190,25 @@ def parse_json(text: bytes) -> Any:
     if sum(map(text.count, (b",", b":", b"[", b"{"))) > MAX_VALUES:
         raise ValueError(f"more than {MAX_VALUES:,} values")
     try:
-        value = json.loads(text.decode(), parse_constant=_refuse, object_pairs_hook=_once)
+        value = json.loads(
+            text.decode(), parse_constant=_reject_constant, object_pairs_hook=_unique_keys
+        )
     except RecursionError:
-        raise ValueError(f"nested deeper than {DEEPEST}") from None
+        raise ValueError(f"nested deeper than {MAX_DEPTH}") from None
     return check_depth(value)
 
 
 def check_depth(value: Any) -> Any:
     """Returns a parsed value unless it is nested too deeply or holds an invalid number or text."""
     level = [value]
-    for _ in range(DEEPEST):
-        level = [inner for outer in level for inner in _inside(outer)]
+    for _ in range(MAX_DEPTH):
+        level = [inner for outer in level for inner in _children(outer)]
         if not level:
             return value
-    raise ValueError(f"nested deeper than {DEEPEST}")
+    raise ValueError(f"nested deeper than {MAX_DEPTH}")
 
 
-def refuse_others(found: os.stat_result, path: str | os.PathLike[str]) -> None:
+def require_regular_file(found: os.stat_result, path: str | os.PathLike[str]) -> None:
     """Rejects anything but a regular file. A pipe may never end, and a device has side effects.
 
     Raises:
@@ -222,26 +222,26 @@ def refuse_others(found: os.stat_result, path: str | os.PathLike[str]) -> None:
         raise UntrustedFileError(f"must be a regular file; this is {kind}")
 
 
-def _unpacked(data: bytes, most: int) -> bytes:
+def _unpacked(data: bytes, limit: int) -> bytes:
     if data.count(b"\x1f\x8b\x08") > _MAX_MEMBERS:
         raise UntrustedFileError(f"a gzip file of more than {_MAX_MEMBERS:,} parts")
     try:
         with gzip.GzipFile(fileobj=io.BytesIO(data)) as file:
-            unpacked = file.read(most + 1)
+            unpacked = file.read(limit + 1)
     except EOFError:
         raise UntrustedFileError("truncated: the gzip file ends too early") from None
     except (OSError, zlib.error) as error:
         raise UntrustedFileError(f"a damaged gzip file ({error})") from None
-    if len(unpacked) > most:
-        raise UntrustedFileError(f"larger than {most / 1e6:g} MB when it is unpacked")
+    if len(unpacked) > limit:
+        raise UntrustedFileError(f"larger than {limit / 1e6:g} MB when it is unpacked")
     return unpacked
 
 
-def _refuse(text: str) -> Any:
+def _reject_constant(text: str) -> Any:
     raise ValueError(f"{text} is not a JSON number")
 
 
-def _once(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
+def _unique_keys(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
     found = dict(pairs)
     if len(found) < len(pairs):
         for name, _ in pairs:
@@ -251,7 +251,7 @@ def _once(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
     return found
 
 
-def _inside(value: Any) -> Any:
+def _children(value: Any) -> Any:
     """Returns the direct children of a list or dict. Validates a number or a string instead."""
     if isinstance(value, list):
         return value
@@ -300,9 +300,7 @@ class ReplayLimit:
 
 
 def _memory() -> int:
-    """Returns the resident memory of this process in bytes, or 0 if the system does not report
-    it.
-    """
+    """Returns this process's resident memory in bytes, or 0 if that is unknown."""
     try:
         with open("/proc/self/statm", "rb") as file:
             return int(file.read().split()[1]) * os.sysconf("SC_PAGE_SIZE")
@@ -313,16 +311,16 @@ def _memory() -> int:
 # --- showing --------------------------------------------------------------------------------------
 
 
-def shown(text: object, most: int = 1000) -> str:
+def shown(text: object, limit: int = 1000) -> str:
     r"""Converts untrusted text to a single line that is safe to print.
 
     Newlines, terminal control codes and bidirectional marks become escapes such as ``\x1b``. A text
-    longer than ``most`` characters is shortened in the middle.
+    longer than ``limit`` characters is shortened in the middle.
     """
     line = str(text)
-    if len(line) > most:
-        end = most // 4
-        line = line[: most - end - 1] + "…" + line[-end:]
+    if len(line) > limit:
+        end = limit // 4
+        line = line[: limit - end - 1] + "…" + line[-end:]
     if line.isprintable():
         return line
     return "".join(
@@ -330,7 +328,7 @@ def shown(text: object, most: int = 1000) -> str:
     )
 
 
-def check_words(what: str, value: Any) -> None:
+def check_printable(what: str, value: Any) -> None:
     """Checks that all strings in a nested value are printable and at most 1000 characters long.
 
     Raises:
@@ -340,7 +338,7 @@ def check_words(what: str, value: Any) -> None:
         value = [*value, *value.values()]
     if isinstance(value, list):
         for inner in value:
-            check_words(what, inner)
+            check_printable(what, inner)
     elif isinstance(value, str) and shown(value) != value:
         raise ValueError(f"{what}: {value!r}: must be plain text of at most 1000 characters")
 

@@ -109,9 +109,7 @@ def truth(name: str, value: Any) -> bool:
 
 
 def user_stacklevel() -> int:
-    """Returns the ``stacklevel`` that attributes a warning to the first caller outside
-    electionlab.
-    """
+    """Returns the ``stacklevel`` that points a warning at the caller of electionlab."""
     frame, level = sys._getframe(1), 1
     while frame.f_back and frame.f_globals.get("__name__", "").partition(".")[0] == "electionlab":
         frame, level = frame.f_back, level + 1

@@ -97,36 +97,34 @@ class ReplayedRun:
 
     def __str__(self) -> str:
         lines = [f"{self.name}, {in_steps(len(self))}:"]
-        for number, reasons in enumerate(self._told(), 1):
+        for number, reasons in enumerate(self._descriptions(), 1):
             lines.append(f"{number:>4}  " + ("\n" + " " * 10).join(reasons))
         return "\n".join(lines)
 
     def notes(self) -> list[list[str]]:
         """The nodes' reasons for what they did, as one list per step."""
-        return [reasons[1:] for reasons in self._told()]
+        return [reasons[1:] for reasons in self._descriptions()]
 
-    def _told(self) -> list[list[str]]:
+    def _descriptions(self) -> list[list[str]]:
         """Returns a list for each step, with its description followed by the node's reasons."""
         cluster, events = self._replay(len(self.steps))
         trace = cluster.trace
         frame = trace.to_frame()
-        told: list[list[str]] = []
+        descriptions: list[list[str]] = []
         begin, ticks = events[0], 0
         for step, end in zip(self.steps, events[1:], strict=True):
             if step["step"] == "tick" and self._tick_ms is not None:
                 ticks += 1
-                told.append([f"time advances to {ticks * self._tick_ms:g} ms"])
+                descriptions.append([f"time advances to {ticks * self._tick_ms:g} ms"])
                 continue
             rows = frame[(frame["step"] > begin) & (frame["step"] <= end)]
             notes = [str(text) for text in rows.loc[rows["kind"] == "note", "text"]]
-            told.append([in_words(step), *notes])
+            descriptions.append([in_words(step), *notes])
             begin = end
-        return told
+        return descriptions
 
     def _replay(self, last: int) -> tuple[Cluster, list[int]]:
-        """Replays `last` steps. Returns the cluster, and its event count after 0, 1, 2, ...
-        steps.
-        """
+        """Replays `last` steps. Returns the cluster and its event count after 0, 1, ... steps."""
         cluster = self._start()
         events = [cluster.events]
         for number, step in enumerate(self.steps[:last]):
@@ -144,8 +142,8 @@ class ReplayedRun:
         yourself. Without `Timing`, only the order of the steps is meaningful. They are placed 10 ms
         apart so that they can be drawn.
         """
-        most = len(self.steps)
-        last = most if step is None else whole_number("step", step, 0, most)
+        total = len(self.steps)
+        last = total if step is None else whole_number("step", step, 0, total)
         return self._replay(last)[0]
 
     def debug(self, **options: Any) -> Debugger:
@@ -263,7 +261,7 @@ class Run(ReplayedRun):
         other.states.append(state_of(there))
         ends = [0]
 
-        def go_on(step: dict[str, Any]) -> None:
+        def apply(step: dict[str, Any]) -> None:
             taken = step if step["step"] == "tick" else take(there, step, self._network, alike=True)
             other.steps.append(taken)
             other.states.append(state_of(there))
@@ -272,14 +270,14 @@ class Run(ReplayedRun):
             if self._tick_ms is not None and step["step"] in ("fire", "tick"):
                 if step["step"] == "tick":
                     while (timer := next(_due_only_there(here, there), None)) is not None:
-                        go_on(timer)
+                        apply(timer)
                     ends[-1] = len(other.steps)
                 if not _in_time(step, here, there):
                     break
             here.run(until=self._time_of(number))
             there.run(until=self._time_of(number))
             try:
-                go_on(step)
+                apply(step)
             except ValueError:
                 break
             ends.append(len(other.steps))
@@ -424,17 +422,19 @@ def _in_flight(cluster: Cluster, message: Mapping[str, Any], *, alike: bool) -> 
             return pending
     if message.get("long_ago"):
         for pending in found:
-            if _may_be(pending.fields, message["fields"]):
+            if _fields_match(pending.fields, message["fields"]):
                 return pending
     return min(found, key=lambda pending: pending.message) if found and alike else None
 
 
-def _may_be(fields: Any, asked: Any) -> bool:
+def _fields_match(fields: Any, asked: Any) -> bool:
     """Whether two messages' fields match, except for old clock readings that the checker merged."""
     if isinstance(asked, Mapping):
-        return fields.keys() == asked.keys() and all(_may_be(fields[k], asked[k]) for k in asked)
+        return fields.keys() == asked.keys() and all(
+            _fields_match(fields[k], asked[k]) for k in asked
+        )
     if isinstance(asked, list):
-        return len(fields) == len(asked) and all(map(_may_be, fields, asked))
+        return len(fields) == len(asked) and all(map(_fields_match, fields, asked))
     return bool(fields <= asked if isinstance(asked, float) else fields == asked)
 
 

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 from electionlab._util.call_errors import explained
 from electionlab._util.optional import require
-from electionlab._util.progress import Told, told
+from electionlab._util.progress import SearchCallback, search_progress
 from electionlab._util.validation import no_such
 from electionlab.actions import command
 from electionlab.checker.counterexample import Run, in_steps
@@ -188,7 +188,7 @@ class Cell(NamedTuple):
         return self.result.counterexample
 
 
-def _judged(result: CheckResult) -> tuple[str, str]:
+def _verdict_of(result: CheckResult) -> tuple[str, str]:
     run = result.counterexample
     within = ", ".join(
         f"{name} <= {getattr(result.bounds, name)}"
@@ -349,7 +349,7 @@ def matrix(
     *,
     states: int = MAX_STATES,
     threads: int | None = None,
-    progress: bool | Told | None = None,
+    progress: bool | SearchCallback | None = None,
 ) -> Matrix:
     """Checks several protocols under each kind of fault.
 
@@ -371,10 +371,10 @@ def matrix(
         ValueError: An argument is unknown or out of range; the message names it.
     """
     cells = []
-    with told(progress) as tell:
+    with search_progress(progress) as on_progress:
         for name in _chosen("rows", rows, list(ROWS)):
             for condition in _chosen("conditions", conditions, list(CONDITIONS)):
-                cell = _cell(name, CONDITIONS[condition], states, threads, tell)
+                cell = _cell(name, CONDITIONS[condition], states, threads, on_progress)
                 cells.append(cell)
                 if cell.result.interrupted:  # the last cell reports the interruption
                     return Matrix(cells)
@@ -382,7 +382,11 @@ def matrix(
 
 
 def _cell(
-    name: str, condition: Condition, states: int, threads: int | None, tell: Told | None
+    name: str,
+    condition: Condition,
+    states: int,
+    threads: int | None,
+    on_progress: SearchCallback | None,
 ) -> Cell:
     row = ROWS[name]
     timing = None
@@ -393,9 +397,9 @@ def _cell(
     protocol = row.protocol()
     result = check(
         protocol, row.invariant, faults=condition.faults, bounds=bounds, timing=timing,
-        threads=threads, progress=tell, **row.search,
+        threads=threads, progress=on_progress, **row.search,
     )  # fmt: skip
-    verdict, note = _judged(result)
+    verdict, note = _verdict_of(result)
     return Cell(name, condition.name, protocol, row.invariant, verdict, note, timing, result)
 
 

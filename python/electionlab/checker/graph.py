@@ -137,19 +137,19 @@ class StateGraph:
         lines = ["digraph states {", "  rankdir=LR;", '  node [style=filled, color="#000000"];']
         for number, state in enumerate(self.states):
             lead = min(len(state.leaders), 2)
-            look = f'shape={shapes[lead]}, fillcolor="{colours[lead]}"'
+            attributes = f'shape={shapes[lead]}, fillcolor="{colours[lead]}"'
             if lead == 1:
-                look += ', fontcolor="#FFFFFF"'
+                attributes += ', fontcolor="#FFFFFF"'
             if state.broken:
-                look += ', color="#D55E00", penwidth=3'
+                attributes += ', color="#D55E00", penwidth=3'
             roles = ", ".join(f"{n['node']} {n['role']}" for n in state.state.nodes)
             tip = "; ".join([roles, f"in flight {len(state.state.messages)}", *state.broken])
-            lines.append(f"  {number} [{look}, tooltip={_quoted(tip)}];")
+            lines.append(f"  {number} [{attributes}, tooltip={_quoted(tip)}];")
         for step in self.steps:
-            look = f"label={_quoted(step.label)}, tooltip={_quoted(in_words(step.step))}"
+            attributes = f"label={_quoted(step.label)}, tooltip={_quoted(in_words(step.step))}"
             if step.broken:
-                look += ', color="#D55E00", penwidth=3'
-            lines.append(f"  {step.source} -> {step.target} [{look}];")
+                attributes += ', color="#D55E00", penwidth=3'
+            lines.append(f"  {step.source} -> {step.target} [{attributes}];")
         return "\n".join([*lines, "}"]) + "\n"
 
 

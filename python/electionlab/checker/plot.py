@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from electionlab.checker.graph import StateGraph
 
 #: The style of a state with 0, 1, or more leaders: colour, shape, legend text and text colour.
-LOOKS: tuple[tuple[str, str, str, str], ...] = (
+STATE_STYLES: tuple[tuple[str, str, str, str], ...] = (
     (style.ROLES["follower"].colour, "o", "nobody leads", style.BLACK),
     (style.ROLES["leader"].colour, "h", "one leads", "#FFFFFF"),
     ("#E69F00", "D", "two or more lead", style.BLACK),
@@ -66,7 +66,7 @@ def plot_state_graph(
     _draw_steps(ax, graph, places, labels=labels)
     area = 330.0 if len(graph.states) <= 60 else 120.0
     for number, state in enumerate(graph.states):
-        colour, shape, _, text = LOOKS[min(len(state.leaders), 2)]
+        colour, shape, _, text = STATE_STYLES[min(len(state.leaders), 2)]
         rim = (style.VERMILLION, 2.6) if state.broken else (style.BLACK, 0.8)
         ax.scatter(
             *places[number], s=area, marker=shape, color=colour, edgecolors=rim[0],
@@ -165,7 +165,7 @@ def _entries(graph: StateGraph) -> list[tuple[Artist, str]]:
     state: dict[str, Any] = {"color": "none", "markersize": 9, "markeredgecolor": style.BLACK}
     entries: list[tuple[Artist, str]] = [
         (Line2D([], [], marker=shape, markerfacecolor=colour, **state), text)
-        for number, (colour, shape, text, _) in enumerate(LOOKS)
+        for number, (colour, shape, text, _) in enumerate(STATE_STYLES)
         if number in used
     ]
     if any(one.broken for one in graph.states):

@@ -16,7 +16,7 @@ from typing import Any
 
 from electionlab import _core
 from electionlab._util.call_errors import explained
-from electionlab._util.progress import Told, told
+from electionlab._util.progress import SearchCallback, search_progress
 from electionlab._util.validation import meant, truth, whole_number
 from electionlab.actions import Action
 from electionlab.checker.counterexample import CheckedState, Run, in_steps, in_words
@@ -216,7 +216,7 @@ class CheckResult:
             )
             for number, witness in enumerate(result["witnesses"])
         }
-        self._asked = request
+        self._request = request
         self._report: _core.CheckReport | None = report
 
     def __getstate__(self) -> dict[str, Any]:
@@ -232,11 +232,11 @@ class CheckResult:
             ValueError: ``limit`` is out of range, or the result was pickled.
             CheckError: A handler or a predicate raised an exception.
         """
-        most = whole_number("limit", limit, 1, 100_000)
+        max_states = whole_number("limit", limit, 1, 100_000)
         if self._report is None:
             raise ValueError("result: was pickled, so it has only its statistics and runs")
         try:
-            found = self._report.graph(most)
+            found = self._report.graph(max_states)
         except Exception as failure:
             raise CheckError(f"{type(failure).__name__}: {failure}", self) from failure
         return StateGraph(self.protocol, self.invariants, found)
@@ -244,7 +244,7 @@ class CheckResult:
     @property
     def bounds(self) -> Bounds:
         """The bounds that the search was given."""
-        return Bounds(**self._asked["bounds"])
+        return Bounds(**self._request["bounds"])
 
     @property
     def violated(self) -> bool:
@@ -274,7 +274,7 @@ class CheckResult:
         if self.proved:
             return "nothing is violated: every reachable state was seen"
         if self.exhausted:
-            bounds, timing = self._asked["bounds"], self._asked["timing"] or {}
+            bounds, timing = self._request["bounds"], self._request["timing"] or {}
             others = {
                 "clock": "the modelled clock readings" if timing else "frozen clocks",
                 "draws": "one seed's random choices",
@@ -330,13 +330,11 @@ def _named(
             raise ValueError(
                 f"{name}={{{title!r}: {predicate!r}}}: must be functions of {of} by name"
             )
-    return [(title, _asked(predicate)) for title, predicate in predicates.items()]
+    return [(title, _checked_predicate(predicate)) for title, predicate in predicates.items()]
 
 
-def _asked(predicate: Callable[..., bool]) -> Callable[..., bool]:
-    """Wraps a predicate for the engine. The wrapper raises `ValueError` for a non-boolean
-    result.
-    """
+def _checked_predicate(predicate: Callable[..., bool]) -> Callable[..., bool]:
+    """Wraps a predicate for the engine. A non-boolean result raises `ValueError`."""
     name = getattr(predicate, "__name__", "predicate")
 
     def ask(*states: Any) -> bool:
@@ -435,7 +433,7 @@ def _explore(
     request: dict[str, Any],
     always: list[tuple[str, Predicate]],
     sometimes: list[tuple[str, Predicate]],
-    progress: bool | Told | None,
+    progress: bool | SearchCallback | None,
     eventually: tuple[str, Predicate] | None = None,
     between: list[tuple[str, Any]] | None = None,
 ) -> _core.CheckReport:
@@ -445,7 +443,7 @@ def _explore(
             [(name, hidden.hide_from(ask)) for name, ask in named]
             for named in (always, sometimes, between or [])
         )
-    with told(progress) as tell:
+    with search_progress(progress) as on_progress:
         return _core.CheckReport(
             protocol.engine_name if isinstance(protocol, Protocol) else protocol,
             protocol.nodes,
@@ -453,7 +451,7 @@ def _explore(
             request,
             always,
             sometimes,
-            None if tell is None else lambda p: tell(p) is not False,
+            None if on_progress is None else lambda p: on_progress(p) is not False,
             eventually,
             between or [],
         )
@@ -505,7 +503,7 @@ def check(
     stop_at_first: bool = True,
     threads: int | None = None,
     debug: bool = False,
-    progress: bool | Told | None = None,
+    progress: bool | SearchCallback | None = None,
 ) -> CheckResult:
     """Checks a protocol's invariants under every order of events, within bounds.
 
@@ -724,7 +722,7 @@ def check_eventually(
     commands: Iterable[Action] = (),
     initial_leader: int | None = None,
     options: OptionsByNode | None = None,
-    progress: bool | Told | None = None,
+    progress: bool | SearchCallback | None = None,
 ) -> EventualResult:
     """Checks whether every fair run eventually reaches a goal.
 
@@ -761,7 +759,7 @@ def check_eventually(
     request = _request(protocol, faults, bounds, timing, network, commands, initial_leader, options)
     request["invariants"] = []
     name = getattr(goal, "__name__", "the goal")
-    report = _explore(protocol, request, [], [], progress, (name, _asked(goal)))
+    report = _explore(protocol, request, [], [], progress, (name, _checked_predicate(goal)))
     result = EventualResult(protocol, name, report, request)
     _raise(report.result(liveness=True)["failure"], result)
     return result
@@ -788,7 +786,7 @@ def state_graph(
         ValueError: An argument is unknown or out of range; the message names it.
         CheckError: A handler or a predicate raised an exception.
     """
-    most = whole_number("limit", limit, 1, 100_000)
+    max_states = whole_number("limit", limit, 1, 100_000)
     allowed = ("faults", "bounds", "timing", "network", "between", "commands", "initial_leader",
                "options", "symmetry")  # fmt: skip
     for name in options:
@@ -796,7 +794,7 @@ def state_graph(
             raise ValueError(f"{name}={options[name]!r}: {meant(name, allowed)}")
     # Stop the search immediately, because the graph needs only its setup.
     result = check(protocol, invariants, progress=lambda _: False, threads=1, **options)
-    return result.graph(most)
+    return result.graph(max_states)
 
 
 __all__: Sequence[str] = [

@@ -23,7 +23,7 @@ from electionlab.traces.trace import Trace
 Step = dict[str, Any]
 
 #: Actions to omit, because their effects are separate steps or do not matter in a replay.
-_OTHERWISE = ("fire", "slow", "set_disk", "start")
+_OMITTED_ACTIONS = ("fire", "slow", "set_disk", "start")
 Holds = Callable[[Cluster], bool]
 T = TypeVar("T")
 
@@ -119,7 +119,7 @@ def _step_of(done: Mapping[str, Any], empty: set[int]) -> Step | None:
         return {"step": "restart_empty" if lost else "restart", "node": node}
     if done.get("lose_disk"):
         empty.add(node)
-    if kind in _OTHERWISE:
+    if kind in _OMITTED_ACTIONS:
         return None
     if kind in ("crash", "pause", "resume"):
         return {"step": kind, "node": node}

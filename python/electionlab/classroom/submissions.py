@@ -185,7 +185,7 @@ def _inside(folder: Path, left_out: list[str]) -> Iterator[str]:
                 left_out.append(shown(os.path.join(base, name)) + "/ (a link)")
         if not folders and not names and base != os.fspath(folder):
             left_out.append(shown(base) + "/ (empty)")
-        if folders and len(Path(base).parts) - len(folder.parts) >= untrusted.DEEPEST:
+        if folders and len(Path(base).parts) - len(folder.parts) >= untrusted.MAX_DEPTH:
             left_out.append(shown(base) + "/*/ (nested too deeply)")
             folders.clear()
         for name in names:

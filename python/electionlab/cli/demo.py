@@ -14,7 +14,7 @@ import numpy.typing as npt
 from electionlab import actions, plot
 from electionlab._util.validation import whole_number
 from electionlab.cluster.cluster import Cluster, NoLeader
-from electionlab.cluster.narration import failed, measure_lines, outcome_lines, outcome_of, tell
+from electionlab.cluster.narration import failed, measure_lines, narrate, outcome_lines, outcome_of
 from electionlab.experiments import leader_crash
 from electionlab.model.network import Network
 from electionlab.museum import TEXTBOOK
@@ -117,7 +117,7 @@ def elect_and_fail_over(name: str, *, seed: int) -> Cluster:
     cluster = Cluster(protocol, seed=seed)
     first = cluster.run_until_leader(agreed=True)
     elected_at = cluster.events
-    _print_indented(tell(cluster.trace))
+    _print_indented(narrate(cluster.trace))
     print()
     if isinstance(first, NoLeader):
         _print_indented(outcome_lines(cluster))
@@ -130,7 +130,7 @@ def elect_and_fail_over(name: str, *, seed: int) -> Cluster:
     cluster.run_for(100.0)
     cluster.crash("leader")
     second = cluster.run_until_leader(agreed=True)
-    _print_indented(tell(cluster.trace, from_step=elected_at + 1))
+    _print_indented(narrate(cluster.trace, from_step=elected_at + 1))
     print()
     if second:
         _print_paragraph(_failover(cluster))
@@ -288,7 +288,7 @@ def print_example(example: Example) -> bool:
     print()
     cluster = play(example)
     # The first three steps only start the nodes.
-    _print_indented(tell(cluster.trace, names=NAMES, from_step=4))
+    _print_indented(narrate(cluster.trace, names=NAMES, from_step=4))
     print()
     _print_paragraph(f"=> {NAMES[example.leader]} leads. {mistake.right} ({mistake.source})")
     _print_paragraph(f"   Lecture notes often claim: {mistake.claim}")

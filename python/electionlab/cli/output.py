@@ -16,7 +16,7 @@ import typer
 
 from electionlab._util.untrusted import for_spreadsheet, shown
 from electionlab.cluster.cluster import Cluster
-from electionlab.cluster.narration import failed, measure_lines, outcome_lines, outcome_of, tell
+from electionlab.cluster.narration import failed, measure_lines, narrate, outcome_lines, outcome_of
 
 if TYPE_CHECKING:
     import pandas as pd
@@ -163,7 +163,7 @@ def _print_run(
     else:
         typer.echo(f"{cluster.protocol!r}, seed {cluster.seed}\n")
         if not quiet:
-            for line in tell(trace, routine=show_routine):
+            for line in narrate(trace, routine=show_routine):
                 typer.echo(line)
             typer.echo()
         for line in outcome_lines(cluster) + measure_lines(cluster):

@@ -16,7 +16,7 @@ from electionlab.cli.options import (
 )
 from electionlab.cli.output import print_json
 from electionlab.studies.soak_testing import run as soaking
-from electionlab.studies.soak_testing.configurations import soaked
+from electionlab.studies.soak_testing.configurations import soak_configurations
 
 
 def soak(
@@ -58,7 +58,7 @@ def soak(
             for failure in result.failures:
                 typer.echo(failure.scenario)
 
-    soaked(
+    soak_configurations(
         protocols or (), each=report, seed=seed, threads=threads, save=save,
         progress=False if quiet else None, **settings,
     )  # fmt: skip

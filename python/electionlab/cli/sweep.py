@@ -14,7 +14,7 @@ import typer
 
 from electionlab import actions, delays, experiments
 from electionlab._util.optional import require
-from electionlab._util.untrusted import DEEPEST, UntrustedFileError, check_depth, read_text
+from electionlab._util.untrusted import MAX_DEPTH, UntrustedFileError, check_depth, read_text
 from electionlab._util.validation import meant, no_such, truth
 from electionlab.cli.arguments import links_between
 from electionlab.cli.options import AsJson, Heading, PlotFile, Threads, options_from, refuse_options
@@ -42,7 +42,7 @@ _EXPERIMENTS = ("cold_start", "leader_crash", "partition", "pause", "rolling_res
 _SAMPLERS = ("over", "points", "zipped", "latin_hypercube")
 _KEY_PART = r"""[\w-]+|"(?:[^"\\\n]|\\.)*"|'[^'\n]*'"""
 #: A key such as a.b.c with very many parts costs the TOML parser quadratic time and memory.
-_LONG_KEY = re.compile(rf"(?:\.[ \t]*(?:{_KEY_PART})[ \t]*){{{DEEPEST}}}")
+_LONG_KEY = re.compile(rf"(?:\.[ \t]*(?:{_KEY_PART})[ \t]*){{{MAX_DEPTH}}}")
 
 
 # --- the file -------------------------------------------------------------------------------------
@@ -63,7 +63,7 @@ def read_toml(path: Path) -> dict[str, Any]:
     try:
         text = read_text(path).decode()
         if _LONG_KEY.search(text):
-            raise UntrustedFileError(f"a key has more than {DEEPEST} parts")
+            raise UntrustedFileError(f"a key has more than {MAX_DEPTH} parts")
         document: dict[str, Any] = check_depth(tomllib.loads(text))
         return document
     except UntrustedFileError as error:

@@ -347,7 +347,7 @@ class Cluster(Interventions, _core.Cluster):
         """The acting leader, or None. If there are several, the one with the highest epoch."""
         return self.leader_id or None
 
-    # --- doing ------------------------------------------------------------------------------------
+    # --- actions ----------------------------------------------------------------------------------
 
     def act(self, action: Mapping[str, Any]) -> Event:
         """Performs an action now. It counts as an event and appears in the trace.
@@ -455,9 +455,7 @@ class Cluster(Interventions, _core.Cluster):
         protocol: Any = None,
         watch: Callable[[Self], None] | None = None,
     ) -> Self:
-        """Replays a recorded run. ``watch`` is called during the replay, and may raise to stop
-        it.
-        """
+        """Replays a recorded run. ``watch`` is called periodically, and may raise to stop it."""
         asked = recipe["protocol"]
         if asked["in_python"]:
             fits = isinstance(protocol, UserProtocol)
@@ -505,7 +503,7 @@ class Cluster(Interventions, _core.Cluster):
         made_by = (self._recipe(), self.protocol)
         return type(self)._from_recipe, made_by, self._own_attributes() or None
 
-    # --- looking ----------------------------------------------------------------------------------
+    # --- state ------------------------------------------------------------------------------------
 
     @property
     def pending(self) -> list[PendingEvent]:

@@ -14,7 +14,7 @@ from electionlab._util.call_errors import explained
 P = ParamSpec("P")
 
 
-def _done(
+def _as_method(
     make: Callable[P, actions.Action],
 ) -> Callable[Concatenate[Interventions, P], Event]:
     """Turns a function that creates an action into a method that performs the action."""
@@ -38,32 +38,32 @@ class Interventions:
         def act(self, action: Mapping[str, Any]) -> Event:
             """See `electionlab.Cluster.act`."""
 
-    at = _done(actions.at)
-    at_random = _done(actions.at_random)
-    command = _done(actions.command)
-    crash = _done(actions.crash)
-    cut = _done(actions.cut)
-    delay = _done(actions.delay)
-    deliver = _done(actions.deliver)
-    drop = _done(actions.drop)
-    duplicate = _done(actions.duplicate)
-    fire = _done(actions.fire)
-    heal = _done(actions.heal)
-    isolate = _done(actions.isolate)
-    pause = _done(actions.pause)
-    restart = _done(actions.restart)
-    resume = _done(actions.resume)
-    send = _done(actions.send)
-    set_clock = _done(actions.set_clock)
-    set_disk = _done(actions.set_disk)
-    set_link = _done(actions.set_link)
-    set_options = _done(actions.set_options)
-    set_state = _done(actions.set_state)
-    set_timer = _done(actions.set_timer)
-    slow = _done(actions.slow)
-    start = _done(actions.start)
-    tick = _done(actions.tick)
-    when = _done(actions.when)
+    at = _as_method(actions.at)
+    at_random = _as_method(actions.at_random)
+    command = _as_method(actions.command)
+    crash = _as_method(actions.crash)
+    cut = _as_method(actions.cut)
+    delay = _as_method(actions.delay)
+    deliver = _as_method(actions.deliver)
+    drop = _as_method(actions.drop)
+    duplicate = _as_method(actions.duplicate)
+    fire = _as_method(actions.fire)
+    heal = _as_method(actions.heal)
+    isolate = _as_method(actions.isolate)
+    pause = _as_method(actions.pause)
+    restart = _as_method(actions.restart)
+    resume = _as_method(actions.resume)
+    send = _as_method(actions.send)
+    set_clock = _as_method(actions.set_clock)
+    set_disk = _as_method(actions.set_disk)
+    set_link = _as_method(actions.set_link)
+    set_options = _as_method(actions.set_options)
+    set_state = _as_method(actions.set_state)
+    set_timer = _as_method(actions.set_timer)
+    slow = _as_method(actions.slow)
+    start = _as_method(actions.start)
+    tick = _as_method(actions.tick)
+    when = _as_method(actions.when)
 
     def partition(self, *groups: actions.NodesLike) -> Event:
         """Cuts every link between nodes of different groups. Other nodes keep their links."""

@@ -26,7 +26,7 @@ _DETAIL = re.compile(r"(?P<time> *[\d.]+ ms)    (?P<what>\S.*)")
 _SEND = re.compile(r"(?P<what>.* sends .*) to (?P<to>\S+(?: \d+)?)")
 
 
-def tell(
+def narrate(
     trace: Trace,
     *,
     routine: bool = False,
@@ -55,12 +55,12 @@ def tell(
         if not routine and _is_routine(trace, kinds, first, end):
             hidden += 1
             continue
-        told = [
+        step_lines = [
             _with_names(lines[row], names or {})
             for row in range(first, end)
             if not (kinds[row] == "view" and kinds[row - 1] == "start" and _is_follower(trace, row))
         ]
-        for line in _together(told):
+        for line in _merge_sends(step_lines):
             detail = _DETAIL.fullmatch(line)  # a detail has the same time as the line above
             yield f"{'':{len(detail['time'])}}    {detail['what']}" if detail else line
     if hidden:
@@ -88,14 +88,14 @@ def _is_follower(trace: Trace, row: int) -> bool:
     return str(trace.roles[trace.columns["role"][row]]) == "follower"
 
 
-def _together(lines: Iterable[str]) -> Iterator[str]:
+def _merge_sends(lines: Iterable[str]) -> Iterator[str]:
     """Merges consecutive lines that send the same message to different nodes into one line."""
     what, receivers = "", list[str]()
 
     def flush() -> Iterator[str]:
         if receivers:
-            *most, last = receivers
-            yield f"{what} to {', '.join(most)} and {last}" if most else f"{what} to {last}"
+            *others, last = receivers
+            yield f"{what} to {', '.join(others)} and {last}" if others else f"{what} to {last}"
         receivers.clear()
 
     for line in lines:
@@ -178,10 +178,10 @@ def outcome_lines(cluster: Cluster) -> list[str]:
     else:
         views = ", ".join(f"{n} follows {v or 'nobody'}" for n, v in outcome["views"].items())
         lines.append(f"Live nodes do not all agree: {views}")
-    return lines + [_broken(violation, word) for violation in outcome["violations"]]
+    return lines + [_violation_line(violation, word) for violation in outcome["violations"]]
 
 
-def _broken(violation: Mapping[str, Any], word: str) -> str:
+def _violation_line(violation: Mapping[str, Any], word: str) -> str:
     nodes = f"node {violation['node']}"
     if violation["other"]:
         nodes = f"nodes {violation['node']} and {violation['other']}"

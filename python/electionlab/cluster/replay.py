@@ -49,11 +49,11 @@ def replayed(
     Rows are compared during the replay, so a forged file cannot cause much more work than its size.
     """
     recipe = _recipe(file)
-    budget = ReplayLimit(len(file.rows))
-    comparison = _Comparison(file, budget)
+    limit = ReplayLimit(len(file.rows))
+    comparison = _Comparison(file, limit)
     try:
-        cluster = budget.run(cluster_type._from_recipe, recipe, protocol, comparison.go_on)
-        budget.run(comparison.end, cluster)
+        cluster = limit.run(cluster_type._from_recipe, recipe, protocol, comparison.poll)
+        limit.run(comparison.end, cluster)
     except TraceError:
         raise
     except UntrustedFileError as error:
@@ -91,19 +91,19 @@ def _recipe(file: TraceFile) -> dict[str, Any]:
 class _Comparison:
     """Compares the rows of a running replay with those of the file."""
 
-    def __init__(self, file: TraceFile, budget: ReplayLimit) -> None:
+    def __init__(self, file: TraceFile, limit: ReplayLimit) -> None:
         self._file = file
         self._rows = io.BytesIO(file.rows)
         self._compared = 0
-        self._next_look = 0
-        self._budget = budget
+        self._next_comparison = 0
+        self._limit = limit
 
-    def go_on(self, cluster: Cluster) -> None:
+    def poll(self, cluster: Cluster) -> None:
         """Compares the new rows at growing intervals, because each comparison copies the trace."""
-        self._budget.check()
-        if cluster.events >= self._next_look:
+        self._limit.check()
+        if cluster.events >= self._next_comparison:
             self._compare(cluster.trace)
-            self._next_look = cluster.events * 9 // 8 + 1
+            self._next_comparison = cluster.events * 9 // 8 + 1
 
     def end(self, cluster: Cluster) -> None:
         trace = cluster.trace
@@ -122,4 +122,4 @@ class _Comparison:
                 )
             self._compared += 1
             if self._compared % 1000 == 0:
-                self._budget.check()
+                self._limit.check()

@@ -78,7 +78,7 @@ class _Scanner:
         self._held: dict[str, collections.deque[_Hit]] = collections.defaultdict(
             lambda: collections.deque(maxlen=KEPT)
         )
-        self._turning, self._winning, self._telling = (
+        self._turning, self._winning, self._naming_leader = (
             {word for word, rules in form.rules.items() if kinds & {rule.kind for rule in rules}}
             for kinds in (_TURNING_POINTS, {"won"}, {"follows", "timeout"})
         )
@@ -90,7 +90,9 @@ class _Scanner:
             self._year = int(year[1])
         for hit in self._hits(block, first_line):
             word = hit[1]
-            new_leader = word in self._winning or (word in self._telling and self._is_news(hit))
+            new_leader = word in self._winning or (
+                word in self._naming_leader and self._is_news(hit)
+            )
             if new_leader or (word in self._turning and self._turns < _MAX_TURNS):
                 self._turns = 0 if new_leader else self._turns + 1
                 if self._parse(*hit):

@@ -16,9 +16,7 @@ from electionlab.delays import Delay, DelayLike
 
 
 def plain(value: Any) -> Any:
-    """Converts a setting to the dicts and lists that the engine takes. Omits fields that are
-    None.
-    """
+    """Converts a setting to the engine's dicts and lists, omitting fields that are None."""
     if isinstance(value, (int, float, str)):
         return value
     if isinstance(value, Delay):

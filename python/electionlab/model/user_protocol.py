@@ -39,9 +39,7 @@ _ROLES = {name: index for index, name in enumerate(_core.roles)}
 
 
 def plain(value: Any, name: str = "state") -> Any:
-    """Converts a state to JSON-like data. Dataclasses become dicts, and sets become sorted
-    lists.
-    """
+    """Converts a state to JSON-like data, with dicts for dataclasses and sorted lists for sets."""
     if value is None or isinstance(value, (bool, str)):
         return value
     if isinstance(value, int):
@@ -87,18 +85,14 @@ def _sent(fields: dict[str, Any], kind: str) -> dict[str, Any]:
 
 
 def by_field(state: Any) -> Any:
-    """Converts a dataclass to a dict of its fields, without recursion. Other values are
-    unchanged.
-    """
+    """Converts a dataclass to a shallow dict of its fields. Other values are unchanged."""
     if dataclasses.is_dataclass(state) and not isinstance(state, type):
         return {f.name: getattr(state, f.name) for f in dataclasses.fields(state)}
     return state
 
 
 def is_record(kind: type) -> bool:
-    """Whether ``kind`` is a dataclass whose instances can be copied by copying their
-    ``__dict__``.
-    """
+    """Whether ``kind`` is a dataclass whose instances can be copied through ``__dict__``."""
     special = ("__new__", "__reduce__", "__reduce_ex__", "__getstate__", "__setstate__",
                "__deepcopy__", "__getnewargs__", "__getnewargs_ex__")  # fmt: skip
     return (

@@ -14,7 +14,7 @@ import numpy as np
 from matplotlib.axes import Axes
 
 from electionlab.plot import sizes, style
-from electionlab.plot.layout import Picture
+from electionlab.plot.layout import TrueTypeFigure
 from electionlab.plot.sizes import Size
 from electionlab.plot.space_time import plot_space_time
 
@@ -97,7 +97,7 @@ def _new_axes(nodes: int) -> list[Axes]:
     width = form.width_in or _LEFT_IN + _WIDTH_IN + style.LEGEND_WIDTH_IN
     drawing = width - _LEFT_IN - (style.RIGHT_IN if form.columns else style.LEGEND_WIDTH_IN)
     height = 2 * (above + own + below)
-    figure = plt.figure(figsize=(width, height), dpi=form.dpi, FigureClass=Picture)
+    figure = plt.figure(figsize=(width, height), dpi=form.dpi, FigureClass=TrueTypeFigure)
     return [
         figure.add_axes((_LEFT_IN / width, bottom / height, drawing / width, own / height))
         for bottom in (height - above - own, below)

@@ -23,10 +23,10 @@ _WIDTH, _HEIGHT = 960.0, 540.0
 _CENTRE, _RADIUS = (250.0, 290.0), 175.0
 _LEFT, _RIGHT, _TOP, _BOTTOM = 590.0, 935.0, 90.0, 400.0  # edges of the timeline
 _REFUSAL = style.KindStyle(style.ANSWERS[False][0], 1.0, "s")
-_BLINK = 0.01  # the time to fade in or out, in percent of the animation
+_FADE_PERCENT = 0.01  # the time to fade in or out, in percent of the animation
 
 
-class _Sheet:
+class _Keyframes:
     """Collects the CSS keyframes that show, hide and move the elements of an animation."""
 
     def __init__(self, start_ms: float, end_ms: float) -> None:
@@ -38,7 +38,7 @@ class _Sheet:
         return min(100.0, max(0.0, 100 * (at_ms - self._start) / self._span))
 
     @property
-    def moment_ms(self) -> float:
+    def flash_ms(self) -> float:
         """How long a brief event stays visible so that it is noticed, in simulated ms."""
         return 0.012 * self._span
 
@@ -101,7 +101,7 @@ def animation_svg(
         )
     shown = lanes.make_lanes(trace, start_ms, end_ms, None)
     wanted = timeline.chosen_kinds(trace, kinds)
-    sheet = _Sheet(shown.start_ms, shown.end_ms)
+    sheet = _Keyframes(shown.start_ms, shown.end_ms)
     flights = [
         f
         for f in timeline.flights(trace)
@@ -159,11 +159,11 @@ def _text(
 
 def _shape(role: str, x: float, y: float, radius: float, more: str = "") -> str:
     """Returns the SVG shape of a role, centred on (x, y)."""
-    look = style.ROLES[role]
-    paint = f'fill="{look.colour}" stroke="#000000" stroke-width="1.5"{more}'
-    if look.marker == "o":
+    appearance = style.ROLES[role]
+    paint = f'fill="{appearance.colour}" stroke="#000000" stroke-width="1.5"{more}'
+    if appearance.marker == "o":
         return f'<circle cx="{_number(x)}" cy="{_number(y)}" r="{_number(radius)}" {paint}/>'
-    if look.marker == "X":
+    if appearance.marker == "X":
         arm, half = radius * 1.05, radius * 0.38
         corners = [
             (half, 0), (arm, arm - half), (arm - half, arm), (0, half), (half - arm, arm),
@@ -171,7 +171,9 @@ def _shape(role: str, x: float, y: float, radius: float, more: str = "") -> str:
             (arm - half, -arm), (arm, half - arm),
         ]  # fmt: skip
     else:
-        count, turn = {"D": (4, 0.0), "h": (6, 0.5), "8": (8, 0.5), "s": (4, 0.5)}[look.marker]
+        count, turn = {"D": (4, 0.0), "h": (6, 0.5), "8": (8, 0.5), "s": (4, 0.5)}[
+            appearance.marker
+        ]
         reach = radius * {4: 1.25, 6: 1.12, 8: 1.06}[count]
         corners = [
             (reach * math.cos(2 * math.pi * (k + turn) / count),
@@ -189,20 +191,20 @@ _DOTS = {
 }  # fmt: skip
 
 
-def _dot(look: style.KindStyle, more: str) -> str:
+def _dot(appearance: style.KindStyle, more: str) -> str:
     """Returns the SVG marker of a message at the origin. Its colour and shape show the kind."""
-    if look is _REFUSAL:
+    if appearance is _REFUSAL:
         cross = '<path d="M-4-4l8 8M4-4l-8 8" stroke="#FFFFFF" stroke-width="2"/>'
-        return f'<g{more}><path d="M-8-8H8V8H-8z" fill="{look.colour}"/>{cross}</g>'
-    if look.marker not in _DOTS:
-        return f'<circle r="6" fill="{look.colour}"{more}/>'
-    count, turn = _DOTS[look.marker]
+        return f'<g{more}><path d="M-8-8H8V8H-8z" fill="{appearance.colour}"/>{cross}</g>'
+    if appearance.marker not in _DOTS:
+        return f'<circle r="6" fill="{appearance.colour}"{more}/>'
+    count, turn = _DOTS[appearance.marker]
     angles = [2 * math.pi * (k / count + turn) for k in range(count)]
     reach = 8.5 if count == 3 else 7.2
     points = " ".join(
         f"{_number(reach * math.cos(a))},{_number(reach * math.sin(a))}" for a in angles
     )
-    return f'<polygon points="{points}" fill="{look.colour}"{more}/>'
+    return f'<polygon points="{points}" fill="{appearance.colour}"{more}/>'
 
 
 def _star(x: float, y: float, radius: float) -> str:
@@ -261,7 +263,7 @@ def _links(places: Sequence[tuple[float, float]], members: int) -> list[str]:
     return [f'<path d="{drawn}" stroke="#DDDDDD" fill="none"/>']
 
 
-def _cuts(shown: lanes.Lanes, sheet: _Sheet) -> list[str]:
+def _cuts(shown: lanes.Lanes, sheet: _Keyframes) -> list[str]:
     """Returns labels that name the cut links, each visible while those links are cut."""
     found = []
     for span in timeline.cut_spans(shown.trace):
@@ -275,7 +277,9 @@ def _cuts(shown: lanes.Lanes, sheet: _Sheet) -> list[str]:
     return found
 
 
-def _nodes(shown: lanes.Lanes, places: Sequence[tuple[float, float]], sheet: _Sheet) -> list[str]:
+def _nodes(
+    shown: lanes.Lanes, places: Sequence[tuple[float, float]], sheet: _Keyframes
+) -> list[str]:
     radius = _radius(len(places))
     names = timeline.actor_names(shown.trace)
     spans: dict[tuple[int, str], list[tuple[float, float]]] = {}
@@ -304,7 +308,7 @@ def _nodes(shown: lanes.Lanes, places: Sequence[tuple[float, float]], sheet: _Sh
 
 
 def _epochs(
-    shown: lanes.Lanes, places: Sequence[tuple[float, float]], sheet: _Sheet, radius: float
+    shown: lanes.Lanes, places: Sequence[tuple[float, float]], sheet: _Keyframes, radius: float
 ) -> list[str]:
     if radius < 14:
         return []
@@ -338,9 +342,9 @@ def _messages(
     trace: Trace,
     flights: Sequence[Flight],
     places: Sequence[tuple[float, float]],
-    sheet: _Sheet,
+    sheet: _Keyframes,
 ) -> list[str]:
-    looks = style.kind_styles(trace.message_kinds)
+    appearances = style.kind_styles(trace.message_kinds)
     refusals = _refusals(trace, flights)
     found = []
     for f in flights:
@@ -350,20 +354,20 @@ def _messages(
         end_ms = f.sent_ms + share * (f.end_ms - f.sent_ms)
         x2, y2 = x0 + share * (x1 - x0), y0 + share * (y1 - y0)
         a, b = sheet.percent(f.sent_ms), sheet.percent(end_ms)
-        b = max(b, min(100.0, a + 3 * _BLINK))
+        b = max(b, min(100.0, a + 3 * _FADE_PERCENT))
         here = f"transform:translate({_number(x0)}px,{_number(y0)}px)"
         there = f"transform:translate({_number(x2)}px,{_number(y2)}px)"
-        after = min(100.0, b + _BLINK)
+        after = min(100.0, b + _FADE_PERCENT)
         name = sheet.rule(
             f"0%{{opacity:0;{here}}}{_number(a)}%{{opacity:0;{here}}}"
-            f"{_number(a + _BLINK)}%{{opacity:1;{here}}}{_number(b)}%{{opacity:1;{there}}}"
+            f"{_number(a + _FADE_PERCENT)}%{{opacity:1;{here}}}{_number(b)}%{{opacity:1;{there}}}"
             + ("" if after >= 100 else f"{_number(after)}%{{opacity:0;{there}}}")
             + ("" if after >= 100 else f"100%{{opacity:0;{there}}}")
         )
         more = f' stroke="#FFFFFF" class="a m" style="animation-name:{name}"'
-        found.append(_dot(_REFUSAL if f in refusals else looks[f.kind], more))
+        found.append(_dot(_REFUSAL if f in refusals else appearances[f.kind], more))
         if lost:
-            more = _animated(sheet.seen([(end_ms, end_ms + sheet.moment_ms)]), 0, "a m s")
+            more = _animated(sheet.seen([(end_ms, end_ms + sheet.flash_ms)]), 0, "a m s")
             found.append(_cross(x2, y2, 7, more))
     return found
 
@@ -386,7 +390,7 @@ def _split_brains(shown: lanes.Lanes, across: Callable[[float], float]) -> Itera
         )
 
 
-def _time_line(shown: lanes.Lanes, sheet: _Sheet) -> list[str]:
+def _time_line(shown: lanes.Lanes, sheet: _Keyframes) -> list[str]:
     names = timeline.actor_names(shown.trace)
     high = (_BOTTOM - _TOP) / len(names)
 
@@ -410,8 +414,8 @@ def _time_line(shown: lanes.Lanes, sheet: _Sheet) -> list[str]:
         if seen is None:
             continue
         x0, x1 = across(seen[0]), across(seen[1])
-        look, half = style.ROLES[span.role], high * (0.36 if span.role == "leader" else 0.22)
-        fill = "none" if span.role == "down" else look.colour
+        appearance, half = style.ROLES[span.role], high * (0.36 if span.role == "leader" else 0.22)
+        fill = "none" if span.role == "down" else appearance.colour
         dash = ' stroke-dasharray="2 3"' if span.role == "down" else ""
         found.append(
             f'<rect x="{_number(x0)}" y="{_number(down(span.node) - half)}" '
@@ -444,11 +448,11 @@ def _legend(trace: Trace, flights: Sequence[Flight], shown: lanes.Lanes) -> list
     entries: list[tuple[str, str]] = [
         (_shape(role, 0, -5, 8), role) for role in style.ROLES if role in roles
     ]
-    looks = style.kind_styles(trace.message_kinds)
+    appearances = style.kind_styles(trace.message_kinds)
     if _refusals(trace, flights):
         entries.append((_dot(_REFUSAL, ' transform="translate(0,-5)"'), "refused"))
     for kind in sorted({f.kind for f in flights}):
-        dot = _dot(looks[kind], ' transform="translate(0,-5)"')
+        dot = _dot(appearances[kind], ' transform="translate(0,-5)"')
         entries.append((dot, style.plain(trace.message_kinds[kind], longest=18)))
     found = []
     columns = 3

@@ -110,11 +110,11 @@ def new_axes(ax: Axes | None, lanes: Lanes, lane_in: float) -> Axes:
 def draw_axes(ax: Axes, lanes: Lanes) -> None:
     """Draws the time axis and one labelled lane per node."""
     names = timeline.actor_names(lanes.trace)
-    roomy = len(lanes.nodes) <= 16
-    size = style.FONT_SIZE + 1 if roomy else style.FONT_SIZE - 1.5
+    few_lanes = len(lanes.nodes) <= 16
+    size = style.FONT_SIZE + 1 if few_lanes else style.FONT_SIZE - 1.5
     ax.set_yticks(
         range(len(lanes.nodes)),
-        labels=[_label(names[node - 1], lines=2 if roomy else 1) for node in lanes.nodes],
+        labels=[_label(names[node - 1], lines=2 if few_lanes else 1) for node in lanes.nodes],
         fontsize=size,
         parse_math=False,
     )
@@ -162,9 +162,9 @@ def draw_bars(ax: Axes, lanes: Lanes, height: float | None = None) -> list[Entry
         y, (left, right) = lanes.y(span.node), seen
         boxes.setdefault(span.role, []).append(_box(left, right, y - half, y + half))
     for role, corners in boxes.items():
-        look = style.ROLES[role]
+        appearance = style.ROLES[role]
         # a node that is down gets a dotted line instead of a bar
-        if height is None and look.height == 0.0:
+        if height is None and appearance.height == 0.0:
             lines = LineCollection(
                 [[box[0], box[1]] for box in corners],
                 colors=style.GREY,
@@ -176,7 +176,8 @@ def draw_bars(ax: Axes, lanes: Lanes, height: float | None = None) -> list[Entry
             ax.add_collection(lines, autolim=False)
             continue
         _add_boxes(
-            ax, corners, facecolors=look.colour, linewidths=0.4, hatch=look.hatch or None, zorder=3,
+            ax, corners, facecolors=appearance.colour, linewidths=0.4,
+            hatch=appearance.hatch or None, zorder=3,
             edgecolors=style.BLACK if height is None else "#444444", gid=f"role-{role}",
         )  # fmt: skip
     return [role_entry(role, height) for role in style.ROLES if role in boxes]
@@ -206,15 +207,15 @@ def draw_marks(ax: Axes, lanes: Lanes) -> list[Entry]:
             places.setdefault(mark.kind, []).append((mark.at_ms, lanes.y(mark.node) - above))
     shrink = 1.0 if len(lanes.nodes) <= 12 else 0.7
     for kind, points in places.items():
-        look = style.MARKS[kind]
+        appearance = style.MARKS[kind]
         x, y = zip(*points, strict=True)
         drawn = ax.scatter(
             x,
             y,
-            s=(look.size * shrink) ** 2,
-            marker=look.marker,
-            facecolors=look.face,
-            edgecolors=style.BLACK if look.face != style.BLACK else "#FFFFFF",
+            s=(appearance.size * shrink) ** 2,
+            marker=appearance.marker,
+            facecolors=appearance.face,
+            edgecolors=style.BLACK if appearance.face != style.BLACK else "#FFFFFF",
             linewidths=0.7,
             zorder=6,
             clip_on=False,
@@ -369,8 +370,8 @@ def _box(left: float, right: float, top: float, bottom: float) -> Box:
     return [(left, top), (right, top), (right, bottom), (left, bottom)]
 
 
-def _add_boxes(ax: Axes, corners: Sequence[Box], *, gid: str, **look: Any) -> None:
-    boxes = PolyCollection(corners, **look)
+def _add_boxes(ax: Axes, corners: Sequence[Box], *, gid: str, **appearance: Any) -> None:
+    boxes = PolyCollection(corners, **appearance)
     boxes.set_gid(gid)
     ax.add_collection(boxes, autolim=False)
 
@@ -382,14 +383,18 @@ def draw_split_brain(ax: Axes, lanes: Lanes) -> list[Entry]:
     seen = [span for span in spans if span is not None]
     if not seen:
         return []
-    look: dict[str, Any] = {"edgecolor": style.VERMILLION, "hatch": "//////", "linewidth": 0.8}
+    appearance: dict[str, Any] = {
+        "edgecolor": style.VERMILLION,
+        "hatch": "//////",
+        "linewidth": 0.8,
+    }
     corners = [_box(start, end, bottom - 0.12, bottom) for start, end in seen]
-    _add_boxes(ax, corners, gid="split-brain", facecolor="#FFFFFF", zorder=5, **look)
+    _add_boxes(ax, corners, gid="split-brain", facecolor="#FFFFFF", zorder=5, **appearance)
     ax.vlines(
         sorted({x for span in seen for x in span}), -0.6, bottom, colors=style.VERMILLION,
         linestyles=(0, (4, 2)), linewidths=0.8, zorder=1,
     )  # fmt: skip
-    return [(Patch(facecolor="#FFFFFF", **look), "split brain: two leaders")]
+    return [(Patch(facecolor="#FFFFFF", **appearance), "split brain: two leaders")]
 
 
 def write_headline(ax: Axes, lanes: Lanes, *notes: str, title: str | None = None) -> None:

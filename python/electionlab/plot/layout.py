@@ -16,7 +16,7 @@ EDGE_IN, GAP_IN = 0.12, 0.15
 BELOW = "legend-below"
 
 
-class Picture(Figure):
+class TrueTypeFigure(Figure):
     """A figure whose fonts are embedded as TrueType, which many journals require."""
 
     def savefig(self, *args: Any, **options: Any) -> None:
@@ -98,4 +98,4 @@ def _arrange(figure: Figure, width_in: float | None) -> None:
         ax.set_position((x / width, 1 - bottom / height, across / width, up / height))
 
 
-__all__ = ["BELOW", "Picture", "fit"]
+__all__ = ["BELOW", "TrueTypeFigure", "fit"]

@@ -32,7 +32,7 @@ _LARGE, _MEDIUM, _SMALL = 31.0, 24.0, 11.0  # the heights of cells; small ones h
 _PANEL = 190.0  # the width of the logs beside a space-time diagram
 # Above these limits, a diagram shows only the final logs and not their changes.
 _MAX_EVENTS, _MAX_ENTRIES = 400, 200
-_OUTSIDE = "not a member"
+_NOT_A_MEMBER = "not a member"
 _SNAPSHOT, _WHITE, _NOTE = "#B8B8B8", "#FFFFFF", "#555555"
 
 
@@ -75,9 +75,9 @@ def plot_logs(
     height = pitch * len(nodes) + 14
     needed = _width(_columns(logs, _LARGE, 560)) + 6
     ax = style.axes_or_new(ax, max(needed, 340) / 72, height / 72 / sizes.current().height_share)
-    room = ax.bbox.width / ax.figure.dpi * 72
-    columns = _columns(logs, _LARGE, room - 5)
-    ax.set(xlim=(-3, room - 3), ylim=(pitch / 2 + 14 - height, pitch / 2 + 14))
+    available = ax.bbox.width / ax.figure.dpi * 72
+    columns = _columns(logs, _LARGE, available - 5)
+    ax.set(xlim=(-3, available - 3), ylim=(pitch / 2 + 14 - height, pitch / 2 + 14))
     ax.set_axis_off()
     _write_indexes(ax, Affine2D().translate(0, pitch / 2) + ax.transData, columns)
     notes = _memberships(nodes)
@@ -94,14 +94,14 @@ def plot_logs(
         )  # fmt: skip
         style.write(ax, -9, -7, note, color=_NOTE, **left)
     caption = f"{style.plain(name)}, seed {cluster.seed}, at {style.digits(cluster.now)} ms"
-    compared = [log for log, note in zip(logs, notes, strict=True) if log or note != _OUTSIDE]
+    compared = [log for log, note in zip(logs, notes, strict=True) if log or note != _NOT_A_MEMBER]
     style.write_title(ax, _message(compared) if title is None else title, caption)
     if legend:
         style.show_legend(ax, _legend(logs, word))
     return ax
 
 
-def _disputes(logs: Sequence[Log]) -> Iterator[int]:
+def _conflicts(logs: Sequence[Log]) -> Iterator[int]:
     """Yields the indexes at which two logs have different entries."""
     for index, entries in enumerate(itertools.zip_longest(*logs), 1):
         if len({(e.term, e.label) for e in entries if e and e.label}) > 1:
@@ -113,7 +113,7 @@ def _message(logs: Sequence[Log]) -> str:
         return "All logs are empty"
     last = max((e.index for log in logs for e in log if e.committed), default=0)
     committed = {0: "no entry is known to be", 1: "entry 1 is"}.get(last, f"{last:,} entries are")
-    if index := next(_disputes(logs), 0):
+    if index := next(_conflicts(logs), 0):
         return f"The logs first differ at index {index:,}; {committed} committed"
     lengths = [sum(bool(e.label) for e in log) for log in logs]
     behind = sum(length < max(lengths) for length in lengths)
@@ -144,7 +144,7 @@ def _memberships(nodes: Sequence[Node]) -> list[str]:
         elif view and node.node in view["learners"]:
             notes.append("learner")
         else:
-            notes.append("" if node.role == "down" else _OUTSIDE)
+            notes.append("" if node.role == "down" else _NOT_A_MEMBER)
     return notes
 
 
@@ -163,7 +163,7 @@ def _width(columns: Columns) -> float:
     return sum(width for _, width in columns.values())
 
 
-def _columns(logs: Sequence[Log], height: float, room: float) -> Columns:
+def _columns(logs: Sequence[Log], height: float, available: float) -> Columns:
     """Lays out as many log indexes as fit into the available width.
 
     The last index has priority, then the first conflict, then the indexes at which the entries
@@ -187,14 +187,19 @@ def _columns(logs: Sequence[Log], height: float, room: float) -> Columns:
             columns[index] = _width(columns), max(height, *widths)
         return columns
 
-    looks = [
+    appearances = [
         [e and (e.term, e.committed, e.snapshot, _is_configuration(e)) for e in r] for r in rows
     ]
-    changes = (i + k for i in range(last - 1, 0, -1) if looks[i - 1] != looks[i] for k in (1, 0))
-    first = [] if height == _SMALL else [*itertools.islice(_disputes(logs), 1), *changes]
+    changes = (
+        i + k
+        for i in range(last - 1, 0, -1)
+        if appearances[i - 1] != appearances[i]
+        for k in (1, 0)
+    )
+    first = [] if height == _SMALL else [*itertools.islice(_conflicts(logs), 1), *changes]
     chosen = {last} - {0}
     for index in itertools.chain(first, range(last, 0, -1)):
-        if _width(lay_out(chosen | {index})) > room:
+        if _width(lay_out(chosen | {index})) > available:
             break
         chosen.add(index)
     return lay_out(chosen)
@@ -236,12 +241,14 @@ def _draw_row(
 
 
 def _write_indexes(ax: Axes, place: Transform, columns: Columns) -> None:
-    look: dict[str, Any] = {"transform": place, "color": _NOTE, "va": "bottom"}
+    text_style: dict[str, Any] = {"transform": place, "color": _NOTE, "va": "bottom"}
     for index, (x, width) in columns.items():
         if index > 0:
-            style.write(ax, x + width / 2, 0, str(index), ha="center", gid="log-index", **look)
+            style.write(
+                ax, x + width / 2, 0, str(index), ha="center", gid="log-index", **text_style
+            )
     if not ax.axison:
-        style.write(ax, -9, 0, "log index", ha="right", **look)
+        style.write(ax, -9, 0, "log index", ha="right", **text_style)
 
 
 def _legend(logs: Iterable[Log], word: str) -> list[Entry]:
@@ -335,9 +342,9 @@ def _draw_changes(ax: Axes, lanes: Lanes, changes: Sequence[tuple[int, float, Lo
     free: dict[int, float] = {}
     for node, at_ms, log in reversed(changes):
         x, end = (points_of(ax, at) for at in (at_ms, lanes.end_ms))
-        room = free.get(node, end + 12) - x - 3
-        columns = _columns([log], _SMALL, min(room, 6 * _SMALL))
-        if (_width(columns) or 28) <= room:
+        available = free.get(node, end + 12) - x - 3
+        columns = _columns([log], _SMALL, min(available, 6 * _SMALL))
+        if (_width(columns) or 28) <= available:
             free[node] = x
             place = _anchor(ax, at_ms, lanes.y(node) + 0.16, 0, -_SMALL / 2 - 1)
             _draw_row(ax, place, log, columns, _SMALL, f"change-{node}")

@@ -55,13 +55,13 @@ def plot_cluster(
     nodes = cluster.nodes
     ax = style.axes_or_new(ax, 5.2, 5.2)
     places = _places(cluster.members, len(nodes))
-    room = _node_points(len(nodes)) * sizes.current().height_share
+    diameter = _node_points(len(nodes)) * sizes.current().height_share
     _frame(ax)
     entries = _draw_links(ax, cluster, places)
-    entries += _draw_votes(ax, nodes, places, room)
+    entries += _draw_votes(ax, nodes, places, diameter)
     flying, more = _messages(cluster)
-    message_entries = _draw_messages(ax, cluster, flying, places, room)
-    entries = _draw_nodes(ax, cluster, nodes, places, room) + message_entries + entries
+    message_entries = _draw_messages(ax, cluster, flying, places, diameter)
+    entries = _draw_nodes(ax, cluster, nodes, places, diameter) + message_entries + entries
     style.write_title(ax, *_title(cluster, nodes))
     if more:
         text = f"only the first {len(flying):,} of {len(flying) + more:,} messages are drawn"
@@ -193,9 +193,9 @@ def _epoch(node: Node) -> int:
     return term if node.role == "down" and isinstance(term, int) else node.epoch
 
 
-def _words(node: Node, cluster: Cluster, room: float) -> str:
+def _words(node: Node, cluster: Cluster, diameter: float) -> str:
     word, epoch = epoch_word(cluster.protocol.name), _epoch(node)
-    if room <= 16:  # small nodes have space only for a short epoch label
+    if diameter <= 16:  # small nodes have space only for a short epoch label
         return f"{word[0]}{epoch}" if epoch else ""
     lines = [f"{word} {epoch}"] if epoch else []
     votes = _votes(node)
@@ -213,23 +213,27 @@ def _draw_nodes(
     cluster: Cluster,
     nodes: Sequence[Node],
     places: npt.NDArray[np.float64],
-    room: float,
+    diameter: float,
 ) -> list[Entry]:
     word = epoch_word(cluster.protocol.name)
     entries: list[Entry] = []
-    for role, look in style.ROLES.items():
+    for role, appearance in style.ROLES.items():
         own = [n for n in nodes if n.role == role]
         if not own:
             continue
         where = places[[n.node - 1 for n in own]]
-        area = room**2 * _AREAS.get(look.marker, 1.0)
-        hatch = look.hatch if role in ("candidate", "paused", "service") and room > 12 else None
+        area = diameter**2 * _AREAS.get(appearance.marker, 1.0)
+        hatch = (
+            appearance.hatch
+            if role in ("candidate", "paused", "service") and diameter > 12
+            else None
+        )
         ax.scatter(
             where[:, 0],
             where[:, 1],
             s=area,
-            marker=look.marker,
-            facecolors=look.colour,
+            marker=appearance.marker,
+            facecolors=appearance.colour,
             edgecolors=style.BLACK if role != "down" else style.GREY,
             linewidths=2.0 if role == "leader" else 1.0,
             hatch=hatch,
@@ -237,44 +241,44 @@ def _draw_nodes(
             gid=f"nodes-{role}",
         )
         sample = Line2D(
-            [], [], linestyle="", marker=look.marker, markersize=9, color=look.colour,
+            [], [], linestyle="", marker=appearance.marker, markersize=9, color=appearance.colour,
             markeredgecolor=style.BLACK if role != "down" else style.GREY,
         )  # fmt: skip
         entries.append((sample, role))
-    if 9 < room <= 16 and any(n.epoch for n in nodes):
+    if 9 < diameter <= 16 and any(n.epoch for n in nodes):
         entries.append((Line2D([], [], linestyle=""), f"{word[0]}1, {word[0]}2, …: {word}"))
     for n in nodes:
         x, y = places[n.node - 1]
-        look = style.ROLES[n.role]
-        framed = look.hatch and n.role in ("candidate", "paused", "service") and room > 12
-        box = {"boxstyle": "circle,pad=0.1", "facecolor": look.colour, "linewidth": 0}
-        inside = room > 9
+        appearance = style.ROLES[n.role]
+        framed = appearance.hatch and n.role in ("candidate", "paused", "service") and diameter > 12
+        box = {"boxstyle": "circle,pad=0.1", "facecolor": appearance.colour, "linewidth": 0}
+        inside = diameter > 9
         style.write(
             ax, x if inside else 1.07 * x, y if inside else 1.07 * y, str(n.node), ha="center",
-            va="center", zorder=6, color=look.text if inside else style.BLACK, weight="bold",
-            fontsize=max(room * 0.42, 6.5), bbox=box if framed else None,
+            va="center", zorder=6, color=appearance.text if inside else style.BLACK, weight="bold",
+            fontsize=max(diameter * 0.42, 6.5), bbox=box if framed else None,
         )  # fmt: skip
         if n.kind != "member":
             style.write(
                 ax, x, y - 0.16, style.plain(n.kind, longest=16), ha="center", va="top", zorder=6
             )
-        elif room > 9:
-            _write_beside(ax, n, x, y, room, _words(n, cluster, room))
+        elif diameter > 9:
+            _write_beside(ax, n, x, y, diameter, _words(n, cluster, diameter))
     return entries
 
 
-def _write_beside(ax: Axes, n: Node, x: float, y: float, room: float, words: str) -> None:
-    away = 0.05 + room / (190 * sizes.current().height_share)
+def _write_beside(ax: Axes, n: Node, x: float, y: float, diameter: float, words: str) -> None:
+    away = 0.05 + diameter / (190 * sizes.current().height_share)
     side = "center" if abs(x) < 0.2 else "left" if x > 0 else "right"
     level = "bottom" if y > 0.9 else "top" if y < -0.9 else "center"
     style.write(
         ax, x * (1 + away), y * (1 + away), words, ha=side, va=level, linespacing=1.15, zorder=6,
-        fontsize=style.FONT_SIZE if room > 16 else style.FONT_SIZE - 1.5, gid=f"node-{n.node}",
+        fontsize=style.FONT_SIZE if diameter > 16 else style.FONT_SIZE - 1.5, gid=f"node-{n.node}",
     )  # fmt: skip
 
 
 def _draw_votes(
-    ax: Axes, nodes: Sequence[Node], places: npt.NDArray[np.float64], room: float
+    ax: Axes, nodes: Sequence[Node], places: npt.NDArray[np.float64], diameter: float
 ) -> list[Entry]:
     drawn = False
     for n in nodes:
@@ -293,8 +297,8 @@ def _draw_votes(
                 connectionstyle="arc3,rad=0.22",
                 arrowstyle="-|>",
                 mutation_scale=9,
-                shrinkA=room * 0.55,
-                shrinkB=room * 0.62,
+                shrinkA=diameter * 0.55,
+                shrinkB=diameter * 0.62,
                 color=_VOTE,
                 linestyle=(0, (4, 2)),
                 linewidth=1.0,
@@ -319,7 +323,7 @@ def _draw_messages(
     cluster: Cluster,
     flying: Sequence[PendingEvent],
     places: npt.NDArray[np.float64],
-    room: float,
+    diameter: float,
 ) -> list[Entry]:
     protocol = cluster.protocol
     kinds = (
@@ -331,8 +335,8 @@ def _draw_messages(
     figure = ax.get_figure(root=True)
     dpi = figure.dpi if figure is not None else 72.0
     per_point = 3.0 / (min(ax.bbox.width, ax.bbox.height) / dpi * 72.0)
-    gap = 0.62 * room * per_point
-    for number, (kind, look) in enumerate(zip(kinds, style.kind_styles(kinds), strict=True)):
+    gap = 0.62 * diameter * per_point
+    for number, (kind, appearance) in enumerate(zip(kinds, style.kind_styles(kinds), strict=True)):
         own = [e for e in flying if e.message_kind == kind]
         if not own:
             continue
@@ -343,19 +347,22 @@ def _draw_messages(
             tips.append(tip)
             now.append(tail + _progress(cluster.now, e) * (tip - tail))
         lines = LineCollection(
-            list(zip(tails, tips, strict=True)), colors=look.colour, linewidths=look.width, zorder=3
+            list(zip(tails, tips, strict=True)),
+            colors=appearance.colour,
+            linewidths=appearance.width,
+            zorder=3,
         )
         ax.add_collection(lines)
         style.ArrowHeads(
-            ax, np.array(tails), np.array(tips), size=7.0, facecolors=look.colour, linewidths=0,
-            zorder=4, gid=f"message-arrows-{number}",
+            ax, np.array(tails), np.array(tips), size=7.0, facecolors=appearance.colour,
+            linewidths=0, zorder=4, gid=f"message-arrows-{number}",
         )  # fmt: skip
         x, y = zip(*now, strict=True)
         ax.scatter(
-            x, y, s=30, marker=look.marker, color=look.colour, edgecolors="#FFFFFF", linewidths=0.5,
-            zorder=4, gid=f"message-places-{number}",
+            x, y, s=30, marker=appearance.marker, color=appearance.colour, edgecolors="#FFFFFF",
+            linewidths=0.5, zorder=4, gid=f"message-places-{number}",
         )  # fmt: skip
-        entries.append(style.kind_entry(kind, look))
+        entries.append(style.kind_entry(kind, appearance))
     return entries
 
 

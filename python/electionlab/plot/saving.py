@@ -10,11 +10,11 @@ from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
 
-def save(picture: Axes | Figure, path: str | os.PathLike[str], *, dpi: float = 144.0) -> Path:
+def save(drawing: Axes | Figure, path: str | os.PathLike[str], *, dpi: float = 144.0) -> Path:
     """Writes a figure to a file and closes it.
 
     Args:
-        picture: A figure, or any axes of one.
+        drawing: A figure, or any axes of one.
         path: The file to write. Its extension selects the format: .png, .svg or .pdf.
         dpi: The resolution of raster formats.
 
@@ -26,9 +26,9 @@ def save(picture: Axes | Figure, path: str | os.PathLike[str], *, dpi: float = 1
         OSError: The file cannot be written.
     """
     target = Path(path)
-    figure = picture if isinstance(picture, Figure) else picture.get_figure(root=True)
+    figure = drawing if isinstance(drawing, Figure) else drawing.get_figure(root=True)
     if figure is None:
-        raise ValueError("picture: these axes belong to no figure")
+        raise ValueError("drawing: these axes belong to no figure")
     try:
         known = figure.canvas.get_supported_filetypes()
         if target.suffix[1:].lower() not in known:

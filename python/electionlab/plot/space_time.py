@@ -167,14 +167,14 @@ def _ends(f: Flight, lanes: Lanes) -> tuple[float, float, float, float]:
 
 def _draw_messages(ax: Axes, lanes: Lanes, seen: Sequence[Flight], late: float) -> list[Entry]:
     names = lanes.trace.message_kinds
-    looks = style.kind_styles(names)
+    appearances = style.kind_styles(names)
     entries: list[Entry] = []
-    for kind, (name, look) in enumerate(zip(names, looks, strict=True)):
+    for kind, (name, appearance) in enumerate(zip(names, appearances, strict=True)):
         own = [f for f in seen if f.kind == kind]
         if not own:
             continue
-        entries.append(style.kind_entry(name, look))
-        _draw_kind(ax, lanes, own, look, late, kind)
+        entries.append(style.kind_entry(name, appearance))
+        _draw_kind(ax, lanes, own, appearance, late, kind)
     entries += _draw_answers(ax, lanes, seen)
     entries += _draw_losses(ax, lanes, seen)
     if any(f.end_ms - f.sent_ms > late for f in seen if f.fate == "delivered"):
@@ -190,17 +190,22 @@ def _draw_messages(ax: Axes, lanes: Lanes, seen: Sequence[Flight], late: float) 
 
 
 def _draw_kind(
-    ax: Axes, lanes: Lanes, own: Sequence[Flight], look: style.KindStyle, late: float, kind: int
+    ax: Axes,
+    lanes: Lanes,
+    own: Sequence[Flight],
+    appearance: style.KindStyle,
+    late: float,
+    kind: int,
 ) -> None:
     slow = [f for f in own if f.end_ms - f.sent_ms > late and f.fate == "delivered"]
-    usual = [f for f in own if f not in slow] if slow else list(own)
-    for group, dashes in ((usual, "solid"), (slow, (0, (5, 2)))):
+    on_time = [f for f in own if f not in slow] if slow else list(own)
+    for group, dashes in ((on_time, "solid"), (slow, (0, (5, 2)))):
         if not group:
             continue
         lines = LineCollection(
             segments([_ends(f, lanes) for f in group]),
-            colors=look.colour,
-            linewidths=look.width * (1.0 if group is usual else 1.3),
+            colors=appearance.colour,
+            linewidths=appearance.width * (1.0 if group is on_time else 1.3),
             linestyles=[dashes],
             alpha=0.9,
             zorder=2,
@@ -211,20 +216,20 @@ def _draw_kind(
     if arrived:
         ends = np.array([_ends(f, lanes) for f in arrived])
         style.ArrowHeads(
-            ax, ends[:, :2], ends[:, 2:], facecolors=look.colour, linewidths=0, zorder=4,
-            size=5.0 + look.width, gid=f"message-arrows-{kind}",
+            ax, ends[:, :2], ends[:, 2:], facecolors=appearance.colour, linewidths=0, zorder=4,
+            size=5.0 + appearance.width, gid=f"message-arrows-{kind}",
         )  # fmt: skip
     starts = sorted({(f.sent_ms, lanes.y(f.sender)) for f in own})
     x, y = zip(*starts, strict=True)
     ax.scatter(
-        x, y, s=11, marker=look.marker, color=look.colour, edgecolors="#FFFFFF", linewidths=0.4,
-        zorder=5, gid=f"message-starts-{kind}",
+        x, y, s=11, marker=appearance.marker, color=appearance.colour, edgecolors="#FFFFFF",
+        linewidths=0.4, zorder=5, gid=f"message-starts-{kind}",
     )  # fmt: skip
     waits = [f for f in arrived if f.handled_ms > f.end_ms]
     if waits:
         along = [(f.end_ms, _ends(f, lanes)[3], f.handled_ms, _ends(f, lanes)[3]) for f in waits]
         lines = LineCollection(
-            segments(along), colors=look.colour, linestyles=":", linewidths=1.6, zorder=4
+            segments(along), colors=appearance.colour, linestyles=":", linewidths=1.6, zorder=4
         )
         lines.set_gid(f"message-waits-{kind}")
         ax.add_collection(lines, autolim=False)
@@ -278,7 +283,7 @@ def _draw_losses(ax: Axes, lanes: Lanes, seen: Sequence[Flight]) -> list[Entry]:
 def _write_names(ax: Axes, lanes: Lanes, seen: Sequence[Flight]) -> None:
     """Writes each message's kind along its arrow, if there is a place where it overlaps nothing."""
     names = lanes.trace.message_kinds
-    looks = style.kind_styles(names)
+    appearances = style.kind_styles(names)
     figure = ax.get_figure(root=True)
     size = (style.FONT_SIZE - 1.5) * (figure.dpi if figure is not None else 72.0) / 72.0
     ends = np.array([_ends(f, lanes) for f in seen]).reshape(-1, 4)
@@ -318,17 +323,17 @@ def _write_names(ax: Axes, lanes: Lanes, seen: Sequence[Flight]) -> None:
             x, y = ax.transData.inverted().transform(here.mean(axis=0))
             style.write(
                 ax, float(x), float(y), text, fontsize=style.FONT_SIZE - 1.5, gid="message-name",
-                color=looks[f.kind].colour, rotation=angle, rotation_mode="anchor", ha="center",
-                va="center", zorder=5, clip_on=True,
+                color=appearances[f.kind].colour, rotation=angle, rotation_mode="anchor",
+                ha="center", va="center", zorder=5, clip_on=True,
             )  # fmt: skip
             break
 
 
 def _shares(used: float) -> list[float]:
     """Returns label positions along an arrow, middle first. ``used`` is the label's share of it."""
-    room = max(0.0, (1 - used) / 2)
+    slack = max(0.0, (1 - used) / 2)
     steps = (0.0, -0.3, 0.3, -0.6, 0.6, -0.9, 0.9)
-    return [0.5 + step * room for step in steps]
+    return [0.5 + step * slack for step in steps]
 
 
 def _nearest(

@@ -28,7 +28,7 @@ from matplotlib.path import Path
 from matplotlib.transforms import IdentityTransform
 
 from electionlab.plot import sizes
-from electionlab.plot.layout import BELOW, EDGE_IN, Picture
+from electionlab.plot.layout import BELOW, EDGE_IN, TrueTypeFigure
 
 BLACK, GREY, LIGHT = "#000000", "#767676", "#DDDDDD"
 VERMILLION, YELLOW = "#D55E00", "#F0E442"
@@ -73,9 +73,7 @@ ROLES: dict[str, RoleStyle] = {
 
 @dataclasses.dataclass(frozen=True)
 class KindStyle:
-    """The style of one message kind: line colour, line width in points, and marker at the
-    sender.
-    """
+    """The style of one message kind: line colour, line width in points, and start marker."""
 
     colour: str
     width: float
@@ -248,7 +246,7 @@ def axes_or_new(ax: Axes | None, width_in: float, height_in: float) -> Axes:
         right = RIGHT_IN
         width_in, height_in = form.width_in - left - right, height_in * form.height_share
     width, height = left + width_in + right, top + height_in + bottom
-    figure, new = plt.subplots(figsize=(width, height), dpi=form.dpi, FigureClass=Picture)
+    figure, new = plt.subplots(figsize=(width, height), dpi=form.dpi, FigureClass=TrueTypeFigure)
     figure.subplots_adjust(
         left=left / width,
         right=1 - right / width,
@@ -274,8 +272,8 @@ def show_legend(ax: Axes, entries: Sequence[tuple[Artist, str]]) -> Legend | Non
     legend = _legend(ax, entries, columns)
     figure = ax.get_figure(root=True)
     while columns > 1 and figure is not None:
-        room = figure.bbox.width - ax.bbox.x0 - EDGE_IN * figure.dpi
-        if legend.get_window_extent().width <= room:
+        available = figure.bbox.width - ax.bbox.x0 - EDGE_IN * figure.dpi
+        if legend.get_window_extent().width <= available:
             break
         columns -= 1
         legend = _legend(ax, entries, columns)

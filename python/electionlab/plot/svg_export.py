@@ -17,18 +17,18 @@ from electionlab._util.call_errors import explained
 
 
 @explained
-def svg(picture: Axes | Figure) -> str:
+def svg(drawing: Axes | Figure) -> str:
     """Returns a figure as SVG text. The same figure always gives the same text.
 
     Args:
-        picture: A figure, or any axes of one.
+        drawing: A figure, or any axes of one.
 
     Raises:
         ValueError: The axes belong to no figure.
     """
-    figure = picture if isinstance(picture, Figure) else picture.get_figure(root=True)
+    figure = drawing if isinstance(drawing, Figure) else drawing.get_figure(root=True)
     if figure is None:
-        raise ValueError("picture: these axes belong to no figure")
+        raise ValueError("drawing: these axes belong to no figure")
     out = io.StringIO()
     with mpl.rc_context({"svg.hashsalt": "electionlab", "svg.fonttype": "path"}):
         figure.savefig(out, format="svg", metadata={"Date": None}, bbox_inches="tight")

@@ -15,9 +15,7 @@ _VERBS = {"crash": "crashes", "pause": "is paused", "restart": "restarts", "resu
 
 @dataclasses.dataclass
 class _Period:
-    """A period with the same set of leaders. ``agreed_ms`` is when all live members followed
-    one.
-    """
+    """A period with the same leaders. ``agreed_ms`` is when all live members followed one."""
 
     leaders: list[int]
     start_ms: float

@@ -12,7 +12,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING, Any
 
-from electionlab._util.untrusted import last_words, new_lines
+from electionlab._util.untrusted import log_tail, new_lines
 from electionlab._util.validation import milliseconds, whole_number
 from electionlab.logs.events import Format, LogEvent
 from electionlab.logs.roles import RealLeader, RoleObservation
@@ -264,7 +264,7 @@ class RealCluster(ABC):
                 )
                 if ended or late:
                     what = "ended" if ended else f"was not ready within {within_s:g} s"
-                    words = last_words(self.processes.log(_name(node)))
+                    words = log_tail(self.processes.log(_name(node)))
                     raise ServerError(f"member {node} {what}; its log ends with: {words}")
                 time.sleep(_WAIT_POLL_S)
 

@@ -34,12 +34,12 @@ SHORT_S, LONG_S = 0.04, 0.4
 FIRST_TRIALS, GROWTH = 16, 8
 MAX_TRIALS = 1_000_000
 #: How many times a chunk is retried after its worker has died.
-MAX_LOSSES = 8
+MAX_RETRIES = 8
 #: The interval for polling Ctrl-C, and how long running chunks may then take to end, in seconds.
 POLL_S, LAST_S = 0.01, 0.06
 
 
-def _play(work: Work, seed: int, trial: int) -> dict[str, Any]:
+def _run_trial(work: Work, seed: int, trial: int) -> dict[str, Any]:
     """Runs one trial with the user's function, which gets either a cluster or a seed."""
     assert work.function is not None
     cluster = None if work.driven is None else work.cluster(seed, trial)
@@ -60,7 +60,7 @@ def _play(work: Work, seed: int, trial: int) -> dict[str, Any]:
 
 
 def _run_custom(
-    work: Work, seed: int, first: int, trials: int, go_on: Callable[[int], bool] | None
+    work: Work, seed: int, first: int, trials: int, keep_going: Callable[[int], bool] | None
 ) -> Columns:
     """Runs consecutive trials with the user's function, and returns their measures as columns.
 
@@ -69,13 +69,13 @@ def _run_custom(
     """
     rows: list[dict[str, Any]] = []
     for trial in range(first, first + trials):
-        rows.append(_play(work, seed, trial))
+        rows.append(_run_trial(work, seed, trial))
         if list(rows[-1]) != list(rows[0]):
             raise ValueError(
                 f"custom: returned {', '.join(rows[-1])} in trial {trial}, and "
                 f"{', '.join(rows[0])} before; must be the same measures every time"
             )
-        if go_on is not None and not go_on(len(rows)):
+        if keep_going is not None and not keep_going(len(rows)):
             break
     return {
         name: np.array([row[name] for row in rows], "uint8" if name in FLAGS else "float64")
@@ -89,7 +89,7 @@ def run_chunk(
     first: int,
     trials: int,
     measures: tuple[str, ...] | None,
-    go_on: Callable[[int], bool] | None = None,
+    keep_going: Callable[[int], bool] | None = None,
 ) -> tuple[Columns, float]:
     """Runs a range of trials of one point. Executors call this, possibly in another process.
 
@@ -100,9 +100,9 @@ def run_chunk(
     if work.library:
         loaded_class(str(work.protocol), work.library)
     if work.function is not None:
-        table = _run_custom(work, seed, first, trials, go_on)
+        table = _run_custom(work, seed, first, trials, keep_going)
     else:
-        table = work.run(seed, first, trials, go_on)
+        table = work.run(seed, first, trials, keep_going)
     if measures is not None:
         for name in measures:
             if name not in table:
@@ -121,7 +121,7 @@ class Progress:
     target: int
     chunks: dict[int, Columns] = dataclasses.field(default_factory=dict)
     open_ranges: list[tuple[int, int]] = dataclasses.field(default_factory=list)
-    under_way: int = 0
+    running: int = 0
     seconds_per_trial: float = 0.0
     last_trials: int = 0
 
@@ -140,15 +140,15 @@ class Progress:
         """Reserves a chunk that should take about ``wanted_s`` seconds. Returns (first, count)."""
         first, left = self.open_ranges.pop(0)
         played = self.point.work is not None and self.point.work.function is not None
-        most = max(1 if played else FIRST_TRIALS, self.last_trials * GROWTH)
+        limit = max(1 if played else FIRST_TRIALS, self.last_trials * GROWTH)
         if self.seconds_per_trial > 0:
-            most = min(most, max(1, int(wanted_s / self.seconds_per_trial)))
-        count = min(left, most, MAX_TRIALS)
+            limit = min(limit, max(1, int(wanted_s / self.seconds_per_trial)))
+        count = min(left, limit, MAX_TRIALS)
         if left - count < count // 4:
             count = left
         if count < left:
             self.open_ranges.insert(0, (first + count, left - count))
-        self.under_way += 1
+        self.running += 1
         return first, count
 
 
@@ -194,7 +194,7 @@ class Runner:
             self._pool: Executor = _Threads(self.slots, thread_name_prefix="sweep")
         elif _is_dask(executor):
             self.slots = 2 * _workers(executor)
-            self._pool = executor.get_executor(pure=False, retries=MAX_LOSSES)
+            self._pool = executor.get_executor(pure=False, retries=MAX_RETRIES)
         elif isinstance(executor, Executor) or callable(getattr(executor, "submit", None)):
             self.slots = 2 * _workers(executor)
             self._pool = executor
@@ -237,11 +237,11 @@ class Runner:
             return None
         progress, first, count, losses = entry
         error = future.exception()
-        if error is not None and type(error).__name__ == "KilledWorker" and losses < MAX_LOSSES:
+        if error is not None and type(error).__name__ == "KilledWorker" and losses < MAX_RETRIES:
             # Dask has used up its own retries, so submit the chunk again.
             self.submit(progress, first, count, losses + 1)
             return None
-        progress.under_way -= 1
+        progress.running -= 1
         if error is not None:
             raise error
         columns, seconds = future.result()

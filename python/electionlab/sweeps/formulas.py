@@ -449,9 +449,7 @@ def _split_vote(point: Setting) -> float:
 
 
 def _chang_roberts(point: Setting) -> float:
-    """The mean number of Chang-Roberts messages over all ring orders, or NaN for other
-    protocols.
-    """
+    """The mean message count of Chang-Roberts over all ring orders."""
     return chang_roberts_messages(point.nodes) if point.protocol == "chang_roberts" else math.nan
 
 

@@ -33,9 +33,7 @@ def _students_t(freedom: int) -> float:
 
 @functools.lru_cache(maxsize=4096)
 def _ranks(size: int, level: float) -> tuple[int, int]:
-    """Returns the indices of a quantile's confidence limits in a sorted sample of ``size``
-    values.
-    """
+    """Returns the indices of a quantile's confidence limits in a sorted sample of this size."""
     # Compute the binomial distribution from the ratios of its terms, so that `advise` does not need
     # SciPy.
     k = np.arange(size)

@@ -23,7 +23,7 @@ from electionlab._util.untrusted import (
     MAX_BYTES,
     UntrustedFileError,
     parse_json,
-    refuse_others,
+    require_regular_file,
     shown,
 )
 
@@ -57,9 +57,7 @@ def _record(about: Mapping[str, Any], columns: Columns) -> bytes:
 
 
 def _record_at(data: memoryview, at: int) -> tuple[dict[str, Any], memoryview, int] | None:
-    """Parses the record at offset ``at``. Returns (description, payload, end), or None if
-    invalid.
-    """
+    """Parses the record at offset ``at`` as (description, payload, end), or returns None."""
     if at + _HEAD.size > len(data):
         return None
     magic, json_bytes, payload_bytes = _HEAD.unpack_from(data, at)
@@ -111,7 +109,7 @@ class Journal:
             )
         if path.exists():
             try:
-                refuse_others(path.stat(), path)
+                require_regular_file(path.stat(), path)
             except UntrustedFileError as error:
                 raise self._refuse(str(error)) from None
         self._file = os.open(path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o644)

@@ -46,14 +46,14 @@ class Work:
     library: str = ""
 
     def run(
-        self, seed: int, first: int, trials: int, go_on: Callable[[int], bool] | None = None
+        self, seed: int, first: int, trials: int, keep_going: Callable[[int], bool] | None = None
     ) -> dict[str, Any]:
         """Runs trials in the engine on the calling thread, and returns an array per measure."""
         config = {**self.config, "seed": seed}
         if "watch" not in self.experiment:
             return _core.run_trials(
                 self.protocol, self.nodes, self.options, config, self.experiment,
-                first=first, trials=trials, threads=1, progress=go_on,
+                first=first, trials=trials, threads=1, progress=keep_going,
             )  # fmt: skip
         table = _core.watch_detector(
             str(self.protocol), self.nodes, self.options, config,

@@ -89,7 +89,7 @@ class Sweep:
             tuple(tuple(each) for each in chunks),
         )
 
-    # --- what there is ----------------------------------------------------------------------------
+    # --- contents ---------------------------------------------------------------------------------
 
     @property
     def parameters(self) -> tuple[str, ...]:
@@ -233,7 +233,7 @@ class Sweep:
             found.update(column.astype(column.dtype.newbyteorder("<"), copy=False).tobytes())
         return found.hexdigest()
 
-    # --- what it says -----------------------------------------------------------------------------
+    # --- statistics -------------------------------------------------------------------------------
 
     def estimate(
         self, measure: str, statistic: Statistic = "median", *, point: int = 0
@@ -416,18 +416,18 @@ class Sweep:
         from pyarrow import parquet
 
         source = path_of("path", path)
-        untrusted.refuse_others(source.stat(), source)
+        untrusted.require_regular_file(source.stat(), source)
         try:
             size = parquet.read_metadata(source)
             if size.num_rows * size.num_columns * 8 > 10**9 + 1000 * source.stat().st_size:
                 raise ValueError(f"{size.num_rows:,} trials are too many for a file of its size")
             # Read only numbers: one long text, repeated in every row, would fill the memory.
             schema = parquet.read_schema(source)
-            untrusted.check_words("a column", schema.names)
+            untrusted.check_printable("a column", schema.names)
             numeric = [field.name for field in schema if pa.types.is_primitive(field.type)]
             table = parquet.read_table(source, columns=numeric)
             about = untrusted.parse_json((schema.metadata or {})[_METADATA])
-            untrusted.check_words("a name", about)
+            untrusted.check_printable("a name", about)
             if about["format"] != _FORMAT:
                 raise ValueError(f"has format {about['format']}, not {_FORMAT}")
             points = tuple(
@@ -510,7 +510,7 @@ class Sweep:
             interrupted=self.interrupted or other.interrupted,
         )
 
-    # --- pictures ---------------------------------------------------------------------------------
+    # --- plots ------------------------------------------------------------------------------------
 
     def plot_ecdf(self, measure: str, *, ax: Axes | None = None, **options: Any) -> Axes:
         """Plots a measure's distribution at every point; see `electionlab.sweeps.plot`."""

@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING, Any
 from electionlab import experiments
 from electionlab._core import __version__
 from electionlab._util.call_errors import explained
-from electionlab._util.progress import Counted, counted, ctrl_c
+from electionlab._util.progress import CountCallback, counted, ctrl_c
 from electionlab._util.validation import above_zero, no_such, path_of, truth, whole_number
 from electionlab.experiments import Experiment
 from electionlab.model.network import Machine, Network
@@ -92,7 +92,7 @@ def sweep(
     executor: Any = None,
     save: str | os.PathLike[str] | None = None,
     resume: bool = False,
-    progress: bool | Counted | None = None,
+    progress: bool | CountCallback | None = None,
 ) -> Sweep:
     """Runs many trials of an experiment for each combination of parameter values (a point).
 
@@ -208,7 +208,7 @@ def for_each_seed(
     *,
     seed: int,
     threads: int = 0,
-    progress: bool | Counted | None = None,
+    progress: bool | CountCallback | None = None,
 ) -> Columns:
     """Calls a function for each of a range of seeds, in parallel.
 
@@ -249,7 +249,7 @@ def _run_points(
     points: Sequence[Point],
     runner: Runner,
     trials: int,
-    progress: bool | Counted | None,
+    progress: bool | CountCallback | None,
     *,
     seed: int,
     first: int = 0,
@@ -261,8 +261,8 @@ def _run_points(
     states = [Progress(point, first, first + trials) for point in points]
     try:
         run = _Run(runner, journal, states, until, trials)
-        with ctrl_c() as pressed, counted(progress, "trial") as told:
-            interrupted = run.run(pressed.is_set, told)
+        with ctrl_c() as pressed, counted(progress, "trial") as on_progress:
+            interrupted = run.run(pressed.is_set, on_progress)
     finally:
         runner.close()
         if journal is not None:
@@ -297,9 +297,9 @@ class _Run:
         self._finished = 0
         self._planned = 0
         if journal is not None:
-            self._take_over(journal)
+            self._load_journal(journal)
 
-    def _take_over(self, journal: Journal) -> None:
+    def _load_journal(self, journal: Journal) -> None:
         """Loads the journal's finished chunks, so that their trials do not run again."""
         known = {state.point.id: state for state in self._states}
         for point, first, _, columns in journal.chunks():
@@ -342,7 +342,7 @@ class _Run:
         figure = estimate(one.column(self._until.measure, measured=True), self._until.statistic)
         return figure.relative_half_width <= self._until.relative_half_width
 
-    def run(self, pressed: Callable[[], bool], told: Counted) -> bool:
+    def run(self, pressed: Callable[[], bool], on_progress: CountCallback) -> bool:
         """Runs all trials, and returns whether Ctrl-C interrupted them."""
         waiting: list[Progress] = []
         self._planned = sum(state.target - state.first for state in self._states)
@@ -358,14 +358,14 @@ class _Run:
                 self._runner.submit(state, *state.take(self._runner.wanted_s))
                 if not state.open_ranges:
                     waiting.pop()
-            self._hear(POLL_S, waiting)
-            told(self._finished, self._planned)
+            self._collect(POLL_S, waiting)
+            on_progress(self._finished, self._planned)
             if pressed():
-                self._last_moment()
+                self._drain()
                 return True
         return False
 
-    def _hear(self, timeout_s: float, waiting: list[Progress] | None) -> None:
+    def _collect(self, timeout_s: float, waiting: list[Progress] | None) -> None:
         """Waits up to ``timeout_s`` for a chunk to finish, and stores its results."""
         ended = self._runner.next(timeout_s)
         if ended is None:
@@ -383,15 +383,15 @@ class _Run:
             state.open_ranges.append((first + done, asked - done))
             if state not in waiting:
                 waiting.append(state)
-        elif not state.open_ranges and not state.under_way and not self._enough(state):
+        elif not state.open_ranges and not state.running and not self._enough(state):
             waiting.append(state)
 
-    def _last_moment(self) -> None:
+    def _drain(self) -> None:
         """After Ctrl-C, collects the chunks that finish within `LAST_S` and abandons the others."""
         self._runner.stop()
         end = time.monotonic() + LAST_S
         while self._runner.busy and time.monotonic() < end:
-            self._hear(POLL_S, None)
+            self._collect(POLL_S, None)
 
 
 __all__: Sequence[str] = ["Precision", "Sweep", "complete", "for_each_seed", "sweep"]

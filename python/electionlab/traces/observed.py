@@ -19,7 +19,7 @@ import numpy.typing as npt
 
 from electionlab import _core
 from electionlab._util import untrusted
-from electionlab._util.untrusted import check_words, shown
+from electionlab._util.untrusted import check_printable, shown
 from electionlab._util.validation import whole_number
 from electionlab.traces.file_format import TraceFile, read_trace_file
 from electionlab.traces.trace import Trace, TraceError
@@ -35,13 +35,13 @@ _NEEDED = {
     "drop": ("node", "peer", "message_kind"),
 }  # fmt: skip
 #: The maximum number of members, of services, and of message kinds.
-_MOST = 1000
-_TAKES_AWAY = ("crash", "pause", "command")
-_BEGINS = ("start", "deliver", "drop", "timer", "action", "wait", "lapse")
+_MAX_NAMES = 1000
+_ENDS_LEADERSHIP = ("crash", "pause", "command")
+_STARTS_STEP = ("start", "deliver", "drop", "timer", "action", "wait", "lapse")
 
 
 @dataclasses.dataclass(frozen=True)
-class _Numbered:
+class _ObservedRows:
     """Gives observed rows the interface of the engine's trace, with numeric codes for names."""
 
     rows: Sequence[Mapping[str, Any]]
@@ -106,10 +106,10 @@ class _Numbered:
 
     def line(self, row: int) -> str:
         entry = self.rows[row]
-        indent = "" if entry["kind"] in _BEGINS else "  "
-        return f"{entry['time_ns'] / 1e6:11.3f} ms  {indent}{self._tell(entry)}"
+        indent = "" if entry["kind"] in _STARTS_STEP else "  "
+        return f"{entry['time_ns'] / 1e6:11.3f} ms  {indent}{self._describe(entry)}"
 
-    def _tell(self, entry: Mapping[str, Any]) -> str:
+    def _describe(self, entry: Mapping[str, Any]) -> str:
         node, peer = self._name(entry.get("node", 0)), self._name(entry.get("peer", 0))
         text = entry.get("text", "")
         message = entry.get("message_kind", "")
@@ -161,7 +161,7 @@ class ObservedTrace(Trace):
         raft = self.protocol in ("etcd", "raft", "raft_log") and not about["services"]
         self.epoch_word = word = "term" if raft else "epoch"
         # _ObservedRows has the same methods as the engine's trace, so the base class can use it.
-        self._core = cast(_core.Trace, _Numbered(self._rows, about["messages"], names, word))
+        self._core = cast(_core.Trace, _ObservedRows(self._rows, about["messages"], names, word))
 
     def __repr__(self) -> str:
         return (
@@ -204,7 +204,7 @@ class ObservedTrace(Trace):
                 if down is not None:
                     found.append(at - down)
                 leads, down = node, None
-            elif row["kind"] == "action" and row["action"] in _TAKES_AWAY and node == leads:
+            elif row["kind"] == "action" and row["action"] in _ENDS_LEADERSHIP and node == leads:
                 down = at if down is None else down
         return found
 
@@ -230,7 +230,7 @@ class ObservedTrace(Trace):
         if "observed" not in file.header:
             raise TraceError(f"{file.name}: not a trace of a real system")
         try:
-            checked = _Checked(file.header)
+            checked = _Validator(file.header)
             rows = [checked.row(line, n) for n, line in enumerate(io.BytesIO(file.rows), start=2)]
             if len(rows) != file.header.get("rows"):
                 raise ValueError(f"{len(rows)} rows instead of {file.header.get('rows')!r}")
@@ -239,7 +239,7 @@ class ObservedTrace(Trace):
             raise TraceError(f"{file.name}: altered: {shown(error)}") from None
 
 
-class _Checked:
+class _Validator:
     """Validates the header and rows of a file, so that they are safe to plot and to print."""
 
     def __init__(self, header: Mapping[str, Any]) -> None:
@@ -248,19 +248,21 @@ class _Checked:
             raise ValueError("the header's 'protocol' and 'observed' must be objects")
         if not isinstance(about.get("system"), dict):
             raise ValueError(f"system={about.get('system')!r}: must be an object")
-        check_words("system", about["system"])
+        check_printable("system", about["system"])
         if not isinstance(protocol.get("name"), str):
             raise ValueError(f"protocol.name={protocol.get('name')!r}: must be text")
-        check_words("protocol", protocol["name"])
+        check_printable("protocol", protocol["name"])
         for name in ("services", "messages"):
-            if not isinstance(about.get(name), list) or len(about[name]) > _MOST:
-                raise ValueError(f"{name}={about.get(name)!r}: must be a list of at most {_MOST}")
-            check_words(name, about[name])
-        nodes = whole_number("nodes", protocol.get("nodes"), 1, _MOST)
+            if not isinstance(about.get(name), list) or len(about[name]) > _MAX_NAMES:
+                raise ValueError(
+                    f"{name}={about.get(name)!r}: must be a list of at most {_MAX_NAMES}"
+                )
+            check_printable(name, about[name])
+        nodes = whole_number("nodes", protocol.get("nodes"), 1, _MAX_NAMES)
         names = about.get("names", [""] * nodes)
         if not isinstance(names, list) or [type(name) for name in names] != [str] * nodes:
             raise ValueError(f"names={names!r}: must be a list of {nodes} names")
-        check_words("names", names)
+        check_printable("names", names)
         self._last = 0
         self._end = whole_number("end_ns", header.get("end_ns"), 0, 2**63 - 1)
         self._actors = nodes + len(about["services"])
@@ -284,9 +286,9 @@ class _Checked:
                 high = self._actors if name in ("node", "peer", "leader") else 2**63 - 1
                 whole_number(f"line {number}: {name}", value, low, high)
             elif name == "text":
-                check_words(f"line {number}", [value])
+                check_printable(f"line {number}", [value])
             elif name == "fields":
-                check_words(f"line {number}", value)
+                check_printable(f"line {number}", value)
         needed = _NEEDED.get(row["kind"], ())
         if missing := [name for name in needed if name not in row]:
             raise ValueError(f"line {number}: {missing[0]!r} is missing")
@@ -333,9 +335,7 @@ class Recorder:
         self._rows: list[dict[str, Any]] = []
 
     def add(self, time_ns: int, kind: str, **entry: Any) -> None:
-        """Adds a row with the same entries as in a trace file. Entries that are None are
-        omitted.
-        """
+        """Adds a row in the format of a trace file, omitting entries that are None."""
         entry = {name: _plain(value) for name, value in entry.items() if value is not None}
         self._rows.append({"time_ns": max(0, time_ns), "kind": kind, **entry})
 
@@ -351,7 +351,7 @@ class Recorder:
             if row["time_ns"] > end_ns:
                 break
             later = not rows or row["time_ns"] > rows[-1]["time_ns"]
-            step = (rows[-1]["step"] if rows else 0) + (later or row["kind"] in _BEGINS)
+            step = (rows[-1]["step"] if rows else 0) + (later or row["kind"] in _STARTS_STEP)
             entry = {"step": step, **row}
             if row["kind"] == "view":
                 view = (row["role"], row["leader"], row["epoch"])

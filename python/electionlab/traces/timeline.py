@@ -239,7 +239,7 @@ def groups_of(links: CutLinks, members: int) -> list[list[int]] | None:
     return sorted(groups) if len(groups) > 1 and inside == expected else None
 
 
-def describe_cut(links: CutLinks, members: int, *, most: int = 4) -> str:
+def describe_cut(links: CutLinks, members: int, *, limit: int = 4) -> str:
     """Describes cut links, such as "partition {1, 2} | {3, 4, 5}" or "cut 1→2, 3↔4 and 7 more"."""
     groups = groups_of(links, members)
     if groups is not None:
@@ -250,8 +250,8 @@ def describe_cut(links: CutLinks, members: int, *, most: int = 4) -> str:
         for a, b in sorted(links)
         if not ((b, a) in links and b < a)
     ]
-    more = f" and {len(ways) - most} more" if len(ways) > most else ""
-    return "cut " + ", ".join(ways[:most]) + more
+    more = f" and {len(ways) - limit} more" if len(ways) > limit else ""
+    return "cut " + ", ".join(ways[:limit]) + more
 
 
 # --- messages -------------------------------------------------------------------------------------
@@ -278,23 +278,21 @@ def chosen_kinds(trace: Trace, kinds: Iterable[str] | None) -> set[int]:
 @dataclasses.dataclass
 class _Copy:
     arrived_ns: int
-    taken_up: bool
+    in_service: bool
 
 
-class _Waiting:
-    """Tracks messages that are queued at a paused or busy receiver, with one entry per
-    duplicate.
-    """
+class _QueuedMessages:
+    """Tracks the messages queued at a paused or busy receiver, with one entry per copy."""
 
     def __init__(self) -> None:
         self._copies: dict[int, list[_Copy]] = {}
 
-    def wait(self, message: int, at_ns: int, taken_up: bool) -> None:
+    def wait(self, message: int, at_ns: int, in_service: bool) -> None:
         copies = self._copies.setdefault(message, [])
-        if taken_up and copies and not copies[0].taken_up:  # this copy was already queued
-            copies[0].taken_up = True
+        if in_service and copies and not copies[0].in_service:  # this copy was already queued
+            copies[0].in_service = True
         else:
-            copies.append(_Copy(at_ns, taken_up))
+            copies.append(_Copy(at_ns, in_service))
 
     def take(self, message: int, at_ns: int) -> int:
         """Dequeues the oldest copy of a message, and returns its arrival time (else ``at_ns``)."""
@@ -338,7 +336,7 @@ def flights(trace: Trace, *, end_ms: float | None = None) -> list[Flight]:
     ]  # fmt: skip
     reasons = list(_core.drop_reasons)
     sent: dict[int, _Sent] = {}
-    waiting = _Waiting()
+    waiting = _QueuedMessages()
     found: list[Flight] = []
     losses: list[_Loss] = []
     for kind, at, message, message_kind, node, peer, other, detail in zip(*picked, strict=True):
@@ -355,16 +353,16 @@ def flights(trace: Trace, *, end_ms: float | None = None) -> list[Flight]:
             found.append(
                 Flight(message_kind, peer, node, left / 1e6, arrived / 1e6, at / 1e6, "delivered")
             )
-            _tick_off(sent.get(message), arrived)
+            _remove_in_flight(sent.get(message), arrived)
         else:
             start = sent.get(message) or _Sent(at, [], message_kind, peer, node)
             due = start.due_ns[0] if start.due_ns else -1
             losses.append((start, at, reasons[detail], waiting.drop(message), due))
-            _tick_off(sent.get(message), at)
+            _remove_in_flight(sent.get(message), at)
     found += _lost(losses, found, trace.end_ms)
     for message, arrived in waiting.left():
         s = sent[message]
-        _tick_off(s, arrived)
+        _remove_in_flight(s, arrived)
         found.append(
             Flight(s.kind, s.sender, s.receiver, s.at_ns / 1e6, arrived / 1e6, np.nan, "flying")
         )
@@ -406,7 +404,7 @@ def answers(trace: Trace) -> dict[tuple[int, int, float], bool]:
 _Loss = tuple[_Sent, int, str, "int | None", int]
 
 
-def _tick_off(sent: _Sent | None, arrived_ns: int) -> None:
+def _remove_in_flight(sent: _Sent | None, arrived_ns: int) -> None:
     """Removes an in-flight copy: the one that is due at ``arrived_ns``, or else the first one."""
     if sent is not None and sent.due_ns:
         due = arrived_ns if arrived_ns in sent.due_ns else sent.due_ns[0]
@@ -415,18 +413,18 @@ def _tick_off(sent: _Sent | None, arrived_ns: int) -> None:
 
 def _lost(losses: list[_Loss], found: list[Flight], end_ms: float) -> list[Flight]:
     transits = [f.end_ms - f.sent_ms for f in found]
-    usual = float(np.median(transits)) if transits else 0.02 * max(end_ms, 1.0)
+    median_ms = float(np.median(transits)) if transits else 0.02 * max(end_ms, 1.0)
     flights = []
     for s, at_ns, reason, arrived_ns, due_ns in losses:
         sent, at, way = s.at_ns / 1e6, at_ns / 1e6, np.nan
-        end = at if at > sent else sent + usual
+        end = at if at > sent else sent + median_ms
         if arrived_ns is not None:  # it was queued at its receiver, which then crashed
             end = arrived_ns / 1e6
         elif reason == "by_hand" and due_ns > max(s.at_ns, at_ns):
             end = due_ns / 1e6
             way = min(0.95, max(0.05, (at - sent) / (end - sent)))
         elif reason == "sender_crashed":
-            end = sent + usual
+            end = sent + median_ms
         flights.append(Flight(s.kind, s.sender, s.receiver, sent, end, np.nan, reason, way))
     return flights
 

@@ -374,7 +374,7 @@ class Trace:
     def __reduce__(self) -> tuple[Any, ...]:
         return _replayed, (self.recipe, self._about.get("object"))
 
-    # --- pictures ---------------------------------------------------------------------------------
+    # --- plots ------------------------------------------------------------------------------------
 
     def to_html(
         self,

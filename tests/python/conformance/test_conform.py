@@ -9,7 +9,17 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from conformance import BUGS, TRACES, VARIANTS, damaged, judged, lines_of, main, sampled, stormy_run
+from conformance import (
+    BUGS,
+    TRACES,
+    VARIANTS,
+    damaged,
+    judged,
+    lines_of,
+    main,
+    run_with_faults,
+    sampled,
+)
 from typer.testing import CliRunner
 
 import electionlab as el
@@ -45,7 +55,9 @@ def assert_accepted(judge: Judge, lines: list[str], seed: int) -> None:
 
 @pytest.mark.parametrize("seed", range(2 * len(VARIANTS)))
 def test_runs_of_our_raft_under_random_faults_are_accepted(judge: Judge, seed: int) -> None:
-    assert_accepted(judge, list(stormy_run(seed, same_members=seed % 3 == 0).file_lines()), seed)
+    assert_accepted(
+        judge, list(run_with_faults(seed, same_members=seed % 3 == 0).file_lines()), seed
+    )
 
 
 @pytest.mark.parametrize("seed", [0, 8, 11])

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 import pytest
 
 import electionlab as el
-from electionlab.studies.soak_testing.configurations import SUBJECTS
+from electionlab.studies.soak_testing.configurations import CONFIGURATIONS
 from tests.support import ROOT
 
 PAGES = sorted(
@@ -45,7 +45,7 @@ def _names() -> Iterator[str]:
         yield from re.findall(r"^def (test_\w+)", file.read_text(encoding="utf-8"), re.MULTILINE)
     for file in (ROOT / "tests" / "scenarios").rglob("*.scenario"):
         yield file.relative_to(ROOT).as_posix()
-    yield from (f"soak: {line}" for line in SUBJECTS)
+    yield from (f"soak: {line}" for line in CONFIGURATIONS)
 
 
 def test_each_guarantee_names_an_existing_test() -> None:

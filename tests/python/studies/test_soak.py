@@ -12,18 +12,20 @@ import electionlab as el
 from electionlab._core import run_scenario
 from electionlab.studies.soak_testing import configurations
 from electionlab.studies.soak_testing.nemesis import KINDS
-from electionlab.studies.soak_testing.recovery_bounds import PROMISED
-from electionlab.studies.soak_testing.run import _play, _storms
+from electionlab.studies.soak_testing.recovery_bounds import GUARANTEES
+from electionlab.studies.soak_testing.run import _play, _schedules
 
-#: Another one tries other storms.
+#: Another seed tries other fault schedules.
 SEED = 1
 
 
-@pytest.mark.parametrize("line", configurations.SUBJECTS)
+@pytest.mark.parametrize("line", configurations.CONFIGURATIONS)
 def test_all_nodes_agree_after_every_fault_schedule(line: str) -> None:
-    told = []
-    configurations.soaked([line], each=lambda _, found: told.append(found), faults=4000, seed=SEED)
-    (found,) = told
+    results = []
+    configurations.soak_configurations(
+        [line], each=lambda _, found: results.append(found), faults=4000, seed=SEED
+    )
+    (found,) = results
     print(f"seed {SEED}: {found}")
     assert not found.broken, "\n".join(failure.scenario for failure in found.failures)
     assert found.agreed_ms <= found.bound_ms
@@ -55,7 +57,7 @@ def test_no_agreement_in_time_is_a_failure() -> None:
 
 
 def test_only_a_later_epoch_excuses_a_zab_node_from_following() -> None:
-    limited = PROMISED["zab"].known_limit
+    limited = GUARANTEES["zab"].known_limit
     assert limited is not None
     for epoch in (0, 1, 2):
         zab = el.Zab(3, histories=[(epoch, 0, 0), (0, 0, 0), (0, 0, 0)])
@@ -70,11 +72,11 @@ def test_only_a_later_epoch_excuses_a_zab_node_from_following() -> None:
 
 def test_a_known_limit_is_counted_apart_from_failures() -> None:
     zab = el.Zab(3, histories=[(2, 0, 0), (0, 0, 0), (0, 0, 0)])
-    storm = next(_storms([zab], None, None, SEED, False))
-    storm = dataclasses.replace(
-        storm, faults=(el.actions.at(0, el.actions.crash(1)),), initial_leader=None
+    schedule = next(_schedules([zab], None, None, SEED, False))
+    schedule = dataclasses.replace(
+        schedule, faults=(el.actions.at(0, el.actions.crash(1)),), initial_leader=None
     )
-    found = _play(iter([storm]), 1, 1, 1, lambda *_: None)
+    found = _play(iter([schedule]), 1, 1, 1, lambda *_: None)
     assert (found.runs, found.broken, found.limited) == (1, 0, 1)
     assert "1 did not agree because of a known limit" in str(found)
 
@@ -103,7 +105,7 @@ def test_bad_arguments_are_named() -> None:
     with pytest.raises(ValueError, match="faults=0"):
         el.studies.soak(el.Raft(3), faults=0)
     with pytest.raises(ValueError, match="protocol='rft'"):
-        configurations.soaked(["rft"], each=print)
+        configurations.soak_configurations(["rft"], each=print)
     with pytest.raises(ValueError, match="none of these faults has any effect"):
         el.studies.soak(el.Raft(1), kinds=["partition"])
 
@@ -111,10 +113,10 @@ def test_bad_arguments_are_named() -> None:
 def test_the_counts_match_the_trace() -> None:
     kinds = ["crash", "slow node"]
     zero = el.Cluster(el.Raft(3)).config["every_node"]["processing_ms"]
-    for storm in itertools.islice(_storms([el.Raft(3)], kinds, None, SEED, False), 4):
-        reused = storm.outcomes(3)[2]
-        cluster = storm.cluster(2, record=True)
-        assert storm.play(cluster) == reused
+    for schedule in itertools.islice(_schedules([el.Raft(3)], kinds, None, SEED, False), 4):
+        reused = schedule.outcomes(3)[2]
+        cluster = schedule.cluster(2, record=True)
+        assert schedule.play(cluster) == reused
         trace = cluster.trace
         rows = (trace.columns["kind"] == trace.row_kinds.index("action")).nonzero()[0]
         times = [(trace.action(row) or {}).get("processing_ms") for row in rows.tolist()]

@@ -14,7 +14,7 @@ from electionlab._util import progress
 
 @pytest.fixture(autouse=True)
 def impatient(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(progress, "PATIENCE_S", 0)
+    monkeypatch.setattr(progress, "BAR_DELAY_S", 0)
 
 
 LONG: dict[str, Any] = {
@@ -41,7 +41,7 @@ def test_long_work_shows_progress(name: str, capsys: pytest.CaptureFixture[str])
 def test_short_work_is_silent(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    monkeypatch.setattr(progress, "PATIENCE_S", math.inf)
+    monkeypatch.setattr(progress, "BAR_DELAY_S", math.inf)
     el.sweep(el.Raft(3), trials=10)
     el.check(el.Raft(3), bounds=el.checker.Bounds(depth=3))
     assert capsys.readouterr().err == ""

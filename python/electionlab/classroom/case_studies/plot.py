@@ -17,7 +17,7 @@ from matplotlib.patches import Patch
 from electionlab.classroom.case_studies.panels import Bars, Holders, Panel, Shares, Timeline
 from electionlab.plot import lanes, sizes, style
 from electionlab.plot.distributions import plot_ecdf
-from electionlab.plot.layout import Picture
+from electionlab.plot.layout import TrueTypeFigure
 from electionlab.plot.roles import plot_roles
 from electionlab.plot.sizes import Size
 from electionlab.plot.space_time import plot_space_time
@@ -87,7 +87,7 @@ def _new_axes(result: CaseResult) -> list[Axes]:
     width = form.width_in or _LEFT_IN + _WIDTH_IN + style.LEGEND_WIDTH_IN
     drawing = width - _LEFT_IN - (style.RIGHT_IN if form.columns else style.LEGEND_WIDTH_IN)
     height = sum(heights) + (above + below) * len(heights)
-    figure = plt.figure(figsize=(width, height), dpi=form.dpi, FigureClass=Picture)
+    figure = plt.figure(figsize=(width, height), dpi=form.dpi, FigureClass=TrueTypeFigure)
     axes, top = [], height
     for own in heights:
         bottom = top - above - own

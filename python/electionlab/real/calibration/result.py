@@ -10,7 +10,7 @@ import numpy as np
 import numpy.typing as npt
 
 from electionlab._util.optional import require
-from electionlab._util.untrusted import check_words, parse_json, read_text, shown
+from electionlab._util.untrusted import check_printable, parse_json, read_text, shown
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -53,7 +53,7 @@ class Measured:
         """
         try:
             found = parse_json(read_text(path))
-            check_words("a name", found)
+            check_printable("a name", found)
             name, fault, system = found["calibration"], found["fault"], dict(found["system"])
             real, epochs = found["real_ms"], found["real_epochs"]
             since = found["since_renewal_ms"]

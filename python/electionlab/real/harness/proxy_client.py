@@ -10,7 +10,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-from electionlab._util.untrusted import last_words
+from electionlab._util.untrusted import log_tail
 from electionlab.real.harness.processes import Processes, ServerError
 
 _PROXY = Path(__file__).with_name("proxy.py")
@@ -42,7 +42,7 @@ class ProxiedLinks:
             except OSError:
                 self._socket.close()
                 if time.monotonic() > deadline or processes.exit_codes()["proxy"] is not None:
-                    output = last_words(processes.log("proxy"))
+                    output = log_tail(processes.log("proxy"))
                     raise ServerError(f"the proxy did not start: {output}") from None
                 time.sleep(0.01)
         self._answers = self._socket.makefile("rb")

@@ -112,7 +112,7 @@ def _crash_leader(cluster: Cluster, patience_ms: float, *, agreed: bool) -> Fail
     leader, crashed, known = cluster.leader, cluster.now, len(cluster.metrics["failovers"])
     if leader is None:
         return None
-    peace = cluster.fork()
+    baseline = cluster.fork()
     cluster.crash(leader)
     if not cluster.run_until_leader(patience_ms, agreed=agreed):
         return None
@@ -120,11 +120,11 @@ def _crash_leader(cluster: Cluster, patience_ms: float, *, agreed: bool) -> Fail
     # Handle the remaining events of this instant. When not waiting for agreement, also let the
     # messages in flight arrive.
     cluster.run_for(0.0 if agreed else 10 * DELAY_MS[1])
-    peace.run(until=cluster.now)
+    baseline.run(until=cluster.now)
     entry = cluster.metrics["failovers"][known]
     elected_ms = crashed + entry["until_elected_ms"]
     return Failover(
-        caused(cluster, peace, leader, crashed, elected_ms),
+        caused(cluster, baseline, leader, crashed, elected_ms),
         _number(entry["detection_ms"]),
         _number(entry["election_ms"]),
         downtime_ms,
@@ -132,7 +132,7 @@ def _crash_leader(cluster: Cluster, patience_ms: float, *, agreed: bool) -> Fail
 
 
 def caused(
-    cluster: Cluster, peace: Cluster, leader: int, crashed_ms: float, elected_ms: float
+    cluster: Cluster, baseline: Cluster, leader: int, crashed_ms: float, elected_ms: float
 ) -> dict[str, int]:
     """Counts the messages that a leader's crash caused, by kind.
 
@@ -146,7 +146,7 @@ def caused(
         (crashed_ms, elected_ms, False),
         (elected_ms, cluster.now, True),
     ):
-        now, before = (_sent(run, leader, begin_ms, end_ms) for run in (cluster, peace))
+        now, before = (_sent(run, leader, begin_ms, end_ms) for run in (cluster, baseline))
         for kind, to_dead in {*now, *before}:
             more = now[kind, to_dead] - before[kind, to_dead]
             found[kind] += max(more, 0) if led or to_dead else more

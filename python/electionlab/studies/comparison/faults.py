@@ -194,9 +194,7 @@ FAULTS: dict[str, FaultClass] = {
 
 
 def hour(given: FaultContext) -> dict[str, Any]:
-    """Returns `Cluster` arguments for a mix of rare crashes, pauses, partitions and message
-    loss.
-    """
+    """Returns `Cluster` arguments that mix rare crashes, pauses, partitions and losses."""
     return {
         "actions": [
             again(actions.crash("random"), given, every=100, lasts=10),

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
 
 #: A statistic as (value, lower limit, upper limit, runs with a value, runs without a value).
-Figure = tuple[float, float, float, int, int]
+Estimate = tuple[float, float, float, int, int]
 
 
 @dataclasses.dataclass(frozen=True)
@@ -66,13 +66,13 @@ def frame_of(measurements: Sequence[Measurement]) -> pd.DataFrame:
     return pd.DataFrame([vars(one) for one in measurements])
 
 
-def share(hits: npt.NDArray[Any]) -> Figure:
+def share(hits: npt.NDArray[Any]) -> Estimate:
     """Returns the share of runs for which ``hits`` is true, with its confidence interval."""
     count, runs = int(np.count_nonzero(hits)), len(hits)
     return (count / runs, *intervals.of_share(count, runs), runs, 0)
 
 
-def mean(values: Iterable[float], low: float = -math.inf, high: float = math.inf) -> Figure:
+def mean(values: Iterable[float], low: float = -math.inf, high: float = math.inf) -> Estimate:
     """Returns the mean and its interval, ignoring NaN. ``low`` and ``high`` bound the values."""
     known, failed = _known(values)
     value = float(known.mean()) if known.size else math.nan
@@ -84,14 +84,14 @@ def mean(values: Iterable[float], low: float = -math.inf, high: float = math.inf
     return (value, *ends, known.size, failed)
 
 
-def quantile(values: Iterable[float], level: float) -> Figure:
+def quantile(values: Iterable[float], level: float) -> Estimate:
     """Returns a quantile and its confidence interval, ignoring NaN."""
     known, failed = _known(values)
     value = float(np.quantile(known, level)) if known.size else math.nan
     return (value, *intervals.of_quantile(known, level), known.size, failed)
 
 
-def per_hour(counts: npt.NDArray[Any], hours: float) -> Figure:
+def per_hour(counts: npt.NDArray[Any], hours: float) -> Estimate:
     """Returns events per hour and the interval, given the counts of runs that last ``hours``."""
     value = float(counts.sum()) / (hours * len(counts))
     return (value, *intervals.of_rate(counts, hours), len(counts), 0)

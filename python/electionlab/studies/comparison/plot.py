@@ -15,7 +15,7 @@ import numpy as np
 from matplotlib.axes import Axes
 
 from electionlab.plot import sizes, style
-from electionlab.plot.layout import Picture
+from electionlab.plot.layout import TrueTypeFigure
 from electionlab.plot.sizes import Size
 from electionlab.studies.comparison.faults import FAULTS
 
@@ -46,7 +46,9 @@ def plot_comparison(
     if ax is None:
         form = sizes.current()
         inches = form.width_in or 9.0, 4 * _ROW_IN * (len(result.protocols) + 1)
-        figure, panels = plt.subplots(3, 1, figsize=inches, dpi=form.dpi, FigureClass=Picture)
+        figure, panels = plt.subplots(
+            3, 1, figsize=inches, dpi=form.dpi, FigureClass=TrueTypeFigure
+        )
         figure.subplots_adjust(left=0.2)
     else:
         panels = np.ravel(np.asarray(ax, dtype=object))

@@ -19,7 +19,7 @@ from electionlab.model.user_protocol import UserProtocol
 from electionlab.protocols.catalog import PROTOCOLS, Protocol
 from electionlab.studies.comparison.faults import FAULTS
 from electionlab.studies.comparison.measurement import Measurement, frame_of
-from electionlab.studies.comparison.runner import PAUSES, STEPS, Bench, Plan
+from electionlab.studies.comparison.runner import PAUSES, STEPS, Plan, ProtocolBenchmark
 from electionlab.studies.comparison.settings import NODES, TIMEOUT_MS, Subject, comparable
 
 if TYPE_CHECKING:
@@ -55,7 +55,7 @@ class Comparison:
         hours: The simulated hours of rare, mixed faults.
     """
 
-    def __init__(self, found: Sequence[Bench], plan: Plan) -> None:
+    def __init__(self, found: Sequence[ProtocolBenchmark], plan: Plan) -> None:
         self.measurements = [one for each in found for one in each.found]
         self.orders = {each.subject.label: each.growth for each in found}
         self.other_orders = {
@@ -386,9 +386,9 @@ def compare(
     seed = whole_number("seed", seed, 0, 2**62)
     threads = whole_number("threads", threads, 0, 1024)
     steps = itertools.count(1)
-    with counted(progress, "step") as told:
+    with counted(progress, "step") as on_progress:
         plan = Plan(
             nodes, timeout_ms, runs, trials, hours, seed, threads,
-            lambda: told(next(steps), len(subjects) * STEPS),
+            lambda: on_progress(next(steps), len(subjects) * STEPS),
         )  # fmt: skip
-        return Comparison([Bench(subject, plan) for subject in subjects], plan)
+        return Comparison([ProtocolBenchmark(subject, plan) for subject in subjects], plan)

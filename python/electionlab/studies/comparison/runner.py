@@ -21,8 +21,8 @@ from electionlab.studies.comparison.costs import (
     orders_to_try,
 )  # fmt: skip
 from electionlab.studies.comparison.faults import FAULTS, FaultContext, hour
-from electionlab.studies.comparison.measurement import Figure, Measurement, mean, quantile
-from electionlab.studies.comparison.selection import ending, ending_figures, figures_of, trial
+from electionlab.studies.comparison.measurement import Estimate, Measurement, mean, quantile
+from electionlab.studies.comparison.selection import ending, ending_estimates, estimates_of, trial
 from electionlab.studies.comparison.settings import Subject, actors_of
 from electionlab.sweeps.chunks import Columns
 from electionlab.sweeps.run import for_each_seed
@@ -58,7 +58,7 @@ class Plan:
         return 200 * self.timeout_ms
 
 
-class Bench:
+class ProtocolBenchmark:
     """Runs all measurements of one protocol, and holds their results.
 
     Attributes:
@@ -77,17 +77,19 @@ class Bench:
         self.other_growth = self._second_cost()
         if fails_over:
             for fault in FAULTS:
-                self._trouble(fault, FAULTS[fault].during, 60 * plan.timeout_ms, plan.runs)
+                self._under_fault(fault, FAULTS[fault].during, 60 * plan.timeout_ms, plan.runs)
             if subject.name in WITH_WORKLOAD and not isinstance(subject.given, UserProtocol):
                 self._fencing()
-            self._trouble("hour", hour, _HOUR_MS, plan.hours)
+            self._under_fault("hour", hour, _HOUR_MS, plan.hours)
         else:
             self._endings()
 
     def _each(self, play: Callable[[int], Mapping[str, Any]], runs: int) -> Columns:
         return for_each_seed(play, runs, seed=self._plan.seed, threads=self._plan.threads)
 
-    def _note(self, figures: Mapping[tuple[str, str], Figure], fault: str = "", n: int = 0) -> None:
+    def _record(
+        self, figures: Mapping[tuple[str, str], Estimate], fault: str = "", n: int = 0
+    ) -> None:
         nodes, seed = n or self._plan.nodes, self._plan.seed
         self.found += [
             Measurement(self.subject.label, about, measure, fault, nodes, *figure, seed)
@@ -123,13 +125,11 @@ class Bench:
             for level, label in ((0.05, "p05"), (0.5, "p50"), (0.95, "p95")):
                 for key in ("first_ms", "detection_ms", "election_ms", "downtime_ms"):
                     figures["speed", f"{key}_{label}"] = quantile(found[key], level)
-            self._note(figures, n=n)
+            self._record(figures, n=n)
         self._plan.step()
 
     def _second_cost(self) -> Growth | None:
-        """Measures a ring's cost in the worst order tried, or the cost of Paxos with one
-        proposer.
-        """
+        """Measures a special case: a ring in its worst order, or Paxos with one proposer."""
         shuffled, patience_ms = "shuffle" in self.subject.option_names, self._plan.patience_ms
         if not shuffled and self.subject.label != "paxos":
             return None
@@ -149,7 +149,7 @@ class Bench:
                 for options in tries
             ]  # fmt: skip
             worst = max(costs, key=lambda sent: np.nan_to_num(sent.sum(), nan=-math.inf))
-            self._note({("cost", measure): mean(worst, 0)}, n=n)
+            self._record({("cost", measure): mean(worst, 0)}, n=n)
         return self._growth(measure)
 
     def _context(self, end_ms: float) -> Callable[[int], FaultContext]:
@@ -158,7 +158,7 @@ class Bench:
         actors = actors_of(self.subject.make(plan.nodes, plan.seed))
         return lambda seed: FaultContext(plan.timeout_ms, end_ms, plan.nodes, actors, seed)
 
-    def _trouble(
+    def _under_fault(
         self, name: str, during: Callable[[FaultContext], dict[str, Any]], end_ms: float, runs: int
     ) -> None:
         """Measures the requirements of an election under one kind of fault."""
@@ -169,21 +169,21 @@ class Bench:
                 plan.patience_ms, seed,
             ), runs,
         )  # fmt: skip
-        self._note(figures_of(found, end_ms / _HOUR_MS, epochs=subject.about["epochs"]), name)
+        self._record(estimates_of(found, end_ms / _HOUR_MS, epochs=subject.about["epochs"]), name)
         plan.step()
 
     def _endings(self) -> None:
         """Measures the outcomes of a protocol that elects only once, under each kind of fault."""
         plan, subject = self._plan, self.subject
         asked = ("first_ms_p50", plan.nodes)
-        (usual,) = (one.value for one in self.found if (one.measure, one.nodes) == asked)
+        (median_ms,) = (one.value for one in self.found if (one.measure, one.nodes) == asked)
         for fault in FAULTS:
             found = self._each(
                 lambda seed, f=fault: ending(  # type: ignore[misc]
-                    subject, f, plan.nodes, usual, plan.patience_ms, seed
+                    subject, f, plan.nodes, median_ms, plan.patience_ms, seed
                 ), plan.runs,
             )  # fmt: skip
-            self._note(ending_figures(found), fault)
+            self._record(ending_estimates(found), fault)
             plan.step()
         plan.step()
 
@@ -209,4 +209,4 @@ class Bench:
             for fault in PAUSES:
                 found = self._each(lambda seed, r=resource, f=fault: stale(r, f, seed), plan.runs)  # type: ignore[misc]
                 measure = f"stale_writes_per_1000_fencing_{fencing}"
-                self._note({("fencing", measure): mean(found["stale"], 0, 1000)}, fault)
+                self._record({("fencing", measure): mean(found["stale"], 0, 1000)}, fault)

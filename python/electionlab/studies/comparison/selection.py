@@ -19,7 +19,7 @@ from electionlab.model.user_protocol import UserProtocol
 from electionlab.protocols.catalog import Protocol
 from electionlab.studies.comparison.faults import FAULTS, FaultContext
 from electionlab.studies.comparison.measurement import (
-    Figure,
+    Estimate,
     Measurement,
     frame_of,
     mean,
@@ -35,14 +35,17 @@ if TYPE_CHECKING:
     import pandas as pd
 
 #: A function from a run's seed to the `Cluster` arguments that inject its faults.
-Trouble = Callable[[int], Mapping[str, Any]]
+FaultArguments = Callable[[int], Mapping[str, Any]]
 
 
-def begin(
-    protocol: Protocol | UserProtocol, trouble: Mapping[str, Any], network: Network, seed: int
+def faulty_cluster(
+    protocol: Protocol | UserProtocol,
+    fault_arguments: Mapping[str, Any],
+    network: Network,
+    seed: int,
 ) -> Cluster:
     """Builds a cluster with scheduled faults. It uses ``network`` unless the faults override it."""
-    arguments = {"network": network, "one_leader_at_a_time": True, **trouble}
+    arguments = {"network": network, "one_leader_at_a_time": True, **fault_arguments}
     return Cluster(protocol, seed=seed, record=False, **arguments)
 
 
@@ -58,7 +61,7 @@ def end_faults(cluster: Cluster) -> None:
 
 def trial(
     protocol: Protocol | UserProtocol,
-    trouble: Mapping[str, Any],
+    fault_arguments: Mapping[str, Any],
     network: Network,
     end_ms: float,
     patience_ms: float,
@@ -76,7 +79,7 @@ def trial(
         leader. ``led_1`` and so on count each node's lost leaderships. ``sent_per_s`` is the
         message rate, and ``effects`` counts the actions that took effect.
     """
-    cluster = begin(protocol, trouble, network, seed)
+    cluster = faulty_cluster(protocol, fault_arguments, network, seed)
     cluster.run(until=end_ms)
     metrics = cluster.metrics
     effects = sum(entry["effective"] for entry in cluster.fault_report["actions"].values())
@@ -116,7 +119,7 @@ def _jain(counts: Sequence[float]) -> float:
     return total**2 / (len(counts) * sum(c * c for c in counts)) if total else math.nan
 
 
-def figures_of(found: Columns, hours: float, *, epochs: bool) -> dict[tuple[str, str], Figure]:
+def estimates_of(found: Columns, hours: float, *, epochs: bool) -> dict[tuple[str, str], Estimate]:
     """Summarises runs that lasted ``hours`` each, keyed by (requirement, measure)."""
     runs, both = len(found["splits"]), (found["splits"] > 0) | (found["two_share"] > 0)
     led = [float(counts.sum()) for name, counts in found.items() if re.match(r"led_\d", name)]
@@ -161,7 +164,7 @@ def ending(
     protocol = subject.make(nodes, seed)
     end_ms = 4 * election_ms
     given = FaultContext(election_ms, end_ms, nodes, actors_of(protocol), seed)
-    cluster = begin(protocol, FAULTS[fault].once(given), subject.network, seed)
+    cluster = faulty_cluster(protocol, FAULTS[fault].once(given), subject.network, seed)
     cluster.run(until=end_ms)
     end_faults(cluster)
     cluster.run_for(patience_ms)
@@ -169,7 +172,7 @@ def ending(
     return {"leaders": leaders, "agreed": bool(cluster.run_until_leader(0, agreed=True))}
 
 
-def ending_figures(found: Columns) -> dict[tuple[str, str], Figure]:
+def ending_estimates(found: Columns) -> dict[tuple[str, str], Estimate]:
     """Returns the shares of runs that end with no leader, one, several, and with agreement."""
     leaders = found["leaders"]
     return {
@@ -221,7 +224,7 @@ class Requirements:
 @explained
 def requirements(
     protocol: Protocol | UserProtocol,
-    faults: str | Sequence[str] | Mapping[str, Mapping[str, Any] | Trouble] = tuple(FAULTS),
+    faults: str | Sequence[str] | Mapping[str, Mapping[str, Any] | FaultArguments] = tuple(FAULTS),
     *,
     plan: Mapping[str, Any] | None = None,
     network: Network | None = None,
@@ -281,21 +284,21 @@ def requirements(
     own = {} if machine is None else {"machine": machine}
     figures: list[Measurement] = []
     effects: dict[str, int] = {}
-    troubles = _troubles(faults, protocol, timeout_ms, end_ms)
+    by_fault = _faults_by_name(faults, protocol, timeout_ms, end_ms)
     if plan is not None:
-        troubles["plan"] = _own_trouble("plan", plan)
-    if not troubles:
+        by_fault["plan"] = _custom_fault("plan", plan)
+    if not by_fault:
         raise ValueError(f"faults={faults!r}: must be one or more, or give a plan")
     columns: dict[str, Columns] = {}
-    with counted(progress, "run") as told:
-        for number, (name, trouble) in enumerate(troubles.items()):
+    with counted(progress, "run") as on_progress:
+        for number, (name, fault_arguments) in enumerate(by_fault.items()):
             columns[name] = for_each_seed(
-                lambda run, t=trouble: trial(  # type: ignore[misc]
-                    protocol, _with(own, t(run)), links, end_ms, patience_ms, run
+                lambda run, t=fault_arguments: trial(  # type: ignore[misc]
+                    protocol, _merged(own, t(run)), links, end_ms, patience_ms, run
                 ),
                 runs, seed=seed, threads=threads,
-                progress=lambda done, _, before=number * runs: told(  # type: ignore[misc]
-                    before + done, runs * len(troubles)
+                progress=lambda done, _, before=number * runs: on_progress(  # type: ignore[misc]
+                    before + done, runs * len(by_fault)
                 ),
             )  # fmt: skip
     for name, found in columns.items():
@@ -303,14 +306,14 @@ def requirements(
         figures += [
             Measurement(protocol.name, about, measure, name, protocol.nodes, *figure, seed)
             for (about, measure), figure in
-            figures_of(found, end_ms / 3_600_000, epochs=epochs).items()
+            estimates_of(found, end_ms / 3_600_000, epochs=epochs).items()
         ]  # fmt: skip
     return Requirements(protocol, figures, effects)
 
 
-def _with(own: Mapping[str, Any], trouble: Mapping[str, Any]) -> Mapping[str, Any]:
+def _merged(own: Mapping[str, Any], fault_arguments: Mapping[str, Any]) -> Mapping[str, Any]:
     """Merges the caller's `Cluster` arguments with a fault's. The fault's settings win."""
-    arguments = dict(trouble)
+    arguments = dict(fault_arguments)
     if "machine" in own and "machine" in arguments:
         said = {
             f.name: value
@@ -321,11 +324,11 @@ def _with(own: Mapping[str, Any], trouble: Mapping[str, Any]) -> Mapping[str, An
     return {**own, **arguments}
 
 
-def _troubles(
+def _faults_by_name(
     faults: Any, protocol: Protocol | UserProtocol, timeout_ms: float, end_ms: float
-) -> dict[str, Trouble]:
+) -> dict[str, FaultArguments]:
     if isinstance(faults, Mapping):
-        return {name: _own_trouble(name, arguments) for name, arguments in faults.items()}
+        return {name: _custom_fault(name, arguments) for name, arguments in faults.items()}
     if isinstance(faults, str):
         faults = [faults]
     if not isinstance(faults, Iterable):
@@ -333,7 +336,7 @@ def _troubles(
             f"faults={faults!r}: must be names of electionlab.studies.FAULTS, or a dict"
         )
     actors = actors_of(protocol)
-    chosen: dict[str, Trouble] = {}
+    chosen: dict[str, FaultArguments] = {}
     for name in faults:
         if name not in FAULTS:
             raise no_such("faults", name, FAULTS)
@@ -343,7 +346,7 @@ def _troubles(
     return chosen
 
 
-def _own_trouble(name: str, arguments: Any) -> Trouble:
+def _custom_fault(name: str, arguments: Any) -> FaultArguments:
     if isinstance(arguments, Mapping):
         return lambda _: arguments
     if not callable(arguments):
@@ -351,5 +354,5 @@ def _own_trouble(name: str, arguments: Any) -> Trouble:
             f"faults[{name!r}]={arguments!r}: must be a dict of Cluster arguments, or a function "
             "of a seed that gives one"
         )
-    checked: Trouble = arguments
+    checked: FaultArguments = arguments
     return checked

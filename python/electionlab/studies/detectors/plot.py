@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from electionlab.studies.detectors.curve import DetectorCurve
 
 # The colours are from Okabe and Ito (2008). Each has its own marker, for readers without colour.
-_LOOKS = {
+_STYLES = {
     "fixed": ("#000000", "o", "fixed timeout"),
     "nfd_s": ("#0072B2", "s", "NFD-S"),
     "nfd_e": ("#009E73", "^", "NFD-E"),
@@ -37,7 +37,7 @@ def draw_detector_curve(
     ax = style.axes_or_new(ax, 5.6, 4.2)
     entries: list[tuple[Artist, str]] = []
     for detector in curve.detectors:
-        colour, mark, name = _LOOKS[detector]
+        colour, mark, name = _STYLES[detector]
         lines = curve.figures[curve.figures["detector"] == detector].sort_values("value")
         x, y = lines["detection_ms"].to_numpy(), lines["mistakes_per_s"].to_numpy()
         low, high = lines["mistakes_low_per_s"].to_numpy(), lines["mistakes_high_per_s"].to_numpy()

@@ -16,7 +16,7 @@ from matplotlib.lines import Line2D
 from matplotlib.ticker import FuncFormatter, LogLocator, NullFormatter, PercentFormatter
 
 from electionlab.plot import sizes, style
-from electionlab.plot.layout import Picture
+from electionlab.plot.layout import TrueTypeFigure
 from electionlab.plot.sizes import Size
 
 if TYPE_CHECKING:
@@ -56,7 +56,7 @@ def plot_fig16(
         form = sizes.current()
         wide = form.width_in or 8.0
         figure, (top, bottom) = plt.subplots(
-            2, 1, figsize=(wide, wide), dpi=form.dpi, FigureClass=Picture
+            2, 1, figsize=(wide, wide), dpi=form.dpi, FigureClass=TrueTypeFigure
         )
         figure.subplots_adjust(
             left=0.09, right=0.98 if form.columns else 0.755, top=0.9, bottom=0.07, hspace=0.32
@@ -68,9 +68,9 @@ def plot_fig16(
         top, bottom = axes
     upper = [*panels[0], *(c for c in result.curves if c not in (*panels[0], *panels[1]))]
     # A curve that appears in both panels gets the same colour and marker in both.
-    looks = {curve: n for curves in (panels[1], upper) for n, curve in enumerate(curves)}
-    _draw(top, result, known, {c: looks[c] for c in upper})
-    _draw(bottom, result, known, {c: looks[c] for c in panels[1]})
+    styles = {curve: n for curves in (panels[1], upper) for n, curve in enumerate(curves)}
+    _draw(top, result, known, {c: styles[c] for c in upper})
+    _draw(bottom, result, known, {c: styles[c] for c in panels[1]})
     return top, bottom
 
 
@@ -97,10 +97,10 @@ def _about(result: Fig16) -> str:
 
 
 def _draw(
-    ax: Axes, result: Fig16, known: Mapping[str, Published], looks: Mapping[str, int]
+    ax: Axes, result: Fig16, known: Mapping[str, Published], styles: Mapping[str, int]
 ) -> None:
     entries: list[tuple[Line2D, str]] = []
-    for curve, number in looks.items():
+    for curve, number in styles.items():
         if curve not in result.downtime_ms:
             continue
         colour, mark = _COLOURS[number % len(_COLOURS)], _MARKS[number % len(_MARKS)]
@@ -147,4 +147,4 @@ def _draw(
     ax.tick_params(labelsize=style.FONT_SIZE)
     ax.grid(color=style.LIGHT, linewidth=0.6)
     ax.set_axisbelow(True)
-    style.write_title(ax, _message(result, list(looks)), _about(result))
+    style.write_title(ax, _message(result, list(styles)), _about(result))

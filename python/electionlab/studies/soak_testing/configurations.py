@@ -12,7 +12,7 @@ from electionlab.studies.soak_testing.recovery_bounds import DISK
 from electionlab.studies.soak_testing.run import Soak, soak
 
 
-class Subject(NamedTuple):
+class Configuration(NamedTuple):
     """One protocol configuration to soak-test, with the faults that it must tolerate.
 
     Attributes:
@@ -37,44 +37,46 @@ _SHORT = {
 }  # fmt: skip
 _NO_WAIT = (*DISK, "pause", "slow node", "slow disk", "clock drift", "early timer")
 
-SUBJECTS: dict[str, Subject] = {
-    "raft, as in the paper": Subject(catalog.Raft),
-    "raft, PreVote and CheckQuorum": Subject(_with(catalog.Raft, pre_vote=True, check_quorum=True)),
-    "raft, leases": Subject(_with(catalog.Raft, reads="lease", leader_stickiness=True)),
-    "raft_log, PreVote and CheckQuorum": Subject(
+CONFIGURATIONS: dict[str, Configuration] = {
+    "raft, as in the paper": Configuration(catalog.Raft),
+    "raft, PreVote and CheckQuorum": Configuration(
+        _with(catalog.Raft, pre_vote=True, check_quorum=True)
+    ),
+    "raft, leases": Configuration(_with(catalog.Raft, reads="lease", leader_stickiness=True)),
+    "raft_log, PreVote and CheckQuorum": Configuration(
         _with(catalog.RaftLog, pre_vote=True, check_quorum=True)
     ),
-    "raft_log, leases and snapshots": Subject(
+    "raft_log, leases and snapshots": Configuration(
         _with(catalog.RaftLog, pre_vote=True, reads="lease", snapshot_threshold=5, max_entries=2)
     ),
-    "multi_paxos": Subject(catalog.MultiPaxos),
-    "viewstamped": Subject(catalog.Viewstamped),
-    "zab": Subject(catalog.Zab),
-    "paxos": Subject(catalog.Paxos),
-    "lease, every fault": Subject(catalog.Lease),
-    "lease, one at a time": Subject(catalog.Lease, _NO_WAIT, one_leader_at_a_time=True),
-    "etcd_recipe": Subject(_with(catalog.EtcdRecipe, session_ttl_ms=2000)),
-    "kubernetes, as by default": Subject(_with(catalog.KubernetesLease, **_SHORT)),
-    "kubernetes, ReleaseOnCancel": Subject(
+    "multi_paxos": Configuration(catalog.MultiPaxos),
+    "viewstamped": Configuration(catalog.Viewstamped),
+    "zab": Configuration(catalog.Zab),
+    "paxos": Configuration(catalog.Paxos),
+    "lease, every fault": Configuration(catalog.Lease),
+    "lease, one at a time": Configuration(catalog.Lease, _NO_WAIT, one_leader_at_a_time=True),
+    "etcd_recipe": Configuration(_with(catalog.EtcdRecipe, session_ttl_ms=2000)),
+    "kubernetes, as by default": Configuration(_with(catalog.KubernetesLease, **_SHORT)),
+    "kubernetes, ReleaseOnCancel": Configuration(
         _with(catalog.KubernetesLease, release_on_cancel=True, **_SHORT)
     ),
-    "zk_recipe": Subject(catalog.ZkRecipe),
-    "zk_lock, Kafka": Subject(catalog.ZkLock),
-    "zk_lock, YARN": Subject(_with(catalog.ZkLock, flavour="yarn")),
-    "zk_lock, YARN that gives up": Subject(
+    "zk_recipe": Configuration(catalog.ZkRecipe),
+    "zk_lock, Kafka": Configuration(catalog.ZkLock),
+    "zk_lock, YARN": Configuration(_with(catalog.ZkLock, flavour="yarn")),
+    "zk_lock, YARN that gives up": Configuration(
         _with(catalog.ZkLock, flavour="yarn", unfenced="gives_up"), one_leader_at_a_time=True
     ),
-    "invitation": Subject(catalog.Invitation),
-    "garcia_molina": Subject(catalog.GarciaMolina),
-    "bully": Subject(catalog.Bully),
-    "ring": Subject(catalog.Ring),
-    "heartbeat_election": Subject(catalog.HeartbeatElection),
-    "swim": Subject(catalog.Swim),
-    "omega": Subject(catalog.Omega),
+    "invitation": Configuration(catalog.Invitation),
+    "garcia_molina": Configuration(catalog.GarciaMolina),
+    "bully": Configuration(catalog.Bully),
+    "ring": Configuration(catalog.Ring),
+    "heartbeat_election": Configuration(catalog.HeartbeatElection),
+    "swim": Configuration(catalog.Swim),
+    "omega": Configuration(catalog.Omega),
 }
 
 
-def soaked(
+def soak_configurations(
     names: Sequence[str] = (), *, each: Callable[[str, Soak], object], **options: Any
 ) -> None:
     """Runs a soak test for each of the selected configurations in turn.
@@ -88,14 +90,16 @@ def soaked(
     Raises:
         ValueError: There is no such row, or `electionlab.studies.soak` rejects an option.
     """
-    chosen = [line for line in SUBJECTS if not names or {line, line.split(",")[0]} & set(names)]
+    chosen = [
+        line for line in CONFIGURATIONS if not names or {line, line.split(",")[0]} & set(names)
+    ]
     for name in names:
-        if not any(name in (line, line.split(",")[0]) for line in SUBJECTS):
-            raise ValueError(f"protocol={name!r}: must be one of {'; '.join(SUBJECTS)}")
+        if not any(name in (line, line.split(",")[0]) for line in CONFIGURATIONS):
+            raise ValueError(f"protocol={name!r}: must be one of {'; '.join(CONFIGURATIONS)}")
     for line in chosen:
-        make, spared, one_leader = SUBJECTS[line]
+        make, spared, one_leader = CONFIGURATIONS[line]
         kinds = None if spared is None else [kind for kind in KINDS if kind not in spared]
         each(line, soak(make, kinds=kinds, one_leader_at_a_time=one_leader, **options))
 
 
-__all__: Sequence[str] = ["SUBJECTS", "Subject", "soaked"]
+__all__: Sequence[str] = ["CONFIGURATIONS", "Configuration", "soak_configurations"]

@@ -13,13 +13,13 @@ from electionlab.model.user_protocol import UserProtocol
 from electionlab.protocols.catalog import Protocol
 from electionlab.studies.comparison.faults import sides
 
-_USUAL_MS = (5.0, 10.0)
+_HEALTHY_DELAY_MS = (5.0, 10.0)
 #: The settings of a healthy link, which apply before and after the faults.
-CALM = Link(
-    one_way_delay_ms=_USUAL_MS, loss_probability=0.0, duplicate_probability=0.0,
+HEALTHY_LINK = Link(
+    one_way_delay_ms=_HEALTHY_DELAY_MS, loss_probability=0.0, duplicate_probability=0.0,
     reorder_probability=0.0,
 )  # fmt: skip
-_CALM_LINK = actions.set_link(CALM)["link"]
+_HEALTHY_SETTINGS = actions.set_link(HEALTHY_LINK)["link"]
 #: Every delayed message arrives within this time after the faults end [ms].
 LATE_MS = 1000.0
 
@@ -28,10 +28,11 @@ class _Draw:
     """Draws the random times and nodes of one fault schedule."""
 
     def __init__(self, protocol: Protocol | UserProtocol, actors: int, seed: int) -> None:
+        # Changing this prefix would change the faults of every seed.
         self.random = random.Random(f"storm {seed}")
         self.actors = list(range(1, actors + 1))
         about = protocol.about if isinstance(protocol, Protocol) else {}
-        # Deleting the lease resets its count of transitions; see docs/protocols/kubernetes_lease.md.
+        # Deleting the lease resets its transition count; see docs/protocols/kubernetes_lease.md.
         self.commands = [c for c in about.get("commands", ()) if c["name"] != "DeleteLease"]
         timers = about.get("timers", getattr(protocol, "timers", ()))
         # If Raft's timer "written" fired early, the disk would be lying about a write.
@@ -64,29 +65,29 @@ class _Draw:
 
 
 #: A fault and its repair. The repair is None if the fault needs none.
-Made = tuple[Action, Action | None]
+FaultAndRepair = tuple[Action, Action | None]
 
 
-def _crash(draw: _Draw, **options: Any) -> Made:
+def _crash(draw: _Draw, **options: Any) -> FaultAndRepair:
     return actions.crash(draw.someone(), restart_after_ms=draw.lasting(), **options), None
 
 
-def _pause(draw: _Draw) -> Made:
+def _pause(draw: _Draw) -> FaultAndRepair:
     return actions.pause(draw.someone(), resume_after_ms=draw.lasting()), None
 
 
-def _partition(draw: _Draw) -> Made:
+def _partition(draw: _Draw) -> FaultAndRepair:
     left, right = sides(draw.random, len(draw.actors))
     return actions.partition(left, right), actions.heal(left, right, both_ways=True)
 
 
-def _cut(draw: _Draw) -> Made:
+def _cut(draw: _Draw) -> FaultAndRepair:
     one, other = draw.two()
     both = draw.random.random() < 0.3
     return actions.cut(one, other, both_ways=both), actions.heal(one, other, both_ways=both)
 
 
-def _isolate(draw: _Draw) -> Made:
+def _isolate(draw: _Draw) -> FaultAndRepair:
     alone = draw.node()
     ends = [[alone], [node for node in draw.actors if node != alone]]
     draw.random.shuffle(ends)  # cut either its outgoing or its incoming links
@@ -94,51 +95,53 @@ def _isolate(draw: _Draw) -> Made:
     return actions.cut(*ends, both_ways=both), actions.heal(*ends, both_ways=both)
 
 
-def _link(draw: _Draw, **settings: Any) -> Made:
+def _link(draw: _Draw, **settings: Any) -> FaultAndRepair:
     ends: tuple[Any, ...] = () if draw.random.random() < 0.3 else draw.two()
     both = draw.random.random() < 0.5
-    made = [actions.set_link(link, *ends, both_ways=both) for link in (Link(**settings), CALM)]
+    made = [
+        actions.set_link(link, *ends, both_ways=both) for link in (Link(**settings), HEALTHY_LINK)
+    ]
     return made[0], made[1]
 
 
-def _loss(draw: _Draw) -> Made:
+def _loss(draw: _Draw) -> FaultAndRepair:
     return _link(draw, loss_probability=draw.random.choice([0.05, 0.3, 0.7]))
 
 
-def _late(draw: _Draw) -> Made:
+def _late(draw: _Draw) -> FaultAndRepair:
     return _link(draw, one_way_delay_ms=(5.0, draw.span(20, 0.6 * LATE_MS)))
 
 
-def _copies(draw: _Draw) -> Made:
+def _copies(draw: _Draw) -> FaultAndRepair:
     late = (0.0, draw.span(20, 0.4 * LATE_MS))
     return _link(draw, duplicate_probability=0.5, reorder_probability=0.3, reorder_delay_ms=late)
 
 
-def _slow(draw: _Draw) -> Made:
+def _slow(draw: _Draw) -> FaultAndRepair:
     node = draw.node()
     return actions.slow(node, draw.span(0.1, 100)), actions.slow(node, 0)
 
 
-def _disk(draw: _Draw) -> Made:
+def _disk(draw: _Draw) -> FaultAndRepair:
     node = draw.node()
     return actions.set_disk(node, draw.span(0.1, 100)), actions.set_disk(node, 0)
 
 
-def _step_clock(draw: _Draw) -> Made:
+def _step_clock(draw: _Draw) -> FaultAndRepair:
     step = draw.random.choice([-1, 1]) * draw.span(10, 100_000)
     return actions.set_clock(draw.node(), offset_ms=step), None
 
 
-def _drift(draw: _Draw) -> Made:
+def _drift(draw: _Draw) -> FaultAndRepair:
     node, rate = draw.node(), draw.random.choice([-1, 1]) * draw.span(100, 300_000)
     return actions.set_clock(node, drift_ppm=rate), actions.set_clock(node, drift_ppm=0)
 
 
-def _early_timer(draw: _Draw) -> Made:
+def _early_timer(draw: _Draw) -> FaultAndRepair:
     return actions.fire(draw.node(), draw.random.choice(draw.timers)), None
 
 
-def _command(draw: _Draw, node: str | None = None) -> Made:
+def _command(draw: _Draw, node: str | None = None) -> FaultAndRepair:
     command = draw.random.choice(draw.commands)
     fields = {
         field["name"]: draw.some() if field["type"] == "nodes" else draw.node()
@@ -156,7 +159,7 @@ def _clients(draw: _Draw, end_ms: float) -> Iterator[tuple[float, Action]]:
 
 
 #: Every kind of fault, by name.
-KINDS: dict[str, Callable[[_Draw], Made]] = {
+KINDS: dict[str, Callable[[_Draw], FaultAndRepair]] = {
     "crash": _crash,
     "lost disk": lambda draw: _crash(draw, lose_disk=True),
     "pause": _pause,
@@ -177,14 +180,14 @@ KINDS: dict[str, Callable[[_Draw], Made]] = {
 
 #: Protocols whose nodes lose all state in a crash and recover it from a majority. Their schedules
 #: crash one node at a time and leave out faults that could prevent its recovery.
-FORGETFUL = ("viewstamped",)
+DISKLESS = ("viewstamped",)
 _HARMLESS = ("clock step", "command", "early timer")
 _RECOVERY_MS = 500.0
 #: Faults that need at least two nodes.
 _BETWEEN = ("partition", "one-way cut", "isolation", "loss", "late messages", "copies")
 
 
-def storm(
+def fault_schedule(
     protocol: Protocol | UserProtocol,
     actors: int,
     kinds: Sequence[str],
@@ -212,8 +215,8 @@ def storm(
     if not possible:
         return []
     chosen = draw.random.sample(possible, draw.random.randint(1, len(possible)))
-    forgets = protocol.name in FORGETFUL and "crash" in chosen
-    if forgets:
+    diskless = protocol.name in DISKLESS and "crash" in chosen
+    if diskless:
         harmless = {*_HARMLESS, *(("crash",) if actors > 2 else ())}
         chosen = [kind for kind in chosen if kind in harmless]
     found: list[tuple[float, Action]] = []
@@ -223,10 +226,10 @@ def storm(
         found.append((now, fault))
         if undo is not None:
             found.append((now + draw.lasting(), undo))
-        if forgets and fault["action"] == "crash":
+        if diskless and fault["action"] == "crash":
             now += fault["restart_after_ms"] + _RECOVERY_MS
     # One fault lasts until the end, so that the final repair has something to do.
-    if chosen and not forgets:
+    if chosen and not diskless:
         last, _ = KINDS[draw.random.choice(chosen)](draw)
         lasting = {name: last[name] for name in last if not name.endswith("_after_ms")}
         found.append((end_ms - draw.span(1, 3000), Action(lasting)))
@@ -239,24 +242,24 @@ def storm(
 def restores(action: Action) -> bool:
     """Whether an action sets a link, a node, a disk or a clock back to normal."""
     speeds = (action.get(name) for name in ("processing_ms", "write_delay_ms", "drift_ppm"))
-    return 0 in speeds or action.get("link") == _CALM_LINK
+    return 0 in speeds or action.get("link") == _HEALTHY_SETTINGS
 
 
-def lingers(fault: Action) -> bool:
+def delays_messages(fault: Action) -> bool:
     """Whether messages can still be late after this fault has been repaired."""
     link = fault.get("link", {})
-    slow = link.get("one_way_delay_ms", [*_USUAL_MS]) != [*_USUAL_MS]
+    slow = link.get("one_way_delay_ms", [*_HEALTHY_DELAY_MS]) != [*_HEALTHY_DELAY_MS]
     return fault["action"] in ("set_disk", "slow") or slow or link.get("reorder_probability", 0) > 0
 
 
-def calm(
+def final_repairs(
     protocol: Protocol | UserProtocol, actors: int, faults: Sequence[Action], end_ms: float
 ) -> list[Action]:
     """Returns the actions that repair everything at the end of a fault schedule."""
     done = {fault["do"]["action"] for fault in faults}
     found = [actions.heal()] if done & {"partition", "cut"} else []
     if "set_link" in done:
-        found.append(actions.set_link(CALM))
+        found.append(actions.set_link(HEALTHY_LINK))
     about: Any = protocol.about if isinstance(protocol, Protocol) else {"commands": ()}
     # These commands restart electors that were told to stop.
     again = [c["name"] for c in about["commands"] if c["name"] in ("Run", "Campaign")]
@@ -276,4 +279,12 @@ def calm(
     return [actions.at(end_ms, action) for action in found]
 
 
-__all__: Sequence[str] = ["CALM", "KINDS", "LATE_MS", "calm", "lingers", "restores", "storm"]
+__all__: Sequence[str] = [
+    "HEALTHY_LINK",
+    "KINDS",
+    "LATE_MS",
+    "delays_messages",
+    "fault_schedule",
+    "final_repairs",
+    "restores",
+]

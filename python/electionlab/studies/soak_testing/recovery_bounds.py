@@ -16,7 +16,7 @@ from electionlab.protocols.catalog import Protocol
 #: The largest one-way delay [ms].
 D = 10.0
 #: The recovery bound for a protocol that has no entry in `GUARANTEES` [ms].
-OTHERWISE_MS = 60_000.0
+DEFAULT_BOUND_MS = 60_000.0
 
 Options = Mapping[str, Any]
 
@@ -28,39 +28,39 @@ def _top(value: Any) -> float:
     return float(value[1] if isinstance(value, (list, tuple)) else value)
 
 
-def _raft(o: Options, n: int, storm_ms: float) -> float:
+def _raft(o: Options, n: int, faults_ms: float) -> float:
     return 20 * _top(o["election_timeout_ms"])
 
 
-def _bully(o: Options, n: int, storm_ms: float) -> float:
+def _bully(o: Options, n: int, faults_ms: float) -> float:
     longest = max(o["leader_timeout_ms"], o["coordinator_timeout_ms"])
     return float(longest + o["answer_timeout_ms"] + 2 * D)
 
 
-def _ring(o: Options, n: int, storm_ms: float) -> float:
+def _ring(o: Options, n: int, faults_ms: float) -> float:
     k, once = o["ack_timeout_ms"], n * D
     silence = max(o["leader_timeout_ms"], n * k)
     return float(D + max(2 * once + silence, o["round_timeout_ms"], 2 * n * k) + 2 * once)
 
 
-def _garcia_molina(o: Options, n: int, storm_ms: float) -> float:
+def _garcia_molina(o: Options, n: int, faults_ms: float) -> float:
     waits = o["coordinator_timeout_ms"] + o["answer_timeout_ms"]
     return float(D + 2 * (waits + n * o["answer_timeout_ms"] + 6 * D * (n - 1)))
 
 
-def _invitation(o: Options, n: int, storm_ms: float) -> float:
+def _invitation(o: Options, n: int, faults_ms: float) -> float:
     a, p, w = o["answer_timeout_ms"], o["check_interval_ms"], o["invitation_timeout_ms"]
     wait = max(D + o["coordinator_timeout_ms"] + a, a + n * o["merge_delay_ms"])
     return float(a + wait + 4 * (p + 2 * a + w))
 
 
-def _multi_paxos(o: Options, n: int, storm_ms: float) -> float:
+def _multi_paxos(o: Options, n: int, faults_ms: float) -> float:
     low, high = o["failure_timeout_ms"]
     patience = high if o["patience"] == "random" else low + n * o["rank_step_ms"]
     return float(patience + 6 * D)
 
 
-def _viewstamped(o: Options, n: int, storm_ms: float) -> float:
+def _viewstamped(o: Options, n: int, faults_ms: float) -> float:
     return float(o["primary_timeout_ms"] + 5 * D + 4 * o["view_change_timeout_ms"])
 
 
@@ -70,59 +70,59 @@ def _ahead_of_the_leader(cluster: Cluster) -> bool:
     leaders = [node for node in nodes if node.role == "leader"]
     if len(leaders) != 1:
         return False
-    outside = [node for node in nodes if node.leader != leaders[0].node]
-    return bool(outside) and all(node.epoch > leaders[0].epoch for node in outside)
+    others = [node for node in nodes if node.leader != leaders[0].node]
+    return bool(others) and all(node.epoch > leaders[0].epoch for node in others)
 
 
-def _zab(o: Options, n: int, storm_ms: float) -> float:
+def _zab(o: Options, n: int, faults_ms: float) -> float:
     tick = o["tick_time_ms"]
     low, high = o["min_notification_interval_ms"], o["max_notification_interval_ms"]
     election = 2 * low + o["finalize_wait_ms"] + o["connect_retry_ms"] + 9 * D
     return float(D + (o["sync_limit"] + o["init_limit"]) * tick + high + 2 * election)
 
 
-def _lease(o: Options, n: int, storm_ms: float) -> float:
+def _lease(o: Options, n: int, faults_ms: float) -> float:
     return float(o["lease_ttl_ms"] + _top(o["retry_interval_ms"]) + 3 * D)
 
 
-def _kubernetes(o: Options, n: int, storm_ms: float) -> float:
+def _kubernetes(o: Options, n: int, faults_ms: float) -> float:
     wait = o["retry_period_ms"] * (1 + o["jitter_percent"] / 100)
     return float(o["lease_duration_ms"] + 3 * wait + 12 * D)
 
 
-def _etcd(o: Options, n: int, storm_ms: float) -> float:
+def _etcd(o: Options, n: int, faults_ms: float) -> float:
     service = o["session_ttl_ms"] + o["promote_extend_ms"] + o["server_poll_ms"]
     return float(service + o["watch_check_ms"] + 4 * D)
 
 
-def _zk_recipe(o: Options, n: int, storm_ms: float) -> float:
+def _zk_recipe(o: Options, n: int, faults_ms: float) -> float:
     return float(2 * (o["session_timeout_ms"] + o["tick_ms"]) + o["look_interval_ms"] + 9 * D)
 
 
-def _zk_lock(o: Options, n: int, storm_ms: float) -> float:
+def _zk_lock(o: Options, n: int, faults_ms: float) -> float:
     yarn = o["fence_timeout_ms"] + o["rejoin_delay_ms"] if o["flavour"] == "yarn" else 0
     return float(2 * (o["session_timeout_ms"] + o["tick_ms"]) + yarn + 18 * D)
 
 
-def _heartbeat(o: Options, n: int, storm_ms: float) -> float:
+def _heartbeat(o: Options, n: int, faults_ms: float) -> float:
     return float(o["heartbeat_interval_ms"] + o["timeout_ms"] + 2 * D)
 
 
-def _swim(o: Options, n: int, storm_ms: float) -> float:
+def _swim(o: Options, n: int, faults_ms: float) -> float:
     return float(2 * (n - 1) * o["period_ms"] + o["suspicion_timeout_ms"])
 
 
-def _omega(o: Options, n: int, storm_ms: float) -> float:
+def _omega(o: Options, n: int, faults_ms: float) -> float:
     # A timeout grows by s each time that it expires during the faults.
     t, s = o["timeout_ms"], o["timeout_increment_ms"]
-    return float(math.sqrt((t + s / 2) ** 2 + 2 * s * storm_ms) + 2 * D)
+    return float(math.sqrt((t + s / 2) ** 2 + 2 * s * faults_ms) + 2 * D)
 
 
-def _paxos(o: Options, n: int, storm_ms: float) -> float:
+def _paxos(o: Options, n: int, faults_ms: float) -> float:
     return float(_top(o["propose_after_ms"]) + 20 * _top(o["backoff_ms"]))
 
 
-class Promised(NamedTuple):
+class Guarantee(NamedTuple):
     """The recovery guarantee that a protocol's documentation page states.
 
     Attributes:
@@ -138,44 +138,44 @@ class Promised(NamedTuple):
     known_limit: Callable[[Cluster], bool] | None = None
 
 
-PROMISED: dict[str, Promised] = {
-    "raft": Promised(_raft),
-    "raft_log": Promised(_raft),
-    "bully": Promised(_bully, ()),
-    "ring": Promised(_ring, ()),
-    "garcia_molina": Promised(
+GUARANTEES: dict[str, Guarantee] = {
+    "raft": Guarantee(_raft),
+    "raft_log": Guarantee(_raft),
+    "bully": Guarantee(_bully, ()),
+    "ring": Guarantee(_ring, ()),
+    "garcia_molina": Guarantee(
         _garcia_molina,
         (
             *DISK, "pause", "partition", "one-way cut", "isolation", "loss", "late messages",
             "copies", "slow node", "slow disk", "clock drift", "early timer",
         ),
     ),
-    "invitation": Promised(_invitation),
-    "multi_paxos": Promised(_multi_paxos),
-    "viewstamped": Promised(_viewstamped),
-    "zab": Promised(_zab, known_limit=_ahead_of_the_leader),
-    "lease": Promised(_lease),
-    "kubernetes_lease": Promised(_kubernetes),
-    "etcd_recipe": Promised(_etcd),
-    "zk_recipe": Promised(_zk_recipe),
-    "zk_lock": Promised(_zk_lock),
-    "heartbeat_election": Promised(_heartbeat, ()),
-    "swim": Promised(_swim),
-    "omega": Promised(_omega),
-    "paxos": Promised(_paxos),
+    "invitation": Guarantee(_invitation),
+    "multi_paxos": Guarantee(_multi_paxos),
+    "viewstamped": Guarantee(_viewstamped),
+    "zab": Guarantee(_zab, known_limit=_ahead_of_the_leader),
+    "lease": Guarantee(_lease),
+    "kubernetes_lease": Guarantee(_kubernetes),
+    "etcd_recipe": Guarantee(_etcd),
+    "zk_recipe": Guarantee(_zk_recipe),
+    "zk_lock": Guarantee(_zk_lock),
+    "heartbeat_election": Guarantee(_heartbeat, ()),
+    "swim": Guarantee(_swim),
+    "omega": Guarantee(_omega),
+    "paxos": Guarantee(_paxos),
 }  # fmt: skip
 
 
-def agreement_ms(protocol: Protocol | UserProtocol, storm_ms: float) -> float:
+def agreement_ms(protocol: Protocol | UserProtocol, faults_ms: float) -> float:
     """Returns the time after the last repair within which all nodes must follow one leader [ms].
 
     All nodes are up by then, links take up to 10 ms, and nothing is in flight for longer.
     """
-    if protocol.name not in PROMISED or not isinstance(protocol, Protocol):
-        return OTHERWISE_MS
+    if protocol.name not in GUARANTEES or not isinstance(protocol, Protocol):
+        return DEFAULT_BOUND_MS
     defaults = {option["name"]: option["default"] for option in protocol.about["options"]}
     options = defaults | protocol.options
-    return PROMISED[protocol.name].within_ms(options, protocol.nodes, storm_ms)
+    return GUARANTEES[protocol.name].within_ms(options, protocol.nodes, faults_ms)
 
 
-__all__: Sequence[str] = ["PROMISED", "Promised", "agreement_ms"]
+__all__: Sequence[str] = ["GUARANTEES", "Guarantee", "agreement_ms"]

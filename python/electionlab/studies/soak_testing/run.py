@@ -24,7 +24,7 @@ from typing import Any, NamedTuple
 
 from electionlab._core import run_scenario
 from electionlab._util.call_errors import explained
-from electionlab._util.progress import Counted, counted
+from electionlab._util.progress import CountCallback, counted
 from electionlab._util.validation import above_zero, path_of, truth, whole_number
 from electionlab.actions import Action
 from electionlab.checker.shrinking import smallest
@@ -33,26 +33,26 @@ from electionlab.model.network import Network
 from electionlab.model.user_protocol import UserProtocol
 from electionlab.protocols.catalog import Protocol
 from electionlab.studies.soak_testing.nemesis import (
-    CALM,
+    HEALTHY_LINK,
     KINDS,
     LATE_MS,
-    calm,
-    lingers,
+    delays_messages,
+    fault_schedule,
+    final_repairs,
     restores,
-    storm,
 )
-from electionlab.studies.soak_testing.recovery_bounds import PROMISED, agreement_ms
+from electionlab.studies.soak_testing.recovery_bounds import GUARANTEES, agreement_ms
 
 #: Faults are injected for this long, or for 1.5 times the protocol's bound if that is longer [ms].
-STORM_MS = 10_000.0
+FAULTS_MS = 10_000.0
 #: An agreement counts only if it lasts this long without a break [ms].
-STAYS_MS = 1000.0
+STABLE_MS = 1000.0
 #: The cluster sizes to try when the protocol is given as a function.
 SIZES = (2, 3, 4, 5, 6, 7)
 #: The maximum number of runs of one fault schedule. They differ in their timeouts and delays.
-RUNS = 40
+MAX_RUNS = 40
 #: The maximum number of fault schedules in one batch.
-STORMS = 20
+MAX_BATCH = 20
 #: Each schedule gets one run per this many requested faults, so that a short soak also tries many
 #: schedules.
 _FAULTS_PER_RUN = 5000
@@ -66,7 +66,7 @@ _INJECTED = {
 #: These actions always take effect. They are counted in the schedule, because the engine's counts
 #: include their repairs.
 _SETTINGS = ("set_link", "slow", "set_disk", "set_clock")
-_NETWORK = Network(one_way_delay_ms=CALM.one_way_delay_ms)
+_NETWORK = Network(one_way_delay_ms=HEALTHY_LINK.one_way_delay_ms)
 
 AnyProtocol = Protocol | UserProtocol
 
@@ -82,7 +82,7 @@ class _Outcome(NamedTuple):
 
 
 @dataclasses.dataclass(frozen=True)
-class _Storm:
+class _Schedule:
     """A cluster's configuration and the faults to inject into it."""
 
     protocol: AnyProtocol
@@ -92,19 +92,22 @@ class _Storm:
     write_mode: str
     one_leader_at_a_time: bool
     bound_ms: float
-    storm_ms: float
+    faults_ms: float
     seed: int
 
     @property
     def actions(self) -> list[Action]:
         """The faults and repairs, latest first, which is the order that the engine keeps."""
-        return [*calm(self.protocol, self.actors, self.faults, self.storm_ms), *self.faults]
+        return [
+            *final_repairs(self.protocol, self.actors, self.faults, self.faults_ms),
+            *self.faults,
+        ]
 
     @cached_property
-    def calm_ms(self) -> float:
+    def quiet_ms(self) -> float:
         """The time by which every message that the faults delayed has arrived."""
-        late = any(lingers(fault["do"]) for fault in self.faults)
-        return self.storm_ms + (LATE_MS if late else 0)
+        late = any(delays_messages(fault["do"]) for fault in self.faults)
+        return self.faults_ms + (LATE_MS if late else 0)
 
     @cached_property
     def _settings(self) -> Counter[str]:
@@ -127,20 +130,20 @@ class _Storm:
 
     def play(self, cluster: Cluster) -> _Outcome:
         """Runs a fresh cluster through the faults and the recovery."""
-        cluster.run(until=self.storm_ms - 1e-6)  # the final repairs must not count as faults
+        cluster.run(until=self.faults_ms - 1e-6)  # the final repairs must not count as faults
         report, faults = cluster.fault_report, self._settings.copy()
         for kind, counts in report["actions"].items():
             if kind in _INJECTED and kind not in _SETTINGS:
                 faults[_INJECTED[kind]] = counts["effective"]
         faults["lost disks"] = report["disks_lost"]
-        cluster.run(until=self.calm_ms)
+        cluster.run(until=self.quiet_ms)
         broken, agreed_ms = "agreement", 0.0
         # The first agreement may not last, for example if a lease nearly expired during the faults.
-        while broken and (left_ms := self.calm_ms + self.bound_ms - cluster.now) >= 0:
+        while broken and (left_ms := self.quiet_ms + self.bound_ms - cluster.now) >= 0:
             if not cluster.run_until_leader(left_ms, agreed=True):
                 break
-            agreed_ms = cluster.now - self.calm_ms
-            if not cluster.run(lambda c: not c.agreed, within_ms=STAYS_MS):
+            agreed_ms = cluster.now - self.quiet_ms
+            if not cluster.run(lambda c: not c.agreed, within_ms=STABLE_MS):
                 broken = ""
         if violations := cluster.violations:
             broken = violations[0]["invariant"]
@@ -148,8 +151,8 @@ class _Storm:
         return _Outcome("" if limited else broken, faults, agreed_ms, cluster.now, limited)
 
     def _at_known_limit(self, cluster: Cluster) -> bool:
-        promised = isinstance(self.protocol, Protocol) and PROMISED.get(self.protocol.name)
-        return bool(promised and promised.known_limit and promised.known_limit(cluster))
+        guarantee = isinstance(self.protocol, Protocol) and GUARANTEES.get(self.protocol.name)
+        return bool(guarantee and guarantee.known_limit and guarantee.known_limit(cluster))
 
     def outcomes(self, runs: int) -> list[_Outcome]:
         """Runs the schedule several times. Reusing the cluster saves parsing the faults again."""
@@ -184,24 +187,24 @@ class Failure:
 
     broken: str
     faults: tuple[Action, ...]
-    _storm: _Storm
+    _schedule: _Schedule
     _trial: int
 
     @property
     def cluster(self) -> Cluster:
         """The recorded run, which you can inspect, plot and rewind."""
-        cluster = self._storm.cluster(self._trial, record=True)
-        self._storm.play(cluster)
+        cluster = self._schedule.cluster(self._trial, record=True)
+        self._schedule.play(cluster)
         return cluster
 
     @property
     def scenario(self) -> str:
         """The run as a text that `electionlab run` can play."""
-        storm, protocol = self._storm, self._storm.protocol
-        config = {"trial": self._trial, "one_leader_at_a_time": storm.one_leader_at_a_time}
+        schedule, protocol = self._schedule, self._schedule.protocol
+        config = {"trial": self._trial, "one_leader_at_a_time": schedule.one_leader_at_a_time}
         given: dict[str, Any] = {
-            "nodes": protocol.nodes, "seed": storm.seed, "write_mode": storm.write_mode,
-            "initial_leader": storm.initial_leader, "config": config,
+            "nodes": protocol.nodes, "seed": schedule.seed, "write_mode": schedule.write_mode,
+            "initial_leader": schedule.initial_leader, "config": config,
         }  # fmt: skip
         if isinstance(protocol, Protocol):
             defaults = {option["name"]: option["default"] for option in protocol.about["options"]}
@@ -209,9 +212,9 @@ class Failure:
         lines = [
             f"# A soak found that this breaks {self.broken}.",
             f"cluster {protocol.name} {_entries(given)}",
-            *(f"at {_entries(action)}" for action in storm.actions),
-            f"run until_ms={storm.calm_ms}",
-            f"run agreement within_ms={storm.bound_ms}",
+            *(f"at {_entries(action)}" for action in schedule.actions),
+            f"run until_ms={schedule.quiet_ms}",
+            f"run agreement within_ms={schedule.bound_ms}",
             f"run until_ms={self.cluster.now}",
             "violations",
             "leaders",
@@ -257,14 +260,14 @@ class Soak:
     @property
     def figures(self) -> dict[str, Any]:
         """The result as plain data, with each failure as a scenario."""
-        told = {f.name: getattr(self, f.name) for f in dataclasses.fields(self)}
-        return told | {"failures": [failure.scenario for failure in self.failures]}
+        values = {f.name: getattr(self, f.name) for f in dataclasses.fields(self)}
+        return values | {"failures": [failure.scenario for failure in self.failures]}
 
     def __str__(self) -> str:
         kinds = ", ".join(f"{count:,} {name}" for name, count in self.faults.items() if count)
         return (
             f"{_total(self.faults):,} faults in {self.hours:,.1f} simulated hours ({kinds}); "
-            f"{self.broken:,} of {self.runs:,} runs broke a promise; agreement took at most "
+            f"{self.broken:,} of {self.runs:,} runs failed; agreement took at most "
             f"{self.agreed_ms:,.0f} ms ({self.bound_ms:,.0f} allowed)"
         ) + (f"; {self.limited:,} did not agree because of a known limit" if self.limited else "")
 
@@ -282,39 +285,43 @@ def _total(faults: Mapping[str, int]) -> int:
     return sum(count for name, count in faults.items() if name != "lost disks")
 
 
-def _storms(
+def _schedules(
     protocols: Sequence[AnyProtocol],
     kinds: Sequence[str] | None,
     within_ms: float | None,
     seed: int,
     one_leader_at_a_time: bool,
-) -> Iterator[_Storm]:
+) -> Iterator[_Schedule]:
     """Yields fault schedules forever, for each of the protocols in turn."""
     for number, protocol in enumerate(itertools.cycle(protocols)):
         draw = random.Random(f"soak {seed} {number}")
         actors = Cluster(protocol, seed=0, record=False).actors
-        bound_ms = within_ms or agreement_ms(protocol, STORM_MS)
-        storm_ms = max(STORM_MS, 1.5 * bound_ms)
-        spared = PROMISED[protocol.name].spared if protocol.name in PROMISED else ()
+        bound_ms = within_ms or agreement_ms(protocol, FAULTS_MS)
+        faults_ms = max(FAULTS_MS, 1.5 * bound_ms)
+        spared = GUARANTEES[protocol.name].spared if protocol.name in GUARANTEES else ()
         chosen = kinds or [kind for kind in KINDS if kind not in spared]
-        yield _Storm(
+        yield _Schedule(
             protocol,
             actors,
-            tuple(storm(protocol, actors, chosen, storm_ms, draw.randrange(2**62))),
+            tuple(fault_schedule(protocol, actors, chosen, faults_ms, draw.randrange(2**62))),
             _leader_of(protocol, draw.randint(0, protocol.nodes)),
             draw.choice(("blocking", "pipelined")),
             one_leader_at_a_time,
             bound_ms,
-            storm_ms,
+            faults_ms,
             draw.randrange(2**31),
         )
 
 
 def _play(
-    storms: Iterator[_Storm], wanted: int, max_failures: int, threads: int, tell: Counted
+    schedules: Iterator[_Schedule],
+    wanted: int,
+    max_failures: int,
+    threads: int,
+    on_progress: CountCallback,
 ) -> Soak:
     """Runs fault schedules until the wanted number of faults has been injected."""
-    each = max(1, min(RUNS, wanted // _FAULTS_PER_RUN))
+    each = max(1, min(MAX_RUNS, wanted // _FAULTS_PER_RUN))
     faults = Counter(dict.fromkeys((*_INJECTED.values(), "lost disks"), 0))
     failures: list[Failure] = []
     runs = broken = limited = 0
@@ -322,11 +329,11 @@ def _play(
     with ThreadPoolExecutor(threads) as pool:
         apply: Any = pool.map if threads > 1 else map
         while (injected := _total(faults)) < wanted:
-            if not injected and runs >= STORMS * each:
+            if not injected and runs >= MAX_BATCH * each:
                 raise ValueError("kinds: none of these faults has any effect on this cluster")
-            tell(injected, wanted)
-            size = min(STORMS, 1 + (wanted - injected) // (200 * each))
-            batch = list(itertools.islice(storms, size))
+            on_progress(injected, wanted)
+            size = min(MAX_BATCH, 1 + (wanted - injected) // (200 * each))
+            batch = list(itertools.islice(schedules, size))
             for played, outcomes in apply(lambda one: (one, one.outcomes(each)), batch):
                 runs += each
                 bound_ms = max(bound_ms, played.bound_ms)
@@ -354,7 +361,7 @@ def soak(
     threads: int = 0,
     save: str | os.PathLike[str] | None = None,
     max_failures: int = 3,
-    progress: bool | Counted | None = None,
+    progress: bool | CountCallback | None = None,
 ) -> Soak:
     """Runs random fault schedules and checks that all nodes agree on a leader after each one.
 
@@ -391,19 +398,19 @@ def soak(
     if isinstance(protocols[0], UserProtocol):
         threads = 1
     folder = None if save is None else Path(path_of("save", save))
-    storms = _storms(
+    schedules = _schedules(
         protocols,
         kinds,
         None if within_ms is None else above_zero("within_ms", within_ms),
         whole_number("seed", seed, 0, 2**62),
         truth("one_leader_at_a_time", one_leader_at_a_time),
     )
-    with counted(progress, "fault") as tell:
-        found = _play(storms, wanted, max_failures, threads, tell)
+    with counted(progress, "fault") as on_progress:
+        found = _play(schedules, wanted, max_failures, threads, on_progress)
     if folder is not None:
         for failure in found.failures:
             folder.mkdir(parents=True, exist_ok=True)
-            name = f"{protocols[0].name}_{failure.broken}_{failure._storm.seed}_{failure._trial}"
+            name = f"{protocols[0].name}_{failure.broken}_{failure._schedule.seed}_{failure._trial}"
             (folder / f"{name}.scenario").write_text(failure.scenario, encoding="utf-8")
     return found
 
