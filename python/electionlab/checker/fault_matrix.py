@@ -32,7 +32,7 @@ class Condition:
     Attributes:
         name: Its identifier.
         title: Its column heading.
-        doc: What may happen.
+        doc: A description of the faults.
         faults: The faults that the checker may inject.
         late: Messages may take longer than the timeouts allow for.
         drift: How far clock rates may differ from 1.
@@ -81,7 +81,7 @@ CONDITIONS: dict[str, Condition] = {
 class _Row:
     protocol: Callable[[], Protocol]
     invariant: str
-    #: The tick, and the normal and late delays. Without a tick, the check ignores time.
+    #: The tick and the ranges of normal and late delays. Without a tick, the check ignores time.
     tick_ms: float | None = None
     in_time_ms: tuple[float, float] = (10, 10)
     late_ms: tuple[float, float] = (10, 60)

@@ -126,7 +126,7 @@ class Progress:
     last_trials: int = 0
 
     def plan(self) -> None:
-        """Collects all unfinished trials into open ranges. No chunk may be running."""
+        """Records the ranges of trials that still have to run. No chunk may be running."""
         self.open_ranges = []
         at = self.first
         for start, size in sorted((s, size_of(c)) for s, c in self.chunks.items()):

@@ -438,7 +438,7 @@ def _first_timeout(point: Setting) -> float:
 
 
 def _split_vote(point: Setting) -> float:
-    """Chance of a split vote in the first term after a crash, with constant delays."""
+    """The probability of a split vote in the first term after a crash, with constant delays."""
     timeout = point.option("election_timeout_ms")
     if timeout is None or point.nodes < 3 or math.isnan(point.lost_at_ms):
         return math.nan

@@ -182,7 +182,7 @@ class Journal:
         os.fsync(self._file)
 
     def chunks(self) -> list[tuple[str, int, int, Columns]]:
-        """Hands over the chunks that were read on opening: (point id, first, count, columns)."""
+        """Returns the chunks that were read on opening, as (point id, first, count, columns)."""
         chunks, self._chunks = self._chunks, []
         return chunks
 

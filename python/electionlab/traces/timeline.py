@@ -30,7 +30,7 @@ class RoleSpan:
 
 @dataclasses.dataclass(frozen=True)
 class Mark:
-    """Something that happens to a node; `kind` is a key of `electionlab.plot.style.MARKS`."""
+    """An event at a node, such as a crash. `kind` is a key of `electionlab.plot.style.MARKS`."""
 
     node: int
     kind: str

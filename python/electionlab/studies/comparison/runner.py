@@ -54,7 +54,7 @@ class Plan:
 
     @property
     def patience_ms(self) -> float:
-        """How long a cluster has to agree."""
+        """The time limit for a cluster to reach agreement, which is 200 timeouts."""
         return 200 * self.timeout_ms
 
 

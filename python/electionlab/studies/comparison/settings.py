@@ -133,7 +133,7 @@ class Subject:
 
     @property
     def option_names(self) -> set[str]:
-        """Options that a run may set."""
+        """The names of the options that a run may set. Empty for a protocol from the caller."""
         return set() if self.given else {option["name"] for option in self.about["options"]}
 
     @property

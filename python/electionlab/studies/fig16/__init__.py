@@ -111,10 +111,10 @@ class Published:
     Attributes:
         curve: Range of the election timeout: "150-300".
         trials: How many the authors ran.
-        mean_ms: Mean time without a leader.
-        min_ms: Smallest.
-        max_ms: Largest that is drawn.
-        quantiles_ms: Quantile by probability, as far as the curve is drawn.
+        mean_ms: The mean time without a leader.
+        min_ms: The shortest time without a leader.
+        max_ms: The longest time that the figure shows.
+        quantiles_ms: The quantiles by probability, as far as the figure shows the curve.
     """
 
     curve: str
@@ -272,11 +272,11 @@ class Fig16:
     """The result of the Figure 16 experiment: the downtime of every trial, for each curve.
 
     Attributes:
-        seed: The seed they came from.
+        seed: The random seed of the trials.
         model: The timing of servers and links.
         downtime_ms: For each curve, a float64 array with the time from the crash until all
             survivors follow the new leader. Abandoned trials are NaN.
-        sweep: The sweep that ran them.
+        sweep: The sweep that ran the trials.
     """
 
     seed: int
