@@ -20,7 +20,7 @@ sys.path.insert(0, str(ROOT))
 
 import electionlab as el  # noqa: E402
 from electionlab.debugger import Session  # noqa: E402
-from tests.browser.pages import PICTURES, Watched, chromium  # noqa: E402
+from tests.browser.pages import SCREENSHOTS, Watched, chromium  # noqa: E402
 
 DOCS = ROOT / "docs" / "images"
 
@@ -154,11 +154,11 @@ def main() -> int:
             with Watched(browser, viewport=view, color_scheme=scheme) as watched:
                 watched.show(session)
                 cause_failover(watched, session)
-                watched.picture(f"{name}-{chosen.nodes}-{scheme}-{chosen.width}")
-                print(name, session.cluster, *watched.complaints)
-                if watched.complaints:
+                watched.screenshot(f"{name}-{chosen.nodes}-{scheme}-{chosen.width}")
+                print(name, session.cluster, *watched.errors)
+                if watched.errors:
                     return 1
-    print(f"look at them: {PICTURES.relative_to(ROOT)}")
+    print(f"look at them: {SCREENSHOTS.relative_to(ROOT)}")
     return 0
 
 

@@ -1,45 +1,46 @@
-"""What the browser tests share: Chromium, a JupyterLab of their own, and pictures that are kept."""
+"""Starts Chromium, and opens pages whose errors and requests are recorded."""
 
 from __future__ import annotations
 
 import contextlib
 import json
 import os
-import secrets
-import socket
-import subprocess
-import sys
-import time
-import urllib.request
-from collections.abc import Callable, Iterator
-from pathlib import Path
+from collections.abc import Iterator
 from typing import Any
 
-from playwright.sync_api import Browser, Page, sync_playwright
+from playwright.sync_api import Browser, Page, expect, sync_playwright
 
 from electionlab.debugger import Session
 from electionlab.debugger.page import View, script, style
+from tests.support import ROOT
+from tests.waiting import DEADLINE_S
 
-ROOT = Path(__file__).resolve().parents[2]
-#: Screenshots, to be looked at; not compared, as fonts differ between machines.
-PICTURES = ROOT / "build" / "debugger"
+expect.set_options(timeout=1000 * DEADLINE_S)
+
+#: Screenshots are for people to look at. No test compares them, because fonts differ.
+SCREENSHOTS = ROOT / "build" / "debugger"
 CHROMIUM = os.environ.get("CHROMIUM", "/usr/bin/chromium")
 _FLAGS = (
     "--no-sandbox", "--disable-gpu", "--disable-background-networking", "--disable-sync",
     "--disable-component-update", "--disable-dev-shm-usage",
 )  # fmt: skip
 
-#: Stands for a kernel: the page asks this process.
+#: Replaces a notebook's kernel with this process, and counts the requests that await a reply.
 KERNEL = """
-const heard = [];
+const listeners = [];
+window.unanswered = 0;
 const model = {
     get: (name) => ({
         title: "A run", view: VIEW, heights: { simple: innerHeight, full: 4000 },
     })[name],
-    on: (name, action) => heard.push(action),
+    on: (name, listener) => listeners.push(listener),
     off: () => {},
-    send: (request) => window.answer(request).then(
-        (text) => heard.forEach((action) => action(JSON.parse(text)))),
+    send: async (request) => {
+        window.unanswered++;
+        const text = await window.answer(request);
+        window.unanswered--;
+        listeners.forEach((listener) => listener(JSON.parse(text)));
+    },
 };
 render({ model, el: document.getElementById("here") });
 """
@@ -48,7 +49,9 @@ render({ model, el: document.getElementById("here") });
 @contextlib.contextmanager
 def chromium() -> Iterator[Browser]:
     with sync_playwright() as play:
-        browser = play.chromium.launch(executable_path=CHROMIUM, args=list(_FLAGS))
+        browser = play.chromium.launch(
+            executable_path=CHROMIUM, args=list(_FLAGS), timeout=1000 * DEADLINE_S
+        )
         try:
             yield browser
         finally:
@@ -56,106 +59,59 @@ def chromium() -> Iterator[Browser]:
 
 
 class Watched:
-    """A page, with all that it complained of and every address that it asked for."""
+    """A page that records its errors and the addresses that it requests.
 
-    def __init__(self, browser: Browser, **options: Any) -> None:
+    Args:
+        browser: Chromium.
+        paused_clock: Whether the page's time stands still until the test advances `page.clock`. An
+            animation then cannot pass a state before the test has seen it.
+        options: Options of the browser context.
+    """
+
+    def __init__(self, browser: Browser, *, paused_clock: bool = False, **options: Any) -> None:
         options.setdefault("viewport", {"width": 1500, "height": 1000})
         self.context = browser.new_context(**options)
         self.page: Page = self.context.new_page()
-        self.page.set_default_timeout(120_000)  # of a busy machine
-        self.complaints: list[str] = []
-        self.asked: list[str] = []
-        self.page.on("pageerror", lambda error: self.complaints.append(str(error)))
-        self.page.on("console", self._hear)
-        self.page.on("dialog", lambda dialog: self._dialog(dialog))
-        self.page.on("request", lambda request: self.asked.append(request.url))
+        self.page.set_default_timeout(1000 * DEADLINE_S)
+        if paused_clock:
+            self.page.clock.install(time=0)
+            self.page.clock.pause_at(3600)
+        self.errors: list[str] = []
+        self.requests: list[str] = []
+        self.page.on("pageerror", lambda error: self.errors.append(str(error)))
+        self.page.on("console", self._on_console)
+        self.page.on("dialog", self._on_dialog)
+        self.page.on("request", lambda request: self.requests.append(request.url))
 
-    def _hear(self, message: Any) -> None:
+    def _on_console(self, message: Any) -> None:
         if message.type == "error":
-            self.complaints.append(message.text)
+            self.errors.append(message.text)
 
-    def _dialog(self, dialog: Any) -> None:
+    def _on_dialog(self, dialog: Any) -> None:
         if dialog.type == "beforeunload":  # JupyterLab asks whether to leave
             return dialog.accept()
-        self.complaints.append(f"dialog: {dialog.message}")
+        self.errors.append(f"dialog: {dialog.message}")
         return dialog.dismiss()
 
-    def show(
-        self,
-        session: Session,
-        *,
-        answer: Callable[[dict[str, Any]], str] | None = None,
-        view: View = "full",
-    ) -> None:
-        """The page over a session in this process instead of one in a kernel."""
+    def show(self, session: Session, *, view: View = "full") -> None:
+        """Shows the debugger for a session that runs in this process instead of a kernel."""
         page = self.page
-        page.expose_function(
-            "answer", answer or (lambda request: json.dumps(session.answer(request)))
-        )
+        page.expose_function("answer", lambda request: json.dumps(session.answer(request)))
         page.set_content(f"<style>body {{ margin: 0 }} {style()}</style><div id=here></div>")
         page.add_script_tag(
             content=f"{script()}\nconst VIEW = {json.dumps(view)};\n{KERNEL}", type="module"
         )
         page.wait_for_selector("[data-node='1']")
 
-    def picture(self, name: str) -> None:
-        PICTURES.mkdir(parents=True, exist_ok=True)
-        self.page.screenshot(path=PICTURES / f"{name}.png")
+    def screenshot(self, name: str) -> None:
+        SCREENSHOTS.mkdir(parents=True, exist_ok=True)
+        self.page.screenshot(path=SCREENSHOTS / f"{name}.png")
 
     def __enter__(self) -> Watched:
         return self
 
     def __exit__(self, kind: object, *_: object) -> None:
         if kind is not None:
-            self.picture("failed")
-            print("the page complained of", self.complaints)
+            self.screenshot("failed")
+            print("the page's errors:", self.errors)
         self.context.close()
-
-
-def _free_port() -> int:
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        return int(probe.getsockname()[1])
-
-
-@contextlib.contextmanager
-def jupyterlab(folder: Path) -> Iterator[str]:
-    """A JupyterLab on the loopback over a folder; gives the address of its files, with a token."""
-    port, token = _free_port(), secrets.token_hex(16)
-    own = {
-        name: str(folder / ".jupyter" / name.lower())
-        for name in ("JUPYTER_CONFIG_DIR", "JUPYTER_DATA_DIR", "JUPYTER_RUNTIME_DIR", "IPYTHONDIR")
-    }
-    notices = Path(own["JUPYTER_CONFIG_DIR"], "lab/user-settings/@jupyterlab/apputils-extension")
-    notices.mkdir(parents=True)
-    (notices / "notification.jupyterlab-settings").write_text(
-        '{"fetchNews": "false", "checkForUpdates": false}', encoding="utf-8"
-    )
-    log = folder / "jupyter.log"
-    with log.open("w") as out:
-        server = subprocess.Popen(
-            [
-                sys.executable, "-m", "jupyterlab", "--no-browser", "--ip=127.0.0.1",
-                "--allow-root", f"--port={port}", "--ServerApp.port_retries=0",
-                f"--IdentityProvider.token={token}", f"--ServerApp.root_dir={folder}",
-                "--LabApp.check_for_updates_class=jupyterlab.NeverCheckForUpdate",
-            ],
-            env=os.environ | own | {"MPLBACKEND": "agg"}, stdout=out, stderr=subprocess.STDOUT,
-        )  # fmt: skip
-    try:
-        for _ in range(900):  # on a busy machine
-            assert server.poll() is None, log.read_text()
-            with contextlib.suppress(OSError):
-                urllib.request.urlopen(f"http://127.0.0.1:{port}/api?token={token}", timeout=5)
-                break
-            time.sleep(0.2)
-        else:
-            raise AssertionError(log.read_text())
-        yield f"http://127.0.0.1:{port}/doc/tree/{{file}}?token={token}"
-    finally:
-        server.terminate()  # it ends its kernels
-        try:
-            server.wait(20)
-        except subprocess.TimeoutExpired:
-            server.kill()
-            server.wait()

@@ -6,12 +6,14 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from playwright.sync_api import expect
 
 import electionlab as el
 from electionlab.debugger import Session
 from tests.browser.pages import Watched
-
-pytestmark = pytest.mark.browser
+from tests.browser.views import (
+    expect_text,
+)
 
 
 def session_with_logs() -> Session:
@@ -35,14 +37,15 @@ def test_the_full_view_proposes_values_and_changes_members(browser: Any) -> None
     with Watched(browser) as watched:
         watched.show(session)
         page = watched.page
-        assert page.locator(".el-snapshot").count() == 1
-        assert "quorum 2 of 3" in page.inner_text(".el-title")
-        assert "commit_index" in page.inner_text(".el-inspector")
-        assert "ghost" not in page.inner_text(".el-inspector")
+        expect(page.locator(".el-snapshot")).to_have_count(1)
+        expect_text(page, ".el-title", "quorum 2 of 3")
+        expect_text(page, ".el-inspector", "commit_index")
+        expect(page.locator(".el-inspector")).not_to_contain_text("ghost")
         page.click("text=Propose a value")
         page.wait_for_selector("[data-log='2'] .el-cell:not([data-committed]) >> text=101")
-        watched.picture("logs-full")
+        watched.screenshot("logs-full")
         page.select_option("[aria-label='membership of node 4']", "voter")
+        page.wait_for_selector("[data-log='2'] >> text={1,2,3,4}")
         page.click("button:text-is('settle')")
         page.wait_for_selector("[data-log='2'] [data-committed] >> text={1,2,3,4}")
         page.click("[data-node='2']")
@@ -50,17 +53,19 @@ def test_the_full_view_proposes_values_and_changes_members(browser: Any) -> None
         page.keyboard.press("Enter")
         page.wait_for_selector(".el-title >> text=quorum 3 of 4 and 2 of 2")
         assert labels(session)[-3:] == ["101", "{1,2,3,4}", "{1,2,3,4}&{2,3}"]
-        assert watched.complaints == []
+        assert watched.errors == []
 
 
-def test_the_simple_view_does_so_too_and_fits_phones_and_projectors(browser: Any) -> None:
+def test_the_simple_view_proposes_and_changes_members_on_phones_and_projectors(
+    browser: Any,
+) -> None:
     session = session_with_logs()
-    with Watched(browser, viewport={"width": 390, "height": 760}) as watched:
+    with Watched(browser, paused_clock=True, viewport={"width": 390, "height": 760}) as watched:
         watched.show(session, view="simple")
         page = watched.page
         page.wait_for_selector("[data-node='4'] >> text=learner")
         page.wait_for_selector("[data-node='5'] >> text=not a member")
-        assert page.locator("[data-node='2'] .el-seat").count() == 3
+        expect(page.locator("[data-node='2'] .el-seat")).to_have_count(3)
         page.click("text=Propose a value")
         page.wait_for_selector(".el-caption >> text=appends the value 101")
         page.select_option("[aria-label='membership of node 3']", "not a member")
@@ -71,12 +76,12 @@ def test_the_simple_view_does_so_too_and_fits_phones_and_projectors(browser: Any
             page.set_viewport_size({"width": width, "height": 760})
             if name == "projector":
                 page.click(".el-enlarge")
-            watched.picture(f"logs-{name}")
+            watched.screenshot(f"logs-{name}")
             assert page.evaluate("document.documentElement.scrollWidth") <= width
             boxes: list[Any] = [page.locator(s).bounding_box() for s in (".el-cells", ".el-words")]
             upper, lower = sorted(boxes, key=lambda box: box["y"])
             assert upper["y"] + upper["height"] <= lower["y"] + 1
-        assert watched.complaints == []
+        assert watched.errors == []
 
 
 def test_a_saved_page_shows_logs_and_adds_to_them(browser: Any, tmp_path: Path) -> None:
@@ -87,7 +92,7 @@ def test_a_saved_page_shows_logs_and_adds_to_them(browser: Any, tmp_path: Path) 
         watched.page.goto(f"{(tmp_path / 'logs.html').as_uri()}#1@5")
         watched.page.click("text=Propose a value")
         watched.page.wait_for_selector("[data-log='1'] >> text=101")
-        assert watched.complaints == []
+        assert watched.errors == []
 
 
 @pytest.mark.parametrize("protocol", [el.Zab, el.MultiPaxos, el.Viewstamped])
@@ -102,6 +107,6 @@ def test_other_protocols_show_their_logs_and_elide_long_ones(browser: Any, proto
         watched.show(Session(cluster))
         watched.page.click("text=Propose a value")
         watched.page.wait_for_selector("[data-log='1'] >> text=101")
-        assert "…" in watched.page.inner_text("[data-log='1']")
-        assert watched.page.locator("[data-log='1'] .el-cell").count() == 9
-        assert watched.complaints == []
+        expect_text(watched.page, "[data-log='1']", "…")
+        expect(watched.page.locator("[data-log='1'] .el-cell")).to_have_count(9)
+        assert watched.errors == []

@@ -2,60 +2,28 @@
 
 from __future__ import annotations
 
-import json
 import re
-import time
 import xml.etree.ElementTree as ElementTree
 from pathlib import Path
 from typing import Any
 
 import pytest
+from playwright.sync_api import expect
 
 import electionlab as el
 from electionlab.debugger import Session
-from tests.browser.pages import Watched, jupyterlab
-from tests.python.debugger.test_debugger import HOSTILE, Talker
+from tests.browser.jupyter import jupyterlab, notebook, open_notebook, run_cell
+from tests.browser.pages import Watched
+from tests.browser.views import (
+    choose,
+    expect_caption,
+    expect_event,
+    expect_role,
+    expect_text,
+)
+from tests.python.debugger.hostile import HOSTILE, Talker
 
-pytestmark = pytest.mark.browser
 SVG = "{http://www.w3.org/2000/svg}"
-
-
-def notebook(path: Path, *cells: str) -> None:
-    code = [
-        {"cell_type": "code", "id": f"c{i}", "metadata": {}, "source": text, "outputs": [],
-         "execution_count": None}
-        for i, text in enumerate(cells)
-    ]  # fmt: skip
-    kernel = {"name": "python3", "display_name": "Python 3", "language": "python"}
-    about = {"cells": code, "metadata": {"kernelspec": kernel}, "nbformat": 4, "nbformat_minor": 5}
-    path.write_text(json.dumps(about), encoding="utf-8")
-
-
-def run_cell(page: Any, number: int) -> None:
-    """Runs a cell; a notebook that has just been opened may not listen at once."""
-    cell = page.locator(".jp-Notebook .jp-CodeCell").nth(number)
-    for _ in range(20):
-        cell.locator(".cm-content").click()
-        page.keyboard.press("Shift+Enter")
-        page.wait_for_timeout(1000)
-        if page.locator(".jp-Dialog .jp-mod-accept").count():
-            page.click(".jp-Dialog .jp-mod-accept")
-        elif cell.locator(".jp-InputPrompt").inner_text().strip() != "[ ]:":
-            return
-    raise AssertionError(f"cell {number} does not run")
-
-
-def event_of(page: Any) -> int:
-    found = re.match(r"event (\d+) of", page.inner_text(".el-time"))
-    assert found, page.inner_text(".el-time")
-    return int(found[1])
-
-
-def wait_for_event(page: Any, event: int) -> None:
-    page.wait_for_function(
-        "n => document.querySelector('.el-time').textContent.startsWith(`event ${n} of`)",
-        arg=event,
-    )
 
 
 def test_the_widget_drives_the_cluster_of_a_notebook(browser: Any, tmp_path: Path) -> None:
@@ -71,59 +39,49 @@ def test_the_widget_drives_the_cluster_of_a_notebook(browser: Any, tmp_path: Pat
     )
     with jupyterlab(tmp_path) as address, Watched(browser) as watched:
         page = watched.page
-        page.goto(address.format(file="lesson.ipynb"))
-        page.wait_for_selector(
-            ".jp-Notebook-ExecutionIndicator[data-status=idle]", timeout=60_000, state="attached"
-        )
+        open_notebook(page, address.format(file="lesson.ipynb"))
         run_cell(page, 0)
-        page.wait_for_selector(".el-debugger [data-node='5']", timeout=60_000)
-        assert event_of(page) == 6
-        watched.picture("notebook")
+        page.wait_for_selector(".el-debugger [data-node='5']")
+        expect_event(page, 6)
+        watched.screenshot("notebook")
 
         page.click("[data-do=step]")
-        wait_for_event(page, 7)
-        picture = page.inner_html(".el-ring")
+        expect_event(page, 7)
+        ring = page.inner_html(".el-ring")
         page.click("[data-message] >> nth=0")
         page.click(".el-menu >> text=drop")
-        wait_for_event(page, 8)
+        expect_event(page, 8)
         page.wait_for_selector(".el-row.el-by-hand >> text=/is dropped|drop/")
-        watched.picture("notebook-dropped")
+        watched.screenshot("notebook-dropped")
         page.click("[data-do=back]")
-        wait_for_event(page, 7)
-        assert page.inner_html(".el-ring") == picture
+        expect_event(page, 7)
+        assert page.inner_html(".el-ring") == ring
         page.click("[data-node='5']")
         page.click(".el-menu >> text=crash")
-        wait_for_event(page, 8)
-        assert "down" in str(page.get_attribute("[data-node='5']", "aria-label"))
-        page.select_option("[data-do=compare]", index=1)  # what had followed was kept
+        expect_event(page, 8)
+        expect_role(page, 5, "down")
+        page.select_option("[data-do=compare]", index=1)  # the old future is kept as a branch
         page.wait_for_selector(".el-beside >> text=The branches diverge after event 7")
-        watched.picture("notebook-branches")
+        watched.screenshot("notebook-branches")
 
         run_cell(page, 1)
-        said = page.wait_for_selector(".jp-OutputArea-output >> text=cluster at").inner_text()
-        assert "cluster at 8 True" in said, said
-        assert "'down'" in said, said
-        assert "['crash']" in said, said
+        output = page.locator(".jp-OutputArea-output", has_text="cluster at")
+        expect(output).to_contain_text("cluster at 8 True")
+        expect(output).to_contain_text("'down'")
+        expect(output).to_contain_text("['crash']")
 
         page.fill('[aria-label="bookmark name"]', "five is down")
         page.keyboard.press("Tab")
         page.keyboard.press("Enter")
         page.wait_for_selector(".el-bookmark >> text=five is down")
-        page.locator(".jp-Notebook .cm-content").nth(1).click()  # the widget keeps keys to itself
+        page.locator(".jp-Notebook .cm-content").nth(1).click()  # the widget would take the keys
         with page.expect_response(lambda r: r.request.method == "PUT" and "lesson.ipynb" in r.url):
             page.keyboard.press("Control+s")
         page.reload()
-        page.wait_for_selector(".el-bookmark >> text=five is down", timeout=60_000)
-        assert event_of(page) == 8
+        page.wait_for_selector(".el-bookmark >> text=five is down")
+        expect_event(page, 8)
         page.click("[data-do=back]")
-        wait_for_event(page, 7)
-
-
-def choose(page: Any, target: str, entry: str) -> None:
-    """An entry of the menu that a click opens."""
-    page.locator(target).first.click(force=True)
-    page.locator(".el-menu button", has_text=re.compile(entry)).first.click()
-    page.wait_for_selector(".el-menu", state="detached")
+        expect_event(page, 7)
 
 
 def middle_of(page: Any, target: str) -> tuple[float, float]:
@@ -151,11 +109,7 @@ def settled_session(**options: Any) -> Session:
     return Session(cluster, **options)
 
 
-def label_of(page: Any, node: int) -> str:
-    return str(page.get_attribute(f"[data-node='{node}']", "aria-label"))
-
-
-def test_all_that_can_be_done_to_messages_and_nodes_is_in_the_trace(browser: Any) -> None:
+def test_every_action_on_messages_and_nodes_is_recorded_in_the_trace(browser: Any) -> None:
     session = settled_session()
     cluster = session.cluster
     with Watched(browser) as watched:
@@ -167,41 +121,41 @@ def test_all_that_can_be_done_to_messages_and_nodes_is_in_the_trace(browser: Any
             nonlocal done
             choose(page, target, entry)
             done += 1
-            wait_for_event(page, done)
+            expect_event(page, done)
 
         def message(number: int) -> str:
             return f"[data-message='{number}']"
 
-        flying = [p.message for p in cluster.pending if p.kind == "message"]
-        assert len(flying) >= 4, flying
-        do(message(flying[0]), "drop")
-        do(message(flying[1]), "duplicate")
+        in_flight = [p.message for p in cluster.pending if p.kind == "message"]
+        assert len(in_flight) >= 4, in_flight
+        do(message(in_flight[0]), "drop")
+        do(message(in_flight[1]), "duplicate")
         copies = [p.message for p in cluster.pending if p.kind == "message"]
-        assert len(copies) == len(flying), (flying, copies)
+        assert len(copies) == len(in_flight), (in_flight, copies)
         due = {p.message: p.at_ms for p in cluster.pending if p.kind == "message"}
-        page.locator(message(flying[2])).first.click(force=True)
+        page.locator(message(in_flight[2])).first.click(force=True)
         page.fill("[aria-label='delay in ms']", "25")
         page.click(".el-menu >> text=delay by")
         done += 1
-        wait_for_event(page, done)
+        expect_event(page, done)
         later = {p.message: p.at_ms for p in cluster.pending if p.kind == "message"}
-        assert later[flying[2]] == pytest.approx(due[flying[2]] + 25)
-        do(message(flying[3]), "deliver")
-        assert flying[3] not in [p.message for p in cluster.pending if p.kind == "message"]
+        assert later[in_flight[2]] == pytest.approx(due[in_flight[2]] + 25)
+        do(message(in_flight[3]), "deliver")
+        assert in_flight[3] not in [p.message for p in cluster.pending if p.kind == "message"]
 
         leader = cluster.leader
         assert leader
         other = leader % 5 + 1
         do(f"[data-node='{leader}']", "^crash")
-        assert ", down" in label_of(page, leader)
+        expect_role(page, leader, ", down")
         do(f"[data-node='{leader}']", "^restart$")
-        assert ", follower" in label_of(page, leader)
+        expect_role(page, leader, ", follower")
         do(f"[data-node='{other}']", "^pause")
-        assert ", paused" in label_of(page, other)
+        expect_role(page, other, ", paused")
         do(f"[data-node='{other}']", "^resume")
         do(f"[data-node='{other}']", "time out: election")
-        assert ", candidate" in label_of(page, other)
-        watched.picture("timed-out")
+        expect_role(page, other, ", candidate")
+        watched.screenshot("timed-out")
         journal = [e["do"]["action"] for e in cluster.journal() if "do" in e]
         assert journal == ["drop", "duplicate", "delay", "deliver", "crash", "restart", "pause",
                            "resume", "fire"]  # fmt: skip
@@ -214,15 +168,16 @@ def test_all_that_can_be_done_to_messages_and_nodes_is_in_the_trace(browser: Any
             page.click("text=HTML")
         file = Path(given.value.path()).read_text(encoding="utf-8")
         page.set_content(file)
+        expect_caption(page, "Five computers")
         page.click("text=More")
         page.focus(".el-log")
         page.keyboard.press("End")
-        wait_for_event(page, done)
-        assert ", candidate" in label_of(page, other)
-        assert not watched.complaints
+        expect_event(page, done)
+        expect_role(page, other, ", candidate")
+        assert not watched.errors
 
 
-def test_a_line_across_links_parts_the_network_and_branches_stand_side_by_side(
+def test_a_line_across_links_partitions_the_network_and_branches_are_compared(
     browser: Any,
 ) -> None:
     session = settled_session()
@@ -238,33 +193,31 @@ def test_a_line_across_links_parts_the_network_and_branches_stand_side_by_side(
             pairs = [(a, b) for a in range(1, 6) for b in range(1, 6) if a < b]
             return {pair for pair in pairs if session.cluster.is_cut(*pair)}
 
-        # From outside between 5 and 1 to outside between 3 and 4: the leader is with the fewer.
+        # The line passes between 5 and 1 and between 3 and 4, so the leader is in the minority.
         assert session.cluster.leader == 5
         one, five = middle_of(page, "[data-node='1']"), middle_of(page, "[data-node='5']")
         three, four = middle_of(page, "[data-node='3']"), middle_of(page, "[data-node='4']")
         top = ((one[0] + five[0]) / 2 - 20, (one[1] + five[1]) / 2 - 40)
         foot = ((three[0] + four[0]) / 2, (three[1] + four[1]) / 2 + 40)
         drag(page, top, foot)
-        wait_for_event(page, start + 1)
+        expect_event(page, start + 1)
         assert cuts() == {(a, b) for a in (1, 2, 3) for b in (4, 5)}
         assert session.cluster.journal()[-1]["do"]["action"] == "partition"
-        watched.picture("parted")
+        watched.screenshot("parted")
         page.focus(".el-log")
-        page.keyboard.press("n")  # the other side elects as well
+        page.keyboard.press("n")  # runs until the majority has elected a leader too
         page.wait_for_function(f"document.querySelector('.el-slider').max > {start + 1}")
         page.wait_for_selector(".el-title.el-bad >> text=split brain")
         now = session.cluster.now
 
         page.select_option("[data-do=compare]", index=1)
         page.wait_for_selector(f".el-beside >> text=The branches diverge after event {start}")
-        assert "network" in page.inner_text(".el-differences")
-        log = page.inner_text("[data-since=here]")
-        assert "partition" in log
+        expect_text(page, ".el-differences", "network")
+        expect_text(page, "[data-since=here]", "partition")
         page.wait_for_selector("[data-since=there] >> text=nothing yet")
-        watched.picture("side-by-side")
+        watched.screenshot("side-by-side")
 
         page.click("[data-key='cut 1 4']", force=True)  # heals one
-        wait_for_event(page, session.cluster.events)
         page.wait_for_selector("[data-key='cut 1 4']", state="detached")
         assert (1, 4) not in cuts()
         page.click("[data-do=heal]")
@@ -287,13 +240,13 @@ def test_a_line_across_links_parts_the_network_and_branches_stand_side_by_side(
         assert session.cluster.now == now
 
         page.select_option("[data-do=branch]", "0")
-        wait_for_event(page, start)
+        expect_event(page, start)
         assert session.cluster.fingerprint == before
         assert session.current == 0
-        assert not watched.complaints
+        assert not watched.errors
 
 
-def test_clicks_count_while_it_plays_and_the_slider_goes_back(browser: Any) -> None:
+def test_the_slider_goes_back_and_a_click_works_during_playback(browser: Any) -> None:
     session = settled_session()
     cluster = session.cluster
     cluster.run_for(60)
@@ -308,24 +261,26 @@ def test_clicks_count_while_it_plays_and_the_slider_goes_back(browser: Any) -> N
                 slider.dispatchEvent(new Event("input"));
             }"""
         )
-        wait_for_event(page, 6)
+        expect_event(page, 6)
         assert cluster.events == 6
         page.select_option("[aria-label=speed]", "100")
         page.click("[data-do=play]")
         page.wait_for_function(f"document.querySelector('.el-slider').value >= {end}")
-        page.wait_for_function(f"document.querySelector('.el-slider').max > {end}")  # goes on
+        page.wait_for_function(f"document.querySelector('.el-slider').max > {end}")  # and beyond
         page.select_option("[aria-label=speed]", "5")
-        # Between press and release the picture is drawn anew many times.
+        # The ring is redrawn many times between the press and the release.
         page.mouse.move(*middle_of(page, "[data-node='2']"))
         page.mouse.down()
-        page.wait_for_timeout(120)
+        page.evaluate(
+            "async () => { for (let i = 0; i < 8; i++) await new Promise(requestAnimationFrame); }"
+        )
         page.mouse.up()
         page.wait_for_selector(".el-menu >> text=crash")
-        assert "play" in page.inner_text("[data-do=play]")  # it waits meanwhile
+        expect_text(page, "[data-do=play]", "play")  # an open menu pauses the playback
         page.click(".el-menu >> text=crash")
         page.wait_for_selector("[data-node='2'][aria-label*=down]")
         assert cluster.node(2).role == "down"
-        assert not watched.complaints
+        assert not watched.errors
 
 
 SERVICES = {
@@ -338,16 +293,15 @@ SERVICES = {
 
 
 @pytest.mark.parametrize("name", SERVICES)
-def test_what_a_service_holds_is_drawn(browser: Any, name: str) -> None:
+def test_the_state_of_a_service_is_drawn(browser: Any, name: str) -> None:
     cluster = el.Cluster(el.protocols.PROTOCOLS[name](nodes=3), seed=7)
     leader = cluster.run_until_leader(agreed=True)
     assert leader
-    part, says = SERVICES[name]
+    part, text = SERVICES[name]
     with Watched(browser) as watched:
         watched.show(Session(cluster))
         page = watched.page
-        text = page.inner_text(f"[data-held='{part}']")
-        assert says in text, text
+        expect_text(page, f"[data-held='{part}']", text)
         owners = page.locator(".el-service .el-owner").all_inner_texts()
         disk = cluster.node_fields(4)["disk"]
         if "service" in disk:
@@ -364,10 +318,10 @@ def test_what_a_service_holds_is_drawn(browser: Any, name: str) -> None:
             assert f"= {cluster.leader}" in first.inner_text()
         else:
             assert owners == [f"node {cluster.leader}"]
-        assert not watched.complaints
+        assert not watched.errors
 
 
-def test_a_counterexample_and_a_protocol_of_ones_own_open(browser: Any) -> None:
+def test_a_counterexample_and_a_python_protocol_can_be_debugged(browser: Any) -> None:
     result = el.check(
         el.Raft(3), "one_leader_at_a_time", bounds=el.checker.Bounds(epoch=2, copies=1), threads=1
     )
@@ -375,31 +329,31 @@ def test_a_counterexample_and_a_protocol_of_ones_own_open(browser: Any) -> None:
     with Watched(browser) as watched:
         watched.show(session)
         page = watched.page
-        wait_for_event(page, 3)
+        expect_event(page, 3)
         page.focus(".el-log")
         page.keyboard.press("v")
         page.wait_for_selector(".el-row.el-bad.el-current")
-        assert "split brain" in page.inner_text(".el-title")
-        watched.picture("counterexample")
+        expect_text(page, ".el-title", "split brain")
+        watched.screenshot("counterexample")
         events = session.cluster.events
         choose(page, "[data-node='1']", "^crash")
-        wait_for_event(page, events + 1)
-        assert not watched.complaints
+        expect_event(page, events + 1)
+        assert not watched.errors
     cluster = el.Cluster(Talker("Hello"), seed=1)
     with Watched(browser) as watched:
         watched.show(Session(cluster))
         page = watched.page
         for event in (1, 2):
             page.click("[data-do=step]")
-            wait_for_event(page, event)
+            expect_event(page, event)
         choose(page, "[data-node='1']", "time out: Hello")
-        wait_for_event(page, 3)
+        expect_event(page, 3)
         assert cluster.journal()[-1]["do"]["action"] == "fire"
-        assert not watched.complaints
+        assert not watched.errors
 
 
 @pytest.mark.parametrize("nodes", [5, 20, 50])
-def test_nothing_is_cut_off_whatever_the_size(browser: Any, nodes: int) -> None:
+def test_labels_fit_and_do_not_overlap_at_any_size(browser: Any, nodes: int) -> None:
     cluster = el.Cluster(el.Raft(nodes=nodes), seed=7)
     cluster.run_until_leader()
     with Watched(browser, viewport={"width": 1920, "height": 1080}) as watched:
@@ -408,7 +362,7 @@ def test_nothing_is_cut_off_whatever_the_size(browser: Any, nodes: int) -> None:
         for large in (False, True):
             if large:
                 page.click("text=A+")
-            watched.picture(f"raft-{nodes}-{'large' if large else 'usual'}")
+            watched.screenshot(f"raft-{nodes}-{'large' if large else 'normal'}")
             outside = page.evaluate(
                 """() => {
                     const ring = document.querySelector(".el-ring");
@@ -445,10 +399,10 @@ def test_nothing_is_cut_off_whatever_the_size(browser: Any, nodes: int) -> None:
                         document.querySelector(".el-ring").getScreenCTM().a))"""
             )
             assert smallest >= (9 if nodes < 50 else 6), smallest
-        assert not watched.complaints
+        assert not watched.errors
 
 
-def run_of(protocol: Any, path: Path, **options: Any) -> el.Cluster:
+def save_failover(protocol: Any, path: Path, **options: Any) -> el.Cluster:
     cluster = el.Cluster(protocol, seed=7, **options)
     cluster.run_until_leader(agreed=True)
     cluster.run_for(40)
@@ -461,7 +415,7 @@ def run_of(protocol: Any, path: Path, **options: Any) -> el.Cluster:
 
 def test_without_webassembly_the_file_is_a_replay(browser: Any, tmp_path: Path) -> None:
     path = tmp_path / "run.html"
-    cluster = run_of(el.Raft(nodes=5), path)
+    cluster = save_failover(el.Raft(nodes=5), path)
     trace = cluster.trace
     assert path.stat().st_size < 1_000_000
     leaders = [row["step"] for row in map(trace.row, range(len(trace))) if row["kind"] == "leader"]
@@ -470,45 +424,46 @@ def test_without_webassembly_the_file_is_a_replay(browser: Any, tmp_path: Path) 
         page.add_init_script("delete globalThis.WebAssembly")
         page.goto(path.as_uri())
         page.wait_for_selector("text=is a replay, because this browser cannot run")
-        assert event_of(page) == 0
+        expect_event(page, 0)
         for event in leaders:
             page.click("[data-do=leader1]")
-            wait_for_event(page, event)
+            expect_event(page, event)
         cluster.seek(leaders[-1])
         for node in cluster.nodes:
             label = str(page.get_attribute(f"[data-node='{node.node}']", "aria-label"))
             assert f", {node.role}" in label, (label, node)
-            term = node["current_term"]  # of a crashed node: the one on its disk
+            term = node["current_term"]  # a crashed node shows the term on its disk
             assert f"term {term}" in label, (label, node)
-        flying = [str(p.message) for p in cluster.pending if p.kind == "message"]
+        in_flight = [str(p.message) for p in cluster.pending if p.kind == "message"]
         shown = [m.get_attribute("data-message") for m in page.query_selector_all("[data-message]")]
-        assert sorted(shown) == sorted(flying)
-        watched.picture("file-light")
+        assert sorted(shown) == sorted(in_flight)
+        watched.screenshot("file-light")
         page.emulate_media(color_scheme="dark")
-        watched.picture("file-dark")
+        watched.screenshot("file-dark")
 
-        # Only the keyboard.
+        # From here on, use the keyboard.
         page.focus(".el-log")
         page.keyboard.press("ArrowLeft")
-        wait_for_event(page, leaders[-1] - 1)
+        expect_event(page, leaders[-1] - 1)
         page.keyboard.press("ArrowRight")
-        wait_for_event(page, leaders[-1])
+        expect_event(page, leaders[-1])
         page.keyboard.press("Home")
-        wait_for_event(page, 0)
+        expect_event(page, 0)
         page.select_option("[aria-label=speed]", "500")
         page.keyboard.press("b")
+        page.wait_for_selector(".el-bookmark >> text=event 0")
         page.focus(".el-log")
         page.keyboard.press(" ")
-        wait_for_event(page, trace.columns["step"][-1].item())
+        expect_event(page, trace.columns["step"][-1].item())
         page.click(".el-bookmark >> text=event 0")
-        wait_for_event(page, 0)
+        expect_event(page, 0)
 
         page.keyboard.press("ArrowRight")
-        wait_for_event(page, 1)
+        expect_event(page, 1)
         page.wait_for_function("() => location.hash.includes('event=1&bookmarks=0:event%200')")
         page.reload()
         page.wait_for_selector(".el-bookmark >> text=event 0")
-        assert event_of(page) == 1
+        expect_event(page, 1)
 
         with page.expect_download() as given:
             page.click("text=trace")
@@ -521,8 +476,8 @@ def test_without_webassembly_the_file_is_a_replay(browser: Any, tmp_path: Path) 
         drawn = [part.get("data-picture") for part in picture.iter(f"{SVG}svg")]
         assert drawn == [None, "nodes", "space-time"]
         assert {"1", "2", "3", "4", "5"} <= {text.text for text in picture.iter(f"{SVG}text")}
-        assert not watched.complaints
-        assert {url.split(":")[0] for url in watched.asked} <= {"file", "blob"}, watched.asked
+        assert not watched.errors
+        assert {url.split(":")[0] for url in watched.requests} <= {"file", "blob"}, watched.requests
 
 
 def test_hostile_names_show_as_text_and_run_nothing(browser: Any, tmp_path: Path) -> None:
@@ -533,7 +488,7 @@ def test_hostile_names_show_as_text_and_run_nothing(browser: Any, tmp_path: Path
             cluster = el.Cluster(Talker(text), seed=1)
             cluster.run(max_events=3)
             cluster.trace.to_html(path, title=text, bookmarks={text: 1}, view="full")
-            watched.asked.clear()
+            watched.requests.clear()
             page.goto(path.as_uri())
             page.wait_for_selector("[data-node='1']")
             page.focus(".el-log")
@@ -548,68 +503,48 @@ def test_hostile_names_show_as_text_and_run_nothing(browser: Any, tmp_path: Path
                 assert text in str(page.text_content(".el-legend"))
             assert page.query_selector("img, a[href], iframe, object, [onload], [onerror]") is None
             assert len(page.query_selector_all("script")) == 2
-            assert page.is_visible("text=is a replay, because its protocol is written in Python")
-            assert not watched.complaints, (text, watched.complaints)
-            assert all(url == path.as_uri() for url in watched.asked), watched.asked
-        watched.picture("hostile")
+            expect(page.get_by_text("because its protocol is written in Python")).to_be_visible()
+            assert not watched.errors, (text, watched.errors)
+            assert all(url == path.as_uri() for url in watched.requests), watched.requests
+        watched.screenshot("hostile")
 
 
-def test_a_run_of_100_000_events_scrolls(browser: Any, tmp_path: Path) -> None:
-    """Only what is visible is drawn, wherever one looks."""
+def test_only_the_visible_part_of_a_long_run_is_drawn(browser: Any) -> None:
     cluster = el.Cluster(el.Raft(nodes=5), seed=1)
     cluster.run(max_events=100_000)
-    session = Session(cluster)
     with Watched(browser) as watched:
         page = watched.page
-        answers: list[float] = []
-
-        def answer(request: dict[str, Any]) -> str:
-            begin = time.perf_counter()
-            text = json.dumps(session.answer(request))
-            answers.append(time.perf_counter() - begin)
-            return text
-
-        watched.show(session, answer=answer)
-        wait_for_event(page, 100_000)
-        frames = page.evaluate(
-            """async () => {
-                const log = document.querySelector(".el-log"), gaps = [];
-                let last = performance.now();
-                for (let i = 0; i < 60; i++) {
-                    log.scrollTop = (log.scrollHeight * ((i * 37) % 60)) / 60;
-                    await new Promise(requestAnimationFrame);
-                    gaps.push(performance.now() - last);
-                    last = performance.now();
-                }
-                return gaps.sort((a, b) => a - b);
+        watched.show(Session(cluster))
+        expect_event(page, 100_000)
+        page.wait_for_selector(".el-row[data-event='100000']")
+        page.evaluate(
+            """() => {
+                const log = document.querySelector(".el-log");
+                log.scrollTop = log.scrollHeight / 2;
             }"""
         )
-        assert page.evaluate("document.querySelectorAll('.el-row').length") < 80
-        assert page.evaluate("document.querySelectorAll('*').length") < 6000
-        # 60 jumps across the log; generous, as other tests run beside this one.
-        assert frames[30] < 100, frames
-        dragged = page.evaluate(
-            """async () => {
-                const slider = document.querySelector(".el-slider"), gaps = [];
-                let last = performance.now();
+        expect(page.locator(".el-row").first).to_have_attribute(
+            "data-event", re.compile(r"^[45]\d{4}$")
+        )
+        assert page.locator(".el-row").count() < 80
+        assert page.locator("*").count() < 6000
+        requests = page.evaluate(
+            """() => {
+                const slider = document.querySelector(".el-slider"), before = window.unanswered;
                 for (let i = 1; i <= 60; i++) {
                     slider.value = 1500 * i;
                     slider.dispatchEvent(new Event("input"));
-                    await new Promise(requestAnimationFrame);
-                    gaps.push(performance.now() - last);
-                    last = performance.now();
                 }
-                return gaps.sort((a, b) => a - b);
+                return window.unanswered - before;
             }"""
         )
-        wait_for_event(page, 90_000)  # only the newest wish counts, and it is kept
-        assert dragged[30] < 250, dragged  # 83 ms beside fifteen other busy processes
-        print(f"median frame: {frames[30]:.0f} ms scrolling, {dragged[30]:.0f} ms dragging")
+        # While one request is in flight, the slider keeps only its newest position.
+        assert requests == 1
+        expect_event(page, 90_000)
         page.focus(".el-log")
         page.keyboard.press("Home")
-        wait_for_event(page, 0)
+        expect_event(page, 0)
         page.keyboard.press("n")
         page.wait_for_selector(".el-row.el-leads")
-        watched.picture("hundred-thousand")
-        assert sorted(answers)[len(answers) // 2] < 0.2, answers
-        assert not watched.complaints
+        watched.screenshot("hundred-thousand")
+        assert not watched.errors

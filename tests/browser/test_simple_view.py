@@ -1,4 +1,4 @@
-"""The simple view in Chromium: what a student meets first, at the sizes at which it is read."""
+"""The simple view in Chromium, at the sizes of phones, notebook cells and projectors."""
 
 from __future__ import annotations
 
@@ -8,15 +8,25 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from playwright.sync_api import expect
 
 import electionlab as el
 from electionlab.debugger import Session
-from tests.browser.pages import Watched, jupyterlab
-from tests.browser.test_full_view import notebook, run_cell
+from tests.browser.jupyter import jupyterlab, notebook, open_notebook, run_cell
+from tests.browser.pages import Watched
+from tests.browser.views import (
+    caption,
+    expect_caption,
+    expect_role,
+    expect_text,
+    play_until,
+    skip,
+    skip_to,
+)
+from tests.waiting import wait_until
 
-pytestmark = pytest.mark.browser
-#: Where it is read: name, width, height, dark, enlarged.
-PLACES = (
+#: Each screen's name, width and height, and whether it is dark and enlarged.
+SCREENS = (
     ("page", 1280, 720, False, False),
     ("cell", 836, 500, True, False),
     ("cell-large", 836, 500, False, True),
@@ -25,8 +35,8 @@ PLACES = (
     ("phone", 390, 800, False, False),
     ("phone-dark", 390, 700, True, False),
 )
-# Words that leave the page, that lie on other words, or that are too small to read.
-FAULTS = """() => {
+#: Lists the text that is outside the page, is cut off, or overlaps other text.
+LAYOUT_ERRORS = """() => {
     const seen = [...document.querySelectorAll(".el-scene :is(button, p, h2, text, .el-clock)")].filter(
         (x) => x.textContent.trim() && x.getClientRects().length && getComputedStyle(x).visibility !== "hidden" &&
             !x.closest("[opacity='0'], .el-message"));
@@ -40,7 +50,7 @@ FAULTS = """() => {
             if (k <= i || x.contains(y) || y.contains(x)) return;
             if (x.closest("g") && x.closest("g") === y.closest("g")) return; // a number above its term
             if (Math.min(a.right, b.right) - Math.max(a.left, b.left) > 2 && Math.min(a.bottom, b.bottom) - Math.max(a.top, b.top) > 3) {
-                faults.push(`${what} lies on ${y.textContent.trim()}`);
+                faults.push(`${what} overlaps ${y.textContent.trim()}`);
             }
         });
     });
@@ -50,71 +60,43 @@ FAULTS = """() => {
 }"""  # noqa: E501
 
 
-def caption(page: Any) -> str:
-    return str(page.inner_text(".el-caption")).replace("\u00a0", " ")
-
-
-def says(page: Any, text: str) -> None:
-    """Waits until the sentence has these words."""
-    page.wait_for_function(
-        "text => document.querySelector('.el-caption')?.textContent.replace(/\u00a0/g, ' ')"
-        ".includes(text)",
-        arg=text,
-    )
-
-
-def go_on(page: Any, text: str) -> None:
-    """To the sentence with these words, back or forth: a busy machine may be past it."""
-    if page.get_attribute(".el-play", "aria-label") == "Pause":
-        page.click(".el-play")
-    for button in [".el-back"] * 8 + [".el-skip"] * 16:
-        if text in caption(page):
-            return
-        page.click(button)
-    raise AssertionError(f"{text!r} is not told: {caption(page)!r}")
-
-
-def label(page: Any, node: int) -> str:
-    return str(page.get_attribute(f"[data-node='{node}']", "aria-label"))
-
-
 def test_a_click_crashes_the_leader_and_another_is_elected(browser: Any) -> None:
     cluster = el.Cluster(el.Raft(nodes=5), seed=7)
-    with Watched(browser, viewport={"width": 1280, "height": 720}) as watched:
+    with Watched(browser, paused_clock=True, viewport={"width": 1280, "height": 720}) as watched:
         watched.show(Session(cluster), view="simple")
         page = watched.page
-        says(page, "Five computers need one leader.")
-        assert not page.locator("[aria-label*=crashed]").count()  # it opens alive
-        watched.picture("sight-first")
-        says(page, "so it asks for votes")  # it plays by itself
-        assert cluster.events == 0  # and leaves the run alone
-        says(page, "node 5 leads term 1")
-        assert page.inner_text(".el-main") == "Crash the leader"
+        expect_caption(page, "Five computers need one leader.")
+        expect(page.locator("[aria-label*=crashed]")).to_have_count(0)
+        watched.screenshot("simple-first")
+        play_until(page, "so it asks for votes")  # the animation starts without a click
+        assert cluster.events == 0  # and it does not advance the cluster
+        play_until(page, "node 5 leads term 1")
+        expect(page.locator(".el-main")).to_have_text("Crash the leader")
         page.click(".el-play")
         shown = page.inner_text(".el-clock")
         page.click("[data-node='5']")
-        says(page, "Node 5 crashes.")
+        expect_caption(page, "Node 5 crashes.")
         (crash,) = [e for e in cluster.journal() if "do" in e]
         assert crash["do"] == {"action": "crash", "node": 5}
         assert f"{crash['at_ns'] / 1e6:.0f} ms" == shown
-        assert "crashed" in label(page, 5)
-        watched.picture("sight-crashed")
-        go_on(page, "asks for votes in term 2")
-        go_on(page, "leads term 2")
+        expect_role(page, 5, "crashed")
+        watched.screenshot("simple-crashed")
+        skip_to(page, "asks for votes in term 2")
+        skip_to(page, "leads term 2")
         page.click("text=Undo")
-        page.wait_for_function(
-            "() => !document.querySelector(\"[data-node='5']\").ariaLabel.includes('crashed')"
-        )
+        page.wait_for_selector("[data-node='5']:not([aria-label*=crashed])")
         page.click(".el-play")
         page.focus("[data-node='2']")
         page.keyboard.press("Enter")
-        says(page, "Node 2 crashes.")
+        expect_caption(page, "Node 2 crashes.")
         page.keyboard.press("Enter")
-        says(page, "Node 2 restarts.")
-        page.wait_for_function(  # so that it pauses between two events, however fast the machine is
-            "now => parseFloat(document.querySelector('.el-clock').textContent) > now + 1",
-            arg=cluster.now,
-        )
+        expect_caption(page, "Node 2 restarts.")
+
+        def has_moved_on() -> bool:
+            page.clock.run_for(200)
+            return float(page.inner_text(".el-clock").split()[0]) > cluster.now + 1
+
+        wait_until(has_moved_on, "the animation is between two events")
         page.click(".el-play")
         shown = page.inner_text(".el-clock")
         page.click("text=More")
@@ -123,26 +105,25 @@ def test_a_click_crashes_the_leader_and_another_is_elected(browser: Any) -> None
         assert moment == pytest.approx(float(shown.split()[0]), abs=0.5)
         assert round(cluster.now, 3) <= moment <= round(cluster.pending[0].at_ms, 3)
         page.click("text=Simple view")
-        page.wait_for_selector(".el-caption:not(:empty)")
-        assert page.inner_text(".el-clock") == shown
-        assert not watched.complaints
+        expect(page.locator(".el-clock")).to_have_text(shown)
+        assert not watched.errors
 
 
-def test_a_cluster_that_has_run_for_long_is_shown_as_it_is_now(browser: Any) -> None:
+def test_a_long_run_opens_at_its_current_time(browser: Any) -> None:
     cluster = el.Cluster(el.Raft(nodes=5), seed=7)
     cluster.run(max_events=3000)
     now, events = cluster.now, cluster.events
-    with Watched(browser, reduced_motion="reduce") as watched:
+    with Watched(browser, paused_clock=True, reduced_motion="reduce") as watched:
         watched.show(Session(cluster), view="simple")
         page = watched.page
-        says(page, f"Node {cluster.leader} leads, and the others follow it.")
+        expect_caption(page, f"Node {cluster.leader} leads, and the others follow it.")
         assert page.inner_text(".el-clock") in (f"{now:.0f} ms", f"{now / 1000:.1f} s")
         assert cluster.events == events
         page.click("text=Crash the leader")
-        says(page, "crashes. The others do not know it yet.")
+        expect_caption(page, "crashes. The others do not know it yet.")
         assert cluster.events == events + 1
         assert cluster.now == pytest.approx(now, abs=0.01)
-        assert not watched.complaints
+        assert not watched.errors
 
 
 @pytest.mark.parametrize(
@@ -153,14 +134,14 @@ def test_captions_name_the_real_leader_and_what_follows_its_crash(
     browser: Any, name: str, leader: int, then: str
 ) -> None:
     """In Omega, every node leads at first. Le Lann's run has ended by the time of the crash."""
-    with Watched(browser, reduced_motion="reduce") as watched:
+    with Watched(browser, paused_clock=True, reduced_motion="reduce") as watched:
         watched.show(
             Session(el.Cluster(el.protocols.make_protocol(name, 5), seed=7)), view="simple"
         )
-        go_on(watched.page, f"Every live node follows node {leader}.")
+        skip_to(watched.page, f"Every live node follows node {leader}.")
         watched.page.click("text=Crash the leader")
-        says(watched.page, f"Node {leader} crashes.")
-        go_on(watched.page, then)
+        expect_caption(watched.page, f"Node {leader} crashes.")
+        skip_to(watched.page, then)
 
 
 @pytest.fixture(scope="module")
@@ -170,9 +151,9 @@ def stories(tmp_path_factory: Any) -> Path:
     return path
 
 
-@pytest.mark.parametrize("place", PLACES, ids=lambda place: str(place[0]))
-def test_every_sentence_of_every_story_fits(browser: Any, stories: Path, place: Any) -> None:
-    name, width, height, dark, large = place
+@pytest.mark.parametrize("screen", SCREENS, ids=lambda screen: str(screen[0]))
+def test_every_sentence_of_every_story_fits(browser: Any, stories: Path, screen: Any) -> None:
+    name, width, height, dark, large = screen
     options = {"viewport": {"width": width, "height": height}, "reduced_motion": "reduce",
                "color_scheme": "dark" if dark else "light"}  # fmt: skip
     with Watched(browser, **options) as watched:
@@ -181,31 +162,29 @@ def test_every_sentence_of_every_story_fits(browser: Any, stories: Path, place: 
         page.wait_for_selector(".el-caption:not(:empty)")
         if large:
             page.click("text=A+")
-        faults, told = [], 0
+        faults, sentences = [], 0
         for chapter, tell in enumerate(el.classroom.stories.STORIES.values(), 1):
             title = page.inner_text(".el-scene h2")
             for number in range(1, 12):
-                told += 1
-                faults += [f"{title} {number}: {fault}" for fault in page.evaluate(FAULTS)]
+                sentences += 1
+                faults += [f"{title} {number}: {fault}" for fault in page.evaluate(LAYOUT_ERRORS)]
                 if chapter in (3, 5) and number == 6:
-                    watched.picture(f"sight-{name}-{chapter}")
+                    watched.screenshot(f"simple-{name}-{chapter}")
                 if page.inner_text(".el-main") != "Next":
                     break
                 page.click(".el-main")
             assert tell.__doc__
             if chapter < len(el.classroom.stories.STORIES):
-                assert page.inner_text(".el-main").startswith("Next: ")
+                expect_text(page, ".el-main", re.compile("^Next: "))
                 page.click(".el-main")
-                page.wait_for_function(
-                    "old => document.querySelector('.el-scene h2').textContent !== old", arg=title
-                )
-        assert page.inner_text(".el-main") == "Start again"
-        assert told > 60
+                expect(page.locator(".el-scene h2")).not_to_have_text(title)
+        expect(page.locator(".el-main")).to_have_text("Start again")
+        assert sentences > 60
         assert faults == []
-        assert not watched.complaints
+        assert not watched.errors
 
 
-def test_in_a_notebook_it_needs_no_scrolling(browser: Any, tmp_path: Path) -> None:
+def test_the_view_fits_a_notebook_without_scrolling(browser: Any, tmp_path: Path) -> None:
     notebook(
         tmp_path / "first.ipynb",
         "import electionlab as el\n"
@@ -216,30 +195,30 @@ def test_in_a_notebook_it_needs_no_scrolling(browser: Any, tmp_path: Path) -> No
         "cluster.debug(bookmarks=story)",
     )
     view = {"width": 1280, "height": 720}
-    with jupyterlab(tmp_path) as address, Watched(browser, viewport=view) as watched:
+    # JupyterLab needs a running clock, so the animation is stopped by asking for reduced motion.
+    with (
+        jupyterlab(tmp_path) as address,
+        Watched(browser, viewport=view, reduced_motion="reduce") as watched,
+    ):
         page = watched.page
-        page.goto(address.format(file="first.ipynb"))
-        page.wait_for_selector(
-            ".jp-Notebook-ExecutionIndicator[data-status=idle]", timeout=120_000, state="attached"
-        )
+        open_notebook(page, address.format(file="first.ipynb"))
         run_cell(page, 0)
-        says(page, "Five computers need one leader.")
+        expect_caption(page, "Five computers need one leader.")
         page.locator(".el-frame").scroll_into_view_if_needed()
         box = page.locator(".el-frame").bounding_box()
         assert box["height"] == 500
         assert box["y"] >= 0
         assert box["y"] + box["height"] <= 720
-        watched.picture("sight-notebook")
-        says(page, "Node 5 leads.")
+        watched.screenshot("simple-notebook")
+        skip_to(page, "Node 5 leads.")
         page.click("[data-node='5']")
-        says(page, "Node 5 crashes.")
-        watched.picture("sight-notebook-crashed")
-        assert not [c for c in watched.complaints if "el-" in c]
+        expect_role(page, 5, "crashed")
+        watched.screenshot("simple-notebook-crashed")
+        assert not [c for c in watched.errors if "el-" in c]
 
 
 @pytest.mark.parametrize("name", sorted(el.protocols.PROTOCOLS))
-def test_every_protocol_is_told(browser: Any, name: str) -> None:
-    """Whatever runs, the first view is alive, has words and shows no error."""
+def test_every_protocol_gets_whole_sentences_and_no_error(browser: Any, name: str) -> None:
     cluster = el.Cluster(el.protocols.PROTOCOLS[name](nodes=5), seed=7)
     view = {"width": 1280, "height": 720}
     with Watched(browser, viewport=view, reduced_motion="reduce") as watched:
@@ -247,19 +226,19 @@ def test_every_protocol_is_told(browser: Any, name: str) -> None:
         page = watched.page
         sentences = [caption(page)]
         for _ in range(7):
-            page.click(".el-skip")
+            skip(page)
             sentences.append(caption(page))
-        watched.picture(f"sight-{name}")
+        watched.screenshot(f"simple-{name}")
         assert len(set(sentences)) >= 4, sentences
         for sentence in sentences:
             assert re.fullmatch(r"[A-Z].*[.?!]", sentence), sentence
             assert "undefined" not in json.dumps(sentence)
-        assert not watched.complaints
+        assert not watched.errors
 
 
 def test_an_audit_of_real_logs_plays_as_a_story(browser: Any, tmp_path: Path) -> None:
     el.audit(example=True).to_debugger(tmp_path / "audit.html")
     with Watched(browser) as watched:
         watched.page.goto((tmp_path / "audit.html").as_uri() + "#1@2400")
-        says(watched.page, "member1 was paused")
-        assert "leader" in label(watched.page, 2)
+        expect_caption(watched.page, "member1 was paused")
+        expect_role(watched.page, 2, "leader")

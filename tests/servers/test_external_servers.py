@@ -10,7 +10,7 @@ import pytest
 import electionlab as el
 from electionlab.real.harness import discovery
 from electionlab.real.harness.etcd_client import Gateway, GatewayError
-from electionlab.real.harness.processes import Processes, free_ports
+from electionlab.real.harness.processes import Processes
 from electionlab.real.recipes import flawed
 from tests.support import rows
 from tests.waiting import DEADLINE_S, wait_until
@@ -49,9 +49,9 @@ def test_etcd_is_reached_with_tls_and_a_password(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     certificate, key = make_certificate(tmp_path)
-    client, peer = free_ports(2)
-    url = f"https://127.0.0.1:{client}"
     with Processes() as processes:
+        client, peer = processes.reserve_ports(2)
+        url = f"https://127.0.0.1:{client}"
         processes.start(
             "secure",
             [discovery.etcd().program, "--name", "secure",
@@ -116,9 +116,9 @@ def test_zookeeper_is_reached_with_tls_and_a_password(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     certificate, key = make_certificate(tmp_path)
-    (port,) = free_ports(1)
     server = discovery.zookeeper()
     with Processes() as processes:
+        (port,) = processes.reserve_ports(1)
         both = processes.folder / "both.pem"
         both.write_text(Path(key).read_text() + Path(certificate).read_text())
         settings = processes.folder / "zoo.cfg"

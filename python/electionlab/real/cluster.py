@@ -17,7 +17,7 @@ from electionlab._util.validation import milliseconds, whole_number
 from electionlab.logs.events import Format, LogEvent
 from electionlab.logs.roles import RealLeader, RoleObservation
 from electionlab.real.harness import discovery, slow_disk
-from electionlab.real.harness.processes import Processes, ServerError, free_ports
+from electionlab.real.harness.processes import Processes, ServerError
 from electionlab.real.harness.proxy_client import Direction, ProxiedLinks
 from electionlab.traces.observed import ObservedTrace, Recorder
 
@@ -137,7 +137,7 @@ class RealCluster(ABC):
             if self.external:
                 return self._start_polling()
             self._processes = Processes()
-            self._ports = free_ports(self.nodes * (self._ports_per_member() + self.nodes))
+            self._ports = self._processes.reserve_ports(self.nodes * self._ports_per_member())
             self._began_wall_ns, self._began_mono_ns = wall_and_mono_ns()
             listen = self._prepare()
             if self._partitions:

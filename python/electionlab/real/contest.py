@@ -18,7 +18,7 @@ from electionlab._util.validation import no_such, whole_number
 from electionlab.real.cluster import RealCluster
 from electionlab.real.harness import discovery
 from electionlab.real.harness.discovery import check_endpoints
-from electionlab.real.harness.processes import Processes, ServerError, free_ports
+from electionlab.real.harness.processes import Processes, ServerError
 from electionlab.real.harness.proxy_client import ProxiedLinks
 from electionlab.traces.observed import ObservedTrace, Recorder
 
@@ -245,7 +245,7 @@ class Contest:
         return self
 
     def _set_links(self, endpoints: Sequence[str]) -> None:
-        ports = iter(free_ports(self.nodes * len(endpoints)))
+        ports = iter(self.processes.reserve_ports(self.nodes * len(endpoints)))
         listen = []
         service = self.nodes + 1
         for node in self._endpoints_of:

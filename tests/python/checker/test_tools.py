@@ -20,7 +20,7 @@ import electionlab as el
 from electionlab.checker.fault_matrix import ROWS
 from electionlab.checker.graph import label_of
 from electionlab.checker.shrinking import _by_hand, _Trials
-from tests.python.cli.test_cli import PNG, call, document, in_a_folder, refused
+from tests.python.cli.helpers import PNG, call, document, in_a_folder, refused
 from tests.waiting import DEADLINE_S, read_until
 
 __all__ = ["in_a_folder"]  # every test runs in a folder of its own

@@ -13,17 +13,8 @@ import pytest
 
 import electionlab as el
 from electionlab.debugger import Session, html_of
+from tests.python.debugger.hostile import HOSTILE, Talker
 from tests.support import ENGINE
-
-HOSTILE = [
-    "</script><script>alert(1)</script>",
-    "<img src=x onerror=alert(1)>",
-    "javascript:alert(1)",
-    "a\u2028b\u2029c\nd",
-    "\"><svg/onload=alert(1)>'",
-    "]]><!--",
-    "&lt;b&gt; $& `${1}`",
-]
 
 
 def session(protocol: Any = None, **options: Any) -> Session:
@@ -349,33 +340,6 @@ def test_the_file_has_every_state_and_the_trace_itself(protocol: Any, tmp_path: 
         assert state == ask(live, "seek", event=event)["snapshot"]
         assert [n["role"] for n in state["nodes"].values()] == [n.role for n in cluster.nodes]
     assert lines[2 + rows + events : -1] == list(trace.file_lines())[:-1]
-
-
-class Talker(el.UserProtocol):
-    """Says what it is given."""
-
-    def __init__(self, text: str) -> None:
-        self.word = text if text.isprintable() else "odd"  # names have to be
-        self.messages = (self.word,)
-        self.timers = (self.word,)
-        super().__init__(nodes=2)
-        self.text = text
-
-    def view(self, ctx: el.protocols.NodeContext) -> tuple[str, int, int]:
-        return ("follower", 0, 0)
-
-    def memory(self, node: int) -> dict[str, Any]:
-        return {self.text: self.text}
-
-    def on_start(self, ctx: el.protocols.NodeContext) -> None:
-        ctx.broadcast(self.word, **{self.text: self.text})
-        ctx.set_timer(self.word, 5)
-        ctx.note(self.text)
-
-    def on_message(
-        self, ctx: el.protocols.NodeContext, sender: int, message: el.protocols.Message
-    ) -> None:
-        ctx.note(self.text)
 
 
 @pytest.mark.parametrize("text", HOSTILE)

@@ -20,7 +20,7 @@ from typing import Any
 import pytest
 
 import electionlab as el
-from tests.python.cluster.test_undo import some_action
+from tests.python.cluster.random_actions import some_action
 from tests.python.model.python_protocols import LeaseElection, PythonBully, PythonRaft
 from tests.support import rows, settled, whole_state
 

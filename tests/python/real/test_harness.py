@@ -15,7 +15,7 @@ import electionlab as el
 from electionlab.cli import app
 from electionlab.real.harness import golang, supervisor
 from electionlab.real.harness.etcd_client import Gateway, GatewayError
-from electionlab.real.harness.processes import free_ports
+from electionlab.real.harness.processes import Processes
 from electionlab.real.harness.proxy import Proxy
 
 
@@ -87,10 +87,19 @@ def test_invalid_endpoints_are_refused(endpoints: Any) -> None:
 
 
 def test_an_endpoint_that_does_not_answer_is_reported() -> None:
-    ensemble = el.real.ZooKeeperEnsemble(endpoints=[f"127.0.0.1:{free_ports(1)[0]}"])
+    ensemble = el.real.ZooKeeperEnsemble(endpoints=["127.0.0.1:1"])
     ensemble.start_within_s = 0
     with pytest.raises(el.real.ServerError, match="does not answer"):
         ensemble.start()
+
+
+def test_two_clusters_never_get_the_same_port() -> None:
+    with Processes() as one, Processes() as other:
+        ports = one.reserve_ports(1)
+        # The other one draws that port first, and then any of the next hundred.
+        draws = [(ports[0] - 20_000 + step) % 12_000 for step in range(100)]
+        with mock.patch("secrets.randbelow", side_effect=draws):
+            assert other.reserve_ports(1) != ports
 
 
 def test_the_gateway_authenticates_again_after_a_failure(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -17,7 +17,7 @@ import pandas as pd
 import pytest
 
 import electionlab as el
-from tests.python.cluster.test_undo import some_action
+from tests.python.cluster.random_actions import some_action
 from tests.support import ENGINE, ROOT, rows, settled, whole_state
 
 SCHEMA = json.loads((ROOT / "docs/reference/trace.schema.json").read_text(encoding="utf-8"))

@@ -43,6 +43,7 @@ class Processes:
     def __init__(self) -> None:
         self.folder = Path(tempfile.mkdtemp(prefix="electionlab-"))  # 0700
         self._lock = threading.Lock()
+        self._reservations = contextlib.ExitStack()
         self._supervisor = subprocess.Popen(
             [sys.executable, "-I", "-S", str(_SUPERVISOR), str(self.folder)],
             stdin=subprocess.PIPE,
@@ -92,6 +93,26 @@ class Processes:
         )
         return int(answer["pid"])
 
+    def reserve_ports(self, count: int) -> list[int]:
+        """Returns free loopback ports, which no other instance hands out until this one closes.
+
+        They are below the ephemeral range, which the system uses for outgoing connections, so a
+        member that restarts finds its port free.
+        """
+        ports: list[int] = []
+        while len(ports) < count:
+            address = ("127.0.0.1", 20_000 + secrets.randbelow(12_000))
+            # Holding the UDP port of the same number leaves the TCP port free for the server.
+            with socket.socket() as tcp, socket.socket(type=socket.SOCK_DGRAM) as udp:
+                try:
+                    udp.bind(address)
+                    tcp.bind(address)
+                except OSError:
+                    continue
+                self._reservations.enter_context(udp.dup())
+            ports.append(address[1])
+        return ports
+
     def log(self, name: str) -> Path:
         """The file that receives a child's output."""
         return self.folder / f"{name}.log"
@@ -135,6 +156,7 @@ class Processes:
             finally:
                 assert self._supervisor.stdout is not None
                 self._supervisor.stdout.close()
+                self._reservations.close()
 
     def __enter__(self) -> Self:
         return self
@@ -150,22 +172,3 @@ class Processes:
     def __del__(self) -> None:
         with contextlib.suppress(Exception):
             self.close()
-
-
-def free_ports(count: int) -> list[int]:
-    """Returns distinct loopback ports that are not in use.
-
-    They are below the ephemeral range, which the system uses for outgoing connections, so a member
-    that restarts finds its port free.
-    """
-    ports: list[int] = []
-    while len(ports) < count:
-        port = 20_000 + secrets.randbelow(12_000)
-        with socket.socket() as probe:
-            try:
-                probe.bind(("127.0.0.1", port))
-            except OSError:
-                continue
-        if port not in ports:
-            ports.append(port)
-    return ports

@@ -1,0 +1,71 @@
+"""Operates the debugger's two views. Every function waits for the state that it needs."""
+
+from __future__ import annotations
+
+import re
+from typing import Any
+
+from playwright.sync_api import expect
+
+from tests.waiting import wait_until
+
+
+def expect_text(page: Any, selector: str, text: str | re.Pattern[str]) -> None:
+    """Waits until the first element that matches the selector contains the text."""
+    expect(page.locator(selector).first).to_contain_text(text)
+
+
+def expect_role(page: Any, node: int, text: str) -> None:
+    """Waits until the accessible name of a node, which includes its role, contains the text."""
+    label = re.compile(re.escape(text))
+    expect(page.locator(f"[data-node='{node}']").first).to_have_attribute("aria-label", label)
+
+
+# --- the full view --------------------------------------------------------------------------------
+
+
+def expect_event(page: Any, event: int) -> None:
+    expect_text(page, ".el-time", re.compile(f"^event {event} of"))
+
+
+def choose(page: Any, target: str, entry: str) -> None:
+    """Clicks an element, and then an entry of the menu that opens."""
+    page.locator(target).first.click(force=True)
+    page.locator(".el-menu button", has_text=re.compile(entry)).first.click()
+    expect(page.locator(".el-menu")).to_have_count(0)
+
+
+# --- the simple view ------------------------------------------------------------------------------
+
+
+def caption(page: Any) -> str:
+    """The current sentence, once the view has loaded."""
+    return str(page.inner_text(".el-caption:not(:empty)")).replace("\u00a0", " ")
+
+
+def expect_caption(page: Any, text: str) -> None:
+    expect_text(page, ".el-caption", text)
+
+
+def skip(page: Any) -> None:
+    """Goes to the next sentence, and waits for the part of the run that this may load."""
+    page.click(".el-skip")
+    page.wait_for_function("() => !window.unanswered")
+
+
+def skip_to(page: Any, text: str) -> None:
+    """Pauses the animation, and skips forward to the sentence that contains the text."""
+    if text in caption(page):
+        return
+    if page.get_attribute(".el-play", "aria-label") == "Pause":
+        page.click(".el-play")
+    for _ in range(16):
+        skip(page)
+        if text in caption(page):
+            return
+    raise AssertionError(f"no sentence contains {text!r}; the last one is {caption(page)!r}")
+
+
+def play_until(page: Any, text: str) -> None:
+    """Advances a paused clock in small steps, until the sentence contains the text."""
+    wait_until(lambda: text in caption(page) or page.clock.run_for(200), f"it shows {text!r}")

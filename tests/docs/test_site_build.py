@@ -1,0 +1,42 @@
+"""Builds the documentation site and checks its files. tests/browser clicks through it."""
+
+from __future__ import annotations
+
+import re
+from pathlib import Path
+
+import electionlab as el
+from tests.docs.site_build import DRAWN, build
+from tests.docs.site_build import site as site
+
+
+def test_dead_links_missing_images_and_unlisted_pages_fail_the_build(tmp_path: Path) -> None:
+    docs = tmp_path / "texts/docs"
+    docs.mkdir(parents=True)
+    (docs / "index.md").write_text("# A\n\n[gone](gone.md)\n\n![gone](gone.png)\n")
+    (docs / "lost.md").write_text("# B\n")
+    built = build(docs.parent, tmp_path / "out")
+    assert built.returncode != 0
+    for warning in ("'gone.md'", "gone.png", "lost.md: WARNING: document isn't included"):
+        assert warning in built.stderr
+
+
+def test_the_debugger_cells_of_notebooks_show_live_pages(site: Path) -> None:
+    pages = {p.stem: p.read_text(encoding="utf-8") for p in site.glob("notebooks/*.html")}
+    assert 'src="../runs/stories.html#1"' in pages["02_bully"]
+    assert [name for name, text in pages.items() if "run this cell to see it live" in text] == []
+
+
+def test_the_museums_page_has_every_exhibit_and_the_drawn_figures(site: Path) -> None:
+    page = (site / "docs/teaching/museum.html").read_text(encoding="utf-8")
+    assert [name for name in el.museum.names() if f'id="{name}"' not in page] == []
+    assert tuple(re.findall(r'<img src="[^"]*/museum/([\w-]+)\.png"', page)) == DRAWN
+
+
+def test_every_page_embeds_only_files_of_the_site(site: Path) -> None:
+    embeds = re.compile(r'<(?:script|link|img|iframe) [^>]*?(?:src|href)="(?!data:)([^"?#]+)')
+    pages = [*site.glob("docs/**/*.html"), *site.glob("notebooks/*.html")]
+    assert len(pages) > 80
+    for page in pages:
+        for address in embeds.findall(page.read_text(encoding="utf-8")):
+            assert (page.parent / address).is_file(), (page.name, address)
