@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import Any
+
 import electionlab as el
 from tests.support import ROOT
 
