@@ -1,13 +1,13 @@
-"""What it costs to use the engine from Python, beside the least that such a call can cost.
+"""Measures the cost of calling the engine from Python, next to the cheapest possible call.
 
     python bench/calls.py [--rounds 40] [--library FILE] [--instructions]
 
-Raft with five nodes in steady state. `step()` returns an event; beside it stands a minimal pybind11
-call that returns a small registered struct (bench/call/minimal_call.cpp). A bulk run stands beside
-the same loop driven in C++ (bench/call_loop.cpp), a recorded run beside one that is not. All take
-turns in one run, many times; what is told is CPU time: its least, its lower quartile, its median.
-The goals are held against the lower quartiles, which a busy machine moves least. With
---instructions a bulk run is also counted by callgrind, inside Python and in C++.
+The workload is Raft with five nodes in steady state. `step()` is compared with a minimal pybind11
+call that returns a small registered struct (bench/call/minimal_call.cpp). A bulk run is compared
+with the same loop in C++ (bench/call_loop.cpp), and a recorded run with an unrecorded one. The
+measurements are interleaved and repeated. The output gives the minimum, lower quartile and median
+of the CPU time. Goals apply to the lower quartile, which a busy machine affects least. With
+--instructions, callgrind also counts a bulk run, both from Python and in C++.
 """
 
 from __future__ import annotations
@@ -58,7 +58,7 @@ def minimal_call() -> Any:
 
 
 class InCpp:
-    """The loop in C++, a process that waits for its turns."""
+    """The C++ loop, as a subprocess that runs a measurement on request."""
 
     def __init__(self, library: Path | None) -> None:
         self.program = compile_engine("call_loop", library)
@@ -68,14 +68,14 @@ class InCpp:
         self.seconds(5000)
 
     def seconds(self, events: int) -> float:
-        """CPU time of so many events."""
+        """The CPU time of the given number of events."""
         assert self.process.stdin is not None
         assert self.process.stdout is not None
         print(events, file=self.process.stdin, flush=True)
         return float(self.process.stdout.readline()) / 1e9
 
     def instructions(self) -> float:
-        """Instructions an event, counted by callgrind."""
+        """Instructions per event, counted by callgrind."""
         valgrind = tool("valgrind", "Debian: apt-get install valgrind")
 
         def count(given: str) -> int:
@@ -88,7 +88,7 @@ class InCpp:
         return (count(f"5000\n{EVENTS}\n") - count("5000\n")) / EVENTS
 
     def close(self) -> None:
-        """Ends it."""
+        """Ends the subprocess."""
         self.process.communicate()
 
 
@@ -100,7 +100,7 @@ def cpu_seconds(work: Work) -> float:
 
 
 def repeat(call: Work, times: int) -> Work:
-    """That so many calls are made."""
+    """Returns a function that makes the given number of calls."""
 
     def made() -> None:
         for _ in itertools.repeat(None, times):
@@ -110,7 +110,7 @@ def repeat(call: Work, times: int) -> Work:
 
 
 def quartile(values: list[float]) -> float:
-    """The lower one."""
+    """The lower quartile."""
     return sorted(values)[(len(values) - 1) // 4]
 
 
@@ -121,11 +121,11 @@ class Table:
         self.values: dict[str, list[float]] = {}
 
     def put(self, name: str, seconds: float, count: int) -> None:
-        """One measurement of so many calls or events."""
+        """Records one measurement of a number of calls or events."""
         self.values.setdefault(name, []).append(seconds / count * 1e6)
 
     def show(self) -> None:
-        """All of them."""
+        """Prints all measurements."""
         print(f"{'us, CPU time':<42} {'least':>9} {'quartile':>9} {'median':>9}")
         for name, values in self.values.items():
             ordered = sorted(values)
@@ -133,11 +133,11 @@ class Table:
             print(f"{name:<42} " + " ".join(f"{value:9.4f}" for value in three), flush=True)
 
     def goal(self, what: str, value: float, goal: str) -> None:
-        """A figure that has a goal."""
+        """Prints a value next to its goal."""
         print(f"{what:<56} {value:7.2f}   goal: {goal}", flush=True)
 
     def ratio(self, ours: str, theirs: str, goal: str) -> None:
-        """Of two quartiles, if both were measured."""
+        """The ratio of two lower quartiles, if both were measured."""
         if theirs in self.values:
             value = quartile(self.values[ours]) / quartile(self.values[theirs])
             self.goal(f"{ours} / {theirs}", value, goal)
@@ -147,7 +147,7 @@ Warm = Callable[[bool], el.Cluster]
 
 
 def one_round(table: Table, warm: Warm, loop: Any, cpp: InCpp | None) -> None:
-    """Everything once."""
+    """Takes each measurement once."""
     plain, recorded = warm(False), warm(True)
     calls: list[tuple[str, Work, int]] = [
         ("step(), not recorded", plain.step, STEPS),
@@ -173,7 +173,7 @@ def one_round(table: Table, warm: Warm, loop: Any, cpp: InCpp | None) -> None:
 
 
 def measure(rounds: int, library: Path | None = None, instructions: bool = False) -> None:
-    """All figures, by turns."""
+    """Takes all measurements in interleaved rounds."""
     header("calls from Python, Raft with five nodes in steady state")
     protocol = el.Raft(nodes=5)
 
@@ -221,7 +221,7 @@ def measure(rounds: int, library: Path | None = None, instructions: bool = False
 
 
 def main() -> None:
-    """Everything, in one go."""
+    """Parses the options and runs the benchmark."""
     parser = argparse.ArgumentParser(
         description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )

@@ -1,12 +1,11 @@
-"""Instructions that five fixed pieces of work take, counted by callgrind: noise cannot move them.
+"""Counts the instructions of five fixed workloads with callgrind, independently of machine load.
 
     python bench/fixed_work.py
 
-Counts what the installed engine executes, without the start of Python and without building
-anything but a few lines of C that tell callgrind where each piece begins and ends. Needs valgrind
-(Debian: valgrind) and a C compiler. The same binary and the same work give the same counts within
-0.03 %, on a busy machine too; another compiler gives others. tests/packaging/test_instructions.py pins
-them.
+Only the installed engine is counted, not the start of Python. The script compiles a few lines of C
+that mark the start and end of each workload, so it needs a C compiler as well as valgrind. The same
+binary gives the same counts within 0.03 %, even on a busy machine, but another compiler gives
+different ones. tests/packaging/test_instructions.py pins them.
 """
 
 from __future__ import annotations
@@ -42,7 +41,7 @@ CRASH = {
 
 @dataclasses.dataclass(frozen=True)
 class Counted:
-    """A piece of work: how much was done, and in how many instructions."""
+    """A workload's size and its instruction count."""
 
     name: str
     unit: str
@@ -51,14 +50,14 @@ class Counted:
 
 
 class Missing(Exception):
-    """A tool that is not here; the message says which."""
+    """A required tool is not installed. The message names it."""
 
 
 # --- inside callgrind: only the extension module, not the package ---------------------------------
 
 
 def heartbeats(core: Any, nodes: int) -> Callable[[], int]:
-    """Events of a leader and its followers."""
+    """Simulates a leader and its followers in steady state."""
     cluster = core.Cluster("raft", nodes, {}, {"seed": 1, "initial_leader": 1}, False)
 
     def run(events: int) -> int:
@@ -70,19 +69,19 @@ def heartbeats(core: Any, nodes: int) -> Callable[[], int]:
 
 
 def trials(core: Any, protocol: str, options: dict[str, Any], config: dict[str, Any]) -> int:
-    """Events of trials in which the leader crashes."""
+    """Runs trials in which the leader crashes."""
     table = core.run_trials(protocol, 5, options, config, CRASH, trials=2000, threads=1)
     return int(table["events"].sum())
 
 
 def states(core: Any) -> int:
-    """States of Raft with three nodes up to nine steps from the start, in any order of events."""
+    """Explores the states of a three-node Raft to a depth of nine steps."""
     request = {"network": "multiset", "bounds": {"epoch": 1, "copies": 1, "depth": 9}}
     return int(core.CheckReport("raft", 3, {}, request, [], [], None).result()["states"])
 
 
 def inside(module: str, marks: str) -> None:
-    """Does the work; callgrind counts between the marks."""
+    """Runs the workloads under callgrind, which counts between the markers."""
     import numpy  # noqa: F401  (run_trials needs it: loaded before counting)
 
     spec = importlib.util.spec_from_file_location("electionlab._core", module)
@@ -90,7 +89,8 @@ def inside(module: str, marks: str) -> None:
     assert spec.loader is not None
     core = importlib.util.module_from_spec(spec)
     spec.loader.exec_module(core)
-    core.run_trials("raft", 3, {}, {}, CRASH, trials=1, threads=1)  # pybind11 looks numpy up once
+    # Pybind11 imports numpy on first use.
+    core.run_trials("raft", 3, {}, {}, CRASH, trials=1, threads=1)
     mark = ctypes.CDLL(marks)
     warm = {"seed": 1, "initial_leader": 1}
     figure16 = {"heartbeat_interval_ms": 75.0, "logs": [(1, 2), (1, 2), (1, 2), (1, 1), (1, 1)]}
@@ -113,11 +113,11 @@ def inside(module: str, marks: str) -> None:
         print(json.dumps([name, unit, done]), flush=True)
 
 
-# --- outside --------------------------------------------------------------------------------------
+# --- outside callgrind ----------------------------------------------------------------------------
 
 
 def compiled_by(module: Path) -> str:
-    """The compiler that a module names in itself: "gcc 12", or "unknown"."""
+    """The compiler recorded in a module's binary, such as "gcc 12", or "unknown"."""
     found = re.search(rb"GCC: \([^)]*\) (\d+)\.", module.read_bytes())
     return f"gcc {found[1].decode()}" if found else "unknown"
 
@@ -166,7 +166,7 @@ def count() -> list[Counted]:
 
 
 def main() -> None:
-    """Prints them."""
+    """Prints the counts."""
     if sys.argv[1:2] == ["--inside"]:
         inside(*sys.argv[2:4])
         return

@@ -1,25 +1,25 @@
-"""How cost grows: with nodes for every protocol, with the number of trials, with threads.
+"""Measures how the cost grows with the number of nodes, trials and threads.
 
     python bench/growth.py [--most-nodes 10000] [--most-trials 10000000] [--seconds 0.2]
                            [--table docs/images/growth.csv] [--plot docs/images/growth.png]
 
-Nodes: every protocol is measured in two phases. "steady" is normal work under a leader that was
-there from the start. "election" begins with the crash of that leader and ends when all others agree
-on the next one. Protocols that elect only once have no steady phase, and their election is a cold
-start. Both phases take at least --seconds of CPU time, with one seed after the other. An election
-is measured to its end, because a large cluster begins it by sending, and a message counts as an
-event only when it arrives; one that takes longer than 10 s is cut there. Elections of fewer than 30
-nodes are left out: a call from Python takes as long.
+Nodes: every protocol is measured in two phases. "steady" is normal operation under an initial
+leader. "election" starts with that leader's crash and ends when all other nodes agree on the next
+one. Protocols that elect only once have no steady phase, and their election is a cold start. Each
+phase runs successive seeds for at least --seconds of CPU time. An election is measured to its end,
+because a large cluster starts it by sending, and a message counts as an event only when it arrives.
+It is cut off after 10 s. Elections of fewer than 30 nodes are skipped, because they take no longer
+than a call from Python.
 
-Events a second do not count building; bytes a node are what the process grows by, building and
-running, so that messages in flight count too. Every measurement runs in a process of its own, which
-may take 60 s and 6 GiB. What does not fit stands in the table as left out, with the reason, and
-larger sizes are not tried.
+Events per second exclude the construction of the cluster. Bytes per node are the growth of the
+process during construction and the run, so they include messages in flight. Every measurement runs
+in a subprocess that is limited to 60 s and 6 GiB. If a size exceeds a limit, the table gives the
+reason and larger sizes are skipped.
 
-Trials: a leader crash among five nodes of Raft, by the clock, with one thread and with two by
-turns, in blocks of a quarter of a million at most; up to 10,000 trials the median of nine. Nothing
-is extrapolated: --most-trials 100000000 runs as many, for a quarter of an hour or more. With
---most-trials 0 the table keeps the trials that it has.
+Trials: a leader crash in a five-node Raft is timed in wall time, alternating between one and two
+threads, in blocks of at most 250,000 trials. Up to 10,000 trials, the result is the median of nine
+runs. Nothing is extrapolated, so --most-trials 100000000 takes a quarter of an hour or more. With
+--most-trials 0 the table keeps its existing rows for trials.
 """
 
 from __future__ import annotations
@@ -51,14 +51,14 @@ COLUMNS = (
 PATIENCE = 60.0
 #: Elections of fewer nodes are over too soon to be measured.
 SMALLEST_ELECTION = 30
-#: CPU seconds after which an election is cut.
+#: CPU seconds after which an election is cut off.
 LONG = 10.0
 MEMORY = 6 << 30
 BLOCK = 250_000
-#: Bytes a node are told from so many nodes on: a smaller cluster fits into what is there already.
+#: Bytes per node are reported from this size on, because smaller clusters allocate no new memory.
 LARGE = 300
 
-#: Who is drawn in one panel, in this order; the docs group them alike.
+#: The protocols of each panel, grouped as in the docs.
 FAMILIES = {
     "majorities": ("raft", "raft_log", "viewstamped", "multi_paxos", "zab", "paxos"),
     "numbers": ("bully", "garcia_molina", "invitation", "ring"),
@@ -74,12 +74,12 @@ Row = dict[str, Any]
 
 
 def resident() -> int:
-    """Bytes of this process in memory."""
+    """The resident memory of this process, in bytes."""
     return int(Path("/proc/self/statm").read_text().split()[1]) * resource.getpagesize()
 
 
 def lasting_leader(name: str, nodes: int) -> int | None:
-    """Whom nobody replaces: the highest node where it leads, else the first; None: see above."""
+    """An initial leader that no node will replace, or None if the protocol elects only once."""
     if not next(about["fails_over"] for about in _core.catalog() if about["name"] == name):
         return None
     three = el.Cluster(make_protocol(name, 3), seed=1)
@@ -87,7 +87,7 @@ def lasting_leader(name: str, nodes: int) -> int | None:
 
 
 def one_size(name: str, phase: str, nodes: int, wanted: float) -> None:
-    """In a process of its own: a row as a line of JSON."""
+    """Measures one size and prints the row as JSON. It runs in a subprocess."""
     resource.setrlimit(resource.RLIMIT_AS, (MEMORY, MEMORY))
     protocol = make_protocol(name, nodes)
     leader = lasting_leader(name, nodes)
@@ -98,7 +98,7 @@ def one_size(name: str, phase: str, nodes: int, wanted: float) -> None:
         config = make_config(seed=seed, initial_leader=leader)
         cluster = _core.Cluster(name, nodes, protocol.options, config, False)
         if leader is not None:
-            cluster.run_engine(1.0, 10 * nodes, "never", None, False)  # all have started
+            cluster.run_engine(1.0, 10 * nodes, "never", None, False)  # starts all nodes
         if leader is not None and phase == "election":
             cluster.act({"action": "crash", "node": leader})
         first, events, ended = cluster.events, -1, False
@@ -127,7 +127,7 @@ def row(
 
 
 def in_own_process(name: str, phase: str, nodes: int, wanted: float) -> Row:
-    """A size, measured or left out."""
+    """Measures one size in a subprocess, or records why it was skipped."""
     command = [sys.executable, __file__, "--inside", json.dumps([name, phase, nodes, wanted])]
     try:
         done = subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE)
@@ -145,7 +145,7 @@ def in_own_process(name: str, phase: str, nodes: int, wanted: float) -> Row:
 
 
 def by_nodes(most: int, wanted: float) -> list[Row]:
-    """Every protocol of the catalogue, at all sizes that it takes."""
+    """Measures every protocol of the catalog at all sizes that it supports."""
     rows: list[Row] = []
     for about in _core.catalog():
         sizes = sorted({min(n, about["max_nodes"]) for n in NODES if n <= most})
@@ -164,7 +164,7 @@ def by_nodes(most: int, wanted: float) -> list[Row]:
 
 
 def by_trials(most: int) -> list[Row]:
-    """Leader crashes, more and more of them, with one thread and with two by turns."""
+    """Times growing numbers of leader crashes, alternating between one and two threads."""
     raft = make_protocol("raft", 5)
     config = make_config(initial_leader=1, seed=1)
     experiment = leader_crash().engine_form(raft)
@@ -195,14 +195,14 @@ def by_trials(most: int) -> list[Row]:
     return rows
 
 
-# --- the picture ----------------------------------------------------------------------------------
+# --- the plot -------------------------------------------------------------------------------------
 
 COLOURS = ("#0072B2", "#D55E00", "#009E73", "#CC79A7", "#E69F00", "#56B4E9", "#000000")
 MARKERS = ("o", "s", "^", "D", "v", "P", "X")
 
 
 def plot(rows: list[Row], file: Path) -> None:
-    """Events a second and bytes a node by family; trials a second, and what two threads bring."""
+    """Plots events per second, bytes per node, trials per second and the two-thread speedup."""
     import matplotlib
 
     matplotlib.use("agg")
@@ -223,7 +223,7 @@ def plot(rows: list[Row], file: Path) -> None:
                 axes.plot([r["size"] for r in mine], [r[value] for r in mine], color=colour,
                           marker=marker, ms=4.5, lw=1.3, label=name)  # fmt: skip
             axes.set(xscale="log", yscale="log", xlabel="nodes", xlim=(2, 20_000))
-            found = [float(r[value]) for r in shown]  # one scale in a line
+            found = [float(r[value]) for r in shown]  # one scale per row
             axes.set_ylim(min(found) / 1.5, max(found) * 1.5)
             axes.set_title(family if line == 0 else "")
             if not any(len(drawn.get_xdata()) for drawn in axes.lines):
@@ -259,7 +259,7 @@ def plot(rows: list[Row], file: Path) -> None:
 def measure(
     max_nodes: int = 10_000, max_trials: int = 10_000_000, wanted: float = 0.2
 ) -> list[Row]:
-    """Everything, one after the other."""
+    """Takes all measurements in sequence."""
     header("millions of events a second by number of nodes, one thread")
     rows = by_nodes(max_nodes, wanted)
     header("trials")
@@ -267,7 +267,7 @@ def measure(
 
 
 def read(file: Path) -> list[Row]:
-    """A table that was written before."""
+    """Reads a table from an earlier run."""
     words = ("what", "phase", "left_out")
     with file.open(encoding="utf-8", newline="") as text:
         return [
@@ -277,7 +277,7 @@ def read(file: Path) -> list[Row]:
 
 
 def main() -> None:
-    """Everything, in one go."""
+    """Parses the options and runs the benchmark."""
     if sys.argv[1:2] == ["--inside"]:
         one_size(*json.loads(sys.argv[2]))
         return

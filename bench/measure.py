@@ -1,4 +1,4 @@
-"""What the benchmarks share: building programs, running them, and lines with medians and ranges."""
+"""Shared helpers of the benchmarks: they build and run programs, and print medians and ranges."""
 
 from __future__ import annotations
 
@@ -15,11 +15,11 @@ import electionlab as el
 
 ROOT = Path(__file__).resolve().parents[1]
 BUILD = ROOT / "build" / "bench"
-FLAGS = ["-std=c++20", "-O3", "-DNDEBUG", "-ffp-contract=off"]  # those of a Release build
+FLAGS = ["-std=c++20", "-O3", "-DNDEBUG", "-ffp-contract=off"]  # as in a Release build
 
 
 class Missing(Exception):
-    """A tool that is not here; the message says which, and what would bring it."""
+    """A required tool is not installed. The message says how to get it."""
 
 
 def tool(name: str, brings: str) -> str:
@@ -45,12 +45,12 @@ def _run(command: Sequence[str | Path], where: Path | None = None) -> None:
 
 
 def is_newer(made: Path, *sources: Path) -> bool:
-    """Whether a file is there and newer than what it is made from."""
+    """Whether a file exists and is newer than its sources."""
     return made.exists() and all(made.stat().st_mtime > s.stat().st_mtime for s in sources)
 
 
 def compile_alone(source: str, *flags: str, name: str = "") -> Path:
-    """A program of one file that does not need the engine."""
+    """Compiles a single-file program that does not need the engine."""
     path = ROOT / "bench" / source
     made = BUILD / (name or path.stem)
     if not is_newer(made, path):
@@ -60,7 +60,7 @@ def compile_alone(source: str, *flags: str, name: str = "") -> Path:
 
 
 def compile_engine(name: str, library: Path | None) -> Path:
-    """A program that uses the engine: by CMake, or against a library that is already built."""
+    """Builds a program that uses the engine, with CMake or against an existing library."""
     source = ROOT / "bench" / f"{name}.cpp"
     if library is not None:
         made = BUILD / name
@@ -86,31 +86,31 @@ def seconds(work: Callable[[], object]) -> float:
 
 
 def figure(values: Sequence[float], digits: int = 2) -> str:
-    """Median and range."""
+    """Formats the median and the range."""
     low, mid, high = min(values), statistics.median(values), max(values)
     return f"{mid:,.{digits}f} ({low:,.{digits}f} to {high:,.{digits}f})"
 
 
 def ratios(ours: Sequence[float], theirs: Sequence[float]) -> list[float]:
-    """Round by round."""
+    """The ratio of two series in each round."""
     return [a / b for a, b in zip(ours, theirs, strict=True)]
 
 
 def show(
     what: str, values: Sequence[float], unit: str = "", goal: str = "", digits: int = 2
 ) -> None:
-    """A line: what, median, range, unit and goal."""
+    """Prints one line with the name, median, range, unit and goal."""
     end = f"   goal: {goal}" if goal else ""
     print(f"{what:<58} {figure(values, digits)} {unit}{end}".rstrip(), flush=True)
 
 
 def header(what: str) -> None:
-    """A title."""
+    """Prints a heading."""
     print(f"\n== {what}", flush=True)
 
 
 def surroundings() -> None:
-    """The machine, its load and the versions, without which no figure means anything."""
+    """Describes the machine, its load and the versions, which the timings depend on."""
     model = "unknown processor"
     for line in (
         Path("/proc/cpuinfo").read_text().splitlines() if os.path.exists("/proc/cpuinfo") else ()

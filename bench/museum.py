@@ -14,14 +14,14 @@ from electionlab import museum
 
 
 def seconds(exhibit: museum.Exhibit, *, broken: bool) -> float:
-    """What a check of one of its protocols takes."""
+    """Times the check of one of an exhibit's protocols."""
     start = time.perf_counter()
     exhibit.check(exhibit.broken if broken else exhibit.repaired)
     return time.perf_counter() - start
 
 
 def main() -> None:
-    """One line for each exhibit, and the slowest of group A."""
+    """Prints one line for each exhibit, and the slowest of group A."""
     print(f"{'exhibit':<30} {'group':<8} {'found, s':>10} {'ruled out, s':>13}")
     slowest = 0.0
     for name in sys.argv[1:] or museum.names():

@@ -11,10 +11,10 @@ ring    a whole election on a ring of a million
 growth  how cost grows with nodes, trials and threads (bench/growth.py); not run unless asked for
 
 electionlab must be installed. C++ programs are built with CMake into build/bench, or, with
---library, compiled against a libelectionlab.a that is already built from the same sources. What is
-compared runs by turns; figures are medians with their range, because machines swing, so that only
-ratios within one run count. Nothing here is a test, but other orders of events or another
-distribution of times end it with an error. The checker's measurements are in bench/peers/run.py.
+--library, compiled against a libelectionlab.a that is already built from the same sources. The
+programs run in turn, and the results are medians with their range. Machine speed varies, so compare
+only ratios within one run. This is not a test, but it fails if the programs differ in their order
+of events or their distribution of times. The checker's benchmarks are in bench/peers/run.py.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ PARTS = ("loop", "trials", "calls", "ring", "growth")
 
 
 def run_engine(name: str, library: Path | None, *arguments: str) -> None:
-    """Builds and runs a program of the C++ half."""
+    """Builds and runs one of the C++ benchmarks."""
     try:
         program = compile_engine(name, library)
     except Missing as reason:
@@ -42,7 +42,7 @@ def run_engine(name: str, library: Path | None, *arguments: str) -> None:
 
 
 def main() -> None:
-    """Everything, in one go."""
+    """Parses the options and runs the benchmarks."""
     parser = argparse.ArgumentParser(
         description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )

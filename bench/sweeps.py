@@ -1,17 +1,17 @@
-"""Trials of Figure 16 beside everything else that holds elections, by turns in one run.
+"""Compares the engine with other simulators on the trials of Figure 16.
 
     python bench/sweeps.py [--rounds 5] [--seconds 1] [--raftscope CHECKOUT]
 
-The curve 150-300: five servers, the leader crashes, two of the survivors have shorter logs, a trial
-ends when all survivors name a new leader. A message takes 5 ms and nothing else takes time, except
-where a line says so. Every round runs everything once, one after the other; ratios are taken round
-by round, because machines swing. What cannot be run here is listed with its reason.
+The experiment is the curve 150-300. The leader of five servers crashes, two survivors have shorter
+logs, and a trial ends when all survivors follow a new leader. A message takes 5 ms and nothing else
+takes time, unless the output says so. Each round runs every program once. Ratios are computed per
+round, because machine speed varies. A program that cannot run here is listed with the reason.
 
-Programs that hold the same experiment must give the same distribution: the Kolmogorov-Smirnov
-distance of their times to the engine's must stay below what two samples of one distribution pass
-once in a thousand times, or this ends with an error.
+Programs that run the same experiment must give the same distribution. The script fails if the
+Kolmogorov-Smirnov distance between a program's times and the engine's exceeds the critical value at
+a significance level of 0.001.
 
-raftscope is in no package registry: give the path of a copy of its repository.
+raftscope is in no package registry, so give the path of a checkout.
 """
 
 from __future__ import annotations
@@ -55,7 +55,7 @@ Command = list[str]
 
 
 def model(write_ms: float) -> fig16.Model:
-    """Constant latencies."""
+    """The model with constant latencies."""
     return fig16.Model(
         name="constant", one_way_delay_ms=DELAY_MS, write_delay_ms=write_ms, processing_ms=0.0
     )
@@ -65,7 +65,7 @@ CONSTANT, WRITES = model(0.0), model(WRITE_MS)
 
 
 def engine(latencies: fig16.Model, trials: int, seed: int = 1, threads: int = 1) -> Times:
-    """Times without a leader, by the engine."""
+    """The downtimes that the engine simulates."""
     return fig16.run(trials, seed, CURVE, threads, model=latencies).downtime_ms[CURVE]
 
 
@@ -73,12 +73,12 @@ def engine(latencies: fig16.Model, trials: int, seed: int = 1, threads: int = 1)
 
 
 def by_hand() -> Command:
-    """The limit."""
+    """A hand-optimised program, which gives the upper limit of the speed."""
     return [str(compile_alone("peers/figure16.cpp"))]
 
 
 def rust() -> Command:
-    """An event loop with the standard library's heap."""
+    """A Rust event loop around the standard library's heap."""
     rustc, source, made = tool("rustc", "rustup"), PEERS / "rust_loop.rs", BUILD / "rust_loop"
     if not is_newer(made, source):
         BUILD.mkdir(parents=True, exist_ok=True)
@@ -88,7 +88,7 @@ def rust() -> Command:
 
 
 def etcd() -> Command:
-    """The raft of etcd, from the Go module proxy."""
+    """The raft library of etcd."""
     go, made = tool("go", "https://go.dev"), BUILD / "etcd"
     build([go, "build", "-o", str(made), "."], PEERS / "etcd")
     return [str(made)]
@@ -100,21 +100,21 @@ def heap_loop() -> Command:
 
 
 def simpy() -> Command:
-    """A process for each server."""
+    """SimPy, with a process for each server."""
     if importlib.util.find_spec("simpy") is None:
         raise Missing("SimPy is not installed (pip install simpy)")
     return [sys.executable, str(PEERS / "simpy_election.py")]
 
 
 def mesa() -> Command:
-    """An agent for each server."""
+    """Mesa, with an agent for each server."""
     if importlib.util.find_spec("mesa") is None:
         raise Missing("Mesa is not installed (pip install mesa)")
     return [sys.executable, str(PEERS / "mesa_election.py")]
 
 
 def build(command: Command, where: Path) -> None:
-    """Runs a compiler; what it says is the reason when it fails."""
+    """Runs a compiler. If it fails, its output is reported as the reason."""
     done = subprocess.run(command, cwd=where, capture_output=True, text=True)
     if done.returncode:
         raise Missing(f"{command[0]} failed: {done.stderr.strip()[-300:]}")
@@ -122,7 +122,7 @@ def build(command: Command, where: Path) -> None:
 
 @dataclasses.dataclass(frozen=True, kw_only=True)
 class Peer:
-    """A program that holds elections and prints how many in how many seconds."""
+    """A program that simulates elections, and prints their number and the time taken."""
 
     name: str
     command: Callable[[], Command]  #: raises Missing
@@ -134,7 +134,7 @@ class Peer:
 
 
 def peers(raftscope: Path | None) -> list[Peer]:
-    """All of them, those that are missing too."""
+    """All peers, including those that are not installed."""
 
     def scope() -> Command:
         node = tool("node", "https://nodejs.org")
@@ -163,7 +163,7 @@ def peers(raftscope: Path | None) -> list[Peer]:
 
 
 def run(command: Command, trials: int, *arguments: str) -> float:
-    """Elections a second, as the program itself timed them."""
+    """Elections per second, as timed by the program itself."""
     line = [*command, *arguments]
     words = subprocess.run(line, check=True, stdout=subprocess.PIPE, text=True).stdout.split()
     found = dict(zip(words[::2], map(float, words[1::2]), strict=True))
@@ -181,7 +181,7 @@ def peer_rate(peer: Peer, command: Command, trials: int) -> float:
 
 
 def distance(a: Times, b: Times) -> tuple[float, float]:
-    """Two samples' Kolmogorov-Smirnov distance, and what it passes once in a thousand times."""
+    """The Kolmogorov-Smirnov distance of two samples, and its critical value at 0.001."""
     grid = np.concatenate([a, b])
     a, b = np.sort(a), np.sort(b)
     shares = [np.searchsorted(x, grid, side="right") / len(x) for x in (a, b)]
@@ -190,20 +190,20 @@ def distance(a: Times, b: Times) -> tuple[float, float]:
 
 
 def times_of(peer: Peer, command: Command, trials: int, folder: Path, write_ms: float = 0) -> Times:
-    """What a peer measured."""
+    """The downtimes that a peer simulates."""
     file = folder / "times"
     arguments = [str(trials), *peer.arguments]
     if peer.seed_at == 3:
         arguments[2] = f"{write_ms:g}"
     arguments.append("7")
-    if peer.seed_at == 3:  # the range, too
+    if peer.seed_at == 3:  # it also takes the timeout range
         arguments += CURVE.split("-")
     run(command, trials, *arguments, str(file))
     return np.fromfile(file)
 
 
 def same_distribution(found: dict[Peer, Command], scale: float) -> bool:
-    """Prints the distances; whether all are what chance allows."""
+    """Prints the distances, and returns whether all are below their critical values."""
     header("the same distribution as the engine's? Kolmogorov-Smirnov distance of the times")
     good = True
     ours = {0.0: engine(CONSTANT, 200_000, seed=3), WRITE_MS: engine(WRITES, 200_000, seed=4)}
@@ -226,14 +226,14 @@ def same_distribution(found: dict[Peer, Command], scale: float) -> bool:
 
 
 def rate_of(latencies: fig16.Model, trials: int, threads: int = 1) -> float:
-    """The engine's trials a second."""
+    """The engine's trials per second."""
     start = time.perf_counter()
     engine(latencies, trials, threads=threads)
     return trials / (time.perf_counter() - start)
 
 
 def two_at_once(command: Command, trials: int, *arguments: str) -> float:
-    """Elections a second of two processes that share nothing: the ideal of two threads."""
+    """Elections per second of two independent processes, the ideal for two threads."""
     line = [*command, str(trials), *arguments]
     both = [subprocess.Popen(line, stdout=subprocess.PIPE, text=True) for _ in range(2)]
     texts = [p.communicate()[0].split() for p in both]
@@ -241,7 +241,7 @@ def two_at_once(command: Command, trials: int, *arguments: str) -> float:
 
 
 def measure(rounds: int, scale: float, found: dict[Peer, Command]) -> None:
-    """Everything by turns, then the ratios."""
+    """Takes all measurements in interleaved rounds, and prints the ratios."""
     rates: dict[str, list[float]] = {}
 
     def put(name: str, rate: float) -> None:
@@ -285,7 +285,7 @@ def measure(rounds: int, scale: float, found: dict[Peer, Command]) -> None:
 
 
 def main() -> None:
-    """Everything, in one go."""
+    """Parses the options and runs the benchmark."""
     parser = argparse.ArgumentParser(
         description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )

@@ -1,4 +1,4 @@
-"""Small helpers of the tests: every kind of cluster, and all that can be seen of one."""
+"""Shared test helpers: lists of protocols, and functions that inspect a cluster."""
 
 from __future__ import annotations
 
@@ -10,9 +10,9 @@ import electionlab as el
 
 ROOT = Path(__file__).resolve().parents[1]
 
-#: The three protocols that are tried in depth in Python; the engine's own tests try each so.
+#: The three protocols that are tested in depth from Python. The C++ tests cover all protocols.
 ENGINE: list[Any] = [el.Bully, el.Raft, el.Ring]
-#: Those of the catalogue that replace a crashed leader, and those that elect once.
+#: The protocols that replace a crashed leader, and those that elect once.
 FAIL_OVER: list[Any] = [cls for cls in el.protocols.PROTOCOLS.values() if cls.about["fails_over"]]
 ELECT_ONCE: list[Any] = [
     cls for cls in el.protocols.PROTOCOLS.values() if not cls.about["fails_over"]
@@ -20,7 +20,7 @@ ELECT_ONCE: list[Any] = [
 
 
 def whole_state(cluster: el.Cluster) -> dict[str, Any]:
-    """Everything that can be seen of a cluster from Python."""
+    """All state of a cluster that is visible from Python."""
     nodes = range(1, cluster.actors + 1)
     return {
         "fingerprint": cluster.fingerprint,
@@ -44,7 +44,7 @@ def messages_in_flight(cluster: el.Cluster) -> list[el.types.PendingEvent]:
 
 
 def rows(trace: el.Trace, **wanted: Any) -> list[dict[str, Any]]:
-    """The rows that have these entries."""
+    """The rows whose fields have the given values."""
     found = [trace.row(i) for i in range(len(trace))]
     return [row for row in found if all(row.get(k) == v for k, v in wanted.items())]
 

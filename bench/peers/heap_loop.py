@@ -1,10 +1,10 @@
-"""Figure 16's experiment as an event loop in plain Python, around `heapq`: what one writes first.
+"""Figure 16's experiment as an event loop in plain Python, around `heapq`.
 
     python bench/peers/heap_loop.py [TRIALS [DELAY_MS [SEED [FILE]]]]
 
 At time 0 all five servers have just handled a heartbeat of server 0, which crashes within 75 ms;
 servers 3 and 4 have shorter logs. Timeouts are uniform in 150-300 ms, a message takes DELAY_MS. A
-trial ends when all four survivors name a new leader. FILE gets the times since the crash.
+trial ends when all four survivors follow a new leader. FILE gets the times since the crash.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ class Node:
 
 
 def trial(draw: random.Random, delay: float) -> float:
-    """Time from the crash until all survivors name a new leader, ms."""
+    """The time in ms from the crash until all survivors follow a new leader."""
     queue: list[tuple[float, int, int, int, str, Any]] = []
     order = 0
     now = 0.0

@@ -22,7 +22,7 @@ LOGS = [(1, 2), (1, 2), (1, 2), (1, 1), (1, 1)]
 
 
 class Server(mesa.Agent):
-    """One server; server 0, which crashes, is not simulated beyond that it does not answer."""
+    """One server. Server 0 crashes, and is modelled only by never answering."""
 
     def __init__(self, model: Cluster, me: int) -> None:
         super().__init__(model)
@@ -35,19 +35,19 @@ class Server(mesa.Agent):
         self.await_leader()
 
     def await_leader(self) -> None:
-        """A new timeout begins."""
+        """Restarts the election timeout."""
         self.stop_waiting()
         span = self.model.draw.uniform(LOW, HIGH)
-        self.timeout = self.model.simulator.schedule_event_relative(self.stand, span)
+        self.timeout = self.model.simulator.schedule_event_relative(self.become_candidate, span)
 
     def stop_waiting(self) -> None:
-        """A leader has no timeout."""
+        """Cancels the election timeout, because a leader has none."""
         if self.timeout is not None:
             self.timeout.cancel()
             self.timeout = None
 
-    def stand(self) -> None:
-        """A new term, a vote for oneself, a request to everybody."""
+    def become_candidate(self) -> None:
+        """Starts a new term, votes for itself and requests the other votes."""
         self.role, self.voted_for, self.leader = "candidate", self.me, None
         self.term += 1
         self.votes = {self.me}
@@ -55,26 +55,26 @@ class Server(mesa.Agent):
         self.send_all("request", self.term, LOGS[self.me])
 
     def send(self, to: Server, *message: Any) -> None:
-        """Puts a message on its way."""
+        """Sends a message."""
         self.model.simulator.schedule_event_relative(
             to.handle, self.model.delay, function_args=[self, *message]
         )
 
     def send_all(self, *message: Any) -> None:
-        """To every survivor but oneself."""
+        """Sends a message to all other survivors."""
         for server in self.model.servers:
             if server is not self:
                 self.send(server, *message)
 
     def adopt(self, term: int) -> None:
-        """A newer term makes a follower."""
+        """Steps down if the term is newer."""
         if term > self.term:
             if self.role == "leader":
                 self.await_leader()
             self.term, self.role, self.voted_for, self.leader = term, "follower", None, None
 
     def handle(self, sender: Server, kind: str, term: int, body: Any = None) -> None:
-        """One message."""
+        """Handles one message."""
         self.adopt(term)
         if kind == "request":
             granted = (
@@ -94,11 +94,11 @@ class Server(mesa.Agent):
         elif term == self.term:
             self.role, self.leader = "follower", sender.me
             self.await_leader()
-            self.model.look(sender)
+            self.model.check_agreement(sender)
 
 
 class Cluster(mesa.Model):
-    """Four survivors."""
+    """The four surviving servers."""
 
     def __init__(self, draw: random.Random, delay: float) -> None:
         super().__init__(seed=1)
@@ -108,14 +108,14 @@ class Cluster(mesa.Model):
         self.over = False
         self.servers = [Server(self, i) for i in range(1, NODES)]
 
-    def look(self, leader: Server) -> None:
-        """Whether all name it."""
+    def check_agreement(self, leader: Server) -> None:
+        """Ends the trial if all survivors follow this leader."""
         if leader.role == "leader" and all(s.leader == leader.me for s in self.servers):
             self.over = True
 
 
 def trial(draw: random.Random, delay: float) -> float:
-    """Time from the crash until all survivors name a new leader, ms."""
+    """The time in ms from the crash until all survivors follow a new leader."""
     crash = draw.uniform(0.0, LOW / 2)
     cluster = Cluster(draw, delay)
     while not cluster.over:
@@ -124,5 +124,5 @@ def trial(draw: random.Random, delay: float) -> float:
 
 
 if __name__ == "__main__":
-    warnings.simplefilter("ignore")  # some versions announce others
+    warnings.simplefilter("ignore")  # some versions warn about deprecations
     run(trial, 1000)

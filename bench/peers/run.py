@@ -1,12 +1,12 @@
-"""The checker against two peers: Stateright, and a search packed by hand for one model.
+"""Compares the checker with Stateright and with a search that is hand-optimised for one model.
 
     python bench/peers/run.py [--rounds 5] [--terms 2]
 
-Builds bench/checker.cpp, bench/peers/packed.cpp (CMake) and bench/peers/stateright (cargo),
-all into build/, and runs them by turns, one process at a time, on the reference model with three
-nodes. Figures are medians with their range: machines swing, so only ratios within one run count.
-Processor seconds are given beside seconds, because other programs disturb them less.
-Nothing here is a test, but wrong counts of states end it.
+Builds bench/checker.cpp, bench/peers/packed.cpp (CMake) and bench/peers/stateright (cargo) into
+build/. It runs them in turn, one process at a time, on the reference model with three nodes. The
+results are medians with their range. Machine speed varies, so compare only ratios within one run.
+CPU time is shown next to wall time, because other programs disturb it less. This is not a test, but
+it fails if the state counts differ.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ Result = dict[str, float]
 
 
 def build() -> dict[str, Path]:
-    """All three programs, optimised; their paths."""
+    """Builds all three programs with optimisation, and returns their paths."""
     folder = BUILD / "bench"
     options = ["-DELECTIONLAB_BENCH=ON", "-DCMAKE_BUILD_TYPE=Release"]
     subprocess.run(
@@ -58,7 +58,7 @@ def build() -> dict[str, Path]:
 
 
 def run(program: Path, *arguments: object) -> Result:
-    """What a program printed: names and numbers by turns."""
+    """Runs a program and parses its output of alternating names and numbers."""
     words = subprocess.run(
         [program, *map(str, arguments)], check=True, stdout=subprocess.PIPE, text=True
     ).stdout.split()
@@ -72,7 +72,7 @@ def expect(what: str, found: float, wanted: float) -> None:
 
 
 def counts(programs: dict[str, Path]) -> None:
-    """Whether all programs agree on the small variants, to the last state."""
+    """Checks that all programs count the same states in the small variants."""
     for (variant, terms), states in STATES.items():
         if terms == 1:
             ours = run(programs["checker"], terms, 1, variant)
@@ -84,7 +84,7 @@ def counts(programs: dict[str, Path]) -> None:
 
 
 def figure(what: str, values: list[float], goal: str = "") -> None:
-    """A line with the median, the range, and what is wanted."""
+    """Prints the median, the range and the goal."""
     low, mid, high = min(values), statistics.median(values), max(values)
     digits = 0 if mid >= 1000 else 2
     line = f"{what:<52} {mid:>11,.{digits}f}  ({low:,.{digits}f} to {high:,.{digits}f})"
@@ -92,7 +92,7 @@ def figure(what: str, values: list[float], goal: str = "") -> None:
 
 
 def speed(programs: dict[str, Path], terms: int, rounds: int) -> None:
-    """Rates, ratios and bytes."""
+    """Measures rates, ratios and memory."""
     commands: dict[str, tuple[object, ...]] = {
         "packed by hand": (programs["packed"], terms),
         "checker": (programs["checker"], terms, 1),
@@ -137,7 +137,7 @@ def speed(programs: dict[str, Path], terms: int, rounds: int) -> None:
 
 
 def shortest(programs: dict[str, Path]) -> None:
-    """How many steps each needs to show two leaders of one term, with amnesia, T = 1."""
+    """Compares the length of each program's run to two leaders in one term (amnesia, T = 1)."""
     ours = run(programs["checker"], 1, 1, "amnesia")["steps"]
     expect("the checker's shortest counterexample", ours, SHORTEST)
     alone = run(programs["stateright"], "amnesia", 1, 1)["steps"]
@@ -147,7 +147,7 @@ def shortest(programs: dict[str, Path]) -> None:
 
 
 def main() -> None:
-    """Everything, in one go."""
+    """Parses the options and runs the benchmark."""
     parser = argparse.ArgumentParser(
         description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )

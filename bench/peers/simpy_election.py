@@ -21,7 +21,7 @@ LOGS = [(1, 2), (1, 2), (1, 2), (1, 1), (1, 1)]
 
 
 class Server:
-    """One server; server 0, which crashes, is not simulated beyond that it does not answer."""
+    """One server. Server 0 crashes, and is modelled only by never answering."""
 
     def __init__(self, me: int, cluster: Cluster) -> None:
         self.me, self.cluster = me, cluster
@@ -34,7 +34,7 @@ class Server:
         cluster.env.process(self.live())
 
     def live(self) -> Generator[Any, Any, None]:
-        """Messages and timeouts, for ever."""
+        """Handles messages and timeouts forever."""
         env = self.cluster.env
         message = self.mailbox.get()
         while True:
@@ -46,14 +46,14 @@ class Server:
                 self.handle(*message.value)
                 message = self.mailbox.get()
             elif env.now >= self.deadline and self.role != "leader":
-                self.stand()
+                self.become_candidate()
 
     def await_leader(self) -> None:
-        """A new timeout begins."""
+        """Restarts the election timeout."""
         self.deadline = self.cluster.env.now + self.cluster.draw.uniform(LOW, HIGH)
 
-    def stand(self) -> None:
-        """A new term, a vote for oneself, a request to everybody."""
+    def become_candidate(self) -> None:
+        """Starts a new term, votes for itself and requests the other votes."""
         self.role, self.voted_for, self.leader = "candidate", self.me, None
         self.term += 1
         self.votes = {self.me}
@@ -61,24 +61,24 @@ class Server:
         self.send_all("request", self.term, LOGS[self.me])
 
     def send(self, to: int, *message: Any) -> None:
-        """Puts a message on its way."""
+        """Sends a message."""
         self.cluster.env.process(self.cluster.deliver(to, (self.me, *message)))
 
     def send_all(self, *message: Any) -> None:
-        """To every survivor but oneself."""
+        """Sends a message to all other survivors."""
         for server in self.cluster.servers:
             if server is not self:
                 self.send(server.me, *message)
 
     def adopt(self, term: int) -> None:
-        """A newer term makes a follower."""
+        """Steps down if the term is newer."""
         if term > self.term:
             if self.role == "leader":
                 self.await_leader()
             self.term, self.role, self.voted_for, self.leader = term, "follower", None, None
 
     def handle(self, sender: int, kind: str, term: int, body: Any = None) -> None:
-        """One message."""
+        """Handles one message."""
         self.adopt(term)
         if kind == "request":
             granted = (
@@ -97,11 +97,11 @@ class Server:
         elif term == self.term:
             self.role, self.leader = "follower", sender
             self.await_leader()
-            self.cluster.look(sender)
+            self.cluster.check_agreement(sender)
 
 
 class Cluster:
-    """Four survivors."""
+    """The four surviving servers."""
 
     def __init__(self, draw: random.Random, delay: float) -> None:
         self.env = simpy.Environment()
@@ -110,19 +110,19 @@ class Cluster:
         self.servers = [Server(i, self) for i in range(1, NODES)]
 
     def deliver(self, to: int, message: Any) -> Generator[Any, Any, None]:
-        """A message under way."""
+        """Delivers a message after its delay."""
         yield self.env.timeout(self.delay)
         self.servers[to - 1].mailbox.put(message)
 
-    def look(self, leader: int) -> None:
-        """Whether all name it."""
+    def check_agreement(self, leader: int) -> None:
+        """Ends the trial if all survivors follow this leader."""
         acts = self.servers[leader - 1].role == "leader"
         if acts and all(s.leader == leader for s in self.servers) and not self.over.triggered:
             self.over.succeed(self.env.now)
 
 
 def trial(draw: random.Random, delay: float) -> float:
-    """Time from the crash until all survivors name a new leader, ms."""
+    """The time in ms from the crash until all survivors follow a new leader."""
     crash = draw.uniform(0.0, LOW / 2)
     cluster = Cluster(draw, delay)
     return float(cluster.env.run(until=cluster.over)) - crash

@@ -1,4 +1,4 @@
-"""What the peers in Python share: their command line, their clock, and their line of output."""
+"""The command line, timing and output that the Python peers share."""
 
 from __future__ import annotations
 
@@ -13,8 +13,8 @@ def run(trial: Callable[[random.Random, float], float], trials: int) -> None:
     """Runs the trials and says how long they took: [TRIALS [DELAY_MS [SEED [FILE]]]].
 
     Args:
-        trial: Makes one election: random source, delay of a message in ms; gives its time in ms.
-        trials: How many there are where the command line does not say.
+        trial: Takes a random source and a message delay in ms, and returns the downtime in ms.
+        trials: The default number of trials.
     """
     given = sys.argv[1:]
     count = int(given[0]) if given else trials

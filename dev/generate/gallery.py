@@ -24,7 +24,7 @@ BLOCK = re.compile(r"^```python\n(?P<code>.*?)^```$|!\[[^\]]*\]\((?P<image>[^)]+
 
 
 def pictures(text: str) -> list[tuple[str, str]]:
-    """(image, digest of all code up to it), in the order of the page."""
+    """Each image with the digest of all code up to it, in the order of the page."""
     found, code = [], ""
     for match in BLOCK.finditer(text):
         code += match["code"] or ""
@@ -34,7 +34,7 @@ def pictures(text: str) -> list[tuple[str, str]]:
 
 
 def make(text: str, folder: Path) -> None:
-    """Runs the page's code and writes its pictures below a folder."""
+    """Runs the page's code and writes its images into a folder."""
     from electionlab.plot.saving import save
 
     space: dict[str, Any] = {}

@@ -66,7 +66,7 @@ def runs_of(name: str) -> str:
 
 
 def draw(name: str) -> Any:
-    """A figure: one run as a space-time diagram, or the roles in several."""
+    """Draws one run as a space-time diagram, or the roles in several runs."""
     case, start_ms, end_ms, titles = SHOWN[name]
     figure: Any
     traces = [CASES[case].run(setting).trace for setting in titles]

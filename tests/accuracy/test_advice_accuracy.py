@@ -1,4 +1,4 @@
-"""Holds `el.advise` and the simulator to the recorded behaviour of real etcd and client-go."""
+"""Compares `el.advise` and the simulator with recordings of real etcd and client-go."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Downtimes that were measured once, bench/accuracy/data, beside what the engine simulates today."""
+"""Compares the downtimes recorded in bench/accuracy/data with the current simulation."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from electionlab.real.calibration.result import share_above_one
 from tests.support import ROOT
 
 MEASURED = ROOT / "bench/accuracy/data"
-#: The model holds: within what chance allows.
+#: The model matches these within the statistical error.
 HOLDS = ("etcd_3_pre_vote", "etcd_3", "etcd_5", "etcd_lease", "etcd_lease_short")
 #: A known difference remains.
 DIFFERS = ("zookeeper_crash", "zookeeper_pause")
@@ -30,7 +30,7 @@ def compared(name: str) -> el.real.Calibration:
 
 
 def stated() -> dict[str, tuple[float, float]]:
-    """The distances that the page tells: of the simulation, of the naive model."""
+    """The distances that the page states for the simulation and for the naive model."""
     page = (ROOT / "docs/validation/calibration.md").read_text(encoding="utf-8")
     rows = re.findall(r"^\| `(\w+)` \|.*?\| \**([\d.]+)\** \[.*?\| ([\d.]+) \[", page, re.M)
     return {name: (float(simulated), float(naive)) for name, simulated, naive in rows}
@@ -50,7 +50,7 @@ def test_the_page_states_the_computed_distances(name: str) -> None:
     low, high = result.interval(result.simulated_ms)
     assert low < high
     assert (result.distance <= result.limit + 0.01) >= (name in HOLDS)
-    if name in DIFFERS:  # what servers do takes time that the model does not know
+    if name in DIFFERS:  # real servers spend time that the model omits
         late = np.median(result.real_ms) - np.median(result.simulated_ms)
         assert 0 < late < 150
         assert result.distance < result.naive_distance
@@ -62,7 +62,7 @@ def test_the_page_states_the_computed_distances(name: str) -> None:
         since = result.measured.since_renewal_ms
         assert np.mean(since >= result.formula.low_ms) == 1
         assert np.mean(since <= result.formula.high_ms + 10) >= 0.98
-        # In 99 of 100 cases: etcd's end with the next leader, a bit after the server's look.
+        # Use the 99 % limit, because etcd's times end slightly after the server's expiry check.
         assert result.formula_distance <= result.limit * 1.63 / 1.36
 
 
@@ -109,11 +109,11 @@ def test_bad_calibration_input_is_refused(tmp_path: Path) -> None:
     assert "has measurements of 'etcd-lease'" in run.output
 
 
-# --- what the comparison asked of the engine ------------------------------------------------------
+# --- model features that the calibration required -------------------------------------------------
 
 
 def rises(**options: object) -> list[int]:
-    """By how many terms each of 400 elections after a crash rose; T is five ticks."""
+    """The increase of the term in each of 400 elections after a crash. T is five ticks."""
     protocol = el.presets["etcd"].make(
         3, election_timeout_ms=(150, 270), heartbeat_interval_ms=30, tick_ms=30, pre_vote=False,
         **options,
@@ -133,7 +133,7 @@ def rises(**options: object) -> list[int]:
 
 
 def test_votes_are_withheld_by_ticks_as_in_etcd() -> None:
-    """Whose time-out is T is ignored if the other's tick T comes later: about once in five."""
+    """A candidate with timeout T is ignored if the voter's tick T comes later (about 1 in 5)."""
     by_ticks = np.mean(np.array(rises()) > 1)
     by_time = np.mean(np.array(rises(stickiness_by_ticks=False)) > 1)
     assert by_ticks == pytest.approx(0.2, abs=0.06)

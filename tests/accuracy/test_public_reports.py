@@ -1,4 +1,4 @@
-"""The table of public reports says what its cases measure, and its pictures show their runs."""
+"""The table and the images of the public reports match the current results of their cases."""
 
 from __future__ import annotations
 

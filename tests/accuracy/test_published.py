@@ -1,5 +1,7 @@
-"""What the dissertation and SWIM's paper say, within the error of so many trials (five standard
-errors and seeds that are fixed, so that chance fails no run)."""
+"""Reproduces results of the Raft dissertation and the SWIM paper.
+
+The tolerance is five standard errors and the seeds are fixed, so no run fails by chance.
+"""
 
 from __future__ import annotations
 
@@ -12,23 +14,23 @@ from electionlab.sweeps import formulas
 TRIALS = 20_000
 
 
-def off_by_errors(shown: published.Reproduction, beside: str) -> list[float]:
-    """Distance from what is said, in standard errors: an interval of 95 % is two to each side."""
+def standard_errors_off(shown: published.Reproduction, beside: str) -> list[float]:
+    """The distance from the published value in standard errors. A 95 % interval spans four."""
     frame = shown.frame
     error = (frame.high - frame.low) / (2 * 1.96)
     return ((frame.measured - frame[beside]).abs() / error).tolist()
 
 
 def test_the_first_of_s_timeouts_expires_after_one_over_s_plus_one_of_the_range() -> None:
-    assert max(off_by_errors(published.first_timeouts(trials=TRIALS), "closed_form")) < 5
+    assert max(standard_errors_off(published.first_timeouts(trials=TRIALS), "closed_form")) < 5
 
 
 def test_split_vote_rates_match_the_binomial_formula_and_the_dissertation() -> None:
     shown = published.split_votes(trials=TRIALS)
-    assert max(off_by_errors(shown, "closed_form")) < 5
+    assert max(standard_errors_off(shown, "closed_form")) < 5
     frame = shown.frame
     assert len(frame) == 9
-    # The first three are quoted to a digit or two; the others as "about".
+    # The source gives the first three to one or two digits, and the others as "about".
     assert frame.closed_form[:3].round(4).tolist() == [0.0006, 0.0523, 0.1808]
     assert (frame.closed_form - frame.quoted).abs().max() < 0.03
 
@@ -39,12 +41,13 @@ def test_later_terms_are_split_less_often_than_the_first() -> None:
     at = frame.set_index("latency")
     assert at.high[0.3] < at.closed_form[0.3]
     assert at.measured[0.3] > 0.85 * at.closed_form[0.3]
-    assert off_by_errors(published.terms_needed((0.05,), trials=TRIALS), "closed_form")[0] < 5
+    assert standard_errors_off(published.terms_needed((0.05,), trials=TRIALS), "closed_form")[0] < 5
 
 
 def test_a_cluster_across_a_continent_elects_in_half_a_second() -> None:
     frame = published.wan(trials=TRIALS).frame.set_index("failed")
-    # "about 475" and "about 650"; it waits for no heartbeat, and its first terms are all alike.
+    # The source says "about 475" and "about 650". It does not wait for a heartbeat, and its first
+    # terms are all equal.
     assert frame.measured[1] == pytest.approx(475, rel=0.02)
     assert frame.measured[2] == pytest.approx(650, rel=0.06)
     assert (frame.p999_low_ms < frame.quoted_p999_ms).all()
@@ -54,18 +57,18 @@ def test_a_timeout_range_of_ten_latencies_is_past_the_knee() -> None:
     frame = published.overall(trials=5000).frame
     for _, rows in frame.groupby("failed"):
         at = rows.set_index("range")
-        assert at.measured[10] < 20  # latencies
-        # To the right it only rises, by the width; to the left split votes make up for it.
+        assert at.measured[10] < 20  # in units of the latency
+        # A wider range only adds waiting time. A narrower one loses its gain to split votes.
         assert at.measured[30] > at.measured[20] > at.measured[10]
         assert at.measured[2] > at.measured[4] - 0.5
         wide = published.Reproduction(title="", quantity="", x="", frame=rows[rows["range"] >= 15])
-        assert max(off_by_errors(wide, "closed_form")) < 5
+        assert max(standard_errors_off(wide, "closed_form")) < 5
 
 
 def test_swim_first_probes_a_crashed_member_as_late_as_its_paper_predicts() -> None:
     shown = published.swim_detection((3, 5, 12), trials=TRIALS)
-    assert max(off_by_errors(shown, "closed_form")) < 5
-    # By hand, three nodes: two probes a period, each of the dead one or not.
+    assert max(standard_errors_off(shown, "closed_form")) < 5
+    # With three nodes there are two probes per period, and each may hit the dead node.
     assert formulas.swim_detection_periods(3) == pytest.approx(1 / (1 - 1 / 4))
     assert formulas.swim_detection_periods(3, round_robin=True) == pytest.approx(1 + 1 / 4)
     assert shown.limit == pytest.approx(1.5820, abs=5e-5)
@@ -73,7 +76,7 @@ def test_swim_first_probes_a_crashed_member_as_late_as_its_paper_predicts() -> N
         far = formulas.swim_detection_periods(100_000, round_robin=in_rounds)
         assert far == pytest.approx(shown.limit, rel=1e-4)
         assert far < shown.limit
-    # Drawn anew and round-robin are told apart: three nodes, six standard errors and more.
+    # With three nodes, random and round-robin probing differ by at least six standard errors.
     three = shown.frame[shown.frame.nodes == 3].set_index("targets")
     assert three.low["drawn anew"] > three.high["round-robin"]
 

@@ -39,7 +39,7 @@ BLOCK = re.compile(r"^```(?P<kind>\w+)(?P<flags>[^\n]*)\n(?P<code>.*?)^```$", re
 def in_a_folder(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, only_the_catalogue_afterwards: None
 ) -> Path:
-    """Examples may write files there; they show no windows."""
+    """Runs each example in a temporary folder, without opening windows."""
     monkeypatch.chdir(tmp_path)
     monkeypatch.setitem(os.environ, "MPLBACKEND", "Agg")
     return tmp_path

@@ -1,7 +1,7 @@
-"""What the fuzzers try: every reader of files from outside must take a file, or say what is wrong.
+"""The fuzz targets. Every reader of untrusted files must accept a file or explain its refusal.
 
-`tests/fuzz/run.py` runs them with atheris, which finds inputs that reach new code. Inputs that once did
-harm are kept in `found`, as READER-WORD, and tried by the normal tests.
+`tests/fuzz/run.py` runs them with atheris, which finds inputs that reach new code. Inputs that once
+broke a reader are kept in `found` as READER-WORD, and the normal tests replay them.
 """
 
 from __future__ import annotations
@@ -44,9 +44,9 @@ class Reader(NamedTuple):
     """One reader.
 
     Attributes:
-        read: Has it read an input, and tells whether it was taken; raises only what is wrong with
-            the reader.
-        beginnings: Good inputs, from which others are made.
+        read: Reads an input and returns whether it was accepted. An exception means a bug in the
+            reader.
+        beginnings: Valid inputs, which the fuzzer mutates.
     """
 
     read: Callable[[bytes], bool]
@@ -60,7 +60,7 @@ def _file(name: str, data: bytes) -> Path:
 
 
 def _refused(error: ValueError) -> bool:
-    """A refusal must be of a sensible length, have no codes for terminals, and be no bug."""
+    """Checks that a refusal is short, has no terminal codes and is not an internal error."""
     text = str(error)
     assert len(text) < 4000, text[:200]
     assert text.isprintable(), ascii(text[:200])
@@ -68,8 +68,8 @@ def _refused(error: ValueError) -> bool:
     return False
 
 
-def _sealed(data: bytes) -> bytes:
-    """A trace file of these lines: with the right number of rows and the right checksum."""
+def _with_checksum(data: bytes) -> bytes:
+    """A trace file with these lines, and with the correct row count and checksum."""
     header, end, rows = data.partition(b"\n")
     try:
         fields = json.loads(header)
@@ -87,7 +87,7 @@ def _sealed(data: bytes) -> bytes:
 
 
 def _read_trace(data: bytes) -> bool:
-    path = _file("run.jsonl", _sealed(data))
+    path = _file("run.jsonl", _with_checksum(data))
     taken = True
     try:
         trace = el.Trace.load(path)
@@ -138,7 +138,7 @@ def _body(trace: el.Trace) -> bytes:
     return "".join(line + "\n" for line in list(trace.file_lines())[:-1]).encode()
 
 
-# --- what people write ----------------------------------------------------------------------------
+# --- handwritten files ----------------------------------------------------------------------------
 
 
 def _try(name: str, read: Callable[[Path], object]) -> Callable[[bytes], bool]:
@@ -210,7 +210,7 @@ _IDENTITY = {"seed": 1, "points": ["a"]}
 
 
 def _read_journal(data: bytes) -> bool:
-    """Records of this JSON and these bytes, with the right sums."""
+    """Reads a journal made of the input, with correct checksums."""
     records = b""
     for part in data.split(b"\n\n"):
         text, _, payload = part.partition(b"\n")
@@ -235,7 +235,7 @@ def _journals() -> list[bytes]:
 
 
 def _read_result(data: bytes) -> bool:
-    """A result whose description is the input; the columns are always those of a good one."""
+    """Reads a result whose description is the input, and whose columns are valid."""
     import pyarrow as pa
     from pyarrow import parquet
 
@@ -383,12 +383,12 @@ READERS: dict[str, Reader] = {
 
 
 def _read_one(data: bytes) -> bool:
-    """The first byte says which reader gets the others."""
+    """The first byte selects the reader, which gets the remaining bytes."""
     every = list(READERS.values())
     return every[data[0] % len(every)].read(data[1:]) if data else False
 
 
-#: All readers in one: it starts only once, for a short search.
+#: All readers as one target, so that a short run pays for only one start.
 TOGETHER = Reader(
     _read_one,
     lambda: [
@@ -400,6 +400,6 @@ TOGETHER = Reader(
 
 
 def bound_replays() -> None:
-    """A fuzzer has no time for replays of ten seconds."""
+    """Shortens the time limit of a replay, because ten seconds are too slow for a fuzzer."""
     settings: Any = untrusted
     settings.REPLAY_S, settings.REPLAY_MEMORY = 1.0, 200_000_000

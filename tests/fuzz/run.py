@@ -1,12 +1,12 @@
 #!/usr/bin/env python3
-"""Tries damaged files on every reader of files from outside, and prints what it found.
+"""Fuzzes every reader of untrusted files, and prints what it found.
 
     tests/fuzz/run.py                         all readers, one minute each
     tests/fuzz/run.py --seconds 600 trace     one reader, ten minutes
     tests/fuzz/run.py --seconds 5 together    all that are written in Python, in one go
 
 The readers written in Python are in tests/fuzz/readers.py. "scenario" is the one in C++; it needs
-clang, and builds the engine first. An input that does harm is left in build/fuzz: put it into
+clang, and builds the engine first. An input that breaks a reader is left in build/fuzz: put it into
 tests/fuzz/found, where the normal tests try it, and repair the reader.
 """
 
@@ -48,7 +48,7 @@ def names() -> tuple[str, ...]:
 
 
 def run(name: str, seconds: int) -> bool:
-    """Runs one fuzzer, and tells whether it found nothing."""
+    """Runs one fuzzer, and returns whether it found nothing."""
     FOLDER.mkdir(parents=True, exist_ok=True)
     options = [f"-max_total_time={seconds}", "-print_final_stats=1"]
     if name == "scenario":

@@ -1,4 +1,7 @@
-"""One reader under atheris: run_reader.py READER FOLDER [libFuzzer's options]; see tests/fuzz/run.py."""
+"""Fuzzes one reader with atheris. tests/fuzz/run.py starts this script.
+
+run_reader.py READER FOLDER [libFuzzer's options]
+"""
 
 from __future__ import annotations
 
@@ -8,7 +11,7 @@ from pathlib import Path
 
 import atheris
 
-#: Where files from outside are read; to watch all other modules only costs time.
+#: The modules that read untrusted files. Instrumenting the others would only cost time.
 WATCHED = ("classroom", "cluster", "real.ca", "real.e", "real.z", "sweeps.journal", "sweeps.result",
            "cli.sweep")  # fmt: skip
 PACKAGE = Path(__file__).resolve().parents[2] / "python"

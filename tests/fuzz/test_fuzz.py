@@ -1,4 +1,4 @@
-"""Damaged files: what once did harm, and a few seconds of search for more."""
+"""Replays the inputs that once broke a reader, and fuzzes for a few seconds."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ def test_inputs_that_once_crashed_a_reader_are_handled(path: readers.Path) -> No
 
 @pytest.mark.parametrize("name", readers.READERS)
 def test_valid_files_are_accepted(name: str) -> None:
-    """Else the fuzzer would search in the wrong place."""
+    """Otherwise the fuzzer would start from useless inputs."""
     reader = readers.READERS[name]
     assert all(map(reader.read, reader.beginnings()))
 

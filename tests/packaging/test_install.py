@@ -30,7 +30,7 @@ PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))["
 
 
 def run(code: str, *options: str, **env: str) -> Any:
-    """What a Python of its own prints, read as JSON."""
+    """Runs code in a fresh interpreter, and parses its output as JSON."""
     result = subprocess.run(
         [sys.executable, *options, "-c", code],
         capture_output=True,
@@ -121,7 +121,7 @@ def test_every_lazy_name_resolves() -> None:
 
 
 def needed(requirements: list[str]) -> set[str]:
-    """Names of the distributions that these requirements bring, and what those need."""
+    """The distributions that these requirements install, including indirect ones."""
     found: set[str] = set()
     waiting = [Requirement(text) for text in requirements]
     while waiting:
@@ -136,7 +136,7 @@ def needed(requirements: list[str]) -> set[str]:
 
 @pytest.fixture(scope="module")
 def small(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """A folder with the package and what pip brings with it, without any extra."""
+    """A folder with the package and its dependencies, without any extra."""
     site = tmp_path_factory.mktemp("site")
     for name in needed(PROJECT["dependencies"]):
         for file in importlib.metadata.files(name) or []:
@@ -268,7 +268,7 @@ def test_each_extra_installs_its_libraries() -> None:
 
 
 class Highest(el.UserProtocol):
-    """The highest node says that it leads."""
+    """The highest node declares itself leader."""
 
     messages = ("Lead",)
     timers = ()
@@ -292,7 +292,7 @@ class Highest(el.UserProtocol):
 
 
 def work(seed: int) -> list[Any]:
-    """What one thread does: a sweep, clusters of every kind, a check."""
+    """One thread's workload: a sweep, clusters of every kind and a check."""
     found = [el.sweep(el.Raft(nodes=3), trials=20, seed=seed, threads=2).digest]
     for protocol in (el.Raft(nodes=5), el.Bully(nodes=4), Highest(3)):
         cluster = el.Cluster(protocol, seed=seed)

@@ -1,7 +1,7 @@
-"""Instruction counts of five fixed pieces of work, pinned: a guard that noise cannot break.
+"""Pins the instruction counts of five fixed workloads, which machine load cannot affect.
 
-A change that makes the engine slower shows here on any machine, however busy, and so does one that
-makes it faster: pin anew what `python bench/fixed_work.py` prints.
+The test fails if a change makes the engine slower or faster. To update the counts, copy the output
+of `python bench/fixed_work.py`.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ import pytest
 
 from electionlab import _core
 
-#: Done (events or states: exact), and instructions as gcc 12 -O3 compiles the engine.
+#: The exact number of events or states, and the instruction count with gcc 12 -O3.
 PINNED = {
     "heartbeats of Raft, 5 nodes": (100_000, 34_619_131),
     "heartbeats of Raft, 100 nodes": (100_000, 54_746_430),

@@ -1,4 +1,4 @@
-"""Protocols that were compiled outside of this project: the example of the documentation."""
+"""Protocols compiled outside this project, using the example from the documentation."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ def electionlab(*arguments: object) -> subprocess.CompletedProcess[str]:
 
 
 def build(folder: Path, compiler: str = "c++", **changes: str) -> Path:
-    """The example, compiled after some texts in it were replaced."""
+    """Compiles the example after replacing some strings in it."""
     assert EXAMPLE is not None
     source = EXAMPLE[1]
     for old, new in changes.items():

@@ -1,4 +1,4 @@
-"""The committed type stubs say what the compiled engine says."""
+"""The committed type stubs match the compiled engine."""
 
 from __future__ import annotations
 

@@ -24,7 +24,7 @@ from electionlab.cli import app
 from electionlab.cli.advise import _round_trips
 from tests.support import ROOT
 
-#: The unchanged pages of a real cluster, after a minute of ten writes a second.
+#: The unedited metrics of a real cluster, after a minute of ten writes a second.
 FILES = sorted((ROOT / "tests/data/metrics").glob("etcd-*.gz"))
 PAGES = [gzip.decompress(path.read_bytes()).decode() for path in FILES]
 UNKNOWN = dict.fromkeys(("round_trip_ms", "fsync_ms", "writes_per_second"))

@@ -1,4 +1,4 @@
-"""The checker's time: nodes that read their clocks, at rates of their own; and draws by lot."""
+"""Timed checks with drifting clocks, and checks of protocols that make random choices."""
 
 from __future__ import annotations
 
@@ -10,14 +10,14 @@ import pytest
 
 import electionlab as el
 
-#: Fields that hold a moment of a clock.
+#: Fields that hold a clock reading.
 MOMENTS = {
     "until", "since",  # lease
     "withholds_until", "opened", "lease_until",  # raft
     "observed_at", "tried_at", "acquire_time", "renew_time",  # kubernetes
     "session_from", "next_keep_alive", "deadline", "started", "at",  # etcd
 }  # fmt: skip
-#: Moments on the clock of another node: the checker lets them pass at the own rate.
+#: Readings of another node's clock, which the checker advances at this node's rate.
 OF_OTHERS = {"asked_at"}
 
 
@@ -25,23 +25,23 @@ def somebody_leads(state: el.checker.CheckedState) -> bool:
     return bool(state.leaders)
 
 
-def from_now_on(value: Any, clock_ms: float, furthest_ms: float) -> Any:
-    """Fields of a simulated node with its moments told from its clock on, as the checker does."""
+def relative_times(value: Any, clock_ms: float, furthest_ms: float) -> Any:
+    """A simulated node's fields with times made relative to its clock, as in the checker."""
     if isinstance(value, dict):
         return {
             name: round(max(inner - clock_ms, furthest_ms), 6)
             if name in MOMENTS
-            else from_now_on(inner, clock_ms, furthest_ms)
+            else relative_times(inner, clock_ms, furthest_ms)
             for name, inner in value.items()
             if name not in OF_OTHERS
         }
     if isinstance(value, list):
-        return [from_now_on(inner, clock_ms, furthest_ms) for inner in value]
+        return [relative_times(inner, clock_ms, furthest_ms) for inner in value]
     return value
 
 
 def assert_same_states(run: el.checker.Run, horizon_ms: float) -> None:
-    """Each state along the run is that of a simulated cluster which takes the same steps."""
+    """Each state of the run equals that of a simulated cluster that takes the same steps."""
     for step, state in enumerate(run.states):
         cluster = run.cluster(step)
         for node in state.nodes:
@@ -51,8 +51,12 @@ def assert_same_states(run: el.checker.Run, horizon_ms: float) -> None:
             )  # fmt: skip
             fields = cluster.node_fields(node["node"])
             for part in ("disk", "durable", "memory"):
-                told = from_now_on(fields[part], real.clock_ms, -horizon_ms)
-                assert told == from_now_on(node[part], 0, -horizon_ms), (step, node["node"], part)
+                relative = relative_times(fields[part], real.clock_ms, -horizon_ms)
+                assert relative == relative_times(node[part], 0, -horizon_ms), (
+                    step,
+                    node["node"],
+                    part,
+                )
             assert sorted(fields["timers_due_ms"]) == sorted(node["timers"])
 
 
@@ -71,11 +75,11 @@ RATES = [(1.0, 1.0), (0.9, 1.1), (1.25, 0.75), (0.75, 1.0), (1.0, 1.25), (0.75, 
 
 @pytest.mark.parametrize("drift", [0.0, 0.1, 0.25])
 def test_leases_are_safe_exactly_up_to_their_drift_bound(drift: float) -> None:
-    """Of all schedules: the lease ends for its holder before the manager lends it again.
+    """In every schedule, the holder's lease ends before the manager grants it again.
 
-    The manager's term begins when the request arrives, a tick after its sending or two, and the
-    next holder hears of its own a tick after the manager lent it, so that is what a holder may be
-    late by.
+    The manager's lease period starts when the request arrives, one or two ticks after it was sent.
+    The next holder learns of its lease one tick after the grant. These delays are the margin by
+    which a holder's clock may be late.
     """
     held_ms = 100 * (1 - drift) / (1 + drift)
     for holders, manager in RATES:
@@ -104,7 +108,7 @@ def test_leases_are_safe_exactly_up_to_their_drift_bound(drift: float) -> None:
 
 
 def test_a_lease_that_is_held_forever_is_proved_safe() -> None:
-    """No bound at all: the moments that are long past are told apart no more."""
+    """No bound is needed, because times far in the past are treated as equal."""
     result = el.check(
         lease(0.25),
         "one_leader_at_a_time",
@@ -178,7 +182,7 @@ def test_raft_read_leases_are_safe_within_their_drift_bound() -> None:
     assert run is not None
     leaders = [run.cluster().node(n) for n in (1, 2, 3)]
     assert sorted(node.epoch for node in leaders if node.role == "leader") == [1, 2]
-    assert_same_states(run, 1e9)  # until_ms: clocks show all that there is
+    assert_same_states(run, 1e9)  # with until_ms, clocks show absolute time
 
 
 @pytest.mark.parametrize(
@@ -259,7 +263,7 @@ def test_bad_clocks_are_refused_by_name(timing: dict[str, Any], says: str) -> No
         el.check(el.Lease(2), timing=el.checker.Timing(**timing), bounds=el.checker.Bounds(depth=1))
 
 
-# --- draws by lot ---------------------------------------------------------------------------------
+# --- random choices -------------------------------------------------------------------------------
 
 
 def drawn(state: el.checker.CheckedState) -> tuple[int, ...]:
@@ -270,12 +274,12 @@ def test_every_random_choice_of_itai_rodeh_is_explored() -> None:
     ids = (1, 2)
     seen: set[tuple[int, ...]] = set()
 
-    def look(state: el.checker.CheckedState) -> bool:
+    def record_state(state: el.checker.CheckedState) -> bool:
         seen.add(drawn(state))
         return True
 
     result = el.check(
-        el.ItaiRodeh(3, ids=2), ["one_winner", look], bounds=el.checker.Bounds(depth=14)
+        el.ItaiRodeh(3, ids=2), ["one_winner", record_state], bounds=el.checker.Bounds(depth=14)
     )
     assert not result.violated
     assert result.bounds_hit == ["depth"]
@@ -297,7 +301,7 @@ def test_random_choices_replay_in_the_simulator(draws: tuple[int, ...]) -> None:
     run = result.witnesses["they draw"]
     assert run is not None
     assert_same_states(run, 0)
-    # Whoever drew the greatest id alone wins in this round; else another round has to tell.
+    # A node that alone drew the greatest id wins this round. A tie needs another round.
     led = result.witnesses["they lead"]
     assert (led is not None) == (draws.count(max(draws)) == 1)
     if led is not None:

@@ -51,7 +51,7 @@ def test_raft_reaches_two_simultaneous_leaders_in_six_steps() -> None:
     )
     run = result.counterexample
     assert run is not None
-    # Two elections of three steps each: time-out, request, reply.
+    # Two elections take three steps each: timeout, request and reply.
     assert len(run) == 6
     assert [step["step"] for step in run.steps].count("fire") == 2
     assert "leads term 2" in str(run)
@@ -88,8 +88,8 @@ def test_each_state_on_the_path_to_a_leader_matches_the_simulator(name: str) -> 
         _same(run.cluster(last), state)
 
 
-class Diary(el.UserProtocol):
-    """Every node writes down what happens to it."""
+class Recording(el.UserProtocol):
+    """Every node records its events."""
 
     messages = ("Hello",)
     timers = ("again",)
@@ -128,7 +128,7 @@ class Diary(el.UserProtocol):
         return "follower", 0, 0
 
 
-#: A fault, what shows that it happened, and the steps that bring it about.
+#: A fault, a predicate that detects it, and the steps that cause it.
 STEPS: list[tuple[dict[str, Any], Any, list[str]]] = [
     ({}, lambda s: s.nodes[1]["memory"]["heard"] == 1, ["deliver"]),
     ({}, lambda s: s.nodes[2]["memory"]["fired"] == 1, ["fire"]),
@@ -160,7 +160,7 @@ def test_every_kind_of_step_matches_the_simulator(
     faults: dict[str, Any], shows: Any, steps: list[str]
 ) -> None:
     result = el.check(
-        Diary(3),
+        Recording(3),
         [],
         faults=el.checker.Budget(**faults),
         commands=[el.actions.command(1, "Greet")],
@@ -187,17 +187,17 @@ def test_a_run_is_saved_and_replayed(tmp_path: Path) -> None:
 
 
 def test_python_predicates_serve_as_invariants_and_reachability_goals() -> None:
-    def nobody_stands_twice(state: el.checker.CheckedState) -> bool:
+    def at_most_one_term(state: el.checker.CheckedState) -> bool:
         return max(node["epoch"] for node in state.nodes) < 2
 
     result = el.check(
         el.Raft(3),
-        nobody_stands_twice,
+        at_most_one_term,
         sometimes=[two_lead],
         bounds=el.checker.Bounds(epoch=3, copies=1, depth=6),
     )
     assert result.counterexample is not None
-    assert result.counterexample.name == "nobody_stands_twice"
+    assert result.counterexample.name == "at_most_one_term"
     assert len(result.counterexample) == 2
 
 
@@ -247,9 +247,9 @@ def test_bully_is_refuted_once_an_assumption_is_dropped(
 
 @pytest.mark.parametrize(("drift", "ticks"), [(0.0, 4), (0.1, 3), (0.4, 2), (0.9, 2)])
 def test_a_timed_check_fires_a_timer_when_it_is_due(drift: float, ticks: int) -> None:
-    """A timer of 1 ms, in ticks of a quarter: after 1 / (1 + drift) ms, in whole ticks."""
+    """With ticks of 0.25 ms, a 1 ms timer fires after 1 / (1 + drift) ms, in whole ticks."""
     run = el.check(
-        Diary(2),
+        Recording(2),
         [],
         timing=el.checker.Timing(tick_ms=0.25, one_way_delay_ms=5, clock_drift=drift),
         sometimes={"fired": lambda state: state.nodes[0]["memory"]["fired"] == 1},
@@ -264,13 +264,13 @@ def test_a_timed_check_delivers_a_message_within_its_delay_range() -> None:
 
     for least, most in ((2, 2), (1, 3), (0, 1)):
         timing = el.checker.Timing(tick_ms=1, one_way_delay_ms=(least, most))
-        result = el.check(Diary(2), [], timing=timing, sometimes={"heard": heard})
+        result = el.check(Recording(2), [], timing=timing, sometimes={"heard": heard})
         run = result.witnesses["heard"]
         assert run is not None
         assert [step["step"] for step in run.steps].count("tick") == least
-        # And not later: nobody can have gone on for longer without it.
+        # The message also cannot arrive later than the longest delay.
         late = el.check(
-            Diary(2),
+            Recording(2),
             lambda state: state.nodes[1]["memory"]["heard"] == 1 or bool(state.messages),
             timing=timing,
         )
@@ -286,18 +286,18 @@ def test_protocols_that_read_their_clocks_are_never_called_proved() -> None:
 
 
 def test_a_progress_callback_can_stop_a_search_with_a_partial_result() -> None:
-    told: list[dict[str, Any]] = []
+    reports: list[dict[str, Any]] = []
 
     def progress(p: dict[str, Any]) -> bool:
-        told.append(p)
-        return len(told) < 3
+        reports.append(p)
+        return len(reports) < 3
 
     result = el.check(el.Raft(3), bounds=el.checker.Bounds(epoch=2, copies=1), progress=progress)
-    assert len(told) == 3
-    assert set(told[0]) == {"states", "transitions", "depth", "frontier", "bytes", "seconds"}
+    assert len(reports) == 3
+    assert set(reports[0]) == {"states", "transitions", "depth", "frontier", "bytes", "seconds"}
     assert result.interrupted
     assert not result.exhausted
-    assert result.states >= told[-1]["states"] > 1
+    assert result.states >= reports[-1]["states"] > 1
 
 
 def test_a_predicate_that_raises_leaves_a_partial_result() -> None:
@@ -313,8 +313,8 @@ def test_a_predicate_that_raises_leaves_a_partial_result() -> None:
         el.check(el.Raft(3), lambda state: 3, bounds=el.checker.Bounds(epoch=1))  # type: ignore[arg-type,return-value]
 
 
-class Lottery(el.UserProtocol):
-    """Not deterministic: what a node does depends on how often it was asked."""
+class Nondeterministic(el.UserProtocol):
+    """A nondeterministic protocol, whose behaviour depends on how often it was called."""
 
     messages = ("Claim",)
     count = itertools.count()
@@ -333,7 +333,7 @@ class Lottery(el.UserProtocol):
 
 
 def test_a_nondeterministic_handler_is_reported() -> None:
-    result = el.check(Lottery(3), debug=True, bounds=el.checker.Bounds(depth=2))
+    result = el.check(Nondeterministic(3), debug=True, bounds=el.checker.Bounds(depth=2))
     assert "does different things on the same input" in str(result)
     assert el.check(el.Raft(3), debug=True, bounds=el.checker.Bounds(depth=3)).nondeterminism == ""
 
@@ -378,11 +378,11 @@ def test_bad_input_is_refused_by_name(arguments: dict[str, Any], says: str) -> N
         el.check(protocol, **{"bounds": el.checker.Bounds(depth=1), **arguments})
 
 
-# --- what happens in the end ----------------------------------------------------------------------
+# --- liveness -------------------------------------------------------------------------------------
 
 
 class Token(el.UserProtocol):
-    """A token goes round for ever; node 1's timer, if it has one, ends it."""
+    """A token circulates forever, unless node 1 has a timer that stops it."""
 
     messages = ("Token",)
     timers = ("end",)
@@ -463,7 +463,7 @@ def test_pauses_end_and_cuts_heal_in_fair_runs() -> None:
     assert el.checker.check_eventually(
         Token(2, ends=True), ended, faults=el.checker.Budget(pauses=1)
     ).proved
-    # A crash need not end: node 1 stays down.
+    # Fairness does not force a restart, so node 1 may stay down.
     result = el.checker.check_eventually(
         Token(2, ends=True), ended, faults=el.checker.Budget(crashes=1)
     )

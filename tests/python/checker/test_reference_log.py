@@ -1,7 +1,7 @@
 """The checker and `el.RaftLog` against a second Raft and a second search, both in plain Python.
 
 They share no code with the engine. The counts can only be equal if both remember the same things,
-so a node here also has the two fields that the engine keeps in order to check promises.
+so a node here also has the two fields that the engine keeps in order to check invariants.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ class Node(NamedTuple):
     leader: int | None = None
     commit: int = 0
     progress: tuple[tuple[int, int], ...] = ()  # nextIndex and matchIndex of each node
-    told: Any = None  # its disk when it last sent a message
+    disk_at_last_send: Any = None  # its disk when it last sent a message
     ghost: tuple[Log, int] = ((), 0)  # what it has committed as a leader, and in which term
 
     def term_at(self, index: int) -> int:
@@ -38,8 +38,8 @@ class Node(NamedTuple):
     def as_follower(self, **changes: Any) -> Node:
         return self._replace(role="follower", leader=None, progress=())._replace(**changes)
 
-    def having_told(self) -> Node:
-        return self._replace(told=(self.term, self.vote, self.log))
+    def after_sending(self) -> Node:
+        return self._replace(disk_at_last_send=(self.term, self.vote, self.log))
 
 
 class Model(NamedTuple):
@@ -128,7 +128,7 @@ def receive(node: Node, message: Message, size: int) -> Reaction:
 
 def after(state: State, node: Node, sends: list[Message]) -> State:
     nodes = list(state.nodes)
-    nodes[node.me] = node.having_told() if sends else node
+    nodes[node.me] = node.after_sending() if sends else node
     return state._replace(nodes=tuple(nodes), network=state.network.union(sends))
 
 
@@ -158,7 +158,7 @@ def start(model: Model) -> State:
         nodes = [Node(me, 1, 0, log, leader=0, commit=1) for me in range(model.nodes)]
         progress = ((2, 1),) * model.nodes
         nodes[0] = nodes[0]._replace(role="leader", progress=progress, ghost=(log, 1))
-    return State(tuple(n.having_told() for n in nodes), frozenset(), frozenset(model.values), 0)
+    return State(tuple(n.after_sending() for n in nodes), frozenset(), frozenset(model.values), 0)
 
 
 def explore(model: Model) -> tuple[set[State], int, list[int]]:

@@ -1,7 +1,7 @@
-"""The checker against a second search, written in plain Python and sharing nothing with it.
+"""Compares the checker with an independent search in plain Python.
 
-Raft's election reduced to its bones: a node is (term, role, vote, votes), the network a multiset of
-messages, and every message and time-out may come at any moment.
+The model is a minimal Raft election. A node is (term, role, vote, votes), and the network is a
+multiset of messages. Any delivery or timeout may happen at any time.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ import electionlab as el
 NODES = 3
 Node = tuple[int, str, Any, frozenset[int]]
 Message = tuple[int, int, str, int, bool]  # from, to, kind, term, granted
-#: The last is how many faults have happened; of a pause, 1 plus the node that stands still.
+#: The last item is the number of faults so far. During a pause, it is 1 plus the paused node.
 State = tuple[tuple[Node, ...], tuple[Message, ...], int]
 START: State = (((0, "follower", None, frozenset()),) * NODES, (), 0)
 
@@ -27,7 +27,7 @@ def successors(state: State, highest: int, variant: str) -> Iterator[State]:
     paused = faults - 1 if variant == "pause" and faults <= NODES else -1
 
     def sent(left: tuple[Message, ...], messages: list[Message]) -> tuple[Message, ...]:
-        if variant == "crash":  # nobody will hear what is sent to the dead
+        if variant == "crash":  # messages to a crashed node are dropped
             messages = [m for m in messages if nodes[m[1]][1] != "down"]
         if variant in ("dup", "copies"):
             return tuple(sorted({*left, *messages}))
@@ -79,7 +79,7 @@ def successors(state: State, highest: int, variant: str) -> Iterator[State]:
         for i in range(NODES):
             yield nodes, network, 1 + i
     if paused >= 0:
-        yield nodes, network, 1 + NODES  # it goes on
+        yield nodes, network, 1 + NODES  # the node resumes
     if variant in ("restart", "amnesia") and faults == 0:
         for i, (term, _, vote, _) in enumerate(nodes):
             kept = None if variant == "amnesia" else vote
@@ -87,7 +87,7 @@ def successors(state: State, highest: int, variant: str) -> Iterator[State]:
 
 
 def links(state: State) -> Any:
-    """A state on FIFO links: what matters is the order on each link only."""
+    """Normalises a state for FIFO links, where only the order within each link matters."""
     nodes, network, faults = state
     queues = {
         link: tuple(m for m in network if m[:2] == link)
@@ -143,7 +143,7 @@ def explore(highest: int, variant: str) -> dict[str, Any]:
         level = found
         if found:
             levels.append(len(found))
-    no_orbits = ("fifo", "pause")  # their states name nodes elsewhere as well
+    no_orbits = ("fifo", "pause")  # their states hold node ids in other places too
     orbits = None if variant in no_orbits else len({canonical(state) for state in states})
     return {
         "states": len(states),
@@ -248,7 +248,7 @@ def test_both_searches_find_the_same_states(variant: str) -> None:
     assert found == {name: expected[name] for name in found}
     assert len(found) == 5
     assert result.exhausted
-    # Nobody answers twice in this model, so that no message has a copy.
+    # No node answers twice in this model, so no message is duplicated.
     assert result.bounds_hit == ["epoch"]
     assert not result.proved
     length = None if result.counterexample is None else len(result.counterexample)

@@ -1,4 +1,4 @@
-"""Orders of search and smaller spaces: what each finds, and what it must not change."""
+"""Search orders and state reductions: what each finds, and what it must not change."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ def test_other_search_orders_find_a_replayable_counterexample(search: str) -> No
     result = el.check(BUGGY, "one_leader_per_epoch", bounds=ONE_TERM, search=search, seed=3)
     run = result.counterexample
     assert run is not None, result
-    assert len(run) >= 6  # the shortest, breadth first
+    assert len(run) >= 6  # breadth-first search finds six steps
     assert not result.shortest
     assert "perhaps in fewer" in str(result)
     assert "one_leader_per_epoch" in {v["invariant"] for v in run.cluster().violations}
@@ -82,7 +82,7 @@ def test_the_exact_search_finds_the_same_states_and_omits_none() -> None:
     ids=str,
 )
 def test_messages_that_raft_calls_stale_have_no_effect(options: dict[str, Any]) -> None:
-    """With `debug` its word is checked over every state, message and event that was seen."""
+    """With `debug`, the claim is verified for every state, message and event of the search."""
     bounds = el.checker.Bounds(epoch=1, copies=1, states=20_000)
     faults = el.checker.Budget(crashes=1, losses=1)
     protocol = el.Raft(3, **options)

@@ -32,12 +32,12 @@ ONE_TERM = el.checker.Bounds(epoch=1, copies=1)
 
 
 def test_check_reports_the_verdict_and_its_bounds() -> None:
-    told = call("check", "raft", "--epoch", "1", "--copies", "1").stdout
+    printed = call("check", "raft", "--epoch", "1", "--copies", "1").stdout
     assert (
         "nothing is violated within the bounds (epoch <= 1, copies <= 1); this proves nothing"
-        in told
+        in printed
     )
-    assert "10,141 states, 45,018 steps between them, to depth 15" in told
+    assert "10,141 states, 45,018 steps between them, to depth 15" in printed
 
 
 def test_check_prints_plots_and_saves_the_shortest_counterexample() -> None:
@@ -120,7 +120,7 @@ main()
 
 @pytest.fixture
 def long_check(tmp_path: Path) -> Iterator[tuple[subprocess.Popen[str], int]]:
-    """A check that would take hours, with a terminal for its progress."""
+    """Starts a check that would take hours, with a terminal for its progress line."""
     ours, theirs = os.pipe()
     process = subprocess.Popen(
         [sys.executable, "-c", MAIN, *LONG, "--threads", "2"],
@@ -173,10 +173,10 @@ def test_a_check_shows_a_progress_line(capsys: pytest.CaptureFixture[str]) -> No
         el.check(el.LeLann(2), progress=3)  # type: ignore[arg-type]
 
 
-# --- invariants of steps --------------------------------------------------------------------------
+# --- step invariants ------------------------------------------------------------------------------
 
 
-def stands_only_without_leader(
+def campaigns_only_without_leader(
     before: el.checker.CheckedState, after: el.checker.CheckedState
 ) -> bool:
     stood = any(
@@ -193,15 +193,16 @@ def terms_do_not_fall(before: el.checker.CheckedState, after: el.checker.Checked
 
 def test_only_the_last_step_of_a_counterexample_violates_a_step_invariant() -> None:
     result = el.check(
-        el.Raft(3), [], between=[stands_only_without_leader, terms_do_not_fall],
+        el.Raft(3), [], between=[campaigns_only_without_leader, terms_do_not_fall],
         bounds=el.checker.Bounds(epoch=2, copies=1, depth=6), stop_at_first=False,
     )  # fmt: skip
-    assert result.invariants == ["stands_only_without_leader", "terms_do_not_fall"]
+    assert result.invariants == ["campaigns_only_without_leader", "terms_do_not_fall"]
     (run,) = result.counterexamples
-    assert run.name == "stands_only_without_leader"
+    assert run.name == "campaigns_only_without_leader"
     assert len(run) == 4
     said = [
-        stands_only_without_leader(a, b) for a, b in zip(run.states, run.states[1:], strict=False)
+        campaigns_only_without_leader(a, b)
+        for a, b in zip(run.states, run.states[1:], strict=False)
     ]
     assert said == [True, True, True, False]
     cluster = run.cluster()
@@ -209,7 +210,7 @@ def test_only_the_last_step_of_a_counterexample_violates_a_step_invariant() -> N
 
 
 def test_a_step_between_visited_states_is_checked_too() -> None:
-    """A leader whose heartbeat fires again goes round in a circle: no state on it is new."""
+    """A repeated heartbeat forms a cycle, so it reaches no new state."""
 
     def no_heartbeats_are_heard(
         before: el.checker.CheckedState, after: el.checker.CheckedState
@@ -254,7 +255,7 @@ def test_step_invariants_must_be_functions() -> None:
 
 
 class Growing(el.UserProtocol):
-    """Its memory is nothing that can be compared, from the first message on or from the start."""
+    """A protocol whose memory is not comparable, from the start or after the first message."""
 
     messages = ("Hello",)
 
@@ -293,7 +294,7 @@ def test_a_state_that_cannot_be_compared_ends_a_check(at_start: bool, states: in
 
 
 def bully() -> el.Cluster:
-    """A leader is cut off now and then; the rest elect another."""
+    """A run in which the leader is cut off repeatedly, and the others elect a new one."""
     plan = el.actions.at_random(el.actions.partition(), every_ms=4000)
     return el.Cluster(el.Bully(5), seed=1, actions=[plan], one_leader_at_a_time=True)
 
@@ -310,7 +311,7 @@ def raft(seed: int) -> el.Cluster:
 
 
 def lease() -> el.Cluster:
-    """Holders wake up as leaders of a lease that is another's."""
+    """A run in which paused holders resume as leaders after their lease has moved on."""
     plan = el.actions.at_random(el.actions.pause("leader"), every_ms=4000)
     return el.Cluster(el.Lease(3), seed=1, actions=[plan], one_leader_at_a_time=True)
 
@@ -336,12 +337,12 @@ def test_shrinking_gives_a_short_run_in_which_every_step_is_needed(
     # It breaks the same invariant with its last step, and not before.
     assert broken(run.cluster())
     assert not broken(run.cluster(len(run) - 1))
-    # Without any one of its steps it does not; what then cannot be taken is passed over.
+    # Removing any step removes the violation. Steps that become impossible are skipped.
     trials = _Trials(cluster, invariant, None)
     for left_out in range(len(run)):
         rest = run.steps[:left_out] + run.steps[left_out + 1 :]
         assert trials.violating(rest) is None, left_out
-    # It is told, and saved for a replay.
+    # The run can be printed, and saved for a replay.
     assert f"{invariant}, {after} step" in str(run)
     run.save(tmp_path / "run.jsonl")
     assert broken(el.Cluster.load(tmp_path / "run.jsonl"))
@@ -500,7 +501,7 @@ def test_the_fault_matrix_reports_each_verdict() -> None:
     for cell in matrix:
         assert cell.result.with_leader > 0
         assert (cell.run is not None) == (cell.verdict == "violated")
-        if cell.run is not None:  # and so it is in the simulator
+        if cell.run is not None:  # the simulator confirms it
             assert cell.invariant in {v["invariant"] for v in cell.run.cluster().violations}
 
 
@@ -553,8 +554,8 @@ def test_the_fault_matrix_names_a_bad_argument() -> None:
 
 
 def test_the_fault_matrix_runs_from_the_command_line() -> None:
-    told = call("study", "matrix", "bully", "--under", "pause", "--csv", "m.csv").stdout
-    assert "breaks: 14" in told
+    printed = call("study", "matrix", "bully", "--under", "pause", "--csv", "m.csv").stdout
+    assert "breaks: 14" in printed
     assert Path("m.csv").read_text().startswith("row,protocol,invariant,condition,verdict")
     cells = document("study", "matrix", "bully", "--under", "pause")["cells"]
     assert [cell["steps"] for cell in cells] == [14]

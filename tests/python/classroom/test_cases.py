@@ -1,4 +1,4 @@
-"""The use cases and hard cases: what each claims, its pictures, the command."""
+"""The use cases and hard cases: their claims, their plots and the command."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ def fact(name: str, label: str, seed: int = 1) -> float:
     return value
 
 
-# --- use cases: each with two seeds, so that nothing hangs on one ---------------------------------
+# --- use cases, each with two seeds so that no claim depends on one -------------------------------
 
 SEEDS = pytest.mark.parametrize("seed", [1, 77])
 
@@ -49,7 +49,7 @@ def test_an_old_primary_overwrites_unless_it_is_fenced(seed: int) -> None:
         assert of(label, "writes_of_an_old_primary") >= of(label, "writes_overwritten") > 5
         assert of(label, "damaged_runs") == RUNS
     for label in ("raft_token", "bully_takeover"):
-        # There are still two that act: fencing is about what they can do.
+        # Two nodes still act as leader. Fencing only limits what they can do.
         assert of(label, "two_primaries_ms") > 300
         assert of(label, "writes_refused") > 0
     assert of("lease_none", "two_primaries_ms") == 0
@@ -77,7 +77,7 @@ def test_partition_leaders_are_appointed_and_not_elected(seed: int) -> None:
     assert of("partition_leader_dies_partition_leaders_chosen") == 1
     assert of("controller_dies_controllers_elected") == 1
     assert of("controller_dies_partition_leaders_chosen") == 1
-    # Who picks must be elected first.
+    # The controller that picks partition leaders must be elected first.
     assert of("controller_dies_partition_offline_median_ms") > of(
         "partition_leader_dies_partition_offline_median_ms"
     )
@@ -136,7 +136,7 @@ def test_the_spans_of_partition_leaders_cover_the_run_without_gaps() -> None:
 
 
 def test_both_counts_of_configuration_regressions_agree() -> None:
-    """The resource counts writes of lower tokens, the case reads them off the trace."""
+    """The resource counts writes with stale tokens, and the case counts them in the trace."""
     for seed in (1, 5, 9):
         found = el.classroom.cases["configuration"].run(seed=seed, runs=1)
         resource = found.clusters["any_write"].resource
@@ -164,7 +164,7 @@ def test_spreading_leaders_spreads_the_load_and_the_impact_of_a_crash(seed: int)
     assert 20 <= of("spread_busiest_node_percent") < 21
     jobs = [of(f"{place}_jobs_done") for place in ("one_group", "all_on_one", "spread")]
     assert max(jobs) - min(jobs) <= 5
-    # The price: heartbeats of each group.
+    # The price is that each group sends its own heartbeats.
     assert of("spread_messages_at_members") > 3 * of("one_group_messages_at_members")
     assert of("all_on_one_groups_without_a_leader_after_a_crash") == 5
     assert of("spread_groups_without_a_leader_after_a_crash") == 1
@@ -187,9 +187,9 @@ def test_a_minority_elects_in_bully_and_ring_and_never_in_raft(seed: int) -> Non
     assert of("raft_two_leaders_median_ms") == 0
     assert of("raft_old_leader_in_minority_two_leaders_median_ms") > 500
     assert of("raft_check_quorum_two_leaders_median_ms") < 100
-    told = result("split_brain", seed).clusters
+    reported = result("split_brain", seed).clusters
     for label in ("raft", "raft_old_leader_in_minority"):
-        assert told[label].violations == []  # two at a time, but one a term
+        assert reported[label].violations == []  # two at a time, but one per term
 
 
 @SEEDS
@@ -210,7 +210,7 @@ def test_pre_vote_deadlocks_unless_check_quorum_is_on(name: str, seed: int) -> N
         assert fact(name, f"pre_vote_check_quorum_acknowledged_{which}percent", seed) > 90
     assert fact(name, "pre_vote_leaderships", seed) == 1
     assert fact(name, "pre_vote_check_quorum_leaderships", seed) == 2
-    # One look at the end does not tell: a leader is in office in both.
+    # The final state shows no difference, because both runs end with a leader.
     assert result(name, seed).facts["pre_vote_leads_at_the_end"] != "nobody"
     assert result(name, seed).facts["pre_vote_check_quorum_leads_at_the_end"] != "nobody"
 
@@ -227,7 +227,7 @@ def test_leadership_flaps_in_a_partial_network(seed: int) -> None:
 @SEEDS
 def test_a_chain_changes_leaders_forever_without_pre_vote(seed: int) -> None:
     assert fact("chained", "plain_leaderships_median", seed) > 20
-    # Acknowledged nearly all the time: only the changes tell.
+    # A leader is acknowledged nearly all the time, so only the changes show the problem.
     assert fact("chained", "plain_acknowledged_median_percent", seed) > 90
     for label in ("pre_vote", "pre_vote_check_quorum"):
         assert fact("chained", f"{label}_leaderships_median", seed) == 1
@@ -260,7 +260,7 @@ def test_drift_makes_leases_overlap_within_the_bound_of_the_formula() -> None:
         rho = ppm / 1e6
         assert bound == pytest.approx(2 * rho * 10_000 / (1 - rho**2), abs=1e-3)
         both = fact("lease_drift", f"unaware_{ppm}_ppm_two_holders_ms")
-        assert bound - 8 < both < bound  # less delays of 0.5 ms, and 5 ms until another asks
+        assert bound - 8 < both < bound  # minus 0.5 ms delays and a 5 ms retry
         assert fact("lease_drift", f"aware_{ppm}_ppm_two_holders_ms") == 0
 
 
@@ -297,7 +297,7 @@ def test_the_first_live_in_sync_replica_is_picked() -> None:
     partition = TopicPartition((2, 3, 4))
     assert (partition.leader, partition.epoch) == (2, 1)
     partition.choose({2, 3, 4})
-    assert partition.epoch == 1  # who lives is kept
+    assert partition.epoch == 1  # a live leader is kept
     partition.shrink(3)
     partition.choose({3, 4})
     assert (partition.leader, partition.epoch) == (4, 2)
@@ -318,7 +318,7 @@ def test_without_an_in_sync_replica_an_election_is_unclean_or_fails() -> None:
         partition.choose({2, 3})
         assert partition.leader == (leader or 2)
         partition.produce({2, 3}, set())
-        assert partition.in_sync == {2, 3}  # who has caught up is in sync again
+        assert partition.in_sync == {2, 3}  # a replica that caught up is in sync again
 
 
 def test_records_that_an_in_sync_replica_lacks_are_not_acknowledged() -> None:
@@ -429,9 +429,9 @@ def test_the_command_runs_a_case(tmp_path: Path, monkeypatch: pytest.MonkeyPatch
     text = call("herd", "--plot", str(picture)).output
     assert "watch_leader_9_nodes_woken" in text
     assert picture.read_bytes().startswith(b"\x89PNG")
-    told = json.loads(call("lost_vote", "--seed", "1", "--runs", str(RUNS), "--json").output)
-    assert (told["case"], told["seed"], told["runs"]) == ("lost_vote", 1, RUNS)
-    assert told["facts"] == result("lost_vote").facts
+    reported = json.loads(call("lost_vote", "--seed", "1", "--runs", str(RUNS), "--json").output)
+    assert (reported["case"], reported["seed"], reported["runs"]) == ("lost_vote", 1, RUNS)
+    assert reported["facts"] == result("lost_vote").facts
 
 
 def test_the_command_refuses_bad_arguments() -> None:

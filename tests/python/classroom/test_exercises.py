@@ -1,4 +1,4 @@
-"""The exercises of the notebooks: each has a solution that is accepted, and refuses others."""
+"""Each exercise of the notebooks accepts its solution and refuses wrong answers."""
 
 from __future__ import annotations
 
@@ -19,15 +19,15 @@ def no_tries_before(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(exercises, "_tries", {})
 
 
-def said_of(name: str) -> list[str]:
-    """What the page of solutions says of answers; test_docs.py gives them again."""
+def documented_verdicts(name: str) -> list[str]:
+    """The verdicts that the solutions page prints. test_docs.py reproduces them."""
     text = (SOLUTIONS / f"{int(name.split('.')[0]):02}.md").read_text(encoding="utf-8")
     return re.findall(rf"^{re.escape(name)}: (right|not yet): ", text, re.M)
 
 
 @pytest.mark.parametrize("name", NAMES)
 def test_each_solution_shows_a_right_and_a_wrong_answer(name: str) -> None:
-    said = said_of(name)
+    said = documented_verdicts(name)
     assert said.count("right") >= 1
     assert said.count("not yet") >= 1
 

@@ -1,4 +1,4 @@
-"""Runs handed in: what is accepted, what is refused, and that each task can be solved."""
+"""Grading of submitted runs: what is accepted or refused, and that each task is solvable."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ def _split(options: dict[str, Any] | None = None) -> el.Cluster:
 
 
 def _refused() -> el.Cluster:
-    """The leader is in the majority; the two others do not hear it, and stand in vain."""
+    """The leader is in the majority. The other two nodes are cut off and lose their elections."""
     cluster = el.Cluster(el.Raft(5), seed=1, initial_leader=1)
     cluster.partition([1, 2, 3], [4, 5])
     cluster.run(until=600)
@@ -151,7 +151,7 @@ def test_a_run_that_breaks_the_rules_of_a_task_fails() -> None:
 
 
 def test_faults_of_every_kind_are_counted() -> None:
-    """Those that were planned, those of chance, and those before the first event."""
+    """This includes scheduled faults, random faults and faults before the first event."""
     network = el.Network(loss_probability=0.2, duplicate_probability=0.2)
     cluster = el.Cluster(
         el.Raft(5),
@@ -210,7 +210,7 @@ def test_submissions_can_be_files_or_folders(tmp_path: Path) -> None:
         el.classroom.grade(tmp_path, "nothing")
 
 
-def _seal(lines: list[str]) -> str:
+def _checksummed(lines: list[str]) -> str:
     body = "".join(line + "\n" for line in lines)
     digest = hashlib.sha256(body.encode()).hexdigest()
     return body + json.dumps({"checksum": "sha256:" + digest}) + "\n"
@@ -221,8 +221,8 @@ def _seal(lines: list[str]) -> str:
     [
         (lambda lines: lines[:-9], "truncated"),
         (lambda lines: [*lines[:9], *lines[10:], ""], "checksum"),
-        (lambda lines: _seal([x.replace('ch": 1', 'ch": 2') for x in lines[:-1]]), "replay"),
-        (lambda lines: _seal([lines[0], *lines[2:-1]]), "rows"),
+        (lambda lines: _checksummed([x.replace('ch": 1', 'ch": 2') for x in lines[:-1]]), "replay"),
+        (lambda lines: _checksummed([lines[0], *lines[2:-1]]), "rows"),
         (lambda lines: "I did my homework.\n", "not JSON"),
         (lambda lines: "", "empty"),
         (lambda lines: "\udcff", "UTF-8"),
@@ -252,7 +252,7 @@ def test_a_header_that_asks_for_too_much_is_not_replayed(tmp_path: Path) -> None
     lines = path.read_text(encoding="utf-8").splitlines()
     header = json.loads(lines[0])
     header["protocol"]["nodes"] = 1_000_000
-    path.write_text(_seal([json.dumps(header), *lines[1:-1]]), encoding="utf-8")
+    path.write_text(_checksummed([json.dumps(header), *lines[1:-1]]), encoding="utf-8")
     (judged,) = el.classroom.grade(path, "two_leaders")
     assert missing(judged) == ["protocol"]
 
@@ -315,11 +315,11 @@ def test_a_task_with_missing_entries_is_refused(tmp_path: Path) -> None:
         el.classroom.Task.load(path)
 
 
-# --- files that are more than a run ---------------------------------------------------------------
+# --- forged files ---------------------------------------------------------------------------------
 
 
 def _hidden_faults() -> dict[str, el.Cluster]:
-    """Runs without any fault, whose network does what faults would."""
+    """Runs without fault actions, whose network settings have the effect of faults."""
     never, late = el.Link(one_way_delay_ms=1e6), el.Link(one_way_delay_ms=400)
     apart = {(a, b): never for a in range(1, 6) for b in range(1, 6) if (a < 3) != (b < 3)}
     slow = {(1, n): late for n in range(2, 6)}
@@ -364,11 +364,11 @@ def test_the_failover_task_requires_a_crash() -> None:
     assert missing(el.classroom.tasks["failover"].judge(cut_off)) == ["leader_crashes"]
 
 
-def _resealed(path: Path, change: Callable[[dict[str, Any]], object]) -> None:
+def _rewrite_header(path: Path, change: Callable[[dict[str, Any]], object]) -> None:
     lines = path.read_text(encoding="utf-8").splitlines()[:-1]
     header = json.loads(lines[0])
     change(header["protocol"])
-    path.write_text(_seal([json.dumps(header), *lines[1:]]), encoding="utf-8")
+    path.write_text(_checksummed([json.dumps(header), *lines[1:]]), encoding="utf-8")
 
 
 def test_each_file_is_judged_alone(tmp_path: Path) -> None:
@@ -386,7 +386,7 @@ def test_each_file_is_judged_alone(tmp_path: Path) -> None:
     }
     for name, change in changes.items():
         _split().trace.save(tmp_path / f"{name}.jsonl")
-        _resealed(tmp_path / f"{name}.jsonl", change)
+        _rewrite_header(tmp_path / f"{name}.jsonl", change)
     os.mkfifo(tmp_path / "pipe.jsonl")
     (tmp_path / "zero.jsonl").symlink_to("/dev/zero")
     (tmp_path / "nowhere.jsonl").symlink_to("nothing")

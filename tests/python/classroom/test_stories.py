@@ -22,8 +22,8 @@ def role(cluster: el.Cluster, node: str | int) -> str:
     return cluster.node(int(node)).role
 
 
-def flying(cluster: el.Cluster, kind: str, sender: str, to: str | None = None) -> list[dict]:
-    """What the messages of a kind carry that a node has sent and that are in flight."""
+def in_flight(cluster: el.Cluster, kind: str, sender: str, to: str | None = None) -> list[dict]:
+    """The fields of a node's messages of one kind that are in flight."""
     return [
         dict(p.fields or {})
         for p in cluster.pending
@@ -39,13 +39,13 @@ def votes(cluster: el.Cluster, node: str) -> int:
 
 
 def timer_ran_out(moment: Moment, node: str, timer: str) -> bool:
-    """The event is that timer's, and not something that was done by hand."""
+    """Whether the event is that timer's expiry, and not a manual action."""
     after, before = moment
     due = before.node_fields(int(node))["timers_due_ms"].get(timer)
     return due is not None and due == pytest.approx(after.now, abs=1e-3)
 
 
-# What sentences say, and how the run is asked whether it is so. All that match have to hold.
+# Patterns of sentences, each with a check on the run. Every matching check must hold.
 CLAIMS: list[tuple[str, Callable[..., bool]]] = [
     (r"^(Two|Three|Four|Five) (?:computers|nodes)", lambda m, n: m[0].members >= COUNTS[n]),
     (r"[Nn]ode (\d) (?:still )?(?:crashes)", lambda m, n: role(m[0], n) == "down" != role(m[1], n)),
@@ -66,16 +66,16 @@ CLAIMS: list[tuple[str, Callable[..., bool]]] = [
     (r"asks? for (?:the|their|)\s*votes? in term (\d)",
      lambda m, t: any(x.role == "candidate" and x.epoch == int(t) for x in m[0].nodes)),
     (r"Node (\d) still has its vote, so it says yes",
-     lambda m, n: any(f["granted"] for f in flying(m[0], "VoteReply", n))),
+     lambda m, n: any(f["granted"] for f in in_flight(m[0], "VoteReply", n))),
     (r"Node (\d) has voted for itself, so it says no to node (\d)",
      lambda m, n, to: m[0].node(int(n))["voted_for"] == int(n)
-     and any(not f["granted"] for f in flying(m[0], "VoteReply", n, to))),
+     and any(not f["granted"] for f in in_flight(m[0], "VoteReply", n, to))),
     (r"^(Two) votes against two", lambda m, k: sorted(
         votes(m[0], x.node) for x in m[0].nodes if x.role == "candidate") == [2, 2]),
     (r"nobody wins term (\d)",
      lambda m, t: not m[0].acting_leaders and all(x.epoch == int(t) for x in m[0].nodes)),
     (r"Node (\d) is higher than node (\d), so it answers",
-     lambda m, a, b: a > b and bool(flying(m[0], "Ok", a, b))),
+     lambda m, a, b: a > b and bool(in_flight(m[0], "Ok", a, b))),
     (r"node (\d) is down", lambda m, n: role(m[0], n) == "down"),
     (r"^Every live node follows node (\d)", lambda m, n: m[0].agreed and m[0].leader == int(n)),
     (r"(\d+) ms after the crash", lambda m, ms: round(m[0].now - next(
@@ -105,7 +105,7 @@ def test_each_sentence_is_true_of_its_run(name: str) -> None:
 
 
 def at(story: Story, begins: str) -> el.Cluster:
-    """The run at the sentence that begins so."""
+    """The cluster at the sentence that starts with this text."""
     cluster = story.trace.replay()
     cluster.seek(next(e for text, e in story.sentences.items() if text.startswith(begins)))
     return cluster
@@ -114,11 +114,11 @@ def at(story: Story, begins: str) -> el.Cluster:
 def test_claims_specific_to_one_story_hold() -> None:
     story = story_named("bully")
     assert at(story, "That is node 5").leader == 5
-    assert flying(at(story, "Node 2 misses"), "Election", "2", "5")
+    assert in_flight(at(story, "Node 2 misses"), "Election", "2", "5")
     story = story_named("ring")
     assert at(story, "Node 3 adds").node(3).role == "candidate"
-    assert flying(at(story, "Node 3 adds"), "Election", "3", "4")[0]["visited"] == [2, 3]
-    assert flying(at(story, "Node 5 does not answer"), "Election", "4", "1")
+    assert in_flight(at(story, "Node 3 adds"), "Election", "3", "4")[0]["visited"] == [2, 3]
+    assert in_flight(at(story, "Node 5 does not answer"), "Election", "4", "1")
     assert at(story, "The list is back").node(2).leader == 4
     story = story_named("partition")
     two = at(story, "Node 4 has three of five")
@@ -132,17 +132,17 @@ def test_claims_specific_to_one_story_hold() -> None:
     assert reads(answered, old) == reads(read, old)
     assert at(story, "Term 2 is newer").acting_leaders == 1
     story = story_named("paxos")
-    assert flying(at(story, "Node 2 has promised"), "Nack", "2", "1")
+    assert in_flight(at(story, "Node 2 has promised"), "Nack", "2", "1")
     assert at(story, "Node 1 tries again").leader is None
-    again = flying(at(story, "The promises tell"), "Accept", "1", "2")
+    again = in_flight(at(story, "The promises tell"), "Accept", "1", "2")
     assert again[0]["proposal"]["value"] == 2
     assert {n.leader for n in at(story, "Now every node").nodes} == {2}
     story = story_named("zookeeper")
-    assert flying(at(story, "The service has heard nothing"), "WatchEvent", "4", "2")
+    assert in_flight(at(story, "The service has heard nothing"), "WatchEvent", "4", "2")
     story = story_named("lease")
     late = at(story, "Node 1 finishes")
-    assert [f["token"] for f in flying(late, "Write", "1")] == [1]
-    assert not flying(at(story, "The resource has seen"), "WriteReply", "5", "1")[0]["accepted"]
+    assert [f["token"] for f in in_flight(late, "Write", "1")] == [1]
+    assert not in_flight(at(story, "The resource has seen"), "WriteReply", "5", "1")[0]["accepted"]
     assert late.acting_leaders == 2
 
 
@@ -154,9 +154,9 @@ def reads(cluster: el.Cluster, node: int) -> dict[str, int]:
 def test_one_command_lists_prints_and_saves_the_stories(tmp_path: Path) -> None:
     listed = CliRunner().invoke(app, ["show", "stories"]).stdout.splitlines()[1:]
     assert [line.split()[0] for line in listed] == list(STORIES)
-    told = CliRunner().invoke(app, ["show", "bully"]).stdout
-    assert told == f"{story_named('bully')}\n"
-    assert "263 ms  Node 2 misses the leader" in told
+    printed = CliRunner().invoke(app, ["show", "bully"]).stdout
+    assert printed == f"{story_named('bully')}\n"
+    assert "263 ms  Node 2 misses the leader" in printed
     page = tmp_path / "stories.html"
     result = CliRunner().invoke(app, ["show", "stories", "--html", str(page)])
     assert result.exit_code == 0, result.output

@@ -18,7 +18,7 @@ CLOCKS = dict(
         re.M,
     )
 )
-#: Those whose rules compare times, with all that makes them do so.
+#: The protocols whose rules compare times, with the options that enable those rules.
 READERS: dict[str, list[el.protocols.Protocol]] = {
     "raft_log": [el.RaftLog(3, reads="lease", leader_stickiness=True)],
     "raft": [el.Raft(3, reads="lease", leader_stickiness=True)],
@@ -31,8 +31,8 @@ READERS: dict[str, list[el.protocols.Protocol]] = {
 
 
 def test_the_documented_table_of_clocks_matches_the_engine() -> None:
-    told = {name: protocol.about["clock"] for name, protocol in el.protocols.PROTOCOLS.items()}
-    assert {name: clock for name, clock in told.items() if clock != "none"} == CLOCKS
+    declared = {name: protocol.about["clock"] for name, protocol in el.protocols.PROTOCOLS.items()}
+    assert {name: clock for name, clock in declared.items() if clock != "none"} == CLOCKS
     assert set(READERS) == set(CLOCKS)
 
 
@@ -65,7 +65,7 @@ def test_a_step_of_the_wall_clock_changes_a_run_only_if_rules_read_it(name: str)
 
 
 def test_rules_that_read_the_wall_clock_are_fooled_by_a_step() -> None:
-    """What client-go and others knew before Go had a monotonic clock: two leaders."""
+    """Before Go had a monotonic clock, a clock step gave client-go two leaders."""
     for monotonic in (True, False):
         machine = el.Machine(monotonic_clock=monotonic)
         cluster = el.Cluster(el.KubernetesLease(2), seed=1, initial_leader=1, machine=machine)

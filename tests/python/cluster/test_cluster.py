@@ -1,4 +1,4 @@
-"""Driving and looking at a cluster: each method does what it says, and is seen to."""
+"""Running and inspecting a cluster: each method has its documented effect."""
 
 from __future__ import annotations
 
@@ -170,7 +170,7 @@ def test_no_leader_gives_a_reason() -> None:
     assert few.reason == "no leader within 4 events"  # type: ignore[union-attr]
 
 
-# --- messages and timers by hand ------------------------------------------------------------------
+# --- manual control of messages and timers --------------------------------------------------------
 
 
 def in_flight() -> el.Cluster:
@@ -257,7 +257,7 @@ def test_a_timer_can_be_fired_manually() -> None:
 
 
 def test_an_adversary_can_prevent_every_election() -> None:
-    """Whoever stands, its requests are lost; as long as one likes."""
+    """Dropping every vote request prevents a leader for as long as the adversary likes."""
     cluster = el.Cluster(el.Raft(3), seed=1)
     for _ in range(300):
         for message in messages_in_flight(cluster):
@@ -269,7 +269,7 @@ def test_an_adversary_can_prevent_every_election() -> None:
     assert cluster.run_until_leader()
 
 
-# --- looking --------------------------------------------------------------------------------------
+# --- inspection -----------------------------------------------------------------------------------
 
 
 def test_a_node_exposes_its_fields_by_name() -> None:
@@ -479,7 +479,7 @@ def test_events_with_the_same_content_are_equal() -> None:
     assert one.pending[0] != one.pending[1]
     ring = el.Cluster(el.Ring(3), seed=1, initial_leader=3).step()
     bully = el.Cluster(el.Bully(3), seed=1, initial_leader=3).step()
-    assert ring == bully  # whichever protocol it was
+    assert ring == bully  # regardless of the protocol
 
 
 def test_engine_internals_are_not_exposed() -> None:
@@ -487,18 +487,18 @@ def test_engine_internals_are_not_exposed() -> None:
     names = dir(cluster)
     assert {"run", "crash", "command", "fork", "trace", "metrics", "violations"} <= set(names)
     assert not {"run_engine", "trace_copy", "node_fields", "leader_id", "now_ns"} & set(names)
-    assert cluster.leader_id == cluster.leader  # there all the same
+    assert cluster.leader_id == cluster.leader  # hidden, but still accessible
 
 
 class Counting(el.Cluster):
-    """A cluster with something of its own."""
+    """A subclass of Cluster with an addition of its own."""
 
     def twice(self) -> int:
         return 2 * self.events
 
 
 class MyRaft(el.Raft):
-    """A protocol with something of its own."""
+    """A subclass of Raft with an addition of its own."""
 
     def words(self) -> str:
         return "mine"

@@ -1,4 +1,4 @@
-"""Bad input is refused at the door: the name, the value, what is allowed, and nothing changed."""
+"""Bad input is refused early and changes nothing. The error gives name, value and valid range."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Every fault, by each of its ways: now, at a time, at a condition, at random; and its counts."""
+"""Every fault, injected now, at a time, on a condition or at random, and its counters."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ def took(cluster: el.Cluster, kind: str) -> int:
     return int(counts["effective"])
 
 
-# --- each fault now -------------------------------------------------------------------------------
+# --- immediate faults -----------------------------------------------------------------------------
 
 
 def test_crash_loses_memory_and_restart_brings_the_disk_back() -> None:
@@ -299,7 +299,7 @@ def test_a_crash_during_a_write_loses_the_write() -> None:
     assert cluster.metrics["messages"]["dropped"]["sender_crashed"] == 2
 
 
-# --- at a time, at a condition, at random ---------------------------------------------------------
+# --- scheduled, conditional and random faults -----------------------------------------------------
 
 FAULTS: dict[str, Callable[[], el.actions.Action]] = {
     "crash": lambda: el.actions.crash(2),

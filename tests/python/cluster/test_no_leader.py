@@ -1,4 +1,4 @@
-"""Why there is no leader: whoever waits in vain is told the reason."""
+"""When no leader is elected, the result gives the reason."""
 
 from __future__ import annotations
 
@@ -32,8 +32,8 @@ def reason(cluster: el.Cluster, within_ms: float = 5_000.0) -> str:
     ids=lambda value: getattr(value, "name", None),
 )
 def test_the_reason_names_a_network_slower_than_every_timeout(protocol: Any, timeout: str) -> None:
-    told = reason(el.Cluster(protocol, network=FAR, seed=1))
-    assert f"a round trip takes longer than the {timeout} (about 1400 ms" in told
+    explanation = reason(el.Cluster(protocol, network=FAR, seed=1))
+    assert f"a round trip takes longer than the {timeout} (about 1400 ms" in explanation
 
 
 def test_disk_and_processing_delays_count_towards_the_round_trip() -> None:
@@ -95,16 +95,16 @@ def test_the_reason_names_nodes_that_have_not_started() -> None:
     late = el.Cluster(el.Raft(3), machine=el.Machine(start_ms=10_000), seed=1)
     assert reason(late) == "no leader is possible: no node has started yet"
     two = {node: el.Machine(start_ms=10_000) for node in (2, 3)}
-    told = reason(el.Cluster(el.Raft(3), machines=two, seed=1))
+    explanation = reason(el.Cluster(el.Raft(3), machines=two, seed=1))
     quorum = "1 node is up, and a quorum of 3 needs 2; not started yet: 2"
-    assert told == f"no leader is possible: {quorum}"
+    assert explanation == f"no leader is possible: {quorum}"
 
 
 def test_the_reason_names_a_partition_without_a_majority() -> None:
     cluster = el.Cluster(el.Raft(5), seed=1)
     cluster.partition([1, 2], [3, 4], [5])
-    told = "no leader is possible: links are cut, and no node can talk to a quorum"
-    assert reason(cluster) == told
+    explanation = "no leader is possible: links are cut, and no node can talk to a quorum"
+    assert reason(cluster) == explanation
     cluster.heal()
     assert cluster.run_until_leader()
 
@@ -123,9 +123,9 @@ def test_the_reason_names_message_loss() -> None:
 
 def test_the_reason_distinguishes_failed_elections_from_none() -> None:
     same = el.Raft(4, election_timeout_ms=100, heartbeat_interval_ms=50)
-    told = reason(el.Cluster(same, network=el.Network(one_way_delay_ms=5), seed=1))
-    assert "nodes ran for election" in told
-    assert "and nobody won" in told
+    explanation = reason(el.Cluster(same, network=el.Network(one_way_delay_ms=5), seed=1))
+    assert "nodes ran for election" in explanation
+    assert "and nobody won" in explanation
     patient = el.Raft(3, election_timeout_ms=60_000)
     assert "no node has run for election yet" in reason(el.Cluster(patient, seed=1), 1000)
 

@@ -1,4 +1,4 @@
-"""Whatever a user holds can be sent to another process and comes back as it was."""
+"""Every public object survives pickling, so it can be sent to another process."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ import pytest
 import electionlab as el
 
 
-def led(**options: Any) -> el.Cluster:
+def with_leader(**options: Any) -> el.Cluster:
     cluster = el.Cluster(el.Raft(3), seed=1, **options)
     cluster.run_until_leader(agreed=True)
     return cluster
@@ -29,15 +29,15 @@ def boom(state: el.checker.CheckedState) -> bool:
 
 FEW = el.checker.Bounds(depth=3, copies=1)
 HELD: dict[str, Callable[[], Any]] = {
-    "cluster": led,
-    "cluster with a resource": lambda: led(resource=el.Resource()),
+    "cluster": with_leader,
+    "cluster with a resource": lambda: with_leader(resource=el.Resource()),
     "protocol at work": lambda: el.Bully(3).with_workload(el.Resource(fencing="none")),
-    "trace": lambda: led(resource=el.Resource()).trace,
-    "leader": lambda: led().run_until_leader(),
+    "trace": lambda: with_leader(resource=el.Resource()).trace,
+    "leader": lambda: with_leader().run_until_leader(),
     "no leader": lambda: el.types.NoLeader("why", 1.0),
-    "node": lambda: led().node(1),
-    "metrics": lambda: led().metrics,
-    "resource": lambda: led(resource=el.Resource()).resource,
+    "node": lambda: with_leader().node(1),
+    "metrics": lambda: with_leader().metrics,
+    "resource": lambda: with_leader(resource=el.Resource()).resource,
     "actions": lambda: [
         el.actions.crash(1),
         el.actions.at(5, el.actions.heal()),
@@ -72,7 +72,7 @@ def test_public_objects_survive_pickling(name: str) -> None:
 
 
 def test_an_unpickled_cluster_with_a_resource_continues_identically() -> None:
-    cluster = led(resource=el.Resource())
+    cluster = with_leader(resource=el.Resource())
     back = pickle.loads(pickle.dumps(cluster))
     for run in (cluster, back):
         run.run_for(500)

@@ -1,4 +1,4 @@
-"""Stepping as a tester wants it: one situation, brought about by hand; and two clocks."""
+"""Manual stepping, with which a test sets up one specific situation."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ def test_an_action_has_the_same_name_everywhere() -> None:
     assert {*ACTIONS, "at", "when", "at_random"} == functions
 
 
-# --- all of it is recorded ------------------------------------------------------------------------
+# --- manual actions are recorded ------------------------------------------------------------------
 
 DONE: dict[str, Callable[[el.Cluster], Any]] = {
     "settle": lambda c: c.settle(),
@@ -139,7 +139,7 @@ def test_a_violation_caused_by_manual_actions_shrinks() -> None:
     assert run.cluster().violations
 
 
-# --- each call ------------------------------------------------------------------------------------
+# --- individual calls -----------------------------------------------------------------------------
 
 
 @pytest.mark.parametrize("name", el.protocols.PROTOCOLS)
@@ -151,7 +151,8 @@ def test_settle_lets_no_time_pass_and_does_not_depend_on_delays(name: str) -> No
         assert cluster.now == 0
         assert not messages_in_flight(cluster)
         outcomes.add(str([(node.role, node.leader) for node in cluster.nodes]))
-    if name not in ("itai_rodeh", "flood_max", "swim", "zk_recipe", "zk_lock"):  # which draw by lot
+    # These make random choices.
+    if name not in ("itai_rodeh", "flood_max", "swim", "zk_recipe", "zk_lock"):
         assert len(outcomes) == 1
 
 
@@ -223,7 +224,7 @@ def test_every_field_of_every_protocol_can_be_set() -> None:
         cluster = el.Cluster(protocol(3), seed=1)
         cluster.run_for(300)
         for node in cluster.nodes:
-            both = {*node.disk} & {*node.memory}  # a name that both have is set in both
+            both = {*node.disk} & {*node.memory}  # a field in both is set in both
             fields = {
                 name: value
                 for name, value in {**node.disk, **node.memory}.items()

@@ -1,4 +1,4 @@
-"""Going back and forth: undo, seek, fork, replay and peek, whatever was done before."""
+"""Undo, seek, fork, replay and peek work after any sequence of operations."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ def mark(cluster: el.Cluster) -> tuple[Any, ...]:
 
 
 class Program:
-    """Random steps, with what every event's state looked like."""
+    """Applies random operations, and remembers the state after each event."""
 
     def __init__(self, seed: int) -> None:
         self.rng = random.Random(seed)
@@ -48,7 +48,7 @@ class Program:
         self.marks = {0: mark(self.cluster)}
 
     def remember(self, since: int) -> None:
-        """What had come after event `since` was replaced by what has happened now."""
+        """Replaces the remembered states after event `since` with the current ones."""
         self.marks = {k: v for k, v in self.marks.items() if k <= since}
         self.marks[self.cluster.events] = mark(self.cluster)
 
@@ -83,7 +83,7 @@ class Program:
         if self.cluster.step() is not None:
             self.cluster.undo()
         assert mark(self.cluster) == before
-        if last != before[2]:  # the future that was undone is another one now
+        if last != before[2]:  # the run diverged, so the redo history is gone
             self.marks = {k: v for k, v in self.marks.items() if k <= before[2]}
 
     def seek(self) -> None:
@@ -94,7 +94,7 @@ class Program:
 
     def peek(self) -> None:
         before = mark(self.cluster)
-        told = self.cluster.peek()
+        predicted = self.cluster.peek()
         action = some_action(self.cluster, self.rng)
         assert self.cluster.peek(action)
         assert mark(self.cluster) == before
@@ -102,8 +102,8 @@ class Program:
             size = len(self.cluster.trace)
             self.cluster.step()
             lines = list(self.cluster.trace.lines())[size:]
-            assert lines == told
-            if told:  # else nothing was left to happen
+            assert lines == predicted
+            if predicted:  # otherwise no event was pending
                 self.cluster.undo()
             assert mark(self.cluster) == before
 
@@ -116,7 +116,7 @@ class Program:
         forked = mark(other)
         assert forked != before
         assert mark(self.cluster) == before
-        if self.rng.random() < 0.5:  # go on with the copy; what happens to the first is no matter
+        if self.rng.random() < 0.5:  # continue with the copy, which is independent
             self.cluster.run(max_events=3)
             self.cluster, first = other, self.cluster
             first.undo(first.events)
@@ -171,7 +171,7 @@ def test_random_programs_keep_the_history_consistent() -> None:
 
 
 class History(RuleBasedStateMachine):
-    """The same, as hypothesis searches and shrinks it."""
+    """The same operations as a state machine, which hypothesis searches and shrinks."""
 
     @initialize(seed=st.integers(0, 2**32))
     def begin(self, seed: int) -> None:
@@ -182,7 +182,7 @@ class History(RuleBasedStateMachine):
         getattr(self.program, name)()
 
     @rule(name=st.sampled_from(["seek", "peek", "fork", "replay"]))
-    def look(self, name: str) -> None:
+    def inspect(self, name: str) -> None:
         getattr(self.program, name)()
 
     @invariant()
@@ -333,13 +333,13 @@ def test_peek_predicts_the_next_event_and_changes_nothing() -> None:
     for _ in range(60):
         state = whole_state(cluster)
         entry = cluster.pending[0]
-        told = cluster.peek()
+        predicted = cluster.peek()
         if entry.kind != "start":
-            assert told
+            assert predicted
         assert whole_state(cluster) == state
         size = len(cluster.trace)
         cluster.step()
-        assert list(cluster.trace.lines())[size:] == told
+        assert list(cluster.trace.lines())[size:] == predicted
 
 
 def test_peek_works_for_a_message_a_timer_and_an_action() -> None:
@@ -415,7 +415,7 @@ def test_max_events_is_respected_after_a_replay() -> None:
 
 @pytest.mark.parametrize("seed", range(40))
 def test_reading_the_trace_does_not_change_it(seed: int) -> None:
-    """One cluster is looked at after everything, its twin now and then, a third at the end only."""
+    """One trace is read after every operation, one occasionally, and one only at the end."""
     looks = {"always": 1.0, "sometimes": 0.2, "at the end": 0.0}
     clusters = {name: some_cluster(random.Random(seed)) for name in looks}
     all_ends = []

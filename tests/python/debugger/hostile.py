@@ -18,10 +18,10 @@ HOSTILE = [
 
 
 class Talker(el.UserProtocol):
-    """Says what it is given."""
+    """Uses the given text in its names and messages."""
 
     def __init__(self, text: str) -> None:
-        self.word = text if text.isprintable() else "odd"  # names have to be
+        self.word = text if text.isprintable() else "odd"  # names must be printable
         self.messages = (self.word,)
         self.timers = (self.word,)
         super().__init__(nodes=2)

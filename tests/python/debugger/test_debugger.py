@@ -1,4 +1,4 @@
-"""The debugger without a browser: what it answers, branches, files of a run."""
+"""The debugger without a browser: its replies, its branches and its saved files."""
 
 from __future__ import annotations
 
@@ -62,8 +62,8 @@ def test_manual_actions_are_in_the_trace_and_replay() -> None:
     assert done == ["drop", "partition"]
     again = s.cluster.trace.replay()
     assert again.fingerprint == s.cluster.fingerprint
-    told = ask(s, "export", what="trace")["text"].splitlines()
-    assert json.loads(told[0])["journal"] == s.cluster.trace.recipe["journal"]
+    exported = ask(s, "export", what="trace")["text"].splitlines()
+    assert json.loads(exported[0])["journal"] == s.cluster.trace.recipe["journal"]
 
 
 def test_an_action_in_the_past_keeps_the_old_future_as_a_branch() -> None:
@@ -185,7 +185,7 @@ def test_a_click_applies_at_the_displayed_time() -> None:
     assert reply["snapshot"]["now"] == pytest.approx(at)
     assert reply["snapshot"]["event"] == shown + 1
     assert s.cluster.trace.replay().fingerprint == s.cluster.fingerprint
-    # Further than the page shows: nobody has seen it, so nothing is kept of it.
+    # These events lie beyond what the page has shown, so they are not kept as a branch.
     s.cluster.run(max_events=4)
     pause = {"action": "pause", "node": 1 + leader % 5}
     reply = ask(s, "act", event=shown + 1, at_ms=at, unseen=True, actions=[pause])

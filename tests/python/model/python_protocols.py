@@ -1,6 +1,6 @@
-"""Bully and Raft once more, in Python, as a user would write them; and an election by lease.
+"""Bully, Raft and a lease election in Python, as a user would write them.
 
-The first two do what the engine's own do, message for message and timer for timer, so the same
+The first two send the same messages and set the same timers as the built-in protocols, so the same
 seed must give the same run.
 """
 
@@ -213,9 +213,9 @@ class PythonRaft(el.UserProtocol):
 
 
 class LeaseElection(el.UserProtocol):
-    """Members lead while they hold a lease of a lock service, and write to a storage.
+    """Members lead while they hold a lease from a lock service, and write to a storage service.
 
-    The lock numbers its leases: a fencing token, which the storage can be told to check.
+    The lock numbers its leases. The storage can check that number as a fencing token.
     """
 
     messages = ("Acquire", "Granted", "Denied", "Write", "Written", "Refused")
@@ -285,7 +285,7 @@ class LeaseElection(el.UserProtocol):
             if not ctx.memory["token"]:
                 ctx.set_timer("work", 10)
             ctx.memory.update(token=message.token, leader=ctx.node)
-            ctx.set_timer("lease", self.LEASE_MS - 30)  # shorter than the lock's: answers travel
+            ctx.set_timer("lease", self.LEASE_MS - 30)  # shorter, to allow for the reply's delay
         elif message.kind == "Denied":
             ctx.memory.update(token=0, leader=message.holder)
         elif message.kind == "Write":

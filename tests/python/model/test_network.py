@@ -1,4 +1,4 @@
-"""Networks, links, machines and resources are refused where they are made."""
+"""Invalid networks, links, machines and resources are refused on construction."""
 
 from __future__ import annotations
 

@@ -204,7 +204,7 @@ def test_raft_stays_safe_and_recovers_with_any_mix_of_options(name: str) -> None
     faults = [el.actions.crash("random"), el.actions.partition()]
     faults += [el.actions.set_options("random", pre_vote=on) for on in (False, True)]
     faults += [el.actions.command("leader", "Propose", value=1)] * (name == "raft_log")
-    storm = [
+    fault_schedule = [
         el.actions.at_random(f, every_ms=400, repair_after_ms=(1, 400), until_ms=5000)
         for f in faults
     ]
@@ -213,7 +213,7 @@ def test_raft_stays_safe_and_recovers_with_any_mix_of_options(name: str) -> None
         coin = random.Random(seed)
         mix = {node: {switch: coin.random() < 0.5 for switch in SWITCHES} for node in (1, 2, 3)}
         machine = el.Machine(write_delay_ms=(0, 40))
-        cluster = el.Cluster(raft, options=mix, machine=machine, actions=storm, seed=seed)
+        cluster = el.Cluster(raft, options=mix, machine=machine, actions=fault_schedule, seed=seed)
         cluster.run(until=12_000)
         assert cluster.agreed, seed
         assert not cluster.violations, seed

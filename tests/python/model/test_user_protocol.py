@@ -1,4 +1,4 @@
-"""Protocols written in Python: the same runs, faults and guarantees as those of the engine."""
+"""Python protocols have the same runs, faults and guarantees as the built-in ones."""
 
 from __future__ import annotations
 
@@ -28,8 +28,8 @@ COMPARED = ("step", "time_ns", "kind", "node", "peer", "message", "message_kind"
             "epoch", "reason", "action", "other_ns", "timer", "fields")  # fmt: skip
 
 
-def story(trace: el.Trace) -> list[dict[str, Any]]:
-    """Everything but reasons in words, and promises, which only the engine's protocols make."""
+def comparable_rows(trace: el.Trace) -> list[dict[str, Any]]:
+    """The rows without notes and invariants, in which a Python port differs from the original."""
     found = (trace.row(i) for i in range(len(trace)))
     return [
         {k: row[k] for k in COMPARED if k in row}
@@ -57,7 +57,7 @@ MACHINES = [el.Machine(), el.Machine(write_delay_ms=(1, 5), clock_drift_ppm=(-30
 def test_a_python_port_gives_the_same_run_as_the_built_in_protocol(
     engine: Any, python: Any, seed: int
 ) -> None:
-    """The engine's draws depend on the order of messages and timers only, not on who runs them."""
+    """Random numbers depend only on the order of messages and timers, not on the language."""
     nodes = 2 + seed % 5
     both = [
         el.Cluster(
@@ -76,7 +76,7 @@ def test_a_python_port_gives_the_same_run_as_the_built_in_protocol(
         action = some_action(both[0], rng)
         for cluster in both:
             cluster.act(action)
-        assert story(both[0].trace) == story(both[1].trace), (seed, action)
+        assert comparable_rows(both[0].trace) == comparable_rows(both[1].trace), (seed, action)
     assert second_leaders(both[0]) == second_leaders(both[1])
     metrics = [dict(cluster.metrics) for cluster in both]
     kinds = metrics[0]["messages"]["by_kind"]
@@ -140,7 +140,7 @@ def test_history_works_as_for_built_in_protocols(make: Any, tmp_path: Path) -> N
     loaded = el.Cluster.load(tmp_path / "run.jsonl", protocol=make(3))
     assert whole_state(loaded) == states[-1]
     trace = el.Trace.load(tmp_path / "run.jsonl", protocol=make(3))
-    assert story(trace) == story(cluster.trace)
+    assert comparable_rows(trace) == comparable_rows(cluster.trace)
     assert pickle.loads(pickle.dumps(trace)).hash == trace.hash
 
 
@@ -206,14 +206,14 @@ def test_every_fault_works_on_a_python_protocol() -> None:
 
 
 class Watching(el.UserProtocol):
-    """Every node watches each peer with a timer of its own; the lowest that it trusts leads."""
+    """Every node has a timer for each peer. The lowest node that it trusts is its leader."""
 
     messages = ("Alive",)
     timers = ("beat", "suspect")
     peer_timers = ("suspect",)
 
     def memory(self, node: int) -> dict[str, Any]:
-        return {"suspected": [], "told": []}
+        return {"suspected": [], "expired": []}
 
     def on_start(self, ctx: el.protocols.NodeContext) -> None:
         ctx.set_timer("beat", 20)
@@ -221,7 +221,7 @@ class Watching(el.UserProtocol):
             ctx.set_timer("suspect", 50, 60, about=peer)
 
     def on_timer(self, ctx: el.protocols.NodeContext, timer: str) -> None:
-        ctx.memory["told"].append([timer, ctx.about])
+        ctx.memory["expired"].append([timer, ctx.about])
         if timer == "suspect":
             ctx.memory["suspected"] = sorted({*ctx.memory["suspected"], ctx.about})
         else:
@@ -253,9 +253,9 @@ def test_a_detector_can_have_one_timer_per_peer(tmp_path: Path) -> None:
     cluster.run_for(70)
     assert [n["suspected"] for n in cluster.nodes[1:]] == [[1], [1], [1]]
     assert cluster.leader == 2
-    told = [entry for entry in cluster.node(3)["told"] if entry[0] == "suspect"]
-    assert told == [["suspect", 1]]
-    assert {entry[1] for entry in cluster.node(3)["told"] if entry[0] == "beat"} == {0}
+    reported = [entry for entry in cluster.node(3)["expired"] if entry[0] == "suspect"]
+    assert reported == [["suspect", 1]]
+    assert {entry[1] for entry in cluster.node(3)["expired"] if entry[0] == "beat"} == {0}
     expired = rows(cluster.trace, kind="timer", timer="suspect")
     assert [row["peer"] for row in expired] == [1, 1, 1]
     assert all("peer" not in row for row in rows(cluster.trace, kind="timer", timer="beat"))
@@ -305,11 +305,11 @@ def test_a_timer_with_a_missing_or_wrong_peer_is_refused(call: Any, says: str) -
         el.Cluster(Bad(3), seed=1).step()
 
 
-# --- what is asked from outside -------------------------------------------------------------------
+# --- commands -------------------------------------------------------------------------------------
 
 
 class Register(el.UserProtocol):
-    """A value that clients write to any node, which tells the others."""
+    """A register that clients write at any node, which forwards the value to the others."""
 
     messages = ("Value",)
     commands = ("Write", "Forget")
@@ -405,7 +405,7 @@ def stale_write(fencing: bool) -> el.Cluster:
     assert second
     assert (second.node != first.node, second.epoch) == (True, first.epoch + 1)
     cluster.run_for(30)
-    cluster.resume(first.node)  # its timer for work comes before that of its lease
+    cluster.resume(first.node)  # its work timer fires before its lease timer
     cluster.run_for(30)
     return cluster
 
@@ -464,7 +464,7 @@ def test_services_can_crash_and_be_cut_off() -> None:
     assert disk == {"token": leader.epoch, "holder": leader.node}
     cluster.restart(4)
     again = cluster.run_until_leader(2000)
-    assert again  # before the lock's own timer has run out the same member may take it up again
+    assert again  # the same member may renew before the lock's timer expires
     assert again.epoch == leader.epoch + (again.node != leader.node)
     cluster.isolate(again.node)  # cut off from the lock, it must step down
     other = cluster.run_until_leader(0)
@@ -476,12 +476,13 @@ def test_services_can_crash_and_be_cut_off() -> None:
     assert cluster.violations == []
 
 
-# --- handlers that go wrong -----------------------------------------------------------------------
+# --- faulty handlers ------------------------------------------------------------------------------
 
 
 class Fragile(el.UserProtocol):
-    """Works until `armed`; then `spoil` is called in node 2's handlers, but not in a replay of
-    what was before. Options that change are what a test may do, not a user.
+    """Once it is armed, node 2's handlers call `spoil`, except when they replay earlier events.
+
+    This changes options during a run, which users must not do.
     """
 
     messages = ("Ping",)
@@ -526,12 +527,12 @@ class Fragile(el.UserProtocol):
         return "follower", 0, 0
 
 
-class Mishap(Exception):
+class HandlerError(Exception):
     pass
 
 
-def mishap(ctx: el.protocols.NodeContext) -> None:
-    raise Mishap("the handler's own trouble")
+def raise_error(ctx: el.protocols.NodeContext) -> None:
+    raise HandlerError("the handler's own trouble")
 
 
 DRIVES: dict[str, Callable[[el.Cluster], Any]] = {
@@ -552,7 +553,7 @@ DRIVES: dict[str, Callable[[el.Cluster], Any]] = {
 
 @pytest.mark.parametrize("drive", DRIVES)
 def test_exception_propagates_and_nothing_is_lost(drive: str) -> None:
-    protocol = Fragile(3, mishap)
+    protocol = Fragile(3, raise_error)
     cluster = el.Cluster(protocol, seed=1)
     cluster.run_for(37)
     if drive == "restart":
@@ -562,11 +563,11 @@ def test_exception_propagates_and_nothing_is_lost(drive: str) -> None:
     state = whole_state(cluster)
     last = cluster.last_event
     protocol.arm(cluster)
-    trouble = ValueError if drive == "restart" else Mishap
-    with pytest.raises(trouble) as error:
+    expected = ValueError if drive == "restart" else HandlerError
+    with pytest.raises(expected) as error:
         DRIVES[drive](cluster)
     if drive != "restart":
-        assert "mishap" in [f.name for f in traceback.extract_tb(error.value.__traceback__)]
+        assert "raise_error" in [f.name for f in traceback.extract_tb(error.value.__traceback__)]
     protocol.disarm()
     if drive == "restart":
         del protocol.on_restart
@@ -588,13 +589,13 @@ def test_exception_propagates_and_nothing_is_lost(drive: str) -> None:
 
 
 def test_the_redo_history_survives_a_failing_action() -> None:
-    protocol = Fragile(3, mishap)
+    protocol = Fragile(3, raise_error)
     cluster = el.Cluster(protocol, seed=1)
     cluster.run_for(60)
     last, end = cluster.last_event, whole_state(cluster)
     cluster.undo(10)
     protocol.arm(cluster)
-    with pytest.raises(Mishap):
+    with pytest.raises(HandlerError):
         cluster.fire(2, "tick")
     protocol.disarm()
     assert cluster.last_event == last
@@ -603,11 +604,11 @@ def test_the_redo_history_survives_a_failing_action() -> None:
 
 
 def test_an_unrecorded_cluster_refuses_to_continue_after_a_partial_event() -> None:
-    protocol = Fragile(3, mishap)
+    protocol = Fragile(3, raise_error)
     cluster = el.Cluster(protocol, seed=1, record=False)
     cluster.run_for(37)
     protocol.arm(cluster)
-    with pytest.raises(Mishap):
+    with pytest.raises(HandlerError):
         cluster.run_for(100)
     protocol.disarm()
     for drive in (cluster.step, cluster.run, lambda: cluster.crash(1)):
@@ -620,10 +621,10 @@ def test_an_observers_exception_is_raised_after_the_event_completes() -> None:
 
     def stumble(event: el.types.Event) -> None:
         if event.step == 20:
-            raise Mishap
+            raise HandlerError
 
     end = cluster.observe(stumble)
-    with pytest.raises(Mishap):
+    with pytest.raises(HandlerError):
         cluster.run_for(1000)
     assert cluster.events == 20
     end()
@@ -792,8 +793,8 @@ class Memory:
     much: tuple[float, ...] = (1.5, 2.0)
 
 
-class Meddler(el.UserProtocol):
-    """Changes whatever it gets hold of, which must have no effect beyond its own state."""
+class Mutator(el.UserProtocol):
+    """Mutates every object that it receives, which must affect only its own state."""
 
     messages = ("Take",)
 
@@ -819,7 +820,7 @@ class Meddler(el.UserProtocol):
 
 
 def test_states_and_messages_are_copies() -> None:
-    cluster = el.Cluster(Meddler(3), seed=1)
+    cluster = el.Cluster(Mutator(3), seed=1)
     cluster.run()
     assert [n["seen"] for n in cluster.nodes] == [[1], [2], [3]]
     assert cluster.node(1).memory == {
@@ -843,7 +844,7 @@ class Remembering(el.UserProtocol):
         self.compared = 0
 
     def value(self, depth: int) -> Any:
-        """Any state: nested, with numbers that collide in a set, and one object in two places."""
+        """A random nested state, with hash collisions in sets and with shared objects."""
         numbers = [self.rng.choice((1, 8, 9, 16, 17, 24, 2**40)) for _ in range(5)]
         if depth == 0:
             return self.rng.choice([None, True, 3, 0.5, "text", set(numbers), frozenset(numbers)])
@@ -861,7 +862,7 @@ class Remembering(el.UserProtocol):
     def on_timer(self, ctx: el.protocols.NodeContext, timer: str) -> None:
         expected = copy.deepcopy(self.left)
         assert repr(ctx.memory) == repr(expected)  # also the order in a set
-        assert pickle.dumps(ctx.memory) == pickle.dumps(expected)  # also what is one object
+        assert pickle.dumps(ctx.memory) == pickle.dumps(expected)  # including shared objects
         self.compared += 1
         self.on_start(ctx)
 
@@ -876,7 +877,7 @@ def test_a_handler_sees_the_state_as_deepcopy_would_copy_it() -> None:
 
 
 def test_an_event_takes_few_python_calls_and_no_deepcopy() -> None:
-    """What an event costs, as a count that is the same on every machine."""
+    """Measures the cost of an event as a call count, which is the same on every machine."""
     called: Counter[str] = Counter()
 
     def count(frame: FrameType, what: str, _: Any) -> None:
@@ -925,10 +926,10 @@ def test_messages_are_formatted_like_built_in_ones() -> None:
 
     cluster = el.Cluster(Talker(2), seed=1)
     cluster.run()
-    told = str(cluster.trace)
-    assert "node 1 sends Empty to node 2" in told
+    reported = str(cluster.trace)
+    assert "node 1 sends Empty to node 2" in reported
     full = "Full(term 3, ids [1, 2], last (term 1), text {}, none None)"
-    assert f"node 1 sends {full} to node 2" in told
+    assert f"node 1 sends {full} to node 2" in reported
     [_, row] = rows(cluster.trace, kind="send")
     assert row["fields"] == {
         "term": 3, "ids": [1, 2], "last": {"term": 1}, "text": "{}", "none": None,
@@ -943,11 +944,11 @@ def test_non_determinism_is_found_by_a_replay(tmp_path: Path) -> None:
             Fickle.counter += 1
             ctx.set_timer("tick", 10 + Fickle.counter)
 
-    cluster = el.Cluster(Fickle(2, mishap), seed=1)
+    cluster = el.Cluster(Fickle(2, raise_error), seed=1)
     cluster.run_for(200)
     cluster.trace.save(tmp_path / "run.jsonl")
     with pytest.raises(el.types.TraceError, match=r"altered|does not match the replay"):
-        el.Trace.load(tmp_path / "run.jsonl", protocol=Fickle(2, mishap))
+        el.Trace.load(tmp_path / "run.jsonl", protocol=Fickle(2, raise_error))
 
 
 def test_timers_follow_the_nodes_own_clock() -> None:
@@ -1003,12 +1004,12 @@ def test_unrecorded_notes_do_not_accumulate() -> None:
     before = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
     cluster.run_for(200)
     assert cluster.node(1).memory == [220]
-    # 200 MB of words were said; ru_maxrss counts KiB (bytes on macOS).
+    # The notes total 200 MB. ru_maxrss counts KiB, or bytes on macOS.
     assert resource.getrusage(resource.RUSAGE_SELF).ru_maxrss - before < 100_000
 
 
-class Restless(el.UserProtocol):
-    """A timer of 0 ms that sets itself again; before that an honest one."""
+class ZeroDelayTimer(el.UserProtocol):
+    """After one ordinary timer, it sets a timer of 0 ms that restarts itself forever."""
 
     timers = ("honest", "restless")
 
@@ -1028,12 +1029,12 @@ class Restless(el.UserProtocol):
 
 
 def test_a_livelock_at_one_instant_ends_the_run() -> None:
-    cluster = el.Cluster(Restless(2), seed=1, record=False)
+    cluster = el.Cluster(ZeroDelayTimer(2), seed=1, record=False)
     with pytest.raises(RuntimeError, match=r"events at 5\.000 ms: time stands still\. Does"):
         cluster.run_for(1000)
     assert 100_000 <= cluster.events < 150_000
     assert cluster.now == 5.0
-    assert not cluster.run(max_events=500)  # a smaller bound is kept, and nothing is broken
+    assert not cluster.run(max_events=500)  # a smaller limit stops it without an error
     assert cluster.now == 5.0
 
 
@@ -1075,7 +1076,7 @@ SENT: dict[str, Any] = {
 
 
 class Sends(el.UserProtocol):
-    """Node 1 sends values, and changes them right after; node 2 keeps what came."""
+    """Node 1 sends values and then mutates them. Node 2 stores what it receives."""
 
     messages = ("Table",)
 
@@ -1099,7 +1100,7 @@ class Sends(el.UserProtocol):
 
 
 def same(one: Any, other: Any) -> bool:
-    """Equal, and of equal types all the way down."""
+    """Whether two values are equal and have the same types, recursively."""
     return one == other and repr(one) == repr(other)
 
 

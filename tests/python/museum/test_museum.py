@@ -1,4 +1,4 @@
-"""The museum: each exhibit breaks what it says, in as few steps as it says, by its flag alone."""
+"""Each exhibit fails as stated, in the stated number of steps, and only because of its flag."""
 
 from __future__ import annotations
 
@@ -37,14 +37,14 @@ def length_of(result: el.checker.CheckResult | el.checker.EventualResult) -> int
     return len(result.prefix), len(result.cycle)
 
 
-def searched_through(result: el.checker.CheckResult | el.checker.EventualResult) -> bool:
-    """Whether every state within the bounds was seen; a bound on the depth is one as well."""
+def is_exhaustive(result: el.checker.CheckResult | el.checker.EventualResult) -> bool:
+    """Whether the search visited every state within the bounds, including a depth bound."""
     ends_early = {"states", "seconds", "memory"} & set(result.bounds_hit)
     return result.exhausted or ("depth" in result.bounds_hit and not ends_early)
 
 
 def broken_steps(exhibit: museum.Exhibit, run: el.checker.Run) -> list[int]:
-    """After which steps of a run in the simulator that is broken which the exhibit asks."""
+    """The steps of a simulated run after which the exhibit's property is violated."""
     asked: Any = exhibit.breaks
     if isinstance(asked, str):
         ends = [run.cluster(step).violations for step in (len(run) - 1, len(run))]
@@ -71,7 +71,7 @@ def test_an_exhibit_fails_in_the_stated_number_of_steps(name: str) -> None:
 @EVERY
 def test_an_exhibit_without_its_flag_passes_within_the_same_bounds(name: str) -> None:
     result = shown(name).repaired
-    assert searched_through(result), result
+    assert is_exhaustive(result), result
     assert not result.violated, result
     assert result.states > 1
 
@@ -95,13 +95,13 @@ def test_the_flag_is_harmless_in_the_setting_that_hides_it(name: str) -> None:
     assert (exhibit.hidden is None) == (exhibit.hides == "")
     if exhibit.hidden is not None:
         result = exhibit.check(exhibit.hidden)
-        assert searched_through(result), result
+        assert is_exhaustive(result), result
         assert not result.violated, result
 
 
 @EVERY
 def test_each_exhibit_is_pinned_and_replays_byte_for_byte(name: str, tmp_path: Path) -> None:
-    """ELECTIONLAB_REWRITE_GOLDEN=1 writes the file anew; the commit must say why it changed."""
+    """ELECTIONLAB_REWRITE_GOLDEN=1 rewrites the file. The commit must say why it changed."""
     first, second = tmp_path / "first.jsonl", tmp_path / "second.jsonl"
     shown(name).save(first)
     el.Cluster.load(first).trace.save(second)
@@ -189,8 +189,8 @@ def call(*arguments: str, code: int = 0) -> Any:
 def test_the_command_lists_every_exhibit() -> None:
     lines = call("museum").stdout.splitlines()
     assert [line.split()[0] for line in lines[1:]] == museum.names()
-    told = json.loads(call("museum", "--json").stdout)
-    assert [one["name"] for one in told] == museum.names()
+    printed = json.loads(call("museum", "--json").stdout)
+    assert [one["name"] for one in printed] == museum.names()
 
 
 def test_the_command_shows_draws_and_saves(tmp_path: Path) -> None:

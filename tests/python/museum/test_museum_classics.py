@@ -28,7 +28,7 @@ def elections_sent(nodes: int, *mutations: str) -> int:
         seed=1,
     )
     cluster.crash(nodes)
-    cluster.run(until=1000)  # all have noticed, and nobody has lost patience
+    cluster.run(until=1000)  # all have noticed, and none has timed out again
     frame = cluster.trace.to_frame()
     return int(((frame["kind"] == "send") & (frame["message_kind"] == "Election")).sum())
 

@@ -1,4 +1,4 @@
-"""The film of a run: what can be seen when, and that it is shapes and nothing else."""
+"""The animation of a run: what is visible at each time, and that it contains only shapes."""
 
 from __future__ import annotations
 
@@ -51,7 +51,7 @@ def name_of(element: ElementTree.Element) -> str:
 
 
 def opacity(frames: list[tuple[float, str]], percent: float) -> float:
-    """In steps, as of what appears and goes."""
+    """Evaluates a stepwise opacity, as used for shapes that appear and disappear."""
     (last,) = [what for at, what in frames if at <= percent][-1:]
     return float(last.split("opacity:")[1].split(";")[0])
 
@@ -129,7 +129,7 @@ def test_the_animation_has_no_scripts_and_no_external_resources(
 
 
 class Hostile(el.UserProtocol):
-    """Sends one message whose name is not friendly."""
+    """Sends one message whose name contains markup."""
 
     name = "</style><script>alert(1)</script>"
     messages = ("]]><img onerror=x>",)
@@ -166,7 +166,7 @@ def test_bad_arguments_are_refused(trace: el.Trace, tmp_path: Path) -> None:
         ({"max_messages": -1}, "max_messages=-1"),
         ({"kinds": ["Nothing"]}, "'Nothing' is not one of"),
         ({"start_ms": 600, "end_ms": 5}, "end_ms=5"),
-        ({"path": tmp_path / "film.png"}, "must end in .svg"),
+        ({"path": tmp_path / "animation.png"}, "must end in .svg"),
     ):
         with pytest.raises(ValueError, match=said):
             trace.animate(**options)

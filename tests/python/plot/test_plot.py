@@ -1,4 +1,4 @@
-"""Pictures: what is drawn is what the trace says, counted another way; nothing else is touched."""
+"""Plots match the trace, as counted independently, and have no side effects."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ from electionlab.traces import timeline
 
 @pytest.fixture(autouse=True)
 def nothing_else_is_touched(capfd: pytest.CaptureFixture[str]) -> Iterator[None]:
-    plt.close("all")  # those of other files
+    plt.close("all")  # figures left by other test files
     settings = dict(mpl.rcParams)
     yield
     plt.close("all")
@@ -58,8 +58,8 @@ def two_leaders() -> el.Cluster:
     return cluster
 
 
-def trouble(protocol: Any, seed: int) -> el.Cluster:
-    """Everything goes wrong at random, until 1.5 s."""
+def random_faults(protocol: Any, seed: int) -> el.Cluster:
+    """A run with random faults of every kind, until 1.5 s."""
     up = protocol.nodes // 2 + 1
     cluster = el.Cluster(
         protocol,
@@ -97,17 +97,17 @@ TROUBLES = [
 
 
 def artists(ax: Axes, gid: str) -> list[Any]:
-    """What was drawn under a name that begins so."""
+    """The artists whose name starts with a prefix."""
     return [a for a in ax.get_children() if (a.get_gid() or "").startswith(gid)]
 
 
 def points(ax: Axes, gid: str) -> int:
-    """How many markers or heads were drawn under names that begin so."""
+    """The number of markers or arrow heads whose name starts with a prefix."""
     return sum(len(a.get_offsets()) for a in artists(ax, gid))
 
 
 def paths(ax: Axes, gid: str) -> int:
-    """How many boxes or lines were drawn under names that begin so."""
+    """The number of boxes or lines whose name starts with a prefix."""
     return sum(len(a.get_paths()) for a in artists(ax, gid))
 
 
@@ -131,7 +131,7 @@ def texts_of(ax: Axes) -> str:
 
 
 def render(ax: Axes) -> None:
-    """Draws everything, so that what only fails then fails here."""
+    """Renders the figure, to expose errors that occur only while drawing."""
     ax.get_figure(root=True).canvas.draw()
 
 
@@ -157,7 +157,7 @@ def test_granted_and_refused_votes_differ_and_violation_marks_cover_nothing() ->
 
 @pytest.mark.parametrize(("protocol", "seed"), TROUBLES)
 def test_every_delivery_is_an_arrow_and_every_loss_a_cross(protocol: Any, seed: int) -> None:
-    trace = trouble(protocol, seed).trace
+    trace = random_faults(protocol, seed).trace
     frame = trace.to_frame()
     ax = plot.plot_space_time(trace, max_messages=100_000)
     render(ax)
@@ -175,16 +175,18 @@ def test_every_delivery_is_an_arrow_and_every_loss_a_cross(protocol: Any, seed: 
 
 @pytest.mark.parametrize(("protocol", "seed"), TROUBLES)
 def test_arrows_begin_and_end_where_the_messages_did(protocol: Any, seed: int) -> None:
-    trace = trouble(protocol, seed).trace
+    trace = random_faults(protocol, seed).trace
     frame = trace.to_frame()
     found = [f for f in timeline.flights(trace) if f.fate == "delivered"]
     drawn = sorted((f.receiver, f.sender, f.sent_ms, f.handled_ms) for f in found)
     rows = frame[frame["kind"] == "deliver"]
-    told = sorted(zip(rows["node"], rows["peer"], rows["sent_ms"], rows["time_ms"], strict=True))
-    assert len(drawn) == len(told) > 0
-    np.testing.assert_allclose(drawn, told, rtol=0, atol=1e-6, err_msg=f"seed {seed}")
+    recorded = sorted(
+        zip(rows["node"], rows["peer"], rows["sent_ms"], rows["time_ms"], strict=True)
+    )
+    assert len(drawn) == len(recorded) > 0
+    np.testing.assert_allclose(drawn, recorded, rtol=0, atol=1e-6, err_msg=f"seed {seed}")
     assert all(f.sent_ms <= f.end_ms <= f.handled_ms for f in found)
-    # What had to wait is what has a row that says so before it was handled.
+    # A message was queued if the trace has a row that says so before it was handled.
     waiting = set(frame[(frame["kind"] == "wait") & (frame["message"] >= 0)]["message"])
     late = rows[rows["message"].isin(waiting)]
     assert 0 < sum(f.handled_ms > f.end_ms for f in found) <= len(late)
@@ -198,10 +200,10 @@ def test_messages_in_flight_at_the_end_match_the_pending_ones() -> None:
         flying = [f for f in timeline.flights(cluster.trace) if f.fate == "flying"]
         pending = [p for p in cluster.pending if p.kind == "message"]
         drawn = sorted((f.sender, f.receiver, f.sent_ms, f.end_ms) for f in flying)
-        told = sorted((p.peer, p.node, p.sent_ms or 0.0, p.at_ms) for p in pending)
-        assert len(drawn) == len(told)
+        recorded = sorted((p.peer, p.node, p.sent_ms or 0.0, p.at_ms) for p in pending)
+        assert len(drawn) == len(recorded)
         np.testing.assert_allclose(
-            np.reshape(drawn, (-1, 4)), np.reshape(told, (-1, 4)), rtol=0, atol=1e-6
+            np.reshape(drawn, (-1, 4)), np.reshape(recorded, (-1, 4)), rtol=0, atol=1e-6
         )
         cluster.step()
 
@@ -416,8 +418,8 @@ def test_bad_arguments_are_refused_by_name(options: dict[str, Any], message: str
 
 @pytest.mark.parametrize(("protocol", "seed"), TROUBLES)
 def test_bars_match_the_roles_in_the_trace(protocol: Any, seed: int) -> None:
-    """At random instants: the bar there, and the role in the last row of that node before."""
-    trace = trouble(protocol, seed).trace
+    """At random times, the bar shows the role from that node's latest row."""
+    trace = random_faults(protocol, seed).trace
     frame = trace.to_frame()
     ax = trace.plot_roles()
     render(ax)
@@ -427,19 +429,19 @@ def test_bars_match_the_roles_in_the_trace(protocol: Any, seed: int) -> None:
         own = frame[frame["node"] == node]
         for at in rng.uniform(0, trace.end_ms, 60):
             before = own[own["time_ms"] <= at]
-            told = str(before["role"].iloc[-1]) if len(before) else "down"
+            recorded = str(before["role"].iloc[-1]) if len(before) else "down"
             drawn = [
                 role
                 for role, found in bars.items()
                 for y, left, right in found
                 if y == pytest.approx(node - 1) and left <= at < right
             ]
-            assert drawn == [told], (node, at, seed)
+            assert drawn == [recorded], (node, at, seed)
 
 
 @pytest.mark.parametrize(("protocol", "seed"), TROUBLES)
 def test_drawn_cuts_match_the_clusters_cuts(protocol: Any, seed: int) -> None:
-    cluster = trouble(protocol, seed)
+    cluster = random_faults(protocol, seed)
     spans = timeline.cut_spans(cluster.trace)
     pairs = list(itertools.permutations(range(1, cluster.actors + 1), 2))
     rng = np.random.default_rng(seed)
@@ -475,7 +477,7 @@ def test_split_brain_is_marked_as_long_as_it_lasts() -> None:
 
 @pytest.mark.parametrize(("protocol", "seed"), TROUBLES)
 def test_split_brain_spans_add_up_to_the_measure(protocol: Any, seed: int) -> None:
-    cluster = trouble(protocol, seed)
+    cluster = random_faults(protocol, seed)
     spans = timeline.split_brain_spans(cluster.trace)
     measured = cluster.metrics["split_brain_ms"]
     assert sum(end - start for start, end in spans) == pytest.approx(measured, abs=1e-6)
@@ -496,7 +498,7 @@ def test_roles_differ_by_more_than_colour() -> None:
     looks = list(style.ROLES.values())
     assert len({look.marker for look in looks}) == len(looks)
     assert len({look.colour for look in looks}) == len(looks)
-    # On paper without colour: another hatch, or a lightness that is clearly another.
+    # In greyscale, roles must differ in their hatching or clearly in their lightness.
     for one, other in itertools.combinations(looks, 2):
         colours = np.array([mpl.colors.to_rgb(look.colour) for look in (one, other)])
         light = colours @ (0.2126, 0.7152, 0.0722)
@@ -738,7 +740,7 @@ HOSTILE = ("</script><b>", "$x$", "$\\frac{", "_legend", "中文", "%s{}", "x" *
 
 
 class Hostile(el.UserProtocol):
-    """Names that break what does not expect them."""
+    """Uses names that break code which does not escape them."""
 
     name = "</script><b>$x$"
     messages = HOSTILE
@@ -849,7 +851,7 @@ def test_font_safe_text_keeps_what_the_font_has() -> None:
 
 
 def test_arrow_heads_point_along_the_arrow_on_the_page() -> None:
-    """Time in ms and lanes have other scales; a head must follow the line that is seen."""
+    """The axes have different scales, so a head must follow the line in display coordinates."""
     figure = Figure(figsize=(8, 4))
     FigureCanvasAgg(figure)
     ax = figure.add_axes((0, 0, 1, 1))

@@ -1,4 +1,4 @@
-"""Figures for papers and slides: how wide they are, where their legends stand, what is refused."""
+"""Figures for papers and slides: their widths, their legends, and invalid sizes."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ import electionlab as el
 from electionlab import plot
 from electionlab.plot import sizes
 
-#: Where pictures are drawn: in the room for it, and beside the results that they are of.
+#: The places that define plots: the plot package, and the modules of the plotted results.
 MODULES = [
     importlib.import_module(info.name)
     for info in pkgutil.walk_packages(el.__path__, "electionlab.")
@@ -87,7 +87,7 @@ def test_a_figure_has_the_width_that_was_asked_for(
         assert box.y1 < below.y0, "the legend stands below what is written at the axis"
 
 
-#: Beside those with a legend.
+#: All plots, including those without a legend.
 ALL = {
     **DRAW,
     "heatmap": lambda cluster, size: swept(*range(3, 16)).plot_heatmap(

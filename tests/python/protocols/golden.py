@@ -47,7 +47,7 @@ WITHOUT_TIMERS = {
 
 
 def run_with_every_fault(name: str) -> el.Cluster:
-    """Each kind of docs/guides/faults.md at least once."""
+    """A run with every kind of fault in docs/guides/faults.md."""
     cluster = el.Cluster(
         el.protocols.make_protocol(name, 5),
         seed=1982,
@@ -103,7 +103,7 @@ def run_with_every_fault(name: str) -> el.Cluster:
 
 
 def soonest(cluster: el.Cluster, kind: str) -> Any:
-    """What happens next of a kind, once there is such a thing; a message that has left its node."""
+    """Waits for a pending event of this kind and returns it. A message must be in flight."""
     while True:
         for event in cluster.pending:
             if event.kind != kind:

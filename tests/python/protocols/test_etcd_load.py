@@ -1,4 +1,7 @@
-"""RaftLog under load. test_docs.py checks the comparison with real etcd in docs/validation/etcd_load.md."""
+"""RaftLog under load.
+
+test_docs.py checks the comparison with real etcd in docs/validation/etcd_load.md.
+"""
 
 from __future__ import annotations
 

@@ -18,7 +18,7 @@ from tests.support import ROOT
 class Group(el.Cluster):
     """A cluster in which messages arrive and timers expire only when the test says so."""
 
-    def flying(self, receiver: int, kind: str = "") -> list[Any]:
+    def in_flight(self, receiver: int, kind: str = "") -> list[Any]:
         """The messages in flight to a node, oldest first."""
         found = [p for p in self.pending if p.kind == "message" and p.node == receiver]
         return sorted((p for p in found if kind in p.message_kind), key=lambda p: p.message)
@@ -28,7 +28,7 @@ class Group(el.Cluster):
         nodes = nodes or tuple(range(1, self.members + 1))
         while not until():
             ready = [p for p in self.pending if p.node in nodes and p.timer == "written"]
-            ready += sorted((p for n in nodes for p in self.flying(n)), key=lambda p: p.message)
+            ready += sorted((p for n in nodes for p in self.in_flight(n)), key=lambda p: p.message)
             if not ready:
                 break
             self.deliver(ready[0])
@@ -36,7 +36,7 @@ class Group(el.Cluster):
 
     def lose(self, *receivers: int) -> None:
         for node in receivers:
-            for message in self.flying(node):
+            for message in self.in_flight(node):
                 self.drop(message)
 
     def campaign(self, node: int) -> None:
@@ -87,7 +87,7 @@ def started(protocol: el.protocols.Protocol) -> Group:
     return group
 
 
-def led(nodes: int = 3, **options: Any) -> Group:
+def with_leader(nodes: int = 3, **options: Any) -> Group:
     """Node 1 leads term 1, and all members have committed its no-op as entry 1."""
     if options.get("check_quorum"):  # in etcd, this also makes nodes withhold their votes
         group = started(el.presets["etcd"].make(nodes, log=True, **options))
@@ -126,7 +126,7 @@ def test_campaign() -> None:
 
 
 def test_campaign_learner_must_vote() -> None:
-    g = led(non_voters=[3])
+    g = with_leader(non_voters=[3])
     g.command(1, "AddVoter", member=3)
     g.exchange(1, 2)
     g.lose(3)
@@ -139,7 +139,7 @@ def test_campaign_learner_must_vote() -> None:
 
 
 def test_checkquorum() -> None:
-    g = led(check_quorum=True, pre_vote=False)
+    g = with_leader(check_quorum=True, pre_vote=False)
     g.campaign(2)
     g.exchange()
     assert g.each("current_term") == [1, 2, 1]
@@ -157,13 +157,13 @@ def test_checkquorum() -> None:
 
 
 def test_prevote() -> None:
-    g = led(pre_vote=True, election_timeout_ms=(150, 10**6))
+    g = with_leader(pre_vote=True, election_timeout_ms=(150, 10**6))
     g.propose(7)
     g.exchange(2)
     g.tick(2, 150)  # so that the log is its only reason to refuse
     g.campaign(3)
     g.exchange(1, 2)
-    assert [p.fields["granted"] for p in g.flying(3, "PreVoteReply")] == [False, False]
+    assert [p.fields["granted"] for p in g.in_flight(3, "PreVoteReply")] == [False, False]
     g.exchange()
     g.campaign(2)
     g.exchange()
@@ -174,11 +174,11 @@ def test_prevote() -> None:
 
 
 def test_prevote_checkquorum() -> None:
-    g = led(check_quorum=True, pre_vote=True)
+    g = with_leader(check_quorum=True, pre_vote=True)
     for loser, winner, term in ((2, 3, 2), (1, 2, 3)):
         g.campaign(loser)
         g.exchange(*{1, 2, 3} - {loser})
-        assert [p.fields["granted"] for p in g.flying(loser)] == [False, False]  # Differs (11)
+        assert [p.fields["granted"] for p in g.in_flight(loser)] == [False, False]  # Differs (11)
         g.exchange()
         assert g.each("current_term") == [term - 1] * 3
         g.elect(winner)
@@ -186,7 +186,7 @@ def test_prevote_checkquorum() -> None:
 
 
 def test_forget_leader() -> None:
-    g = led(4, non_voters=[4])
+    g = with_leader(4, non_voters=[4])
     g.forget_leader(2)
     g.forget_leader(4)
     g.heartbeat()
@@ -198,7 +198,7 @@ def test_forget_leader() -> None:
 
 
 def test_forget_leader_prevote_checkquorum() -> None:
-    g = led(check_quorum=True, pre_vote=True)
+    g = with_leader(check_quorum=True, pre_vote=True)
     g.campaign(3)
     g.exchange()
     g.heartbeat()
@@ -210,13 +210,13 @@ def test_forget_leader_prevote_checkquorum() -> None:
     g.forget_leader(2)
     g.campaign(1)
     g.exchange(2)
-    assert [p.fields["granted"] for p in g.flying(1, "PreVoteReply")] == [False]
+    assert [p.fields["granted"] for p in g.in_flight(1, "PreVoteReply")] == [False]
     g.exchange()
     assert (g.leader, g.each("current_term")) == (3, [2, 2, 2])
 
 
 def test_forget_leader_read_only_lease_based() -> None:
-    g = led(reads="lease")
+    g = with_leader(reads="lease")
     with pytest.raises(ValueError, match="ForgetLeader"):  # Differs (12)
         g.command(2, "ForgetLeader")
     g.campaign(3)
@@ -237,7 +237,7 @@ def test_probe_and_replicate() -> None:
     g.exchange(1)
     probes: dict[int, list[int]] = {}
     for node in range(2, 8):
-        while sent := g.flying(node):
+        while sent := g.in_flight(node):
             probes.setdefault(node, []).append(sent[0].fields["previous"]["index"])
             g.exchange(node)
             g.exchange(1)
@@ -248,7 +248,7 @@ def test_probe_and_replicate() -> None:
 
 
 def test_lagging_commit() -> None:
-    g = led()
+    g = with_leader()
     g.propose(7, 8)
     g.exchange(3)
     g.lose(1)
@@ -260,32 +260,32 @@ def test_lagging_commit() -> None:
 
 
 def test_heartbeat_resp_recovers_from_probing() -> None:
-    g = led()
+    g = with_leader()
     g.isolate(2)
     g.heartbeat()
     g.heal()
     g.heartbeat()
     g.propose(7, 8)
-    assert len(g.flying(2)) == len(g.flying(3)) == 2  # it is not held back
+    assert len(g.in_flight(2)) == len(g.in_flight(3)) == 2  # it is not held back
     g.exchange()
     assert g.matches() == [3, 3, 3]
 
 
 def test_replicate_pause() -> None:
-    g = led(max_entries=3)
+    g = with_leader(max_entries=3)
     g.propose(1, 2, 3)
-    assert [len(p.fields["entries"]) for p in g.flying(3)] == [1, 2, 3]  # Differs (3)
+    assert [len(p.fields["entries"]) for p in g.in_flight(3)] == [1, 2, 3]  # Differs (3)
     g.exchange(1, 2)
     g.lose(3)
     g.propose(4, 5, 6)
     g.exchange(1, 2)
-    assert (g.matches(), g.flying(3)) == ([7, 7, 1], [])
+    assert (g.matches(), g.in_flight(3)) == ([7, 7, 1], [])
     g.heartbeat()
     assert g.matches() == g.each("commit_index") == [7, 7, 7]
 
 
 def test_async_storage_writes() -> None:
-    g = led()
+    g = with_leader()
     for node in (1, 2, 3):
         g.set_disk(node, 10)
     for value in range(4):
@@ -307,7 +307,7 @@ def test_async_storage_writes_append_aba_race() -> None:
     for term, node in ((2, 3), (3, 4)):
         g.campaign(node)
         g.exchange(node + 1, node + 2, node + 3)
-        for reply in g.flying(node, "VoteReply"):
+        for reply in g.in_flight(node, "VoteReply"):
             g.deliver(reply)
         g.exchange(1)
         g.lose(*range(node + 1, 8))
@@ -325,7 +325,7 @@ def test_async_storage_writes_append_aba_race() -> None:
 
 
 def test_slow_follower_after_compaction() -> None:
-    g = led(max_entries=2)
+    g = with_leader(max_entries=2)
     g.propose(1, 2, 3)
     g.exchange()
     g.propose(4, 5, 6)
@@ -333,7 +333,7 @@ def test_slow_follower_after_compaction() -> None:
     g.command(1, "TakeSnapshot")
     g.propose(7)
     g.exchange(1, 2)
-    assert (g.matches(), len(g.flying(3))) == ([8, 8, 4], 2)
+    assert (g.matches(), len(g.in_flight(3))) == ([8, 8, 4], 2)
     g.lose(3)
     g.heartbeat()
     assert (g.matches(), g.each("snapshot_index")) == ([8, 8, 8], [7, 0, 7])
@@ -347,7 +347,7 @@ def snapshot_in_flight() -> Group:
     g.command(1, "TakeSnapshot")
     g.heal()
     g.fire(1, "heartbeat")
-    g.exchange(until=lambda: g.flying(3, "InstallSnapshot"))
+    g.exchange(until=lambda: g.in_flight(3, "InstallSnapshot"))
     assert g.matches() == [1, 1, 0]
     return g
 
@@ -364,7 +364,7 @@ def test_snapshot_succeed_via_app_resp_behind() -> None:
     g.exchange(1, 2)
     g.deliver("AppendEntries", 1, 3)  # overtakes the snapshot and is rejected
     g.exchange(1)
-    _, second = g.flying(3, "InstallSnapshot")
+    _, second = g.in_flight(3, "InstallSnapshot")
     g.drop(second)
     g.exchange()
     assert (g.matches(), g.each("snapshot_index")) == ([2, 2, 2], [1, 0, 1])
@@ -375,7 +375,7 @@ def test_snapshot_succeed_via_app_resp_behind() -> None:
 
 def alone(nodes: int, **options: Any) -> Group:
     """Node 1 is the only member. As in the scripts, a new member needs a snapshot."""
-    g = led(nodes, voters=[1], **options)
+    g = with_leader(nodes, voters=[1], **options)
     g.command(1, "TakeSnapshot")
     return g
 
@@ -445,7 +445,7 @@ def test_confchange_disable_validation() -> None:
 
 
 def leader_removed(**options: Any) -> Group:
-    g = led(**options)
+    g = with_leader(**options)
     g.command(1, "RemoveMember", member=1)
     g.propose(7)
     g.exchange(2)
@@ -475,7 +475,7 @@ def test_confchange_v1_remove_leader_stepdown() -> None:
 
 
 def test_confchange_v2_replace_leader() -> None:
-    g = led(4, voters=[1, 2, 3])
+    g = with_leader(4, voters=[1, 2, 3])
     g.command(1, "ChangeVoters", voters=[2, 3, 4])
     g.exchange(until=lambda: "&" in g.labels(1)[-1])
     g.command(1, "TransferLeadership", to=4)
@@ -487,7 +487,7 @@ def test_confchange_v2_replace_leader() -> None:
 
 
 def test_confchange_v2_replace_leader_stepdown() -> None:
-    g = led(4, voters=[1, 2, 3])
+    g = with_leader(4, voters=[1, 2, 3])
     g.command(1, "ChangeVoters", voters=[2, 3, 4])
     g.command(4, "ChangeVoters", voters=[2, 3, 4])
     g.exchange()

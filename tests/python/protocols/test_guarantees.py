@@ -1,4 +1,4 @@
-"""Every promise on a protocol's page has a test: tests/data/guarantees.txt says which."""
+"""Every guarantee on a protocol's page has a test, listed in tests/data/guarantees.txt."""
 
 from __future__ import annotations
 
@@ -34,11 +34,11 @@ def _listed() -> dict[str, list[tuple[str, str]]]:
     return found
 
 
-PROMISES = _listed()
+GUARANTEES = _listed()
 
 
 def _names() -> Iterator[str]:
-    """All that a promise may name."""
+    """All test names that a guarantee may refer to."""
     for file in (ROOT / "tests" / "cpp").rglob("*_test.cpp"):
         yield from re.findall(r'TEST_CASE\(\s*"([^"]+)"', file.read_text(encoding="utf-8"))
     for file in (ROOT / "tests").rglob("test_*.py"):
@@ -50,12 +50,12 @@ def _names() -> Iterator[str]:
 
 def test_each_guarantee_names_an_existing_test() -> None:
     names = list(_names())
-    tests = {test for entries in PROMISES.values() for _, test in entries}
+    tests = {test for entries in GUARANTEES.values() for _, test in entries}
     assert not [test for test in tests if not any(name.startswith(test) for name in names)]
 
 
 def test_each_page_is_listed() -> None:
-    assert sorted(PROMISES) == [page.stem for page in PAGES]
+    assert sorted(GUARANTEES) == [page.stem for page in PAGES]
 
 
 @pytest.mark.parametrize(

@@ -1,4 +1,4 @@
-"""Every protocol with a log is held to the promises of docs/protocols/logs.md."""
+"""Every protocol with a log keeps the invariants of docs/protocols/logs.md."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ import pytest
 import electionlab as el
 from electionlab.protocols.catalog import PROTOCOLS
 
-PROMISES = [
+INVARIANTS = [
     "leader_append_only",
     "log_matching",
     "leader_completeness",
@@ -36,7 +36,7 @@ def proposal(name: str, node: Any, value: int) -> el.actions.Action:
 
 
 def broken(cluster: el.Cluster) -> set[str]:
-    return {each["invariant"] for each in cluster.violations} & set(PROMISES)
+    return {each["invariant"] for each in cluster.violations} & set(INVARIANTS)
 
 
 def committed(cluster: el.Cluster, node: int) -> list[int]:
@@ -78,7 +78,7 @@ def test_a_lost_commit_is_noticed_although_no_node_remembers_it(name: str, work:
     assert "leader_completeness" in broken(cluster)
     cluster.act(proposal(name, "leader", 99))
     cluster.run_for(100)
-    assert broken(cluster) == set(PROMISES[2:])
+    assert broken(cluster) == set(INVARIANTS[2:])
 
 
 @each_protocol
@@ -104,7 +104,7 @@ def test_a_leader_that_overwrites_an_entry_is_noticed(work: bool) -> None:
     paxos.command(1, "Propose", value=99)
     viewstamped.send("NewState", 2, 1, view=1, log=[98, 99], committed=2)
     viewstamped.deliver("NewState")
-    assert broken(paxos) == broken(viewstamped) == set(PROMISES)
+    assert broken(paxos) == broken(viewstamped) == set(INVARIANTS)
 
 
 @each_protocol
@@ -112,7 +112,7 @@ def test_a_leader_that_overwrites_an_entry_is_noticed(work: bool) -> None:
 def test_the_checker_and_the_simulator_check_the_same_invariants(name: str, work: bool) -> None:
     subject = protocol(name, 2, work)
     asked = el.check(subject, bounds=el.checker.Bounds(depth=1)).invariants
-    assert [each for each in asked if each in PROMISES] == PROMISES
+    assert [each for each in asked if each in INVARIANTS] == INVARIANTS
     found = el.check(
         subject,
         ["no_committed_entry_lost"],

@@ -1,4 +1,4 @@
-"""Situations that the test suites of real systems know, stepped by hand."""
+"""Situations from the test suites of real systems, stepped manually."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ import electionlab as el
 
 
 def test_a_deposed_leader_is_not_followed_and_learns_the_new_term() -> None:
-    """Known from etcd's raft: messages of an old leader arrive after two more elections."""
+    """From etcd's raft: messages of an old leader arrive after two more elections."""
     cluster = el.Cluster(el.Raft(3), seed=1)
     cluster.settle()
     for node in (1, 2, 1):
@@ -22,7 +22,7 @@ def test_a_deposed_leader_is_not_followed_and_learns_the_new_term() -> None:
 
 
 def test_a_vote_is_given_once_a_term_whatever_the_order() -> None:
-    """Known from both suites: two candidates of one term ask a node that has voted already."""
+    """From both suites: two candidates of one term ask a node that has already voted."""
     cluster = el.Cluster(el.Raft(5), seed=1)
     cluster.settle()
     cluster.fire(1, "election")
@@ -39,7 +39,7 @@ def test_a_vote_is_given_once_a_term_whatever_the_order() -> None:
 
 
 def test_a_leader_without_contact_steps_down_within_its_lease() -> None:
-    """Known from hashicorp/raft: the leader is cut off, and must step down by itself."""
+    """From hashicorp/raft: the leader is cut off, and must step down by itself."""
     cluster = el.Cluster(el.Raft(2, check_quorum=True, pre_vote=True), seed=1)
     leader = cluster.run_until_leader()
     assert leader
@@ -51,7 +51,7 @@ def test_a_leader_without_contact_steps_down_within_its_lease() -> None:
 
 
 def test_a_follower_with_a_fast_clock_disrupts_unless_the_others_hear_the_leader() -> None:
-    """Known from etcd's raft: time passes at one follower only, and it campaigns."""
+    """From etcd's raft: time passes at one follower only, and it campaigns."""
     for stickiness in (False, True):
         raft = el.Raft(3, leader_stickiness=stickiness, check_quorum=stickiness)
         cluster = el.Cluster(raft, seed=1, initial_leader=1)
@@ -64,7 +64,7 @@ def test_a_follower_with_a_fast_clock_disrupts_unless_the_others_hear_the_leader
 
 
 def test_a_transfer_to_a_node_that_is_cut_off_can_be_cancelled() -> None:
-    """Known from etcd's raft: the target hears nothing; the leader serves again."""
+    """From etcd's raft: the target receives nothing, and the leader resumes its work."""
     cluster = el.Cluster(el.Raft(3), seed=1, initial_leader=1)
     cluster.settle()
     cluster.isolate(3)

@@ -1,4 +1,4 @@
-"""The protocols from Python: whoever crashes whenever, the living find one leader and name it."""
+"""The protocols from Python: after any crash, the live nodes agree on one leader."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ from tests.support import ENGINE, FAIL_OVER, rows, settled, whole_state
 @pytest.mark.parametrize("nodes", range(2, 10))
 @pytest.mark.parametrize("protocol", ENGINE)
 def test_a_leader_that_crashes_at_any_time_is_replaced(protocol: Any, nodes: int) -> None:
-    """The first acceptance test: many seeds, any moment, and one live leader that all name."""
+    """For many seeds and crash times, all live nodes end up following one live leader."""
     for seed in range(60):
         rng = random.Random(seed)
         cluster = el.Cluster(protocol(nodes), seed=seed, record=False)
@@ -158,7 +158,7 @@ def test_the_golden_run_has_every_kind_of_fault(name: str) -> None:
 
 @pytest.mark.parametrize("name", el.protocols.PROTOCOLS)
 def test_runs_match_the_golden_files(name: str) -> None:
-    """ELECTIONLAB_REWRITE_GOLDEN=1 writes the files anew; the commit must say why they changed."""
+    """ELECTIONLAB_REWRITE_GOLDEN=1 rewrites the files. The commit must say why they changed."""
     runs = golden_runs(name)
     file = GOLDEN / f"{name}.json"
     if os.environ.get("ELECTIONLAB_REWRITE_GOLDEN") == "1":
@@ -238,7 +238,7 @@ def test_catalogue_lists_fields_and_limits() -> None:
             protocol(most + 1)
 
 
-# --- signs of life that come too late -------------------------------------------------------------
+# --- heartbeats that are slower than the timeout --------------------------------------------------
 
 LATE = {
     "bully": {"heartbeat_interval_ms": 200},
@@ -257,7 +257,7 @@ LATE = {
 
 @pytest.mark.parametrize("name", LATE)
 def test_heartbeats_slower_than_the_timeout_are_allowed_with_a_warning(name: str) -> None:
-    """One rule for all: it is seen what happens, safety holds, and time goes on."""
+    """Every protocol warns, stays safe, and lets time advance."""
     ((option, value),) = LATE[name].items()
     with pytest.warns(UserWarning, match=rf"{option}={value}(\.0)?: not below \w+="):
         protocol = el.protocols.make_protocol(name, 5, LATE[name])
@@ -280,9 +280,9 @@ def test_the_slow_heartbeat_test_covers_every_protocol_with_heartbeats() -> None
     assert with_both == set(LATE)
 
 
-# --- what is compared is comparable ---------------------------------------------------------------
+# --- comparable timeouts --------------------------------------------------------------------------
 
-#: They notice no failure: nothing in their options is a time after which somebody is suspected.
+#: These protocols detect no failures, so they have no timeout option.
 WITHOUT_SUSPICION = {
     "chang_roberts", "flood_max", "franklin", "hirschberg_sinclair", "itai_rodeh", "le_lann",
     "paxos", "peterson",
@@ -291,7 +291,7 @@ WITHOUT_SUSPICION = {
 
 @pytest.mark.parametrize("name", el.protocols.PROTOCOLS)
 def test_a_comparison_sets_the_timeouts_of_every_protocol_that_has_any(name: str) -> None:
-    """A protocol that was forgotten would silently run with its own time-outs."""
+    """A protocol that was forgotten would silently run with its default timeouts."""
     fast, slow = (el.studies.comparable(name, timeout_ms=t).options for t in (500, 1000))
     changed = {option for option in fast if fast[option] != slow[option]}
     assert bool(changed) == (name not in WITHOUT_SUSPICION)

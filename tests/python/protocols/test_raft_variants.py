@@ -13,10 +13,10 @@ import electionlab as el
 END_MS = 20_000.0
 
 
-def played(
+def run_with_cuts(
     links: list[tuple[list[int], list[int]]], leader: int, down: int = 0, **options: Any
 ) -> Any:
-    """Twenty seconds of five nodes, or as many as are named, with links cut both ways."""
+    """Simulates twenty seconds with links cut both ways, on five nodes by default."""
     nodes = 5 if any(5 in a + b for a, b in links) or down else 3
     cluster = el.Cluster(el.Raft(nodes=nodes, **options), seed=3, initial_leader=leader)
     cluster.run(until=10)
@@ -41,7 +41,7 @@ CHAIN = ([([2], [3])], 2, 0)
     ("network", "options", "stable", "of_use"),
     [
         (DEADLOCK, {}, True, True),  # some changes, until node 2 leads
-        (DEADLOCK, PREVOTE, True, False),  # one leader for ever, and nobody answers it
+        (DEADLOCK, PREVOTE, True, False),  # one leader forever, and nobody answers it
         (DEADLOCK, BOTH, True, True),
         (PARTIAL, {}, False, None),
         (PARTIAL, PREVOTE, True, True),
@@ -59,7 +59,7 @@ def test_partial_networks_are_judged_by_changes_and_by_acknowledged_time(
     network: Any, options: dict[str, Any], stable: bool, of_use: bool | None
 ) -> None:
     links, leader, down = network
-    cluster = played(links, leader, down, **options)
+    cluster = run_with_cuts(links, leader, down, **options)
     changes = cluster.metrics["leaderships"]
     assert (changes <= 6) if stable else (changes >= 20)
     if of_use is not None:
@@ -68,10 +68,10 @@ def test_partial_networks_are_judged_by_changes_and_by_acknowledged_time(
 
 
 def test_the_final_state_does_not_reveal_a_deadlock() -> None:
-    """Deadlocked, there is a leader at the end as well as when all is well."""
+    """A deadlocked run ends with a leader, just as a healthy one does."""
     links, leader, down = DEADLOCK
     for options in (PREVOTE, BOTH):
-        assert played(links, leader, down, **options).leader is not None
+        assert run_with_cuts(links, leader, down, **options).leader is not None
 
 
 def test_acknowledged_spans_match_a_hand_calculation() -> None:
@@ -98,7 +98,7 @@ def test_acknowledged_spans_match_a_hand_calculation() -> None:
 
 
 def test_two_acknowledged_leaders_count_once_in_the_share() -> None:
-    cluster = played(*CHAIN)
+    cluster = run_with_cuts(*CHAIN)
     spans = cluster.trace.acknowledged()
     assert (spans["to_ms"] - spans["from_ms"]).sum() > END_MS
     grid = np.arange(0.5, END_MS, 1.0)
@@ -231,7 +231,7 @@ def test_presets_run_or_say_what_is_missing(name: str) -> None:
 
 
 def stated(text: str) -> set[float]:
-    """The numbers of a text; those in seconds in ms as well."""
+    """The numbers in a text. Those in seconds are also given in ms."""
     found = re.findall(r"(?<![\w.])(\d+(?:\.\d+)?)( s\b)?", text)
     return {float(n) for n, _ in found} | {float(n) * 1000 for n, unit in found if unit}
 
@@ -247,7 +247,7 @@ def test_every_number_of_a_preset_appears_in_its_source(name: str) -> None:
     assert preset.differs
 
 
-#: What a preset may leave to the laboratory's defaults: what its options do not use, or data.
+#: Options that a preset may leave at their defaults, because they are unused or are data.
 LEFT = {
     "raft": {"tick_ms"},  # a policy without ticks
     "zk_lock": {"fence_timeout_ms", "rejoin_delay_ms"},  # yarn's
@@ -268,7 +268,7 @@ def test_a_preset_sets_every_time_and_limit_that_matters(name: str) -> None:
 
 
 def test_raft_presets_elect_within_their_timing_bounds() -> None:
-    """After a crash: the timeout from the last heartbeat, and little else."""
+    """After a crash, an election takes little more than the timeout since the last heartbeat."""
     for name in ("raft_paper", "etcd", "hashicorp_raft", "kafka_kraft"):
         protocol = el.presets[name].make(nodes=5)
         low, high = protocol.options["election_timeout_ms"]

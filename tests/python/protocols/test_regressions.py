@@ -1,7 +1,6 @@
-"""What the installed package once got wrong, as it was reported: each right value is a test here.
+"""Regression tests for reported bugs, each with the short run from its report.
 
-The runs are those of the reports, as short as they came. What else was wrong in the same way is
-tested beside the protocol or the measure that it belongs to.
+Related cases are tested with the protocol or the measure that they belong to.
 """
 
 from __future__ import annotations
@@ -165,7 +164,7 @@ def test_swim_agrees_after_a_one_way_cut(nodes: int) -> None:
 
 def test_a_node_that_swim_declared_dead_rejoins() -> None:
     cluster = el.Cluster(el.Swim(2), seed=1, initial_leader=2)
-    cluster.isolate(1)  # it never hears that node 2 takes it for dead
+    cluster.isolate(1)  # it never learns that node 2 declared it dead
     cluster.run_for(100)
     cluster.crash(2)
     cluster.restart(2)  # which forgets that

@@ -1,4 +1,4 @@
-"""The measured table: what its figures mean, that they are right, and that they come out again."""
+"""The comparison table: its measurements are well defined, correct and reproducible."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ def three() -> Comparison:
     return compare(["raft", "bully", "le_lann"], runs=20, trials=40, hours=2, threads=2)
 
 
-#: Protocols that promise one leader, or one of an epoch, and replace one that is cut off.
+#: Protocols that guarantee one leader, or one per epoch, and replace one that is cut off.
 UNIQUE = [
     n
     for n, cls in el.protocols.PROTOCOLS.items()
@@ -36,7 +36,7 @@ UNIQUE = [
 T = 5000.0
 
 
-# --- the pieces -----------------------------------------------------------------------------------
+# --- building blocks ------------------------------------------------------------------------------
 
 
 @pytest.mark.parametrize(
@@ -63,7 +63,7 @@ def test_statistically_indistinguishable_orders_are_both_named() -> None:
     assert found.name == "n .. n log n"
     assert re.fullmatch(r"[\d.]+ n \.\. [\d.]+ n log n", str(found))
     assert fitted_order(SIZES, [4 * n for n in SIZES]).name == "n"
-    # Nor a cost that does not grow from one that hardly does.
+    # A constant cost cannot be distinguished from one that barely grows either.
     assert fitted_order(SIZES, [5 + rng.normal(0, 1) for _ in SIZES]).name.startswith("1")
     assert str(fitted_order(SIZES, [0.0] * len(SIZES))) == "constant"
 
@@ -112,7 +112,7 @@ def test_partitions_include_services_and_are_reproducible() -> None:
 
 @pytest.mark.parametrize("name", UNIQUE)
 def test_leaders_change_wherever_uniqueness_is_claimed(name: str) -> None:
-    """A guarantee that nothing has tried is none: under cuts, late messages and drift."""
+    """A uniqueness claim means nothing unless the faults really cause leader changes."""
     faults = ["partition", "late", "drift"]
     frame = requirements(
         comparable(name, 5, T), faults, runs=4, seconds=300, patience_s=1
@@ -170,8 +170,8 @@ def test_kubernetes_at_the_tables_timeouts_is_not_an_artefact_of_whole_seconds()
         # 2 (n-1) for votes less the dead node's, n-1 heartbeats and the answers of the living.
         ("raft", lambda n: 2 * (n - 1) - 1 + (n - 1) + (n - 2)),
         ("multi_paxos", lambda n: 2 * (n - 1) - 1 + (n - 1)),
-        # All that are left notice: who has k nodes above it sends k ELECTIONs, each of these but
-        # the dead one answers, and the highest tells the n-2 others.
+        # All survivors notice. A node with k higher nodes sends k ELECTIONs, and all of those nodes
+        # except the dead one answer. The highest survivor informs the n-2 others.
         ("bully", lambda n: sum(range(1, n)) + sum(range(n - 1)) + n - 2),
         ("lease", lambda n: 0),
         ("heartbeat_election", lambda n: 0),
@@ -245,7 +245,7 @@ def test_protocols_that_elect_once_are_tried_in_every_fault(rings: Comparison) -
         asked = {"protocol": protocol, "fault": fault, "measure": measure}
         return float(frame[(frame[[*asked]] == list(asked.values())).all(axis=1)].value.item())
 
-    # A ring loses a message to a cut for ever; late or held up, it still arrives. Paxos asks again.
+    # A cut loses a ring's message forever, but a delayed one still arrives. Paxos retries.
     assert value("le_lann", "partition", "runs_that_end_with_no_leader") > 0.5
     for fault in ("late", "pause", "drift"):
         assert value("le_lann", fault, "runs_that_end_with_agreement") == 1
@@ -255,7 +255,7 @@ def test_protocols_that_elect_once_are_tried_in_every_fault(rings: Comparison) -
 
 
 def test_viewstamped_has_no_primary_when_too_many_nodes_lost_their_state() -> None:
-    """Recovery counts as a failure: when more than a minority is at it, nobody can answer."""
+    """A recovering node counts as failed, so nobody can answer if a majority is recovering."""
     stuck = 0
     for seed in range(1, 41):
         trouble = FAULTS["crash"].during(FaultContext(T, 60 * T, 5, 5, seed))
@@ -330,7 +330,7 @@ def test_network_and_machine_apply_unless_the_fault_overrides_them() -> None:
 
 
 class LowestLeads(el.UserProtocol):
-    """Everybody pings; the lowest of those that were heard of lately leads."""
+    """Every node sends pings, and the lowest node that was heard recently leads."""
 
     messages = ("Ping",)
     timers = ("beat", "look")
@@ -425,13 +425,13 @@ def test_the_table_has_every_measurement_with_seed_runs_and_interval(three: Comp
 
 
 def test_costs_agree_with_the_closed_forms(three: Comparison) -> None:
-    # Le Lann, everybody starts: exactly n^2 of each size, no spread.
+    # In Le Lann with all nodes as initiators, each size costs exactly n^2 messages.
     for n in SIZES:
         one = three.measurement("le_lann", "first_messages", nodes=n)
         assert (one.value, one.low, one.high) == (n * n, n * n, n * n)
     assert three.orders["le_lann"].order == "n^2"
     assert three.orders["le_lann"].factor == pytest.approx(1)
-    # Raft: 4n-6 an attempt; the more nodes, the more attempts, so a few trials cannot tell.
+    # Raft sends 4n-6 per attempt. Attempts grow with n, so a few trials cannot fix the order.
     assert "n" in [name for name, _ in three.orders["raft"].close]
     # Bully: every live node notices; a quadratic number of ELECTIONs.
     assert three.orders["bully"].name == "n^2"
@@ -448,7 +448,7 @@ def test_failover_is_no_faster_than_the_timeouts_allow(three: Comparison) -> Non
 
 
 def test_the_leader_carries_half_of_the_messages(three: Comparison) -> None:
-    # Heartbeats and their answers: each has the leader at one end and somebody at the other.
+    # Every heartbeat and every reply has the leader at exactly one end.
     assert three.measurement("raft", "leader_share").value == pytest.approx(0.5, abs=0.01)
     assert three.measurement("bully", "leader_share").value == pytest.approx(0.5, abs=0.01)
 
@@ -551,18 +551,20 @@ def test_compare_runs_from_the_command_line(tmp_path: Any) -> None:
     few = ["compare", "raft", "chang_roberts", "--runs", "3", "--trials", "5", "--hours", "1",
            "-q"]  # fmt: skip
     csv, picture = tmp_path / "figures.csv", tmp_path / "picture.png"
-    told = run(*few, "--csv", str(csv), "--plot", str(picture))
-    heading = told.splitlines()[0]
+    printed = run(*few, "--csv", str(csv), "--plot", str(picture))
+    heading = printed.splitlines()[0]
     for part in ("n = 5", "5000 ms", "5 elections", "3 runs", "1 h", "seed 1", "95 % confidence"):
         assert part in heading
-    assert "\nraft\n" in told
-    assert "elects once" not in told
-    assert re.search(r"^  messages per election: +14 \[14, 14\]$", told, re.M)
-    assert re.search(r"^  downtime ms: +\d+ \[\d+, \d+\] / \d+ \[\d+, \d+\] / \d+ \[", told, re.M)
-    assert re.search(r"^  leader's load: +50 % \[", told, re.M)
-    lines = [line for line in told.splitlines() if line.startswith("  ")]
+    assert "\nraft\n" in printed
+    assert "elects once" not in printed
+    assert re.search(r"^  messages per election: +14 \[14, 14\]$", printed, re.M)
+    assert re.search(
+        r"^  downtime ms: +\d+ \[\d+, \d+\] / \d+ \[\d+, \d+\] / \d+ \[", printed, re.M
+    )
+    assert re.search(r"^  leader's load: +50 % \[", printed, re.M)
+    lines = [line for line in printed.splitlines() if line.startswith("  ")]
     assert all(re.match(r"  \S.*?: +\S", line) for line in lines)
-    assert re.search(r"^  median downtime, ms: +\d+.* \[\d+.*, \d+.*\]$", told, re.M)
+    assert re.search(r"^  median downtime, ms: +\d+.* \[\d+.*, \d+.*\]$", printed, re.M)
     assert len(pd.read_csv(csv)) > 100
     assert picture.stat().st_size > 10_000
     document = json.loads(run(*few, "--json"))
@@ -571,7 +573,7 @@ def test_compare_runs_from_the_command_line(tmp_path: Any) -> None:
 
 
 def test_requirements_run_from_the_command_line() -> None:
-    told = run(
+    printed = run(
         "compare",
         "--requirements",
         "bully",
@@ -584,10 +586,10 @@ def test_requirements_run_from_the_command_line() -> None:
         "--seconds",
         "5",
     )
-    assert "Bully(nodes=3), 4 runs each, from seed 1" in told
+    assert "Bully(nodes=3), 4 runs each, from seed 1" in printed
     for requirement in ("uniqueness", "liveness", "fault tolerance", "performance", "stability",
                         "agreement", "fairness"):  # fmt: skip
-        assert requirement in told
+        assert requirement in printed
     document = json.loads(
         run(
             "compare",
@@ -607,11 +609,11 @@ def test_requirements_run_from_the_command_line() -> None:
 
 def test_requirements_under_the_users_own_faults() -> None:
     plan = ["compare", "--requirements", "raft", "-n", "3", "--runs", "3", "--seconds", "20"]
-    told = json.loads(run(*plan, "--loss", "0.1", "--crash", "leader@5s:5s", "--json"))
-    assert set(told["effects"]) == {"plan"}
-    assert told["effects"]["plan"] >= 3
-    told = json.loads(run(*plan, "--partition", "1/2,3@1s", "--fault", "pause", "--json"))
-    assert set(told["effects"]) == {"plan", "pause"}
+    printed = json.loads(run(*plan, "--loss", "0.1", "--crash", "leader@5s:5s", "--json"))
+    assert set(printed["effects"]) == {"plan"}
+    assert printed["effects"]["plan"] >= 3
+    printed = json.loads(run(*plan, "--partition", "1/2,3@1s", "--fault", "pause", "--json"))
+    assert set(printed["effects"]) == {"plan", "pause"}
     assert json.loads(run(*plan, "--write-delay", "3ms", "--json"))["effects"].keys() == set(FAULTS)
     late = CliRunner().invoke(cli.app, [*plan, "--heal", "30s"])
     assert late.exit_code == 2

@@ -1,4 +1,4 @@
-"""Failure detectors: phi, NFD-S in closed form against the engine, the curve, its picture."""
+"""Failure detectors: phi, the closed form of NFD-S against the engine, the curve and its plot."""
 
 from __future__ import annotations
 
@@ -115,7 +115,7 @@ def test_the_closed_form_handles_perfect_and_dead_links() -> None:
     assert math.isnan(perfect.mistake_duration_ms)
     assert perfect.query_accuracy == 1.0
     assert perfect.mistakes_per_s == 0.0
-    dead = quality(loss_probability=1)  # never trusted: never a mistake that begins
+    dead = quality(loss_probability=1)  # never trusted, so no mistake ever starts
     assert dead.mistake_recurrence_ms == math.inf
     assert dead.query_accuracy == 0.0
 
@@ -232,8 +232,8 @@ def test_the_columns_of_the_curve_are_consistent(curve: el.studies.DetectorCurve
 
 
 def test_detection_time_without_jitter_matches_the_formula() -> None:
-    # Without jitter or loss nothing is random but the moment of the crash: delta + eta minus a
-    # uniform part of eta.
+    # Without jitter or loss, only the crash time is random. Detection takes delta + eta, minus a
+    # uniform fraction of eta.
     c = el.studies.detector_curve(
         {"nfd_s": [100]}, network=el.Network(one_way_delay_ms=5), trials=400, observe_ms=100, seed=2
     )
@@ -294,7 +294,7 @@ def test_any_protocol_can_be_watched(protocol: str) -> None:
     assert np.all((table["detection_ms"] > 0) & (table["detection_ms"] < 2000))
 
 
-# --- pictures and the command ---------------------------------------------------------------------
+# --- plots and the command ------------------------------------------------------------------------
 
 
 def test_the_plot_shows_each_detectors_curve(curve: el.studies.DetectorCurve) -> None:
@@ -308,7 +308,7 @@ def test_the_plot_shows_each_detectors_curve(curve: el.studies.DetectorCurve) ->
     assert [text.split("\n")[0] for text in texts] == [
         "fixed timeout", "NFD-S", "phi accrual", "NFD-S, closed form", "no mistake seen:",
     ]  # fmt: skip
-    # The points stand where the frame says.
+    # The plotted points match the frame.
     line = curve.figures[curve.figures["detector"] == "nfd_s"].iloc[0]
     drawn = np.concatenate([np.asarray(one.get_xydata()) for one in ax.get_lines()])
     place = np.array([line["detection_ms"], line["mistakes_per_s"]])
@@ -351,9 +351,9 @@ def test_the_command_prints_the_curve_and_refuses_bad_options(
         "--observe",
         "1s",
     ]
-    told = run.invoke(app, [*base, "--csv", "d.csv", "--plot", "d.png"])
-    assert told.exit_code == 0, told.output
-    assert "timeout_ms 200" in told.stdout
+    printed = run.invoke(app, [*base, "--csv", "d.csv", "--plot", "d.png"])
+    assert printed.exit_code == 0, printed.output
+    assert "timeout_ms 200" in printed.stdout
     assert Path("d.png").read_bytes().startswith(b"\x89PNG")
     lines = list(csv.DictReader(Path("d.csv").read_text(encoding="utf-8").splitlines()))
     assert [(line["detector"], float(line["value"])) for line in lines] == [

@@ -25,7 +25,7 @@ DISTANCE = {
     "150-150": 0.090, "150-151": 0.056, "150-155": 0.036, "150-175": 0.023, "150-200": 0.015,
     "150-300": 0.019, "12-24": 0.039, "25-50": 0.034, "50-100": 0.030, "100-200": 0.016,
 }  # fmt: skip
-#: The seed of the trials in which a deposed leader once went on.
+#: The seed of the trials in which a deposed leader once kept leading.
 SILENT = 1823622163028053045
 
 
@@ -83,7 +83,7 @@ def test_every_curve_is_within_the_models_distance_of_the_paper(fitted: fig16.Fi
 
 
 def test_a_naive_model_is_not_close_to_the_paper() -> None:
-    """No jitter, 5 ms for a message and for a write: what the band above would not let pass."""
+    """A model without jitter, and with 5 ms per message and write, falls outside the band."""
     plain = fig16.Model(name="plain", one_way_delay_ms=5.0, write_delay_ms=5.0, processing_ms=0.0)
     table = fig16.run(1000, curves=["150-155", "150-200", "12-24"], model=plain).summary()
     assert (table["ks"] > 0.2).all()
@@ -101,8 +101,11 @@ def test_equal_timeouts_find_no_leader_within_10_s() -> None:
 
 
 def test_first_timeout_bounds_every_time(fitted: fig16.Fig16) -> None:
-    """A survivor waits for its timeout, counted from the last heartbeat, of which half may be gone
-    when the leader crashes: nothing can be faster than half the minimum."""
+    """No downtime is below half the minimum timeout.
+
+    A survivor's timeout starts at the last heartbeat, and at most half of it has passed when the
+    leader crashes.
+    """
     for curve, times in fitted.downtime_ms.items():
         low = float(curve.split("-")[0])
         assert np.nanmin(times) > low / 2 * (1 - 1e-4), curve  # clocks are 55 ppm off at most
@@ -153,8 +156,10 @@ def test_servers_with_short_logs_never_win() -> None:
 
 
 def test_a_deposed_leader_falls_silent() -> None:
-    """Trials in which a heartbeat timer had expired, and waited for a busy server, when a newer
-    term made that leader step down: the two then took turns as leader of one term, for ever."""
+    """A heartbeat timer that is queued at a busy leader must not fire after it steps down.
+
+    In these trials it once did, and two nodes then alternated forever as leader of one term.
+    """
     work = fig16.run(1, curves=["12-24"], horizon_ms=10_000.0).sweep.points[0].work
     assert work is not None
     for trial in (22702, 42369, 60352, 66754, 68100, 98218):
@@ -203,7 +208,7 @@ def test_plot_draws_both_panels(fitted: fig16.Fig16) -> None:
     top, bottom = fitted.plot()
     assert [ax.get_xscale() for ax in (top, bottom)] == ["log", "log"]
     for ax, curves in ((top, fig16.TOP), (bottom, fig16.BOTTOM)):
-        assert len(ax.lines) == 2 * len(curves)  # a line simulated, marks published
+        assert len(ax.lines) == 2 * len(curves)  # a simulated line and published marks
         assert "ms" in ax.get_xlabel()
     colours = {
         curve: [ax.lines[2 * i].get_color() for ax, cs in ((top, fig16.TOP), (bottom, fig16.BOTTOM))

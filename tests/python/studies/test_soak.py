@@ -1,4 +1,4 @@
-"""The soak: short ones of every protocol, and what it does with a run that breaks something."""
+"""Short soak tests of every protocol, and the handling of a run with a violation."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Confidence intervals against published values, their definitions, and how often they hold."""
+"""Confidence intervals against published values, their definitions and their nominal coverage."""
 
 from __future__ import annotations
 
@@ -55,7 +55,7 @@ def test_mean_interval_is_a_point_for_equal_values_and_unknown_for_one() -> None
 
 def test_bounded_mean_stays_within_its_bounds() -> None:
     skewed = [0.0] * 30 + [0.4]
-    assert intervals.of_mean(skewed)[0] < 0  # what it is for
+    assert intervals.of_mean(skewed)[0] < 0  # the unbounded interval goes below zero
     low, high = intervals.of_bounded_mean(skewed, 0, 1)
     assert 0 < low < 0.4 / 31 < high < 1
     low, high = intervals.of_bounded_mean([1 - v for v in skewed], 0, 1)
@@ -109,7 +109,7 @@ def test_quantile_interval_uses_the_innermost_valid_ranks(count: int, level: flo
         )
 
     low, high = (int(rank) for rank in intervals.of_quantile(range(1, count + 1), level))
-    # It is below the interval if fewer than `low` values are below the quantile.
+    # The quantile lies below the interval if fewer than `low` values are below it.
     assert at_most(low - 1) <= 0.025 < at_most(low)
     assert at_most(high - 1) >= 0.975 > at_most(high - 2)
 

@@ -1,4 +1,4 @@
-"""A sweep's closed forms and pictures, and the commands that run and draw one."""
+"""A sweep's closed forms and plots, and the commands that run and plot a sweep."""
 
 from __future__ import annotations
 
@@ -66,7 +66,7 @@ def test_closed_forms_match_hand_calculations() -> None:
 
 
 def agrees(result: el.sweeps.Sweep, formula: str, measure: str, statistic: str) -> None:
-    """Every point's figure is as the formula says: within 4 of what 95 % intervals say is 2."""
+    """Every estimate is within four standard errors of the formula."""
     for number, point in enumerate(result.points):
         expected = FORMULAS[formula](Setting(point.definition))
         found = result.estimate(measure, statistic, point=number)
@@ -97,7 +97,7 @@ def test_closed_forms_are_left_out_where_they_do_not_hold() -> None:
         assert math.isnan(formula(Setting(cold.points[0].definition))), name
 
 
-# --- pictures -------------------------------------------------------------------------------------
+# --- plots ----------------------------------------------------------------------------------------
 
 
 def test_lines_show_estimates_intervals_and_the_closed_form(result: el.sweeps.Sweep) -> None:

@@ -1,4 +1,4 @@
-"""Sweeps on other executors: threads, processes, loky, and Dask, a worker of which is killed."""
+"""Sweeps on other executors: threads, processes, loky, and Dask with a killed worker."""
 
 from __future__ import annotations
 
@@ -32,8 +32,8 @@ def count_events(cluster: el.Cluster, until_ms: float) -> dict[str, float]:
     return {"events": cluster.events}
 
 
-class Late(Executor):
-    """Runs what it is given when it is asked for three more, last first; some of it fails."""
+class ReversingExecutor(Executor):
+    """An executor that collects tasks and runs them in reverse order. Some tasks can fail."""
 
     def __init__(self, fails: bool) -> None:
         self.fails = fails
@@ -53,7 +53,7 @@ class Late(Executor):
 
 
 def test_any_order_of_chunks_gives_the_same_result() -> None:
-    late = Late(fails=False)
+    late = ReversingExecutor(fails=False)
     late._max_workers = 2  # type: ignore[attr-defined]
     assert run(executor=late, trials=64).digest == run(trials=64).digest
 
@@ -61,7 +61,7 @@ def test_any_order_of_chunks_gives_the_same_result() -> None:
 def test_a_workers_exception_ends_the_sweep_and_keeps_the_journal(tmp_path: Path) -> None:
     path = tmp_path / "run.journal"
     run(save=path, trials=20)
-    late = Late(fails=True)
+    late = ReversingExecutor(fails=True)
     late._max_workers = 2  # type: ignore[attr-defined]
     with pytest.raises(OSError, match="the worker is gone"):
         run(executor=late, save=path, resume=True)

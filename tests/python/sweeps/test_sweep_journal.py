@@ -1,9 +1,8 @@
-"""The journal: whatever ends a sweep, and when, nothing finished is lost and nothing counts twice.
+"""However a sweep ends, its journal loses no finished trial and counts none twice.
 
-Two hundred kills. In 160 the process is not ended: the journal of a whole run is cut at a random
-byte, which is all that a killed process leaves behind of it, and the sweep goes on from there. 40
-are real: a process that sweeps is killed (SIGKILL) at a random moment, again and again, each going
-on where the one before was killed.
+The tests cover 200 kills. 160 are simulated by truncating a complete journal at a random byte,
+which is what a killed process leaves behind. The other 40 send SIGKILL to a real process at a
+random time, and each new process resumes from the journal of the previous one.
 """
 
 from __future__ import annotations
@@ -108,7 +107,7 @@ def test_a_truncated_journal_resumes_to_the_same_result(
         assert len(all_trials) == len(set(all_trials)) == 480, cut
 
 
-# Forks processes that sweep, which is quick as all is imported, and kills each after a while.
+# Forks sweeping processes and kills each after a while. Forking avoids slow imports.
 KILLER = """
 import os, signal, sys, time
 from tests.python.sweeps.test_sweep_journal import MANY, run
@@ -148,7 +147,7 @@ def test_a_killed_sweep_resumes_to_the_same_result(tmp_path: Path) -> None:
             killer.stdin.write(f"{rng.uniform(0, usual_s)}\n")
             killer.stdin.flush()
             ended = killer.stdout.readline().strip()
-            if ended == "exit 0":  # it was faster; the next begins anew
+            if ended == "exit 0":  # it finished before the kill, so the next starts over
                 path.unlink()
                 before = 0
                 continue
@@ -169,7 +168,7 @@ def test_a_killed_sweep_resumes_to_the_same_result(tmp_path: Path) -> None:
 
 
 def test_interrupted_run_is_in_the_journal(tmp_path: Path, reference: tuple[bytes, str]) -> None:
-    """Ctrl-C, seen at the first chunk."""
+    """Ctrl-C arrives during the first chunk."""
     path = tmp_path / "run.journal"
 
     def press(done: int, planned: int) -> None:
@@ -194,7 +193,7 @@ def test_adaptive_sweep_resumes_to_the_same_number_of_trials(tmp_path: Path) -> 
     for share in (0.1, 0.5, 0.9):
         path.write_bytes(data[: int(share * len(data))])
         assert run(save=path, resume=True, **options).digest == whole.digest
-    # More trials than this sweep asks for may stand there: they are left alone.
+    # The journal may hold more trials than this sweep needs. They are left alone.
     assert run(save=path, resume=True).digest == run().digest
 
 

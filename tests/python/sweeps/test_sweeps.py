@@ -1,4 +1,4 @@
-"""Sweeps: what can be swept, that a trial depends on its point and number alone, and the result."""
+"""Sweeps: their parameters, their results, and that a trial depends only on point and number."""
 
 from __future__ import annotations
 
@@ -324,7 +324,7 @@ def test_a_livelocked_trial_ends_with_an_error() -> None:
 def test_each_experiment_has_its_documented_effect() -> None:
     late = raft({"experiment.at": [0.0, 0.9]}, trials=300)
     early_ms, late_ms = (late.estimate("detection_ms", "mean", point=k) for k in (0, 1))
-    # Followers wait from the last heartbeat on: 45 ms later means 45 ms sooner.
+    # Timeouts start at the last heartbeat, so a crash 45 ms later shortens the downtime by 45 ms.
     assert early_ms.value - late_ms.value == pytest.approx(45, abs=8)
     assert (late.column("from_ms", point=1) == 95).all()
     spread = raft({"experiment.after_heartbeats": [0, 3]}, trials=200)
@@ -441,7 +441,7 @@ def test_estimates_match_hand_calculations() -> None:
     values = np.array([1.0, 2.0, 3.0, 4.0, np.nan])
     median = estimate(values, "median")
     assert (median.value, median.trials, median.missing) == (3.0, 5, 1)
-    assert median.high == np.inf  # too few trials, and one never got there
+    assert median.high == np.inf  # too few trials, and one never finished
     assert np.isnan(estimate(values, "p99").value)
     share = estimate(np.array([0, 1, 1, 0]), "share")
     assert share.value == 0.5

@@ -1,4 +1,4 @@
-"""Traces: columns without copies, tables, files that are exact or refused."""
+"""Traces: zero-copy columns, tables, and files that load exactly or are refused."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ SCHEMA = json.loads((ROOT / "docs/reference/trace.schema.json").read_text(encodi
 
 
 def busy_cluster(protocol: Any = el.Raft, seed: int = 3) -> el.Cluster:
-    """A run in which every kind of row comes up."""
+    """A run that contains every kind of row."""
     cluster = el.Cluster(
         protocol(4),
         seed=seed,
@@ -70,7 +70,7 @@ def refused(path: Path, data: bytes) -> str:
     return message.removeprefix(f"{name}: ")
 
 
-# --- files that are good --------------------------------------------------------------------------
+# --- valid files ----------------------------------------------------------------------------------
 
 
 @pytest.mark.parametrize("protocol", ENGINE)
@@ -182,7 +182,7 @@ def test_saving_is_atomic(tmp_path: Path) -> None:
         el.Trace.load(tmp_path)
 
 
-# --- files that are not ---------------------------------------------------------------------------
+# --- invalid files --------------------------------------------------------------------------------
 
 
 def test_file_cut_at_any_line_or_byte_is_refused(tmp_path: Path) -> None:
@@ -193,7 +193,7 @@ def test_file_cut_at_any_line_or_byte_is_refused(tmp_path: Path) -> None:
         assert ("empty" if count == 0 else "truncated") in message
     data = b"".join(lines)
     rng = random.Random(1)
-    # All but the very last line end, which editors take away.
+    # Only the final newline may be missing, because editors remove it.
     for size in [*rng.sample(range(1, len(data) - 1), 200), len(data) - 2, len(data) - 3, 1, 2]:
         assert "truncated" in refused(path, data[:size]) or size < len(lines[0])
 
@@ -218,7 +218,7 @@ def test_flipped_byte_is_refused_or_means_the_same(tmp_path: Path) -> None:
 
 
 def test_a_flipped_byte_is_detected_despite_a_valid_checksum(tmp_path: Path) -> None:
-    """The rows still must be those of the replay; another seed or option is another run."""
+    """The rows must still match the replay, which another seed or option would change."""
     lines = small_file(tmp_path / "good")
     body = b"".join(lines[:-1])
     good = el.Trace.load(tmp_path / "good")
@@ -543,7 +543,7 @@ def test_frame_has_units_types_and_the_same_rows() -> None:
     assert arrivals["sent_ms"].notna().all()
     assert arrivals["due_ms"].isna().all()
     assert (sends["due_ms"].dropna() >= sends["time_ms"][sends["due_ms"].notna()]).all()
-    frame.loc[0, "node"] = 77  # a copy of one's own
+    frame.loc[0, "node"] = 77  # the frame is a copy
     assert trace.columns["node"][0] != 77
 
 
@@ -574,8 +574,8 @@ def test_rows_name_what_happened() -> None:
             trace.row(index)
         with pytest.raises(IndexError):
             trace.message(index)
-    told = str(trace)
-    assert "grants its vote in term 2" in told
+    printed = str(trace)
+    assert "grants its vote in term 2" in printed
     assert len(list(trace.lines(details=False))) == cluster.events < len(list(trace.lines()))
     assert repr(trace) == (
         f"Trace(raft, nodes=3, seed=7, events={cluster.events}, rows={len(trace)}, "

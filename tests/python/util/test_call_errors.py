@@ -1,4 +1,4 @@
-"""Calls with arguments that are missing, unknown or of another kind: the error names them."""
+"""An error names the argument that is missing, unknown or of the wrong type."""
 
 from __future__ import annotations
 
@@ -45,8 +45,8 @@ class Quiet(el.UserProtocol):
         return ("follower", 0, 0)
 
 
-def done(make: Callable[..., el.actions.Action]) -> Callable[..., Any]:
-    """What does to a new cluster what is made; it has the maker's signature."""
+def as_action(make: Callable[..., el.actions.Action]) -> Callable[..., Any]:
+    """Wraps an action's factory to apply the action to a new cluster. The signature is kept."""
 
     def do(*args: Any, **named: Any) -> Any:
         return cluster().act(make(*args, **named))
@@ -55,8 +55,8 @@ def done(make: Callable[..., el.actions.Action]) -> Callable[..., Any]:
     return do
 
 
-def asked(name: str) -> Callable[..., Any]:
-    """A method of a new cluster."""
+def as_method(name: str) -> Callable[..., Any]:
+    """Wraps a method to call it on a new cluster."""
 
     def ask(*args: Any, **named: Any) -> Any:
         return getattr(cluster(), name)(*args, **named)
@@ -68,8 +68,8 @@ def asked(name: str) -> Callable[..., Any]:
     return ask
 
 
-def checked(name: str, kind: type, **given: Any) -> Callable[..., Any]:
-    """A check that is told something of this kind."""
+def as_check(name: str, kind: type, **given: Any) -> Callable[..., Any]:
+    """Wraps a settings class to pass its instance to a check."""
 
     def ask(*args: Any, **named: Any) -> Any:
         return el.check(RAFT, **{"bounds": FEW, name: kind(*args, **{**given, **named})})
@@ -78,7 +78,7 @@ def checked(name: str, kind: type, **given: Any) -> Callable[..., Any]:
     return ask
 
 
-#: What is called, with arguments that are right.
+#: Each callable, with valid arguments.
 CALLS: dict[str, tuple[Callable[..., Any], tuple[Any, ...], dict[str, Any]]] = {
     "Raft": (el.Raft, (3,), {}),
     "ZkLock": (el.ZkLock, (3,), {}),
@@ -100,32 +100,32 @@ CALLS: dict[str, tuple[Callable[..., Any], tuple[Any, ...], dict[str, Any]]] = {
     "percentiles": (el.delays.percentiles, ({50: 1, 99: 2},), {}),
     "histogram": (el.delays.histogram, ({1: 5, 2: 9},), {}),
     "sample_ms": (el.delays.exponential(1).sample_ms, (2,), {}),
-    "crash": (done(el.actions.crash), (1,), {}),
-    "restart": (done(el.actions.restart), (1,), {}),
-    "pause": (done(el.actions.pause), (1,), {}),
-    "resume": (done(el.actions.resume), (1,), {}),
-    "cut": (done(el.actions.cut), (1, 2), {}),
-    "heal": (done(el.actions.heal), (), {}),
-    "set_link": (done(el.actions.set_link), (el.Link(),), {}),
-    "set_clock": (done(el.actions.set_clock), (1,), {}),
-    "set_disk": (done(el.actions.set_disk), (1, 5), {}),
-    "slow": (done(el.actions.slow), (1, 5), {}),
-    "at": (done(el.actions.at), (900, CRASH), {}),
-    "when": (done(el.actions.when), (CRASH,), {"role": "leader"}),
-    "at_random": (done(el.actions.at_random), (CRASH,), {"every_ms": 50}),
-    "Cluster.run": (asked("run"), (500,), {}),
-    "Cluster.run_for": (asked("run_for"), (5,), {}),
-    "Cluster.run_until_leader": (asked("run_until_leader"), (), {}),
-    "Cluster.undo": (asked("undo"), (), {}),
-    "Cluster.seek": (asked("seek"), (1,), {}),
-    "Cluster.peek": (asked("peek"), (), {}),
-    "Cluster.node": (asked("node"), (1,), {}),
-    "Cluster.observe": (asked("observe"), (print,), {}),
-    "Cluster.crash": (asked("crash"), (1,), {}),
-    "Cluster.isolate": (asked("isolate"), (1,), {}),
-    "Bounds": (checked("bounds", el.checker.Bounds, depth=2), (), {}),
-    "Budget": (checked("faults", el.checker.Budget), (), {}),
-    "Timing": (checked("timing", el.checker.Timing), (), {}),
+    "crash": (as_action(el.actions.crash), (1,), {}),
+    "restart": (as_action(el.actions.restart), (1,), {}),
+    "pause": (as_action(el.actions.pause), (1,), {}),
+    "resume": (as_action(el.actions.resume), (1,), {}),
+    "cut": (as_action(el.actions.cut), (1, 2), {}),
+    "heal": (as_action(el.actions.heal), (), {}),
+    "set_link": (as_action(el.actions.set_link), (el.Link(),), {}),
+    "set_clock": (as_action(el.actions.set_clock), (1,), {}),
+    "set_disk": (as_action(el.actions.set_disk), (1, 5), {}),
+    "slow": (as_action(el.actions.slow), (1, 5), {}),
+    "at": (as_action(el.actions.at), (900, CRASH), {}),
+    "when": (as_action(el.actions.when), (CRASH,), {"role": "leader"}),
+    "at_random": (as_action(el.actions.at_random), (CRASH,), {"every_ms": 50}),
+    "Cluster.run": (as_method("run"), (500,), {}),
+    "Cluster.run_for": (as_method("run_for"), (5,), {}),
+    "Cluster.run_until_leader": (as_method("run_until_leader"), (), {}),
+    "Cluster.undo": (as_method("undo"), (), {}),
+    "Cluster.seek": (as_method("seek"), (1,), {}),
+    "Cluster.peek": (as_method("peek"), (), {}),
+    "Cluster.node": (as_method("node"), (1,), {}),
+    "Cluster.observe": (as_method("observe"), (print,), {}),
+    "Cluster.crash": (as_method("crash"), (1,), {}),
+    "Cluster.isolate": (as_method("isolate"), (1,), {}),
+    "Bounds": (as_check("bounds", el.checker.Bounds, depth=2), (), {}),
+    "Budget": (as_check("faults", el.checker.Budget), (), {}),
+    "Timing": (as_check("timing", el.checker.Timing), (), {}),
     "check": (el.check, (RAFT,), {"bounds": FEW}),
     "check_eventually": (el.checker.check_eventually, (RAFT, lambda state: True), {"bounds": FEW}),
     "state_graph": (el.checker.state_graph, (el.LeLann(2),), {}),
@@ -159,14 +159,14 @@ CALLS: dict[str, tuple[Callable[..., Any], tuple[Any, ...], dict[str, Any]]] = {
     "Sweep.estimate": (lambda *a, **k: swept().estimate(*a, **k), ("agreed_ms",), {"point": 0}),
     "Sweep.plot_ecdf": (lambda *a, **k: swept().plot_ecdf(*a, **k), ("agreed_ms",), {}),
 }
-#: Signatures of what a lambda above calls.
+#: The signatures of the functions that the lambdas above call.
 SIGNATURES = {
     "plot_cluster": plot.plot_cluster, "plot_roles": plot.plot_roles,
     "plot_space_time": plot.plot_space_time, "Sweep.column": el.sweeps.Sweep.column,
     "Sweep.estimate": el.sweeps.Sweep.estimate, "Sweep.plot_ecdf": el.sweeps.Sweep.plot_ecdf,
 }  # fmt: skip
 BAD = [object(), "no such", -1, {}, math.nan, [None], (3, 1), b"x", 10**30]
-#: What an argument is called where it is checked, if not by its own name.
+#: Arguments that have another name in their error message.
 ALSO = {"actions": "action", "faults": "action", "name": "protocol|exhibit|measure"}
 INTERNALS = re.compile(r"<locals>|<lambda>|incompatible function|_core|positional argument")
 
@@ -205,9 +205,12 @@ def test_an_argument_of_the_wrong_type_is_named(name: str) -> None:
         try:
             call(*args, **given)
         except ValueError as error:
-            told = str(error)
-            assert re.search(rf"{argument}|{ALSO.get(argument, argument)}", told), (argument, told)
-            assert not INTERNALS.search(told), (argument, bad, told)
+            error_text = str(error)
+            assert re.search(rf"{argument}|{ALSO.get(argument, argument)}", error_text), (
+                argument,
+                error_text,
+            )
+            assert not INTERNALS.search(error_text), (argument, bad, error_text)
         except OSError:
             pass  # a file of that name
 

@@ -1,4 +1,4 @@
-"""Long work shows by itself how far it is, and a search ends before the machine's memory does."""
+"""Long work shows its progress automatically, and a search stops before memory runs out."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ def test_long_work_shows_progress(name: str, capsys: pytest.CaptureFixture[str])
     LONG[name]()
     assert re.search(r"\[\d\d:\d\d", capsys.readouterr().err)  # the elapsed time
     LONG[name](progress=False)
-    assert capsys.readouterr().err == "", "unless it was told not to"
+    assert capsys.readouterr().err == "", "unless progress is switched off"
 
 
 def test_short_work_is_silent(
@@ -48,11 +48,11 @@ def test_short_work_is_silent(
 
 
 def test_nested_work_has_no_bar_of_its_own(capsys: pytest.CaptureFixture[str]) -> None:
-    told: list[tuple[int, int]] = []
-    with progress.counted(lambda done, planned: told.append((done, planned)), "part") as outer:
+    reports: list[tuple[int, int]] = []
+    with progress.counted(lambda done, planned: reports.append((done, planned)), "part") as outer:
         LONG["sweep"]()
         outer(1, 2)
-    assert told == [(1, 2)]
+    assert reports == [(1, 2)]
     assert capsys.readouterr().err == ""
 
 

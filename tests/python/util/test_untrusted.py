@@ -1,4 +1,4 @@
-"""Files from outside: what is opened, how much is read, and how it is shown."""
+"""Untrusted files: which are opened, how much is read, and how their text is shown."""
 
 from __future__ import annotations
 
@@ -68,7 +68,7 @@ READERS: dict[str, Callable[[Path], object]] = {
 
 @pytest.mark.parametrize("read", READERS.values(), ids=READERS)
 def test_only_regular_files_are_opened(read: Callable[[Path], object], tmp_path: Path) -> None:
-    """Else a reader waits for a pipe forever, or reads a device until there is no memory."""
+    """Otherwise a reader would wait forever on a pipe, or read a device until memory runs out."""
     os.mkfifo(tmp_path / "pipe.jsonl")
     (tmp_path / "zero.jsonl").symlink_to("/dev/zero")
     listener = socket.socket(socket.AF_UNIX)
@@ -165,7 +165,7 @@ def test_terminal_control_codes_are_escaped() -> None:
     assert untrusted.for_spreadsheet("a=1") == "a=1"
 
 
-def _seal(header: dict[str, Any], rows: str) -> bytes:
+def _with_checksum(header: dict[str, Any], rows: str) -> bytes:
     body = json.dumps(header).encode() + b"\n" + rows.encode()
     digest = hashlib.sha256(body).hexdigest()
     return body + json.dumps({"checksum": "sha256:" + digest}).encode() + b"\n"
@@ -190,16 +190,16 @@ print((resource.getrusage(resource.RUSAGE_SELF).ru_maxrss - before) >> 10)
 
 
 def test_a_small_file_takes_little_memory(tmp_path: Path) -> None:
-    """Rows are compared while the replay goes on, not when it is over."""
+    """Rows are compared during the replay, not after it."""
     small = el.Cluster(el.Raft(3, election_timeout_ms=150), seed=1)
-    storm = _header(small, 13_000)  # all start, then 3000 nodes ask all others for votes
-    storm["protocol"]["nodes"] = 10_000
-    storm["events"], storm["end_ns"] = 13_000, 150_000_000
+    flood = _header(small, 13_000)  # all start, then 3000 nodes ask all others for votes
+    flood["protocol"]["nodes"] = 10_000
+    flood["events"], flood["end_ns"] = 13_000, 150_000_000
     billion = json.loads(next(Recorder("etcd", 3, {}).trace(100).file_lines()))
     billion["protocol"]["nodes"] = 10**9
     for data, said in (
-        (_seal(storm, "{}\n" * 13_000), "does not match the replay"),
-        (_seal(billion, ""), "nodes=1000000000: must be a whole number from 1 to 1000"),
+        (_with_checksum(flood, "{}\n" * 13_000), "does not match the replay"),
+        (_with_checksum(billion, ""), "nodes=1000000000: must be a whole number from 1 to 1000"),
     ):
         path = tmp_path / "run.jsonl"
         path.write_bytes(data)
@@ -272,7 +272,7 @@ def _observed(change: Callable[[dict[str, Any], list[dict[str, Any]]], object]) 
     recorder.add(7, "note", node=1, text="says something")
     lines = [json.loads(line) for line in recorder.trace(100).file_lines()][:-1]
     change(lines[0], lines[1:])
-    return _seal(lines[0], "".join(json.dumps(row) + "\n" for row in lines[1:]))
+    return _with_checksum(lines[0], "".join(json.dumps(row) + "\n" for row in lines[1:]))
 
 
 @pytest.mark.parametrize(
@@ -327,7 +327,7 @@ def test_the_budget_holds_in_the_middle_of_an_action(
         "at": [el.actions.at(1, el.actions.heal())] * 30_000,
     }[kind]
     path = tmp_path / "run.jsonl"
-    path.write_bytes(_seal(header, ""))
+    path.write_bytes(_with_checksum(header, ""))
     monkeypatch.setattr(untrusted, "REPLAY_S", 0.05)
     # The check between events would end the replay too, but only after the action.
     run_watched, stopped_inside = _core.run_watched, []
