@@ -409,6 +409,26 @@ def test_no_event_happens_spontaneously_in_a_manual_run() -> None:
     assert still.events == events
 
 
+@pytest.mark.parametrize(
+    "action",
+    [
+        el.actions.at_random(el.actions.command("leader", "Read"), every_ms=50),
+        el.actions.at_random(el.actions.set_clock("leader", offset_ms=5), every_ms=50),
+        el.actions.when(el.actions.command(1, "Read"), role="leader"),
+    ],
+    ids=["command", "clock", "when"],
+)
+def test_a_run_with_random_actions_shrinks(action: el.actions.Action) -> None:
+    cluster = el.Cluster(
+        el.Raft(3), seed=1, initial_leader=1, one_leader_at_a_time=True, actions=[action]
+    )
+    cluster.run(until=200)
+    cluster.isolate(1)
+    cluster.run_for(2000)
+    assert cluster.violations
+    assert len(el.checker.shrink(cluster)) < cluster.events
+
+
 # --- state graphs ---------------------------------------------------------------------------------
 
 

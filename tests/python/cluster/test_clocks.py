@@ -75,3 +75,49 @@ def test_rules_that_read_the_wall_clock_are_fooled_by_a_step() -> None:
         cluster.set_clock(2, offset_ms=20_000)
         cluster.run_for(30_000)
         assert (cluster.metrics["split_brain_ms"] > 0) is not monotonic
+
+
+def test_a_step_of_the_wall_clock_makes_no_second_leader_in_kubernetes() -> None:
+    cluster = el.Cluster(el.KubernetesLease(2), seed=1, initial_leader=1)
+    cluster.run(until=30_000)
+    cluster.cut(1, 3, both_ways=True)
+    cluster.run_for(4000)
+    cluster.set_clock(2, offset_ms=20_000)
+    assert cluster.node(2).clock_ms == cluster.now + 20_000
+    cluster.run_for(30_000)
+    assert cluster.metrics["split_brain_ms"] == 0
+
+
+def test_a_step_of_the_wall_clock_ends_no_session_in_etcd() -> None:
+    cluster = el.Cluster(el.EtcdRecipe(3, session_ttl_ms=10_000), seed=1, initial_leader=1)
+    cluster.run(until=30_000)
+    cluster.set_clock(4, offset_ms=20_000)
+    cluster.run_for(5000)
+    assert cluster.metrics["leaderships"] == 1
+
+
+@pytest.mark.parametrize("step_ms", [-20_000.0, 20_000.0])
+@pytest.mark.parametrize(
+    "protocol",
+    [
+        el.Lease(3),
+        el.Raft(3, reads="lease", leader_stickiness=True),
+        el.Raft(3, timeout_policy="quantised", tick_ms=10),
+        el.HeartbeatElection(3),
+        el.HeartbeatElection(3, detector="nfd_e"),
+        el.HeartbeatElection(3, detector="phi"),
+        el.Swim(3),
+        el.EtcdRecipe(3, session_ttl_ms=2000),
+    ],
+    ids=repr,
+)
+def test_a_step_of_a_wall_clock_changes_no_leader(
+    protocol: el.protocols.Protocol, step_ms: float
+) -> None:
+    for node in range(1, 5 if protocol.name in ("lease", "etcd_recipe") else 4):
+        cluster = el.Cluster(protocol, seed=1, initial_leader=1)
+        cluster.run(until=1000)
+        cluster.set_clock(node, offset_ms=step_ms)
+        cluster.run_for(10_000)
+        assert cluster.metrics["leaderships"] == 1
+        assert cluster.metrics["split_brain_ms"] == 0

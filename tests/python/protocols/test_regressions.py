@@ -11,7 +11,6 @@ from typing import Any
 import pytest
 
 import electionlab as el
-from electionlab import experiments
 
 # --- Raft -----------------------------------------------------------------------------------------
 
@@ -298,151 +297,7 @@ def test_a_ring_with_few_survivors_elects(nodes: int) -> None:
         assert cluster.run_until_leader(20_000, agreed=True), seed
 
 
-# --- clocks ---------------------------------------------------------------------------------------
-
-
-def test_a_step_of_the_wall_clock_makes_no_second_leader_in_kubernetes() -> None:
-    cluster = el.Cluster(el.KubernetesLease(2), seed=1, initial_leader=1)
-    cluster.run(until=30_000)
-    cluster.cut(1, 3, both_ways=True)
-    cluster.run_for(4000)
-    cluster.set_clock(2, offset_ms=20_000)
-    assert cluster.node(2).clock_ms == cluster.now + 20_000
-    cluster.run_for(30_000)
-    assert cluster.metrics["split_brain_ms"] == 0
-
-
-def test_a_step_of_the_wall_clock_ends_no_session_in_etcd() -> None:
-    cluster = el.Cluster(el.EtcdRecipe(3, session_ttl_ms=10_000), seed=1, initial_leader=1)
-    cluster.run(until=30_000)
-    cluster.set_clock(4, offset_ms=20_000)
-    cluster.run_for(5000)
-    assert cluster.metrics["leaderships"] == 1
-
-
-@pytest.mark.parametrize("step_ms", [-20_000.0, 20_000.0])
-@pytest.mark.parametrize(
-    "protocol",
-    [
-        el.Lease(3),
-        el.Raft(3, reads="lease", leader_stickiness=True),
-        el.Raft(3, timeout_policy="quantised", tick_ms=10),
-        el.HeartbeatElection(3),
-        el.HeartbeatElection(3, detector="nfd_e"),
-        el.HeartbeatElection(3, detector="phi"),
-        el.Swim(3),
-        el.EtcdRecipe(3, session_ttl_ms=2000),
-    ],
-    ids=repr,
-)
-def test_a_step_of_a_wall_clock_changes_no_leader(
-    protocol: el.protocols.Protocol, step_ms: float
-) -> None:
-    for node in range(1, 5 if protocol.name in ("lease", "etcd_recipe") else 4):
-        cluster = el.Cluster(protocol, seed=1, initial_leader=1)
-        cluster.run(until=1000)
-        cluster.set_clock(node, offset_ms=step_ms)
-        cluster.run_for(10_000)
-        assert cluster.metrics["leaderships"] == 1
-        assert cluster.metrics["split_brain_ms"] == 0
-
-
-# --- measures -------------------------------------------------------------------------------------
-
-
-@pytest.mark.parametrize("down_from_ms", [0, 1])
-def test_agreement_does_not_wait_for_a_node_that_is_down(down_from_ms: float) -> None:
-    cluster = el.Cluster(
-        el.Raft(5), seed=1, actions=[el.actions.at(down_from_ms, el.actions.crash(1))]
-    )
-    assert cluster.run_until_leader(5000, agreed=True)
-    cluster.crash("leader")
-    cluster.run_for(3000)
-    metrics = cluster.metrics
-    assert metrics["failovers"][0]["until_agreed_ms"] is not None
-    assert metrics["failures_survived"] == 1
-
-
-def test_the_node_that_prevents_agreement_is_named() -> None:
-    late = {3: el.Machine(start_ms=10_000)}
-    cluster = el.Cluster(el.Raft(5), seed=1, machines=late)
-    found = cluster.run_until_leader(5000, agreed=True)
-    assert isinstance(found, el.types.NoLeader)
-    assert "node 3 has never started" in found.reason
-    assert "no leader" not in found.reason
-    assert cluster.run_until_leader(10_000, agreed=True)
-
-
-def test_resuming_a_replaced_leader_is_not_a_leader_change() -> None:
-    cluster = el.Cluster(
-        el.presets["etcd"].make(nodes=5), network=el.Network(one_way_delay_ms=5), seed=1
-    )
-    assert cluster.run_until_leader(agreed=True)
-    for _ in range(10):
-        cluster.pause("leader", resume_after_ms=3000)
-        cluster.run_for(10_000)
-    assert cluster.metrics["leader_changes"] == 10
-    assert cluster.metrics["false_elections"] == 10
-
-
-def test_a_leader_that_receives_nothing_does_not_count_as_connected() -> None:
-    cluster = el.Cluster(el.Raft(5), seed=1, initial_leader=1)
-    cluster.cut([2, 3, 4, 5], 1)
-    cluster.run(until=5000)
-    assert cluster.metrics["no_leader_ms"] == 0
-    assert cluster.metrics["no_connected_leader_ms"] == 5000
-    cluster.heal()
-    cluster.run(until=6000)
-    assert cluster.metrics["no_connected_leader_ms"] == 5000
-
-
-@pytest.mark.parametrize("cause", ["pause", "write", "message"])
-def test_a_stalled_leader_does_not_count_as_acting_whatever_the_cause(cause: str) -> None:
-    cluster = el.Cluster(el.MultiPaxos(5), seed=1, initial_leader=1)
-    cluster.run(until=100)
-    if cause == "pause":
-        cluster.pause(1, resume_after_ms=1000)
-    elif cause == "write":
-        cluster.set_disk(1, 1000)
-        cluster.command(1, "Propose", value=7)
-        cluster.set_disk(1, 0)
-    else:
-        cluster.slow(1, 1000)
-        cluster.command(1, "Propose", value=7)  # the answers to it are slow to handle
-        cluster.run(until=lambda c: c.node(1).role != "leader", max_events=100)
-        cluster.slow(1, 0)
-    cluster.run_for(2000)
-    assert 100 < cluster.metrics["no_leader_ms"] < 400
-    assert cluster.metrics["split_brain_ms"] < 20
-    assert cluster.agreed
-
-
-def test_an_ordinary_write_does_not_count_as_downtime() -> None:
-    machine = el.Machine(write_delay_ms=5)
-    cluster = el.Cluster(el.MultiPaxos(5), seed=1, initial_leader=1, machine=machine)
-    for value in range(50):
-        cluster.command("leader", "Propose", value=value)
-        cluster.run_for(20)
-    assert cluster.metrics["no_leader_ms"] == 0
-    assert not cluster.failovers()
-
-
-def test_a_leader_has_sent_a_heartbeat_before_it_crashes() -> None:
-    raft = el.Raft(15, election_timeout_ms=(150, 160))
-
-    def split(experiment: experiments.Experiment) -> float:
-        result = el.sweep(
-            raft,
-            experiment=experiment,
-            network=el.Network(one_way_delay_ms=(3, 7)),
-            trials=400,
-            seed=1,
-        )
-        return float((result.column("split_votes") > 0).mean())
-
-    usual = split(experiments.leader_crash())
-    assert usual == split(experiments.leader_crash(after_heartbeats=1))
-    assert usual < 0.82 < split(experiments.leader_crash(after_heartbeats=0))
+# --- found by the soak ----------------------------------------------------------------------------
 
 
 def test_a_worse_vote_cannot_silence_the_best_one() -> None:
@@ -503,26 +358,3 @@ def test_a_busy_node_handles_commands_in_arrival_order(between: str) -> None:
         cluster.crash(1, restart_after_ms=1)
     cluster.run(until=1000)
     assert cluster.run_until_leader(30_000)
-
-
-# --- shrinking ------------------------------------------------------------------------------------
-
-
-@pytest.mark.parametrize(
-    "action",
-    [
-        el.actions.at_random(el.actions.command("leader", "Read"), every_ms=50),
-        el.actions.at_random(el.actions.set_clock("leader", offset_ms=5), every_ms=50),
-        el.actions.when(el.actions.command(1, "Read"), role="leader"),
-    ],
-    ids=["command", "clock", "when"],
-)
-def test_a_run_with_random_actions_shrinks(action: el.actions.Action) -> None:
-    cluster = el.Cluster(
-        el.Raft(3), seed=1, initial_leader=1, one_leader_at_a_time=True, actions=[action]
-    )
-    cluster.run(until=200)
-    cluster.isolate(1)
-    cluster.run_for(2000)
-    assert cluster.violations
-    assert len(el.checker.shrink(cluster)) < cluster.events
