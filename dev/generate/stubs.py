@@ -26,7 +26,7 @@ from types import ModuleType
 
 ROOT = Path(__file__).resolve().parents[2]
 PACKAGE = Path("python/electionlab")
-HEADER = "# Written by dev/generate/stubs.py from the compiled engine: change the bindings, not this file.\n"
+HEADER = "# Written by dev/generate/stubs.py. Change the bindings, not this file.\n"
 
 # Arguments for the engine's bare generic types, which mypy --strict requires.
 GENERIC = {
@@ -57,9 +57,7 @@ def main() -> int:
         if options.check:
             lines = (kept.splitlines(keepends=True), text.splitlines(keepends=True))
             sys.stdout.writelines(difflib.unified_diff(*lines, f"{name}, kept", f"{name}, now"))
-            print(
-                f"{name} is out of date: run dev/generate/stubs.py with the installed package and commit"
-            )
+            print(f"{name} is out of date: run dev/generate/stubs.py and commit the result")
         else:
             path.write_text(text, encoding="utf-8")
             print(f"{name} is written")

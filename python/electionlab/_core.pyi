@@ -1,4 +1,4 @@
-# Written by dev/generate/stubs.py from the compiled engine: change the bindings, not this file.
+# Written by dev/generate/stubs.py. Change the bindings, not this file.
 """
 The C++ engine of electionlab; use it through the package electionlab.
 """
