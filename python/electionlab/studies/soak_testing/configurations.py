@@ -56,8 +56,8 @@ CONFIGURATIONS: dict[str, Configuration] = {
     "lease, every fault": Configuration(catalog.Lease),
     "lease, one at a time": Configuration(catalog.Lease, _NO_WAIT, one_leader_at_a_time=True),
     "etcd_recipe": Configuration(_with(catalog.EtcdRecipe, session_ttl_ms=2000)),
-    "kubernetes, as by default": Configuration(_with(catalog.KubernetesLease, **_SHORT)),
-    "kubernetes, ReleaseOnCancel": Configuration(
+    "kubernetes_lease, as by default": Configuration(_with(catalog.KubernetesLease, **_SHORT)),
+    "kubernetes_lease, ReleaseOnCancel": Configuration(
         _with(catalog.KubernetesLease, release_on_cancel=True, **_SHORT)
     ),
     "zk_recipe": Configuration(catalog.ZkRecipe),
