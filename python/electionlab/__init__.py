@@ -26,15 +26,20 @@ import lazy_loader
 
 _load, __dir__, _names = lazy_loader.attach_stub(__name__, __file__)
 
-# A star import leaves out the submodules, because `plot` needs an extra.
+# `from electionlab import *` leaves out the submodules, because importing `plot` fails unless the
+# optional Matplotlib is installed.
 __all__ = [name for name in _names if not importlib.util.find_spec(f"{__name__}.{name}")]
 
-# These submodules are searched for a suggestion, because listing their names imports little.
+# When a name is unknown, the error suggests a similar name from these submodules. Only these are
+# searched, because their names can be listed without expensive imports.
 _SEARCHED = ("actions", "delays", "protocols", "sweeps", "checker", "studies", "classroom")
 
 
 def __getattr__(name: str) -> Any:
-    """Loads a public name. For any other name, the error suggests the closest one."""
+    """Imports a public name on first use.
+
+    For an unknown name, the AttributeError suggests the most similar public name.
+    """
     if name in _names:
         return _load(name)
     message = f"module {__name__!r} has no attribute {name!r}"

@@ -1,4 +1,4 @@
-"""``python -m electionlab``: the command line."""
+"""Runs the command line tool for ``python -m electionlab``."""
 
 from electionlab.cli import main
 

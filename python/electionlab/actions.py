@@ -1,8 +1,8 @@
 """Actions on a cluster: faults, and changes to messages, timers and state.
 
-Each function returns an action as a value. The `electionlab.Cluster` method of the same name
-performs it immediately. Scenarios and debugger sessions use the same names and arguments. Durations
-are in milliseconds.
+Each function returns an `Action`, which only describes what to do. The `electionlab.Cluster` method
+of the same name performs the action immediately. Scenarios and debugger sessions use the same names
+and arguments. Durations are in milliseconds.
 """
 
 from __future__ import annotations
@@ -52,12 +52,14 @@ __all__ = [
     "when",
 ]
 
-#: A node number, one of the words "leader", "follower", "random" and "trigger" (the node that met a
-#: condition), or the name of a service, such as "lease manager".
+#: The ways to name a node in an action: by its number, by the name of a service (such as "lease
+#: manager"), or by one of the words "leader", "follower", "random" and "trigger". "trigger" is the
+#: node that met the condition of `when`.
 NodeLike = int | str
 #: One node, or a collection of nodes.
 NodesLike = NodeLike | Iterable[NodeLike]
-#: A message in flight: its entry in ``Cluster.pending``, its number, or its kind.
+#: The ways to name a message in flight: by its entry in ``Cluster.pending``, by its message number,
+#: or by its kind (such as "VoteReply").
 MessageLike = int | str | PendingEvent
 
 
@@ -145,13 +147,16 @@ def _action(kind: str, **entries: Any) -> Action:
 
 
 def _lose_disk_entry(lose_disk: bool) -> Any:
-    """The value of ``lose_disk``, or None if it is false. The engine rejects non-booleans."""
+    """Returns ``lose_disk``, or None if it is False, so that the action omits the default.
+
+    A value that is not a boolean is passed on unchanged, because the engine rejects it.
+    """
     kept = type(lose_disk).__name__ in ("bool", "bool_") and not lose_disk
     return None if kept else lose_disk
 
 
 def nodes_of(name: str, nodes: NodesLike) -> list[NodeLike]:
-    """Converts one or more nodes to a list: sorted numbers first, then names such as "leader"."""
+    """Converts one or more nodes to a list, with the sorted numbers before names like "leader"."""
     one = isinstance(nodes, (str, bytes)) or not isinstance(nodes, Iterable)
     given: list[Any] = [nodes] if one else list(nodes)  # type: ignore[arg-type]
     names = [node for node in given if isinstance(node, str)]
@@ -222,8 +227,8 @@ def partition(*groups: NodesLike) -> Action:
     """Cuts every link between nodes of different groups, both ways.
 
     A node that is in no group keeps all its links, which allows partial partitions. If a group
-    contains "leader", the leader belongs to that group only. Inside `at_random`, omit the groups to
-    have them chosen at random.
+    contains the word "leader", the current leader is removed from all other groups. Inside
+    `at_random`, omit the groups to have them chosen at random.
 
     Raises:
         ValueError: There is only one group, or an empty one.
@@ -313,7 +318,7 @@ def set_clock(
 
 @explained
 def slow(node: NodeLike, processing_ms: DelayLike) -> Action:
-    """Makes a node spend ``processing_ms`` on each message in turn. 0 makes it fast again."""
+    """Makes a node take ``processing_ms`` to handle each message. Pass 0 to make it fast again."""
     return _action("slow", node=node, processing_ms=processing_ms)
 
 
@@ -326,7 +331,7 @@ def set_disk(node: NodeLike, write_delay_ms: DelayLike) -> Action:
 def _message(
     message: MessageLike, sender: NodesLike | None, receiver: NodesLike | None, copy: int | None
 ) -> dict[str, Any]:
-    """Returns the entries of an action that tell the engine which message to pick."""
+    """Returns the fields of an action that tell the engine which in-flight message is meant."""
     if isinstance(message, str):
         ends = {"sender": sender, "receiver": receiver}
         return {"message": message} | {
@@ -356,14 +361,14 @@ def deliver(
     *,
     copy: int | None = None,
 ) -> Action:
-    """Delivers a message in flight now. Given a timer from ``pending``, fires that timer.
+    """Delivers an in-flight message now, or fires a timer if given one from ``pending``.
 
     Args:
         message: An entry of ``Cluster.pending``, a message number (which duplicates share) or a
             message kind. If several messages match, the one that is due first is delivered.
-        sender: With a kind, match only messages from these nodes.
-        receiver: With a kind, match only messages to these nodes.
-        copy: With a number, selects one of the duplicates; see ``PendingEvent.copy``.
+        sender: If ``message`` is a kind, match only messages from these nodes.
+        receiver: If ``message`` is a kind, match only messages to these nodes.
+        copy: If ``message`` is a number, selects one of its duplicates; see ``PendingEvent.copy``.
     """
     if isinstance(message, PendingEvent) and message.kind == "timer":
         return fire(message)
@@ -469,9 +474,10 @@ def set_state(node: NodeLike, /, **fields: Any) -> Action:
 def set_options(node: NodeLike, /, **options: Any) -> Action:
     """Changes some of the protocol's options at one node: ``set_options(2, pre_vote=True)``.
 
-    The node uses them from its next event on, and keeps them across crashes. Running timers keep
-    their deadlines. Times and a few switches can change at any moment, and most other options only
-    while the node is down. Options that describe the whole cluster cannot change.
+    The node uses the new values from its next event on, and keeps them across crashes. Running
+    timers keep their deadlines. Durations and a few boolean options can be changed at any moment,
+    but most other options only while the node is down. Options that describe the whole cluster
+    cannot change.
 
     Args:
         node: The node to change.
@@ -556,7 +562,8 @@ def when(
         role: Wait until the node takes this role, such as ``"candidate"``.
         epoch: Wait until the node's epoch (its term, in Raft) is at least this.
         message: Wait until the node sends this kind of message, such as ``"VoteReply"``.
-        occurrence: Act when the condition is met for the nth time.
+        occurrence: Which time the condition must be met. 1 is the first time, 2 the second, and so
+            on.
     """
     condition = {
         k: v
@@ -583,7 +590,7 @@ def at_random(
     keep_up: int | None = None,
     seed: int | None = None,
 ) -> Action:
-    """Repeats an action at random times, which the seed determines.
+    """Repeats an action at random times. The same seed gives the same times.
 
     ``every_ms`` and ``repair_after_ms`` each take a number (the mean of an exponential
     distribution), a pair (a uniform range) or a `Delay`.
@@ -597,7 +604,7 @@ def at_random(
         from_ms: The earliest time for the action.
         until_ms: The latest time for the action.
         keep_up: Skip a crash or pause when only this many members are up.
-        seed: Changes these random choices and nothing else in the run.
+        seed: A seed for this action's random choices. It affects no other random choice in the run.
     """
 
     def spread(value: DelayLike | bool) -> Any:

@@ -36,8 +36,8 @@ class Delay:
     """A random duration. Create one with `exponential`, `normal` or a similar function.
 
     Attributes:
-        spec: The engine's format, such as ``{"kind": "exponential", "mean_ms": 3.0, "min_ms":
-            1.0}``.
+        spec: The distribution as the engine reads it, such as ``{"kind": "exponential", "mean_ms":
+            3.0, "min_ms": 1.0}``.
     """
 
     spec: Mapping[str, Any]
@@ -65,7 +65,8 @@ class Delay:
         return f"{self.spec['kind']}({', '.join(f'{k}={v!r}' for k, v in given.items())})"
 
 
-#: A number of ms (constant), a pair (uniform, both ends included) or a distribution.
+#: The ways to give a delay: a number is a constant in ms, a pair is a uniform range that includes
+#: both ends, and a `Delay` is any other distribution.
 DelayLike = float | tuple[float, float] | Delay
 
 
@@ -96,7 +97,10 @@ def lognormal(median_ms: float, sigma: float, *, min_ms: float = 0.0) -> Delay:
 
 @explained
 def pareto(scale_ms: float, shape: float, *, min_ms: float = 0.0) -> Delay:
-    """A heavy-tailed delay: ``min_ms + scale_ms * (U ** (-1 / shape) - 1)`` for a uniform U."""
+    """A heavy-tailed delay with a Pareto distribution that starts at ``min_ms``.
+
+    It is ``min_ms + scale_ms * (U ** (-1 / shape) - 1)``, where U is uniform between 0 and 1.
+    """
     return _delay("pareto", scale_ms=scale_ms, shape=shape, min_ms=min_ms)
 
 
@@ -133,8 +137,9 @@ def empirical(quantiles_ms: Sequence[float]) -> Delay:
 def percentiles(times_ms: Mapping[Any, float] | Iterable[Sequence[float]]) -> Delay:
     """A delay with the given percentiles, such as ``{50: 8, 99: 60}``.
 
-    Between two neighbouring percentiles, it is the log-normal distribution that passes through
-    both. The first and the last piece continue outwards, so the delay has no upper limit.
+    Between two neighbouring percentiles, the delay follows the log-normal distribution that has
+    those two percentiles. The lowest and the highest of these pieces are extrapolated, so the delay
+    has no upper limit.
     """
     pairs = _sorted_pairs("times_ms", times_ms, "percentiles to times, such as {50: 8, 99: 60}")
     return _delay("percentiles", times_ms=pairs)
@@ -156,13 +161,15 @@ def histogram(buckets_ms: Mapping[Any, float] | Iterable[Sequence[float]]) -> De
     if not buckets or not 1 <= buckets[-1][1] <= 1e13 or not 1e-5 <= buckets[0][0] < math.inf:
         raise bad
     total, start, before = buckets[-1][1], buckets[0][0] / 2, 0.0
-    times = {}  # maps a cumulative probability to its time
+    # Maps a cumulative probability to the delay at that probability, in ms.
+    times = {}
     for limit, count in buckets:
         if count < before or not count.is_integer():
             raise bad
         end = milliseconds("buckets_ms", 2 * start if limit == math.inf else limit)
-        # The points lie a quarter of a sample inside each bucket, so that interpolation bridges the
-        # empty buckets.
+        # Represent each non-empty bucket by two points, a quarter of a sample inside its ends.
+        # Neighbouring buckets then never share a probability, so interpolation can cross the empty
+        # buckets between them.
         if count > before:
             times[(before + 0.25) / total] = start
             times[(count - 0.25) / total] = end
@@ -182,7 +189,7 @@ def _sorted_pairs(name: str, given: Any, wanted: str) -> list[list[float]]:
         raise ValueError(f"{name}={given!r}: must map {wanted}") from None
 
 
-#: The distributions that a function of this module makes.
+#: The names of the distributions that the functions of this module create.
 DELAY_KINDS = (
     "exponential", "normal", "lognormal", "pareto", "hyperexponential", "empirical", "percentiles",
     "histogram",

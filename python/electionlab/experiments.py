@@ -1,6 +1,8 @@
-"""What happens to the cluster in each trial of a sweep: crashes, partitions, pauses, restarts.
+"""Experiments, which define the faults in each trial of a sweep, such as a leader's crash.
 
-An experiment is a frozen value with named parameters; ``"experiment.NAME"`` sweeps one of them:
+A sweep runs many random simulations, called trials, for each combination of parameter values. An
+experiment is an immutable value with named parameters. To vary one of them in a sweep, call it
+``"experiment.NAME"``:
 
     >>> from electionlab import experiments
     >>> experiments.leader_crash(at=0.5)
@@ -26,8 +28,8 @@ from electionlab.actions import pause as pause_action
 if TYPE_CHECKING:
     from typing_extensions import Self
 
-#: The conditions that can end a trial: all nodes follow one leader, some node acts as leader, or
-#: the time limit is reached.
+#: The conditions that can end a trial. "agreed" means that all live nodes follow one leader,
+#: "elected" that some node acts as leader, and "horizon" that the time limit is reached.
 UNTIL: tuple[str, ...] = ("agreed", "elected", "horizon")
 
 TimedAction = tuple[Any, Action]
@@ -81,19 +83,20 @@ def heartbeat_interval_of(protocol: Any, given_ms: float | None) -> float:
 @explained
 @dataclasses.dataclass(frozen=True, kw_only=True)
 class Experiment:
-    """Defines a trial: what happens to the cluster, when measuring starts and when it ends.
+    """Defines the trials of a sweep: their faults, when measuring starts, and when they end.
 
     Attributes:
         until: What ends a trial after its last action. With "agreed", every live node must follow
             the acting leader. With "elected", some node must act as leader. With "horizon", the
-            trial always runs to the horizon.
+            trial always runs until ``horizon_ms``.
         horizon_ms: A trial's time limit, counted from the start of measuring. Must be above 0.
     """
 
     kind: ClassVar[str] = ""
     #: Whether each trial runs as a Python `Cluster` instead of inside the engine.
     in_python: ClassVar[bool] = False
-    #: The names of the measures, or None if the user's function determines them.
+    #: The names of the values that each trial measures, or None if the user's function chooses
+    #: them.
     measures: ClassVar[tuple[str, ...] | None] = tuple(_core.trial_measures)
 
     until: str = "agreed"
@@ -131,11 +134,11 @@ class Experiment:
         return whole_number("leader", leader, 1, protocol.nodes) if leader else None
 
     def moments(self, protocol: Any) -> list[TimedAction]:
-        """The schedule for a protocol, as pairs of a time (or range) in ms and an action."""
+        """Returns the actions of a trial, each paired with its time (or range of times) in ms."""
         return []
 
     def measured(self) -> tuple[int, bool]:
-        """Returns where measuring starts (an action's index), and whether it needs a lost leader.
+        """Returns the index of the action that starts the measurement, and a flag.
 
         An index of -1 means the start of the trial. If the flag is true, a trial is measured only
         if that action leaves the cluster without a leader.
@@ -186,12 +189,13 @@ class WithLeader(Experiment):
         at: When the fault happens, as a fraction of the heartbeat interval. 0 is when the leader
             sends a heartbeat (or, at the start, when all nodes have just heard one), and 1 is when
             it sends the next. A range is sampled uniformly.
-        after_heartbeats: The number of whole intervals before the fault. With 0, all nodes have set
-            their timers at the same instant, so more of them run for election at once.
-        heartbeat_interval_ms: The interval. The default is the protocol's option of that name.
+        after_heartbeats: The number of whole heartbeat intervals before the fault. With 0, the
+            nodes' timers were all set at the same instant, so more nodes run for election at once.
+        heartbeat_interval_ms: The time between heartbeats. The default is the protocol's option of
+            that name.
         leader: The initial leader, which all nodes have just heard from. With 0, the cluster elects
             its own leader during ``warm_up_ms``.
-        warm_up_ms: Time before the first interval.
+        warm_up_ms: How long the cluster runs before the first of those heartbeat intervals.
     """
 
     at: float | tuple[float, float] = (0.0, 1.0)
@@ -222,7 +226,7 @@ class WithLeader(Experiment):
         return start + self.at * interval
 
     def measured(self) -> tuple[int, bool]:
-        """Measures from the fault. A trial that has no leader at that time is not measured."""
+        """Starts measuring at the fault, and skips a trial in which no leader is lost."""
         return 0, True
 
 
@@ -321,7 +325,7 @@ class Partition(WithLeader):
         return [(at, partition_action(side, others)), (_later(at, self.lasting_ms), heal())]
 
     def measured(self) -> tuple[int, bool]:
-        """Measures from the cut, whether or not a leader is lost."""
+        """Starts measuring when the links are cut, even if the cluster still has a leader then."""
         return 0, False
 
 
@@ -337,7 +341,8 @@ class RollingRestart(Experiment):
         down_ms: How long each node is down.
         every_ms: The time between shutdowns. Must be above ``down_ms``.
         leader: The initial leader, or 0 for none.
-        leader_goes: Whether that node restarts "first" or "last". The others go in ascending order.
+        leader_goes: Whether the initial leader restarts "first" or "last". The others go in
+            ascending order.
     """
 
     kind: ClassVar[str] = "rolling_restart"
@@ -372,26 +377,28 @@ class RollingRestart(Experiment):
         return found
 
     def measured(self) -> tuple[int, bool]:
-        """Measures from the first shutdown."""
+        """Starts measuring when the first node is shut down."""
         return 0, False
 
 
 @explained
 @dataclasses.dataclass(frozen=True, kw_only=True, repr=False)
 class Watch(Experiment):
-    """One node monitors another, which stays up for a while and then crashes.
+    """Measures a failure detector: one node monitors another, which eventually crashes.
 
-    The watcher suspects the other node whenever it does not follow it. The measures are
-    ``mistakes`` (the number of false suspicions), ``suspected_ms`` (their total length) and
-    ``detection_ms`` (the time from the crash until the suspicion becomes permanent).
+    The watcher counts as suspecting the watched node whenever it does not follow that node as its
+    leader. The measures are ``mistakes`` (the number of false suspicions), ``suspected_ms`` (their
+    total length) and ``detection_ms`` (the time from the crash until the suspicion becomes
+    permanent).
 
     Attributes:
         watched: The node that is monitored.
         watcher: The node that monitors it.
-        warm_up_ms: Time before anything counts.
+        warm_up_ms: How long the cluster runs before mistakes are counted.
         observe_ms: How long mistakes are counted, above 0. The crash follows at a uniformly random
             moment of the next heartbeat interval.
-        heartbeat_interval_ms: The interval. The default is the protocol's option of that name.
+        heartbeat_interval_ms: The time between heartbeats. The default is the protocol's option of
+            that name.
     """
 
     kind: ClassVar[str] = "watch"
@@ -424,7 +431,7 @@ class Watch(Experiment):
 @explained
 @dataclasses.dataclass(frozen=True, kw_only=True, repr=False)
 class _FunctionExperiment(Experiment):
-    """Base class of experiments that call a user's function, whose parameters can be swept."""
+    """Base class of experiments that call a user's function and can sweep its parameters."""
 
     given: Mapping[str, Any] = dataclasses.field(default_factory=dict)
 
@@ -443,7 +450,7 @@ class _FunctionExperiment(Experiment):
         return {**own, **self.given}
 
     def replaced(self, **changes: Any) -> Self:
-        """Returns a copy with some parameters changed, which may include the function's."""
+        """Returns a copy with new values for parameters of the experiment or of its function."""
         names = {f.name for f in dataclasses.fields(self)} - {"given", "function", "actions"}
         own = {name: value for name, value in changes.items() if name in names}
         passed = {name: value for name, value in changes.items() if name not in names}
@@ -526,7 +533,7 @@ class Schedule(_FunctionExperiment):
         return self._read()
 
     def measured(self) -> tuple[int, bool]:
-        """Measures as ``measure_from`` and ``lost_leader_only`` specify."""
+        """Returns the index of the action that starts the measurement, and ``lost_leader_only``."""
         return -1 if self.measure_from is None else self.measure_from, self.lost_leader_only
 
 
@@ -553,7 +560,7 @@ class Custom(_FunctionExperiment):
         check_parameters(self.kind, self.function, self.given, taken=1)
 
     def replaced(self, **changes: Any) -> Self:
-        """Returns a copy with some parameters changed, which may include the function's."""
+        """Returns a copy with new values for parameters of the experiment or of its function."""
         names = {"until", "horizon_ms", "leader"}
         own = {name: value for name, value in changes.items() if name in names}
         passed = {name: value for name, value in changes.items() if name not in names}
@@ -594,7 +601,8 @@ def schedule(
             You can also pass a function that returns such a list, and sweep its parameters.
         measure_from: The index of the action to measure from. The default is the trial's start.
         leader: The initial leader, or 0 for none.
-        lost_leader_only: Measure a trial only if that action leaves the cluster without a leader.
+        lost_leader_only: Measure a trial only if the action at ``measure_from`` leaves the cluster
+            without a leader.
         until: What ends a trial; see `Experiment`.
         horizon_ms: A trial's time limit, counted from the start of measuring.
         parameters: Keyword arguments for the function.
@@ -619,7 +627,9 @@ def schedule(
 def custom(
     function: Callable[..., Mapping[str, float]], *, leader: int = 0, **parameters: Any
 ) -> Custom:
-    """Creates an experiment that a Python function drives. It is slower, but can do anything.
+    """Creates an experiment in which your Python function runs each trial.
+
+    Such an experiment is slower than a built-in one, but it can use every method of `Cluster`.
 
     Args:
         function: Called once per trial with a fresh `Cluster` and the parameters. It returns a dict

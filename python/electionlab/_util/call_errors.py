@@ -28,8 +28,9 @@ class CallError(ValueError, TypeError):
 def explained(target: C) -> C:
     """Decorates a public function or class, so that an invalid call raises a `CallError`.
 
-    On a class it covers ``__init__`` and the public methods that the class itself defines. Put it
-    above ``@dataclass``, which writes ``__init__``.
+    On a class, the decorator wraps ``__init__`` and the public methods that the class itself
+    defines. Put it above ``@dataclass``, because ``__init__`` exists only after ``@dataclass`` has
+    run.
     """
     if not isinstance(target, type):
         return cast(C, _wrapped(target, target.__name__))
@@ -119,21 +120,29 @@ def _signature_mismatch(
 def _wrong_type(
     function: Callable[..., Any], args: Sequence[Any], given: Mapping[str, Any], error: Exception
 ) -> str | None:
-    """Describes the first argument of the wrong type, unless the error already names it."""
+    """Returns an error message about the first argument that does not match its annotation.
+
+    Returns None if there is no such argument, or if ``error`` already names an argument.
+    """
     signature, names = inspect.signature(function), inspect.unwrap(function).__globals__
     try:
         bound = signature.bind(*args, **given).arguments
-    except TypeError:  # the signature does not list these options
+    except TypeError:
+        # The function accepts keywords that its signature does not list, so the arguments cannot be
+        # matched to annotations.
         return None
     if isinstance(error, ValueError) and re.match(r"[\w.\[\]'\"-]+(=|: )", str(error)):
-        return None  # the error already names the argument
+        # The message starts with "name=" or "name: ", so it already names the invalid argument.
+        return None
     for argument, value in bound.items():
         parameter = signature.parameters[argument]
         if parameter.kind in (parameter.VAR_POSITIONAL, parameter.VAR_KEYWORD):
             continue
         try:
             kind = eval(str(parameter.annotation), dict(names))
-        except Exception:  # the annotation uses a name that is imported only for type checkers
+        except Exception:
+            # Skip an annotation that cannot be evaluated, such as one whose type is imported only
+            # for type checkers.
             continue
         if not _is_a(value, kind):
             return f"{argument}={value!r}: must be {parameter.annotation}"

@@ -1,8 +1,8 @@
-"""Checks for the libraries that only come with an extra, such as ``electionlab[plot]``."""
+"""Checks that optional libraries are installed, such as those of ``electionlab[plot]``."""
 
 import importlib
 
-#: The extra in pyproject.toml that installs each library.
+#: For each optional library, the name of the extra in pyproject.toml that installs it.
 EXTRAS = {
     "anywidget": "notebook",
     "kazoo": "real",

@@ -24,7 +24,8 @@ CountCallback = Callable[[int, int], object]
 #: By default, a progress bar appears after this many seconds.
 BAR_DELAY_S = 2.0
 
-#: Refreshes the progress bar of the enclosing task.
+#: While a task that reports progress is running, this holds a function that refreshes its bar.
+#: Nested tasks call that function instead of showing a second bar.
 _outer: ContextVar[Callable[[], None] | None] = ContextVar("outer", default=None)
 
 
@@ -80,7 +81,8 @@ def _new_bar(*, delayed: bool, **options: Any) -> tqdm[Any]:
         from tqdm.auto import tqdm
     # Pass the width explicitly, because tqdm prints nothing if a terminal does not report it.
     columns = shutil.get_terminal_size().columns if tqdm.__module__ != "tqdm.notebook" else None
-    # Redraw rarely if stderr is a file, because a file keeps every update.
+    # Redraw the bar only rarely if stderr is redirected to a file, because every redraw would stay
+    # in the file.
     interactive = sys.stderr.isatty() or columns is None or not delayed
     return tqdm(
         leave=False, delay=1e-9, ncols=columns, mininterval=0.1 if interactive else 10.0, **options
@@ -89,7 +91,10 @@ def _new_bar(*, delayed: bool, **options: Any) -> tqdm[Any]:
 
 @contextmanager
 def counted(progress: bool | CountCallback | None, unit: str) -> Iterator[CountCallback]:
-    """Yields a callback for (finished, total): the given function, or one that draws a bar."""
+    """Yields a progress callback that takes the number of finished items and their total.
+
+    The callback is ``progress`` itself if that is a function. Otherwise it draws a progress bar.
+    """
     if callable(progress):
         with _bar(False):
             yield progress
@@ -111,7 +116,11 @@ def counted(progress: bool | CountCallback | None, unit: str) -> Iterator[CountC
 
 @contextmanager
 def search_progress(progress: bool | SearchCallback | None) -> Iterator[SearchCallback | None]:
-    """Yields a search's progress callback: the given function, or one that draws a bar."""
+    """Yields the callback through which the model checker reports its progress.
+
+    The callback is ``progress`` itself if that is a function, and None if ``progress`` is False.
+    Otherwise it draws a progress bar.
+    """
     if progress is False or callable(progress):
         with _bar(False):
             yield progress or None
@@ -138,7 +147,10 @@ def search_progress(progress: bool | SearchCallback | None) -> Iterator[SearchCa
 
 @contextmanager
 def ctrl_c() -> Iterator[threading.Event]:
-    """Yields an event that Ctrl-C sets. Only the main thread receives the signal."""
+    """Yields a `threading.Event` that is set when the user presses Ctrl-C.
+
+    Outside the main thread the event is never set, because only the main thread receives signals.
+    """
     pressed = threading.Event()
     if threading.current_thread() is not threading.main_thread():
         yield pressed
@@ -147,7 +159,8 @@ def ctrl_c() -> Iterator[threading.Event]:
     try:
         yield pressed
     finally:
-        # Python cannot restore a handler that was installed from C, which it reports as None.
+        # `before` is None if the previous handler was installed from C. Python cannot restore such
+        # a handler.
         if before is not None:
             signal.signal(signal.SIGINT, before)
 

@@ -31,20 +31,22 @@ T = TypeVar("T")
 MAX_BYTES = 64_000_000
 #: The maximum size in bytes of a hand-written file, such as a task, a sweep or a scenario.
 MAX_TEXT = 4_000_000
-#: The maximum number of values in a JSON text. Parsed values need far more memory than their text.
+#: The maximum number of values in a JSON text. Limiting the bytes is not enough, because parsed
+#: values need far more memory than their text.
 MAX_VALUES = 2_000_000
-#: The maximum nesting depth.
+#: How deeply lists and dictionaries may be nested in a parsed file.
 MAX_DEPTH = 50
-#: A replay's limit in CPU seconds, and the number of file bytes that adds one second to it.
+#: Replaying a trace file may use 10 s of CPU time, plus one second per 500 kB of the file.
 REPLAY_S, REPLAY_BYTES_PER_S = 10.0, 500_000
-#: A replay's memory limit: a fixed amount plus a multiple of the file size.
+#: Replaying a trace file may use 500 MB of memory, plus 20 bytes per byte of the file.
 REPLAY_MEMORY, REPLAY_MEMORY_PER_BYTE = 500_000_000, 20
 
 _KINDS = {
     stat.S_IFIFO: "a pipe", stat.S_IFCHR: "a device", stat.S_IFBLK: "a device",
     stat.S_IFSOCK: "a socket",
 }  # fmt: skip
-#: The maximum number of members in a gzip file. Even an empty member takes time to decompress.
+#: The maximum number of members (concatenated streams) in a gzip file. The size limit is not
+#: enough, because even an empty member takes time to decompress.
 _MAX_MEMBERS = 10_000
 _BLOCK = 1 << 20
 
@@ -60,9 +62,9 @@ def read_bytes(path: str | os.PathLike[str], limit: int = MAX_BYTES) -> bytes:
     """Reads a regular file, and decompresses it if it is a gzip file.
 
     Raises:
-        UntrustedFileError: It is a pipe, a device or a socket, is larger than ``limit``, or is a
-            damaged gzip file.
-        OSError: It cannot be read.
+        UntrustedFileError: The path is a pipe, a device or a socket, is larger than ``limit``, or
+            is a damaged gzip file.
+        OSError: The file cannot be read.
     """
     source = path_of("path", path)
     # Check the type first, because merely opening a device can have side effects.
@@ -78,7 +80,7 @@ def read_bytes(path: str | os.PathLike[str], limit: int = MAX_BYTES) -> bytes:
 
 
 def read_input(limit: int = MAX_BYTES) -> bytes:
-    """Like `read_bytes`, for the standard input."""
+    """Reads the standard input up to ``limit`` bytes, and decompresses it if it is gzip data."""
     data = sys.stdin.buffer.read(limit + 1)
     if len(data) > limit:
         raise UntrustedFileError(f"the standard input must have at most {limit:,} bytes")
@@ -91,8 +93,8 @@ def read_text(path: str | os.PathLike[str], limit: int = MAX_TEXT) -> bytes:
     A byte order mark is removed. A UTF-16 file is converted if it has such a mark.
 
     Raises:
-        UntrustedFileError: As for `read_bytes`, or it is not text.
-        OSError: It cannot be read.
+        UntrustedFileError: As for `read_bytes`, or the file is not text.
+        OSError: The file cannot be read.
     """
     data = read_bytes(path, limit)
     try:
@@ -111,7 +113,7 @@ def read_text(path: str | os.PathLike[str], limit: int = MAX_TEXT) -> bytes:
 
 
 def new_lines(path: str | os.PathLike[str], read: int) -> tuple[list[bytes], int]:
-    """The lines that have been appended to a log since it was last read.
+    """Returns the lines that have been appended to a log file since it was last read.
 
     Args:
         path: The log. If it does not exist yet, there are no new lines.
@@ -133,14 +135,15 @@ def new_lines(path: str | os.PathLike[str], read: int) -> tuple[list[bytes], int
 
 
 def log_blocks(path: str | os.PathLike[str]) -> Iterator[bytes]:
-    """A log of any size as blocks of whole lines, unpacked if it is a gzip file.
+    """Yields a log file of any size in blocks of whole lines, decompressing it if it is gzip.
 
-    The path "-" is the standard input. A shell's ``<(command)`` is read too, but a named pipe is
-    not, because it may never get a writer. A line of several megabytes is broken into pieces.
+    The path "-" is the standard input. The pipe of a shell's ``<(command)`` is accepted too. A
+    named pipe is rejected, because opening it blocks forever if nobody writes to it. A line of
+    several megabytes is broken into pieces.
 
     Raises:
-        UntrustedFileError: It is not a regular file, or the rest of a gzip file is damaged.
-        OSError: It cannot be read.
+        UntrustedFileError: The path is not a regular file, or the rest of a gzip file is damaged.
+        OSError: The file cannot be read.
     """
     with contextlib.ExitStack() as stack:
         if os.fspath(path) == "-":
@@ -158,7 +161,9 @@ def log_blocks(path: str | os.PathLike[str]) -> Iterator[bytes]:
         pending = bytearray()
         try:
             chunks: Iterator[bytes] = iter(lambda: file.read1(_BLOCK), b"")
-            if file.peek(2)[:2] in (b"\xff\xfe", b"\xfe\xff"):  # Windows PowerShell writes UTF-16
+            # Convert a log that starts with a UTF-16 byte order mark to UTF-8. Windows PowerShell
+            # writes such logs.
+            if file.peek(2)[:2] in (b"\xff\xfe", b"\xfe\xff"):
                 chunks = map(str.encode, codecs.iterdecode(chunks, "utf-16", "replace"))
             for data in chunks:
                 pending += data
@@ -184,8 +189,8 @@ def parse_json(text: bytes) -> Any:
     """Parses one JSON value, with limits on its size and depth.
 
     Raises:
-        ValueError: It is not JSON, is too large or nested too deeply, has a number that is not
-            finite, a key twice, or invalid Unicode.
+        ValueError: The text is not JSON, is too large or nested too deeply, has a number that is
+            not finite, a key twice, or invalid Unicode.
     """
     if sum(map(text.count, (b",", b":", b"[", b"{"))) > MAX_VALUES:
         raise ValueError(f"more than {MAX_VALUES:,} values")
@@ -209,11 +214,13 @@ def check_depth(value: Any) -> Any:
 
 
 def require_regular_file(found: os.stat_result, path: str | os.PathLike[str]) -> None:
-    """Rejects anything but a regular file. A pipe may never end, and a device has side effects.
+    """Raises an error unless ``found`` describes a regular file.
+
+    Other files are unsafe to read, because a pipe may never end and a device may have side effects.
 
     Raises:
-        UntrustedFileError: It is a pipe, a device or a socket.
-        IsADirectoryError: It is a folder.
+        UntrustedFileError: The path is a pipe, a device or a socket.
+        IsADirectoryError: The path is a folder.
     """
     if stat.S_ISDIR(found.st_mode):
         raise IsADirectoryError(errno.EISDIR, os.strerror(errno.EISDIR), os.fspath(path))
@@ -252,7 +259,11 @@ def _unique_keys(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
 
 
 def _children(value: Any) -> Any:
-    """Returns the direct children of a list or dict. Validates a number or a string instead."""
+    """Returns the items of a list, or the keys and values of a dict.
+
+    Any other value has no children. A number that is not finite, or a string that is not valid
+    Unicode, raises ValueError.
+    """
     if isinstance(value, list):
         return value
     if isinstance(value, dict):
@@ -260,7 +271,8 @@ def _children(value: Any) -> Any:
     if isinstance(value, float) and not math.isfinite(value):
         raise ValueError("a number that is too large")
     if isinstance(value, str) and not value.isascii():
-        value.encode()  # raises for an unpaired surrogate
+        # Encoding raises an error if the string is not valid Unicode (an unpaired surrogate).
+        value.encode()
     return ()
 
 
@@ -268,9 +280,10 @@ def _children(value: Any) -> Any:
 
 
 class ReplayLimit:
-    """Limits the time and memory of a replay in proportion to the size of its file in bytes.
+    """Limits the CPU time and memory for replaying a trace file. Larger files get more of both.
 
-    It counts this thread's CPU time, so a busy machine does not cause a file to be rejected.
+    The limit counts this thread's CPU time instead of elapsed time, so that a busy machine does not
+    cause a file to be rejected.
     """
 
     def __init__(self, size: int) -> None:
@@ -279,7 +292,10 @@ class ReplayLimit:
         self._began, self._before = time.thread_time(), _memory()
 
     def run(self, work: Callable[..., T], *args: Any) -> T:
-        """Calls ``work(*args)`` and enforces the limits even in the middle of a long event."""
+        """Calls ``work(*args)``, and checks the limits periodically while the engine runs.
+
+        The checks also happen in the middle of a simulated event that takes long to handle.
+        """
         return cast("T", _core.run_watched(lambda: work(*args), self.check))
 
     def check(self) -> None:
@@ -332,7 +348,7 @@ def check_printable(what: str, value: Any) -> None:
     """Checks that all strings in a nested value are printable and at most 1000 characters long.
 
     Raises:
-        ValueError: A string is not. The message begins with ``what``.
+        ValueError: A string is unprintable or too long. The message begins with ``what``.
     """
     if isinstance(value, dict):
         value = [*value, *value.values()]

@@ -19,7 +19,7 @@ T = TypeVar("T")
 
 
 def meant(given: Any, known: Iterable[object], must_be: str = "must be one of") -> str:
-    """Lists the allowed names, after suggesting the closest match."""
+    """Returns the part of an error message that suggests a name and lists the allowed ones."""
     names = [str(each) for each in known]
     text = given if isinstance(given, str) and given.isprintable() else ""
     near = _core.closest(text, names)
@@ -34,9 +34,9 @@ def no_such(name: str, value: Any, known: Iterable[object], *, more: str = "") -
 
 
 class Named(dict[str, T]):
-    """A dictionary that lists the valid names when it is asked for an unknown one."""
+    """A dictionary whose lookup of an unknown key raises a ValueError listing the valid keys."""
 
-    #: The noun for a key in the error message.
+    #: What the error message calls a key, such as "preset" or "measure".
     kind = "name"
 
     def __missing__(self, name: Any) -> T:
@@ -46,13 +46,17 @@ class Named(dict[str, T]):
 def whole_number(name: str, value: Any, low: int, high: int | None = None) -> int:
     """Validates an integer from ``low`` to ``high``. Accepts NumPy integers, but not booleans."""
     if type(value) is int and low <= value and (high is None or value <= high):
-        return value  # fast path, because Python protocols call this for every event
+        # Return early for a plain int, because protocols written in Python call this function in
+        # every event.
+        return value
     kind = type(value).__name__
     number = None
     if hasattr(type(value), "__index__") and not isinstance(value, bool) and kind != "bool":
         try:
             number = int(value.__index__())
-        except TypeError:  # a NumPy array has __index__, but is not one integer
+        except TypeError:
+            # A NumPy array has `__index__` too, but calling it fails unless the array is a single
+            # integer.
             number = None
     if number is None or number < low or (high is not None and number > high):
         span = f"from {low} to {high}" if high is not None else f"of at least {low}"
@@ -109,7 +113,7 @@ def truth(name: str, value: Any) -> bool:
 
 
 def user_stacklevel() -> int:
-    """Returns the ``stacklevel`` that points a warning at the caller of electionlab."""
+    """Returns the ``stacklevel`` that attributes a warning to the user's calling code."""
     frame, level = sys._getframe(1), 1
     while frame.f_back and frame.f_globals.get("__name__", "").partition(".")[0] == "electionlab":
         frame, level = frame.f_back, level + 1

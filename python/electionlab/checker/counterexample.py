@@ -23,20 +23,22 @@ if TYPE_CHECKING:
     from electionlab.debugger.widget import Debugger
     from electionlab.traces.trace import Trace
 
-#: The delay of messages and timers in a replay, so long that nothing happens on its own.
+#: When a run from the checker is replayed, messages and timers are delayed by this many ms. The
+#: delay is so long that they happen only when a step of the run triggers them.
 NEVER_MS = 4e8
-#: The time between two steps of a replay, in ms. Without `Timing`, steps have only an order.
+#: The time in ms between two steps when a run is replayed. It is arbitrary, because steps that were
+#: found without `Timing` have an order but no times.
 STEP_MS = 10.0
 
 
 class CheckedState(NamedTuple):
-    """The state that is passed to a predicate. The predicate must not modify it.
+    """A state of the cluster, as the checker passes it to a predicate. Do not modify it.
 
     Attributes:
         nodes: One dict per actor, node 1 first: node, role, leader, epoch, disk, durable, memory
             and (running) timers. A crashed node's memory is empty, or None in a Python protocol.
             With `Timing`, clock readings are relative to now, so 5.0 means in 5 ms on that clock.
-            Readings older than the horizon appear as minus the horizon.
+            Readings older than `Timing.horizon_ms` appear as minus that value.
         messages: One dict per message in flight: from, to, kind and fields.
         partition: The current partition, such as ``"1 2 | 3"``, or an empty string.
     """
@@ -55,7 +57,7 @@ def state_of(cluster: Cluster) -> CheckedState:
     """Converts a cluster to the `CheckedState` that the checker's predicates receive."""
     actors = range(1, cluster.actors + 1)
     kept = ("node", "role", "leader", "epoch", "disk", "durable", "memory", "log")
-    # This returns plain data, even for a protocol written in Python.
+    # Use `node_fields` because it returns plain data, even for a protocol written in Python.
     every = [cluster.node_fields(number) for number in actors]
     nodes = [
         {name: node[name] for name in kept} | {"timers": sorted(node["timers_due_ms"])}
@@ -72,7 +74,10 @@ def state_of(cluster: Cluster) -> CheckedState:
 
 @explained
 class ReplayedRun:
-    """A list of steps that is replayed in a cluster where nothing happens on its own."""
+    """A run that is given as a list of steps, such as deliveries, timeouts and crashes.
+
+    The steps are replayed in a cluster in which no message arrives and no timer fires on its own.
+    """
 
     _network = "multiset"
     _tick_ms: float | None = None
@@ -82,7 +87,7 @@ class ReplayedRun:
         self.steps = steps
 
     def _start(self) -> Cluster:
-        """Returns a new cluster in which every actor has just started."""
+        """Returns a new cluster in the state from which the steps are replayed."""
         raise NotImplementedError
 
     def _time_of(self, number: int) -> float:
@@ -102,7 +107,7 @@ class ReplayedRun:
         return "\n".join(lines)
 
     def notes(self) -> list[list[str]]:
-        """The nodes' reasons for what they did, as one list per step."""
+        """Returns the reasons that the nodes gave for their decisions, as one list per step."""
         return [reasons[1:] for reasons in self._descriptions()]
 
     def _descriptions(self) -> list[list[str]]:
@@ -124,11 +129,16 @@ class ReplayedRun:
         return descriptions
 
     def _replay(self, last: int) -> tuple[Cluster, list[int]]:
-        """Replays `last` steps. Returns the cluster and its event count after 0, 1, ... steps."""
+        """Replays the first ``last`` steps, and returns the cluster and a list of event counts.
+
+        Item i of the list is the number of events that the cluster had processed after i steps.
+        """
         cluster = self._start()
         events = [cluster.events]
         for number, step in enumerate(self.steps[:last]):
-            if step["step"] != "start":  # all start steps happen at time 0
+            # Advance the time to this step, unless it starts a node, because all nodes start at
+            # time 0.
+            if step["step"] != "start":
                 cluster.run(until=self._time_of(number))
             if step["step"] != "tick":
                 take(cluster, step, self._network)
@@ -178,11 +188,11 @@ class Run(ReplayedRun):
     """A run that the checker found. You can print it, draw it or replay it up to any step.
 
     Attributes:
-        name: The invariant that its last step breaks, or what its last state shows.
+        name: The invariant that its last step violates, or the condition that its last state meets.
         steps: One dict per step, with step ("deliver", "fire", "crash", ...), node and details.
         states: The initial state, followed by the state after each step.
         cut: The groups of the partition that exists from the start, or None.
-        options: The options that single nodes have in place of the protocol's.
+        options: Per-node overrides of the protocol's options.
     """
 
     def __init__(
@@ -245,17 +255,20 @@ class Run(ReplayedRun):
     def taken_by(self, protocol: Protocol | UserProtocol) -> tuple[Run, list[int]]:
         """Replays this run with another protocol, for as many steps as possible.
 
-        A missing message is replaced by one of the same kind on the same link. A running timer can
-        fire at any moment. With `Timing` it must fire exactly when due, unless it is early or late
-        in this run too. Timers that only the other protocol sets fire before time advances.
+        If a step's message is not in flight, another message of the same kind on the same link is
+        used. Without `Timing`, a running timer can fire at any moment. With `Timing`, it must fire
+        exactly when it is due, unless it is early or late in this run too. Timers that only the
+        other protocol sets fire before time advances.
 
         Returns:
-            The other protocol's run, and its length after 0, 1, 2, ... steps of this run.
+            The other protocol's run, and a list whose item i is the number of steps in that run
+            which correspond to the first i steps of this run.
         """
         other = copy.copy(self)
         other._protocol, other.steps, other.states = protocol, [], []
         begun = copy.copy(other)
-        # The seed depends on the random choices of all steps, so the start needs the whole list.
+        # `_start` chooses a seed that reproduces the random choices of all steps, so it needs the
+        # whole list of steps.
         begun.steps = self.steps
         here, there = self._start(), begun._start()
         other.states.append(state_of(there))
@@ -321,7 +334,7 @@ def _seed_that_draws(steps: Sequence[Mapping[str, Any]]) -> int:
 
 
 def words(fields: Mapping[str, Any]) -> str:
-    """Formats fields and their values in the same way as a trace does."""
+    """Formats fields as "name value, name value", as they appear in the lines of a trace."""
     return ", ".join(
         f"{name} ({words(value)})" if isinstance(value, Mapping) else f"{name} {value}"
         for name, value in fields.items()
@@ -379,7 +392,10 @@ def _timer_name(step: Mapping[str, Any]) -> str:
 
 
 def _due_ms(cluster: Cluster) -> dict[tuple[int, str], float]:
-    """Returns the due time of each armed timer on a running node, without the replay's delay."""
+    """Returns when each timer of a running node would expire in a normal simulation.
+
+    A replay delays every timer by `NEVER_MS`, so that delay is subtracted here.
+    """
     nodes = [cluster.node(n) for n in range(1, cluster.actors + 1)]
     return {
         (node.node, timer): due_ms - NEVER_MS
@@ -390,7 +406,10 @@ def _due_ms(cluster: Cluster) -> dict[tuple[int, str], float]:
 
 
 def _due_only_there(here: Cluster, there: Cluster) -> Iterator[dict[str, Any]]:
-    """Yields a "fire" step for each timer that is due in ``there`` but not armed in ``here``."""
+    """Yields a "fire" step for each timer that is due in ``there`` but not set in ``here``.
+
+    ``here`` replays the original run, and ``there`` replays it with another protocol.
+    """
     for (node, timer), at_ms in _due_ms(there).items():
         armed = (node, timer) in _due_ms(here)
         if at_ms <= there.now and not armed and " about " not in timer:
@@ -398,7 +417,12 @@ def _due_only_there(here: Cluster, there: Cluster) -> Iterator[dict[str, Any]]:
 
 
 def _in_time(step: Mapping[str, Any], here: Cluster, there: Cluster) -> bool:
-    """Whether the timers of ``there`` allow a "fire" or "tick" step that ``here`` takes."""
+    """Whether the cluster ``there`` can take the same "fire" or "tick" step as ``here``.
+
+    ``here`` replays the original run, and ``there`` replays it with another protocol. A timer may
+    fire in ``there`` if it is due, or due no later than in ``here``. Time may advance only if every
+    timer that is due in ``there`` is also due in ``here``.
+    """
     due_here, due_there = _due_ms(here), _due_ms(there)
     late = {timer for timer, at_ms in due_there.items() if at_ms <= there.now}
     if step["step"] == "fire":
@@ -408,7 +432,11 @@ def _in_time(step: Mapping[str, Any], here: Cluster, there: Cluster) -> bool:
 
 
 def _in_flight(cluster: Cluster, message: Mapping[str, Any], *, alike: bool) -> PendingEvent | None:
-    """Finds the message. With `alike`, falls back to the oldest of its kind on that link."""
+    """Returns the in-flight message that matches ``message``, or None if there is none.
+
+    If nothing matches and ``alike`` is true, returns the oldest message of the same kind on the
+    same link instead.
+    """
     found = [
         pending
         for pending in cluster.pending
@@ -428,7 +456,11 @@ def _in_flight(cluster: Cluster, message: Mapping[str, Any], *, alike: bool) -> 
 
 
 def _fields_match(fields: Any, asked: Any) -> bool:
-    """Whether two messages' fields match, except for old clock readings that the checker merged."""
+    """Whether a message's fields equal those in ``asked``, allowing for older clock readings.
+
+    The checker replaces all very old clock readings by a single value. So a float, which is a clock
+    reading, also matches if it is lower than the one in ``asked``.
+    """
     if isinstance(asked, Mapping):
         return fields.keys() == asked.keys() and all(
             _fields_match(fields[k], asked[k]) for k in asked
@@ -468,7 +500,9 @@ def take(
         elif kind == "duplicate":
             cluster.duplicate(pending)
         else:
-            if network == "duplicating":  # keep a copy in flight, so that it can arrive again
+            # In this network model a message can arrive any number of times, so keep a copy in
+            # flight.
+            if network == "duplicating":
                 cluster.duplicate(pending)
             cluster.deliver(pending)
     elif kind == "fire":

@@ -34,7 +34,7 @@ class Condition:
         title: Its column heading.
         doc: A description of the faults.
         faults: The faults that the checker may inject.
-        late: Messages may take longer than the timeouts allow for.
+        late: Whether messages may take longer than the timeouts allow for.
         drift: How far clock rates may differ from 1.
     """
 
@@ -81,19 +81,20 @@ CONDITIONS: dict[str, Condition] = {
 class _Row:
     protocol: Callable[[], Protocol]
     invariant: str
-    #: The tick and the ranges of normal and late delays. Without a tick, the check ignores time.
+    #: The checker's time step, or None to check without time. The next two fields give the range of
+    #: message delays when messages are on time and when they may be late.
     tick_ms: float | None = None
     in_time_ms: tuple[float, float] = (10, 10)
     late_ms: tuple[float, float] = (10, 60)
     epoch: int | None = None
     depth: int | None = None
     copies: int | None = None
-    #: Further arguments of `check`.
+    #: Further keyword arguments to pass to `check`.
     search: dict[str, Any] = dataclasses.field(default_factory=dict)
 
 
 AT_A_TIME, PER_EPOCH = "one_leader_at_a_time", "one_leader_per_epoch"
-#: The default limit on the number of states for each cell.
+#: The default limit on the states that are explored for one protocol under one kind of fault.
 MAX_STATES = 600_000
 
 ROWS: dict[str, _Row] = {
@@ -131,7 +132,7 @@ ROWS: dict[str, _Row] = {
     ),
     "raft": _Row(protocol=lambda: catalog.Raft(3), invariant=PER_EPOCH, copies=1, epoch=1),
     "multi_paxos": _Row(
-        # Ballot 1003 is the first round of node 3: every node may run for election once.
+        # Ballot 1003 is node 3's first ballot, so this bound lets every node run for election once.
         protocol=lambda: catalog.MultiPaxos(3), invariant=PER_EPOCH, copies=1, epoch=1003,
     ),
     "viewstamped": _Row(
@@ -148,14 +149,14 @@ ROWS: dict[str, _Row] = {
 
 
 class Cell(NamedTuple):
-    """What the checker found for a protocol under a condition.
+    """The checker's result for one protocol under one kind of fault.
 
     Attributes:
-        row: Name of the row.
-        condition: Name of the condition.
+        row: The name of the matrix row, which selects a protocol and an invariant.
+        condition: The name of the kind of fault.
         protocol: The protocol, with its options.
         invariant: The invariant that was checked.
-        verdict: "holds", "violated" or "open".
+        verdict: "holds", "violated", or "open" if the check was inconclusive.
         note: The bounds within which it holds, the length of the violation, or why it is open.
         timing: The model of time, or None if messages may take any time.
         result: The checker's full result. ``result.counterexample`` is the violating run.
@@ -184,7 +185,7 @@ class Cell(NamedTuple):
 
     @property
     def run(self) -> Run | None:
-        """The shortest run that breaks the invariant."""
+        """The shortest run that violates the invariant, or None if none was found."""
         return self.result.counterexample
 
 
@@ -214,7 +215,7 @@ def _verdict_of(result: CheckResult) -> tuple[str, str]:
 
 @explained
 class Matrix:
-    """The checker's verdict for each protocol under each condition.
+    """The checker's verdict for each protocol under each kind of fault.
 
     Attributes:
         cells: All cells, row by row.
@@ -376,7 +377,9 @@ def matrix(
             for condition in _chosen("conditions", conditions, list(CONDITIONS)):
                 cell = _cell(name, CONDITIONS[condition], states, threads, on_progress)
                 cells.append(cell)
-                if cell.result.interrupted:  # the last cell reports the interruption
+                # If the user interrupted the search, return the cells so far. The last cell's note
+                # says that it was stopped.
+                if cell.result.interrupted:
                     return Matrix(cells)
     return Matrix(cells)
 

@@ -1,4 +1,4 @@
-"""State graphs small enough to be drawn.
+"""Graphs of the states that the checker explores, for clusters small enough to draw.
 
 >>> import electionlab as el
 >>> graph = el.checker.state_graph(el.LeLann(2))
@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
 
 class GraphState(NamedTuple):
-    """A state of a graph.
+    """A vertex of a `StateGraph`, which is one reachable state of the cluster.
 
     Attributes:
         state: The state itself.
@@ -40,7 +40,7 @@ class GraphState(NamedTuple):
 
 
 class GraphStep(NamedTuple):
-    """A step between two states of a graph.
+    """An edge of a `StateGraph`, which is one step from a state to the next.
 
     Attributes:
         source: The index of the state before the step.
@@ -61,7 +61,11 @@ class GraphStep(NamedTuple):
 
 
 def label_of(step: Mapping[str, Any]) -> str:
-    """A short label, such as "2>1 VoteReply" for a delivery or "2 election" for a timer."""
+    """Returns a short label for a step, to be written on an arrow of the state graph.
+
+    For example, "2>1 VoteReply" means that node 1 receives a VoteReply from node 2, and "2
+    election" means that node 2's election timer fires.
+    """
     kind = step["step"]
     node = step.get("node", "")
     if "message" in step:
@@ -131,7 +135,7 @@ class StateGraph:
         return svg(self.plot())
 
     def to_dot(self) -> str:
-        """The graph in Graphviz's DOT language, with the same colours and shapes."""
+        """Returns the graph in Graphviz's DOT language, coloured in the same way as by `plot`."""
         shapes = ("ellipse", "hexagon", "diamond")
         colours = ("#8CCBF0", "#0072B2", "#E69F00")
         lines = ["digraph states {", "  rankdir=LR;", '  node [style=filled, color="#000000"];']

@@ -22,14 +22,17 @@ from electionlab.plot.sizes import Size
 if TYPE_CHECKING:
     from electionlab.checker.graph import StateGraph
 
-#: The style of a state with 0, 1, or more leaders: colour, shape, legend text and text colour.
+#: How to draw a state in which no node, one node, or several nodes act as leader. Each entry holds
+#: the fill colour, the marker shape, the legend text and the text colour.
 STATE_STYLES: tuple[tuple[str, str, str, str], ...] = (
     (style.ROLES["follower"].colour, "o", "nobody leads", style.BLACK),
     (style.ROLES["leader"].colour, "h", "one leads", "#FFFFFF"),
     ("#E69F00", "D", "two or more lead", style.BLACK),
 )
-_LABELLED = 70  # graphs with more steps than this get no labels on their arrows
-_NUMBERED = 150  # graphs with more states than this get no state numbers
+# By default, arrows are labelled only if the graph has at most this many steps.
+_LABELLED = 70
+# States are numbered only if the graph has at most this many.
+_NUMBERED = 150
 
 
 @sizes.sized
@@ -54,7 +57,7 @@ def plot_state_graph(
         legend: Whether to add a legend.
 
     Returns:
-        The axes, without ticks: positions have no unit.
+        The axes. They have no ticks, because the positions have no unit.
     """
     places = layered(graph)
     columns = max(state.depth for state in graph.states) + 1
@@ -96,7 +99,11 @@ def _message(graph: StateGraph) -> str:
 
 
 def layered(graph: StateGraph) -> list[tuple[float, float]]:
-    """Returns each state's (x, y). x is its depth, and y is near the y of its neighbours."""
+    """Returns the (x, y) position at which to draw each state.
+
+    x is the state's distance from the start. y is chosen to be close to the y of the states that it
+    is connected to.
+    """
     layers: list[list[int]] = [[] for _ in range(max(s.depth for s in graph.states) + 1)]
     for number, state in enumerate(graph.states):
         layers[state.depth].append(number)
@@ -133,10 +140,12 @@ def _draw_steps(
     leaving: dict[int, int] = {}
     for (source, target), steps in sorted(together.items()):
         if source == target:
-            continue  # a step that changes nothing is not worth drawing as a loop
+            # Draw no arrow for a step that leaves the state unchanged.
+            continue
         broken = any(step.broken for step in steps)
         (x0, y0), (x1, y1) = places[source], places[target]
-        bend = 0.0 if x1 > x0 else 0.35  # curve the arrows that do not lead to a deeper state
+        # Draw an arrow straight if it leads to a column further right, and curved otherwise.
+        bend = 0.0 if x1 > x0 else 0.35
         ax.add_patch(
             FancyArrowPatch(
                 (x0, y0), (x1, y1), arrowstyle="-|>", mutation_scale=9, shrinkA=9, shrinkB=9,

@@ -71,11 +71,12 @@ class Bounds:
 
     Attributes:
         epoch: Highest epoch (term, ballot or view) that a node may reach. In `check_eventually`, if
-            the protocol declares its epoch fields, it counts from the lowest epoch still in use.
+            the protocol declares its epoch fields, the bound counts from the lowest epoch still in
+            use.
         elections: Maximum number of elections in a run. An election starts when a node raises its
             epoch because a timer fires, or in order to become a candidate.
-        depth: Maximum number of steps in a run. The "full" reduction does not count the steps that
-            it takes at once.
+        depth: Maximum number of steps in a run. With ``reduction="full"``, the steps that the
+            reduction takes immediately do not count.
         messages: Maximum number of messages in flight at once.
         copies: Maximum number of identical messages in flight; further copies are ignored. Without
             this bound, repeated heartbeats produce infinitely many states.
@@ -97,7 +98,7 @@ class Bounds:
 @explained
 @dataclasses.dataclass(frozen=True, kw_only=True)
 class Timing:
-    """A model of time in whole ticks, for protocols whose safety depends on timing.
+    """Makes the checker model time in whole ticks, for protocols whose safety depends on timing.
 
     If a duration is not a whole number of ticks, its range is widened so that no possible behaviour
     is missed.
@@ -152,7 +153,8 @@ class CheckResult:
         protocol: The protocol that was checked.
         invariants: The names of the invariants that were checked.
         states: The number of distinct states, including the initial one. With symmetry, equivalent
-            states count once. Walks and swarms count every visit to a state.
+            states count once. The random searches ("walks" and "swarm") count every visit to a
+            state.
         transitions: The number of steps that were possible in these states.
         terminal: The number of states with no possible step.
         with_leader: The number of states in which a node acts as leader.
@@ -168,7 +170,7 @@ class CheckResult:
         by_signal: Whether Ctrl-C stopped it.
         counterexamples: One run for each violated invariant. A breadth-first search finds a
             shortest one.
-        witnesses: For each name in `sometimes`, a run that reaches such a state, or None.
+        witnesses: For each predicate in ``sometimes``, a run to a state that satisfies it, or None.
         seconds: How long the search took.
         peak_bytes: The peak memory used for states.
         omission_probability: An upper bound on the probability that a state was skipped because it
@@ -220,7 +222,8 @@ class CheckResult:
         self._report: _core.CheckReport | None = report
 
     def __getstate__(self) -> dict[str, Any]:
-        return self.__dict__ | {"_report": None}  # the engine's report cannot be pickled
+        # Leave out the engine's report, because it cannot be pickled.
+        return self.__dict__ | {"_report": None}
 
     def graph(self, limit: int = 60) -> StateGraph:
         """Returns a graph of the states nearest to the start, for drawing.
@@ -253,7 +256,7 @@ class CheckResult:
 
     @property
     def proved(self) -> bool:
-        """Whether all reachable states were explored without a violation or hitting a bound."""
+        """Whether all reachable states were explored, with no bound hit and no violation found."""
         return self.exhausted and not self.bounds_hit and not self.violated
 
     @property
@@ -334,7 +337,10 @@ def _named(
 
 
 def _checked_predicate(predicate: Callable[..., bool]) -> Callable[..., bool]:
-    """Wraps a predicate for the engine. A non-boolean result raises `ValueError`."""
+    """Wraps a user's predicate so that the engine can call it with raw states.
+
+    The wrapper raises `ValueError` if the predicate returns anything but a boolean.
+    """
     name = getattr(predicate, "__name__", "predicate")
 
     def ask(*states: Any) -> bool:
@@ -374,7 +380,7 @@ def _request(
     initial_leader: int | None,
     options: OptionsByNode | None,
 ) -> dict[str, Any]:
-    """Builds the part of the request that all kinds of check share."""
+    """Validates the arguments that all kinds of check share, and converts them for the engine."""
     if not isinstance(protocol, (Protocol, UserProtocol)):
         raise ValueError(f"protocol={protocol!r}: must be a protocol such as electionlab.Raft(3)")
     for name, value, kind in (
@@ -412,7 +418,11 @@ def _timing(timing: Timing) -> dict[str, Any]:
 
 
 class _HiddenMessages:
-    """Replaces `CheckedState.messages` in a reduced search, which skips most sets of messages."""
+    """A placeholder for `CheckedState.messages` that raises an error when a predicate reads it.
+
+    A search with a ``reduction`` skips states that differ only in their messages in flight, so a
+    predicate about messages could miss a violation.
+    """
 
     def __init__(self, reduction: str) -> None:
         self._reduction = reduction
@@ -508,9 +518,9 @@ def check(
     """Checks a protocol's invariants under every order of events, within bounds.
 
     The checker runs the same protocol code as the simulator. By default it ignores time, so a
-    message may arrive and a running timer may fire at any moment. An invariant that holds then
-    holds for all delays and timeouts. A protocol whose safety depends on time will fail the check
-    unless you pass ``timing``.
+    message may arrive and a running timer may fire at any moment. So an invariant that passes the
+    check holds for all delays and timeouts. A protocol whose safety depends on time will fail the
+    check unless you pass ``timing``.
 
     Args:
         protocol: The protocol to check, such as `Raft(nodes=3)` or a `UserProtocol`.
@@ -660,13 +670,15 @@ class EventualResult:
         return self.exhausted and not self.bounds_hit and not self.violated
 
     def __getstate__(self) -> dict[str, Any]:
-        return self.__dict__ | {"_unrolled": None}  # the engine's report cannot be pickled
+        # Leave out `_unrolled`, because it is a method of the engine's report, which cannot be
+        # pickled.
+        return self.__dict__ | {"_unrolled": None}
 
     def __repr__(self) -> str:
         return f"<EventualResult {self.verdict}, {self.states} states>"
 
     def run(self, rounds: int = 1) -> Run:
-        """The counterexample: `prefix`, followed by ``rounds`` repetitions of the cycle.
+        """Returns the counterexample, which is `prefix` followed by ``rounds`` rounds of `cycle`.
 
         Raises:
             ValueError: No such run was found, or `rounds` is out of range.
@@ -792,7 +804,8 @@ def state_graph(
     for name in options:
         if name not in allowed:
             raise ValueError(f"{name}={options[name]!r}: {meant(name, allowed)}")
-    # Stop the search immediately, because the graph needs only its setup.
+    # The progress callback stops the search immediately, because `graph` explores the states itself
+    # and needs only the search's settings.
     result = check(protocol, invariants, progress=lambda _: False, threads=1, **options)
     return result.graph(max_states)
 

@@ -22,7 +22,8 @@ from electionlab.traces.trace import Trace
 
 Step = dict[str, Any]
 
-#: Actions to omit, because their effects are separate steps or do not matter in a replay.
+#: These actions do not become steps when a run is shrunk. Either their effect is already a step of
+#: its own (a timer that fires), or they change only timing, which a replay ignores.
 _OMITTED_ACTIONS = ("fire", "slow", "set_disk", "start")
 Holds = Callable[[Cluster], bool]
 T = TypeVar("T")
@@ -37,7 +38,7 @@ class ShrunkRun(ReplayedRun):
         steps: One dict per step, with step ("deliver", "fire", "crash", ...), node, details and the
             time at_ms.
         steps_before: The number of steps in the original run, up to the violation.
-        replays: How many runs were tried.
+        replays: How many candidate runs were replayed while shrinking.
     """
 
     def __init__(
@@ -59,7 +60,10 @@ class ShrunkRun(ReplayedRun):
 
 
 def _by_hand(original: Cluster, *, record: bool) -> Cluster:
-    """Builds the run's initial cluster, changed so that nothing happens on its own."""
+    """Returns a new cluster like ``original`` at its start, for replaying steps one by one.
+
+    In the new cluster, no message arrives and no timer fires unless a step triggers it.
+    """
     config = dict(original.config)
     never = network.Network(one_way_delay_ms=NEVER_MS)
     still = {
@@ -79,13 +83,14 @@ def _by_hand(original: Cluster, *, record: bool) -> Cluster:
 
 
 def _steps_of(cluster: Cluster) -> list[Step]:
-    """Converts the events at the nodes of a run to steps that can be replayed one by one.
+    """Converts a run's deliveries, timeouts and actions to steps that can be replayed singly.
 
     Link faults are omitted, because a lost message is simply never delivered in the replay.
     """
     trace = cluster.trace
     steps: list[Step] = []
-    empty: set[int] = set()  # nodes that are down and have lost their disks
+    # The nodes that are down and have lost their disks, so they will restart with empty ones.
+    empty: set[int] = set()
     for number in range(len(trace)):
         row = trace.row(number)
         kind, node = row["kind"], row.get("node", 0)
@@ -143,9 +148,9 @@ class _Trials:
         return any(v["invariant"] == self._invariant for v in cluster.violations)
 
     def violating(self, steps: Sequence[Step]) -> list[Step] | None:
-        """Replays steps, and returns those taken up to the first violation, or None if none occurs.
+        """Replays the steps, and returns those that were taken up to the first violation.
 
-        A step that is not possible at its turn is skipped.
+        Returns None if no violation occurs. A step that is not possible at its turn is skipped.
         """
         self.count += 1
         cluster = self._start.fork()
@@ -164,7 +169,9 @@ class _Trials:
 
 
 def _ddmin(steps: list[T], fails: Callable[[Sequence[T]], list[T] | None]) -> list[T]:
-    """Zeller and Hildebrandt's minimising delta debugging: the result is 1-minimal.
+    """Shortens a failing list of steps until removing any single step makes the failure vanish.
+
+    This is Zeller and Hildebrandt's delta debugging algorithm, ddmin.
 
     Args:
         steps: A list of steps that fails.
@@ -178,8 +185,9 @@ def _ddmin(steps: list[T], fails: Callable[[Sequence[T]], list[T] | None]) -> li
     while len(steps) >= 2:
         size = -(-len(steps) // parts)
         cuts = [(at, min(at + size, len(steps))) for at in range(0, len(steps), size)]
-        # Try the paper's "reduce to subset", and then "reduce to complement". With two parts, the
-        # complements are the same as the subsets.
+        # Try to keep only one part, and then to remove only one part (Zeller and Hildebrandt's
+        # "reduce to subset" and "reduce to complement"). With two parts the second attempt is
+        # skipped, because it would repeat the first.
         smaller = first(steps[a:b] for a, b in cuts)
         if smaller is not None:
             steps, parts = smaller, 2
@@ -269,7 +277,8 @@ def shrink(run: Trace | Cluster, invariant: str | Holds | None = None) -> Shrunk
             "replayed; the violation depends on something else, such as write delays or a link"
         )
     steps = _ddmin(steps, trials.violating)
-    # Space the steps evenly for plots, unless that changes the run.
+    # Space the steps evenly in time, so that plots are easier to read. Keep the original times if
+    # the evenly spaced steps no longer lead to the violation in the same way.
     even = [step | {"at_ms": STEP_MS * number} for number, step in enumerate(steps, 1)]
     if trials.violating(even) == even:
         steps = even

@@ -1,1 +1,1 @@
-"""`Cluster`, which runs one simulation, with its outcomes, its replay and its narration."""
+"""The `Cluster` class, which runs one simulation, and helpers to replay and describe a run."""

@@ -1,4 +1,4 @@
-"""The simulated cluster, which you can step, run, break, inspect and rewind."""
+"""The simulated cluster, in which you can step through events, inject faults and rewind."""
 
 from __future__ import annotations
 
@@ -47,7 +47,8 @@ DEFAULT_MAX_EVENTS = 10_000_000
 def _seed_of(seed: Any) -> int:
     if seed is None:
         return secrets.randbits(63)
-    if hasattr(seed, "generate_state"):  # numpy.random.SeedSequence
+    # A numpy.random.SeedSequence is accepted too. Derive a 63-bit seed from it.
+    if hasattr(seed, "generate_state"):
         return int(seed.generate_state(1, "uint64")[0]) >> 1
     return whole_number("seed", seed, 0, 2**63 - 1)
 
@@ -177,7 +178,9 @@ class Cluster(Interventions, _core.Cluster):
         self, protocol: Protocol | UserProtocol, config: dict[str, Any], record: bool
     ) -> None:
         if isinstance(protocol, Protocol):
-            protocol = deepcopy(protocol)  # so that later changes do not affect this cluster
+            # Copy the protocol, so that later changes to the caller's object do not affect this
+            # cluster.
+            protocol = deepcopy(protocol)
             start: tuple[Any, dict[str, Any]] = (protocol.engine_name, protocol.options)
         elif isinstance(protocol, UserProtocol):
             start = (protocol, {})
@@ -325,7 +328,7 @@ class Cluster(Interventions, _core.Cluster):
 
         Returns:
             A `Leader`, or a `NoLeader` that explains why there is no leader or no agreement. A
-            `NoLeader` is false in a condition.
+            `NoLeader` counts as false in an ``if`` statement.
         """
         stop = "agreement" if truth("agreed", agreed) else "leader"
         before = self.events
@@ -344,7 +347,10 @@ class Cluster(Interventions, _core.Cluster):
 
     @property
     def leader(self) -> int | None:
-        """The acting leader, or None. If there are several, the one with the highest epoch."""
+        """The node that acts as leader, or None.
+
+        If several nodes act as leader, this is the one with the highest epoch.
+        """
         return self.leader_id or None
 
     # --- actions ----------------------------------------------------------------------------------
@@ -367,7 +373,10 @@ class Cluster(Interventions, _core.Cluster):
     # --- history ----------------------------------------------------------------------------------
 
     def fork(self) -> Self:
-        """Returns an independent copy with the same history. Observers are not copied."""
+        """Returns an independent copy of the cluster, with the same history.
+
+        Callbacks that were registered with `observe` are not copied.
+        """
         copy: Self = self.forked()
         copy.__dict__.update(self.__dict__)
         copy._observers = []
@@ -396,7 +405,8 @@ class Cluster(Interventions, _core.Cluster):
     def seek(self, event: SupportsInt | SupportsIndex) -> None:
         """Goes to the state right after an event of this run, backwards or forwards.
 
-        You can return to undone events until you do something different. Observers are not called.
+        You can return to undone events until you change the course of the run. Callbacks that were
+        registered with `observe` are not called.
 
         Args:
             event: The event's number, as in ``Event.step``; 0 is the start.
@@ -416,8 +426,8 @@ class Cluster(Interventions, _core.Cluster):
             The trace rows of that step as lines of text. Empty if no events are left.
 
         Raises:
-            ValueError: The action is invalid (see `act`), or it is a start or a queued event that
-                is not next.
+            ValueError: The action is invalid (see `act`), or the entry of `pending` cannot happen
+                out of turn because it is a node's start or a queued event.
         """
         if isinstance(action, PendingEvent):
             if action.kind in ("message", "timer"):
@@ -455,21 +465,27 @@ class Cluster(Interventions, _core.Cluster):
         protocol: Any = None,
         watch: Callable[[Self], None] | None = None,
     ) -> Self:
-        """Replays a recorded run. ``watch`` is called periodically, and may raise to stop it."""
+        """Creates a cluster by replaying a recorded run.
+
+        ``watch`` is called periodically with the cluster, and may raise an exception to stop the
+        replay.
+        """
         asked = recipe["protocol"]
         if asked["in_python"]:
             fits = isinstance(protocol, UserProtocol)
         else:
             fits = protocol is None or isinstance(protocol, Protocol)
             if asked.get("library") and asked["name"] not in PROTOCOLS:
-                # Never load it automatically: a trace from a stranger must not run code.
+                # Never load the library automatically, because an untrusted trace file must not be
+                # able to run code.
                 raise ValueError(
                     f"the run used protocol {asked['name']!r} from {asked['library']!r}: load "
                     "that library first, with electionlab.protocols.load_protocol or "
                     "electionlab --load"
                 )
             made = make_protocol(asked["name"], asked["nodes"], asked["options"])
-            # Keep the caller's object if it is equal, because it may be an instance of a subclass.
+            # Keep the caller's protocol object if it equals the recorded one, because the caller's
+            # object may be an instance of a subclass.
             protocol = protocol if protocol == made else made
         if not fits or (protocol.name, protocol.nodes) != (asked["name"], asked["nodes"]):
             written = " written in Python" if asked["in_python"] else ""
@@ -566,7 +582,10 @@ class Cluster(Interventions, _core.Cluster):
 
     @property
     def metrics(self) -> Metrics:
-        """The run's measures, messages, failovers and seed; see docs/reference/measures.md."""
+        """The run's statistics, such as message counts and failover times, and its seed.
+
+        docs/reference/measures.md defines each of them.
+        """
         return Metrics(
             {"seed": self.seed}
             | self.measures()
@@ -575,12 +594,12 @@ class Cluster(Interventions, _core.Cluster):
 
     @property
     def resource(self) -> Metrics | None:
-        """The state of the resource that leaders work on; None in a cluster without one.
+        """The state of the `Resource` that leaders write to, or None if the cluster has none.
 
         ``accepted`` counts accepted writes, and ``refused`` counts refused writes and takeovers.
         Among the accepted writes, ``stale`` counts those from a leader that had been replaced,
         ``repeated`` those for a job already done under another leadership, and ``lower_tokens``
-        those with a lower token than an earlier one. The other entries are ``fencing``,
+        those with a lower fencing token than an earlier one. The other entries are ``fencing``,
         ``next_job``, ``takeovers``, ``owner`` and ``highest_token``.
         """
         node = self.node(self.actors)
@@ -593,7 +612,7 @@ class Cluster(Interventions, _core.Cluster):
 
     @property
     def fault_report(self) -> Metrics:
-        """The seed, and how often each kind of fault was requested and took effect."""
+        """How often each kind of fault was requested and took effect, along with the seed."""
         return Metrics({"seed": self.seed} | self.faults())
 
     def observe(self, observer: Callable[[Event], Any]) -> Callable[[], None]:
@@ -609,8 +628,8 @@ class Cluster(Interventions, _core.Cluster):
         if not callable(observer):
             raise ValueError(f"observer={observer!r}: must be a function of an event")
         self._observers.append(observer)
-        # Override `step` on this instance only, so that clusters without observers keep the
-        # engine's faster method.
+        # Replace `step` with a version that notifies the observers. Do so on this instance only, so
+        # that clusters without observers keep the engine's faster method.
         self.__dict__["step"] = self._observed_step
 
         def end() -> None:
@@ -662,7 +681,7 @@ class Cluster(Interventions, _core.Cluster):
         bookmarks: Mapping[str, int] | None = None,
         view: Literal["simple", "full"] = "simple",
     ) -> Debugger:
-        """Shows the live cluster in a notebook, where you can watch it and click to break it.
+        """Shows the cluster in a notebook widget, where you can watch it and inject faults.
 
         The simple view plays the run without changing the cluster until you click a node. "More"
         opens the full debugger, which acts directly on this cluster.
@@ -673,11 +692,12 @@ class Cluster(Interventions, _core.Cluster):
             height: The widget's height in pixels, from 300 to 4000. The default is 500 for the
                 simple view (660 with logs) and 860 for the full view.
             bookmarks: Captions and their event numbers, such as ``{"Node 5 leads.": 12}``. The
-                simple view plays them as a story. In the full view, click one to jump to it.
+                simple view shows each caption when the run reaches its event. In the full view,
+                click one to jump to it.
             view: The view that opens first.
 
         Returns:
-            A Jupyter widget; its ``cluster`` is the branch that it shows.
+            A Jupyter widget. Its attribute ``cluster`` is the cluster that it currently shows.
 
         Raises:
             ValueError: The run is not recorded, or an argument is out of range.

@@ -36,7 +36,7 @@ class Interventions:
     if TYPE_CHECKING:
 
         def act(self, action: Mapping[str, Any]) -> Event:
-            """See `electionlab.Cluster.act`."""
+            """Performs an action now. `electionlab.Cluster` implements this method."""
 
     at = _as_method(actions.at)
     at_random = _as_method(actions.at_random)
@@ -66,7 +66,7 @@ class Interventions:
     when = _as_method(actions.when)
 
     def partition(self, *groups: actions.NodesLike) -> Event:
-        """Cuts every link between nodes of different groups. Other nodes keep their links."""
+        """Cuts every link between nodes of different groups. A node in no group keeps its links."""
         if not groups:
             raise ValueError("groups=(): must be two or more groups with nodes in each")
         return self.act(actions.partition(*groups))

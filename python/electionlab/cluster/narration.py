@@ -16,9 +16,11 @@ if TYPE_CHECKING:
     from electionlab.cluster.cluster import Cluster
     from electionlab.traces.trace import Trace
 
-# Routine messages and timers are shown only when they change something.
+# Messages and timers whose names start with one of these prefixes count as routine. By default,
+# they are shown only when they change something.
 _ROUTINE_NAMES = ("heartbeat", "ack", "appendentries", "appendreply")
-# A routine step has only these kinds of rows. Any other kind means that something changed.
+# A step counts as routine, and can be hidden, only if all its rows are of these kinds. A row of any
+# other kind means that something changed.
 _ROUTINE_ROWS = ("deliver", "drop", "timer", "send", "write", "wait")
 _NODE = re.compile(r"\b(node|leader|follows) (\d+)\b")
 _LIST = re.compile(r"\[(\d+(?:, \d+)*)\]")
@@ -61,7 +63,9 @@ def narrate(
             if not (kinds[row] == "view" and kinds[row - 1] == "start" and _is_follower(trace, row))
         ]
         for line in _merge_sends(step_lines):
-            detail = _DETAIL.fullmatch(line)  # a detail has the same time as the line above
+            # Blank out the time on an indented line, because it repeats the time of the event
+            # above.
+            detail = _DETAIL.fullmatch(line)
             yield f"{'':{len(detail['time'])}}    {detail['what']}" if detail else line
     if hidden:
         steps_were = "step was" if hidden == 1 else "steps were"
@@ -132,11 +136,11 @@ def _with_names(line: str, names: Mapping[int, str]) -> str:
 
 
 def outcome_of(cluster: Cluster) -> dict[str, Any]:
-    """The current outcome of a run: the leader, whom each node follows, and any violations.
+    """Returns a run's current outcome: the leader, whom each node follows, and any violations.
 
     Returns:
-        leader and epoch (None: nobody acts as leader), acting_leaders, agreed, views (whom each
-        live node follows), why_no_leader, violations and at_ms.
+        A dict with the keys leader and epoch (both None if no node acts as leader), acting_leaders,
+        agreed, views (whom each live node follows), why_no_leader, violations and at_ms.
     """
     leader = cluster.leader
     return {

@@ -13,7 +13,7 @@ from electionlab._util.validation import Named, meant
 @explained
 @dataclasses.dataclass(frozen=True)
 class Leader:
-    """The outcome of a successful election. It is true in a condition.
+    """The outcome of a successful election. It counts as true in an ``if`` statement.
 
     Attributes:
         node: The leader's node number.
@@ -29,7 +29,7 @@ class Leader:
 @explained
 @dataclasses.dataclass(frozen=True)
 class NoLeader:
-    """The outcome when there is no leader or no agreement on one. It is false in a condition.
+    """The outcome when no leader is elected or agreed on. It counts as false in an ``if``.
 
     Attributes:
         reason: An explanation.
@@ -100,7 +100,8 @@ class Node:
 
     def __getitem__(self, field: str) -> Any:
         parts = [part for part in (self.disk, self.memory) if isinstance(part, dict)]
-        # With a resource, the election's state is nested under the key "election".
+        # If the cluster has a `Resource`, the election protocol's fields are nested under the key
+        # "election", so search there too.
         parts += [part["election"] for part in parts if isinstance(part.get("election"), dict)]
         for part in parts:
             if field in part:
@@ -110,7 +111,10 @@ class Node:
 
 
 class Metrics(Named[Any]):
-    """The measures of a run by name, with units in the names; see docs/reference/measures.md."""
+    """A run's statistics by name. A name ends in its unit, as in ``no_leader_ms``.
+
+    docs/reference/measures.md defines each of them.
+    """
 
     kind = "measure"
 

@@ -46,7 +46,8 @@ def replayed(
 ) -> Cluster:
     """Replays a file's run and returns the cluster. The arguments are those of `load_cluster`.
 
-    Rows are compared during the replay, so a forged file cannot cause much more work than its size.
+    The replayed rows are compared with the file while the replay is still running. A forged file is
+    therefore rejected early, before it causes much more work than a real file of its size.
     """
     recipe = _recipe(file)
     limit = ReplayLimit(len(file.rows))
@@ -83,7 +84,8 @@ def _recipe(file: TraceFile) -> dict[str, Any]:
     rows = file.rows.count(b"\n")
     if rows != header["rows"]:
         raise TraceError(f"{name}: altered: {rows} rows instead of {header['rows']}")
-    if header["events"] > rows:  # every event has a row
+    # Every event produces at least one row, so a valid file cannot have more events than rows.
+    if header["events"] > rows:
         raise TraceError(f"{name}: altered: {header['events']} events in {rows} rows")
     return {k: header[k] for k in ("protocol", "config", "journal", "events", "end_ns")}
 
@@ -99,7 +101,10 @@ class _Comparison:
         self._limit = limit
 
     def poll(self, cluster: Cluster) -> None:
-        """Compares the new rows at growing intervals, because each comparison copies the trace."""
+        """Checks the replay's limits, and occasionally compares its new rows with the file.
+
+        The comparisons become rarer as the run grows, because each one copies the whole trace.
+        """
         self._limit.check()
         if cluster.events >= self._next_comparison:
             self._compare(cluster.trace)

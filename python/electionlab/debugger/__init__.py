@@ -1,4 +1,4 @@
-"""The debugger: step through a run, break it and go back, in a notebook or in one HTML file.
+"""The debugger, in which you step through a run, inject faults and go back in time.
 
 `electionlab.Cluster.debug` shows a Jupyter widget that drives the cluster itself.
 `electionlab.Trace.to_html` saves the same page with the engine inside, so it needs no Python.
@@ -35,12 +35,14 @@ def show(
     """Returns a debugger widget for a cluster; see `electionlab.Cluster.debug`.
 
     Args:
-        cluster: The first branch.
+        cluster: The cluster to debug.
         positions: Where to draw the nodes. By default they form a ring.
         height: In pixels, 300 to 4000. By default 500 for the simple view (660 with logs) and 860
             for the full one.
-        by_hand: If true, nothing happens on its own after the end of the run.
-        bookmarks: Event numbers by name. The simple view shows the names as a story.
+        by_hand: If true, no event happens on its own after the recorded run, so the user chooses
+            each message and timer.
+        bookmarks: Captions and their event numbers. The simple view shows each caption when the run
+            reaches its event.
         view: The view to open, "simple" or "full".
 
     Raises:
@@ -69,14 +71,18 @@ def html_of(
 
 
 def write_html(trace: Trace, path: str | os.PathLike[str], **options: Any) -> None:
-    """Writes the page of a run; see `electionlab.Trace.to_html`."""
+    """Writes a standalone HTML page that plays a run; see `electionlab.Trace.to_html`."""
     write_page(path_of("path", path), html_of(trace, **options))
 
 
 def write_stories(
     path: Path, title: str, stories: Mapping[str, tuple[Trace, Mapping[str, int]]]
 ) -> None:
-    """Writes one page with several chapters. Each title maps to a run and its sentences."""
+    """Writes one HTML page that plays several runs as chapters.
+
+    ``stories`` maps each chapter's title to its trace and its captions. The captions map a sentence
+    to the number of the event at which it is shown.
+    """
     chapters = [
         Session(trace.replay(), bookmarks=sentences).saved(chapter)
         for chapter, (trace, sentences) in stories.items()
@@ -85,7 +91,10 @@ def write_stories(
 
 
 def write_runs(path: Path, title: str, runs: Mapping[str, Trace]) -> None:
-    """Writes one page in which several runs share the engine. ``#run=NAME`` shows one of them."""
+    """Writes one HTML page that holds several runs but only one copy of the engine.
+
+    Appending ``#run=NAME`` to the page's URL selects a run.
+    """
     saved = [Session(trace.replay()).saved(name=name) for name, trace in runs.items()]
     write_page(path, page_of(title, saved))
 

@@ -1,4 +1,4 @@
-"""Prepares a trace of a real system for a saved page.
+"""Prepares a trace of a real system for display in a standalone HTML page.
 
 The engine cannot replay such a trace, so the states that the page shows are built from its rows.
 The format is that of the session's "record" request (see `Recording` in web/sources.js).
@@ -28,7 +28,10 @@ def saved_run(
     positions: Positions | None = None,
     bookmarks: Mapping[str, int] | None = None,
 ) -> SavedRun:
-    """Packs the trace and its states for a page. The arguments are those of `Trace.to_html`."""
+    """Converts a real system's trace to the data that a standalone HTML page needs.
+
+    The arguments are those of `Trace.to_html`.
+    """
     rows = [{"fields": {}, **trace.row(i), "line": trace._core.line(i)} for i in range(len(trace))]
     events = [list(group) for _, group in itertools.groupby(rows, lambda row: row.get("step"))]
     for step, event in enumerate(events, start=1):
@@ -80,7 +83,10 @@ def _timeline(rows: Sequence[Row]) -> Row:
 
 
 def _states(events: Sequence[list[Row]], actors: int) -> Iterator[Row]:
-    """Yields the state before the first event and after each one, reusing the same dict."""
+    """Yields the cluster's state before the first event and after each event.
+
+    The same dict is updated and yielded every time, so use each state before asking for the next.
+    """
     nodes = {str(node): dict(_UNSEEN) for node in range(1, actors + 1)}
     pending: dict[str, Row] = {}
     state: Row = {

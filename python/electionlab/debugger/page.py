@@ -1,4 +1,4 @@
-"""A saved page: the debugger, its runs and the WebAssembly engine in one HTML file."""
+"""Builds a standalone HTML page with the debugger, its runs and the WebAssembly engine."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from electionlab.plot.style import ROLES, TERMS, kind_styles
 from electionlab.traces.trace import Trace
 
 FOLDER = Path(__file__).parent / "web"
-#: Built by ``nox -s wasm``.
+#: The simulation engine, compiled to WebAssembly by ``nox -s wasm``.
 ENGINE = FOLDER / "engine.wasm.gz"
 #: These files are joined, in this order, into the page's JavaScript module.
 SCRIPTS = (
@@ -39,8 +39,8 @@ class SavedRun:
         title: Shown above the caption.
         trace: The trace that the page's engine replays.
         recording: Every row and state, for playing the run without the engine.
-        name: If runs have names, the address picks one (``#run=raft``). Otherwise they are
-            chapters.
+        name: The name that selects this run in the page's URL, as in ``#run=raft``. Runs without
+            names are shown as chapters.
     """
 
     title: str
@@ -50,7 +50,7 @@ class SavedRun:
 
     @property
     def why_replay(self) -> str:
-        """The reason why the page can only replay this run and not continue it, or ""."""
+        """Why the page can only play this run back and not continue it, or "" if it can do both."""
         protocol = self.trace.recipe["protocol"]
         if "observed" in self.trace.recipe:
             return "it shows a real system"
@@ -70,7 +70,7 @@ def style() -> str:
 
 
 def checked_view(view: Any) -> View:
-    """Returns the view, or raises ValueError if there is no such view."""
+    """Validates the name of a debugger view ("simple" or "full"), and returns it."""
     if view not in get_args(View):
         raise ValueError(f"view={view!r}: must be 'simple' or 'full'")
     return cast(View, view)
@@ -95,7 +95,10 @@ def appearance_of(messages: Sequence[str]) -> dict[str, Any]:
 
 
 def page_of(title: str, runs: Sequence[SavedRun], view: View = "simple") -> str:
-    """Returns a page's HTML. It includes the engine only if one of the runs can use it."""
+    """Returns the HTML of a standalone page that shows the given runs.
+
+    The page includes the WebAssembly engine only if the engine can continue one of the runs.
+    """
     live = not all(run.why_replay for run in runs)
     blocks = "".join(map(_run_block, runs)) + (_engine_blocks() if live else "")
     # The Content Security Policy allows only this script and this style sheet, whatever the data
@@ -118,7 +121,8 @@ def page_of(title: str, runs: Sequence[SavedRun], view: View = "simple") -> str:
 
 
 def _run_block(run: SavedRun) -> str:
-    *lines, _checksum = run.trace.file_lines()  # the page recomputes it when it saves a trace
+    # Leave out the checksum line, because the page computes the checksum when it saves a trace.
+    *lines, _checksum = run.trace.file_lines()
     labels = {"data-name": run.name, "data-replay": run.why_replay, "data-title": run.title}
     return _block(labels, _packed(run.recording + "\n".join([*lines, ""])))
 

@@ -1,4 +1,4 @@
-"""The Python side of a debugger session, which answers the requests of the page.
+"""The Python side of a debugger session, which answers requests from the browser.
 
 The logic lives in the engine (cpp/electionlab/debugger), so a notebook and a saved page run the
 same code. This module checks the arguments, and adds colours and the export of files.
@@ -17,19 +17,22 @@ from electionlab.cluster.cluster import Cluster
 from electionlab.debugger.page import SavedRun, appearance_of, name_of, page_of
 from electionlab.traces.trace import Trace
 
-#: The actions that a page may request.
+#: The kinds of action, such as "crash", that the debugger's web page may request.
 ACTIONS = frozenset(_core.session_actions)
 
 Positions = Mapping[int, tuple[float, float]]
 
 
 class Session:
-    """Holds the branches of a run, and answers the page's requests.
+    """Answers the requests of the debugger's web page, and holds the branches of the run.
+
+    A branch is one alternative history of the run, with its own `Cluster`.
 
     Args:
-        cluster: The first branch. The session steps this object, not a copy.
+        cluster: The cluster of the first branch. The session changes this object, not a copy.
         positions: Where to draw the nodes. By default they form a ring.
-        by_hand: If true, nothing happens on its own after the end of the run.
+        by_hand: If true, no event happens on its own after the recorded run, so the user chooses
+            each message and timer.
         bookmarks: The initial bookmarks, as event numbers by name.
 
     Raises:
@@ -58,12 +61,12 @@ class Session:
 
     @property
     def branches(self) -> list[Cluster]:
-        """The cluster of each branch."""
+        """One cluster for each branch (alternative history) of the run."""
         return self._core.clusters()
 
     @property
     def current(self) -> int:
-        """The index of the branch on screen."""
+        """The index in `branches` of the branch that the debugger shows."""
         return self._core.current
 
     @property
@@ -77,7 +80,7 @@ class Session:
         return list(self._core.answer({"do": "state"})["bookmarks"])
 
     def answer(self, request: Any) -> dict[str, Any]:
-        """Carries out a request of the page.
+        """Carries out a request from the debugger's web page, and returns the reply.
 
         Args:
             request: A dictionary. Its entry ``do`` names the request.
@@ -90,7 +93,8 @@ class Session:
         do = request.get("do")
         try:
             reply = self._export(request) if do == "export" else self._core.answer(dict(request))
-        # A user's protocol may raise any exception, and the page must still get a reply.
+        # Catch everything, because a user's protocol may raise any exception and the web page must
+        # still get a reply.
         except Exception as error:
             reply = {"error": str(error) or repr(error)}
             with contextlib.suppress(Exception):
@@ -98,7 +102,7 @@ class Session:
         return {"id": request.get("id"), "do": do} | reply
 
     def saved(self, title: str | None = None, name: str = "") -> SavedRun:
-        """Returns the branch on screen as a `SavedRun` for a standalone page."""
+        """Returns the run that the debugger shows as a `SavedRun`, for a standalone HTML page."""
         trace, recording = self._trace(), self._core.answer({"do": "record"})
         if "error" in recording:
             raise ValueError(recording["error"])
@@ -106,7 +110,7 @@ class Session:
         return SavedRun(title, trace, recording["text"], name)
 
     def _trace(self) -> Trace:
-        """Returns the whole trace of the branch on screen, including events that were undone."""
+        """Returns the whole trace of the run that the debugger shows, including undone events."""
         copy = self.cluster.fork()
         copy.seek(self._core.answer({"do": "state"})["last"])
         return copy.trace

@@ -38,7 +38,7 @@ class Debugger(anywidget.AnyWidget):
         self.on_msg(self._on_request)
 
     def __repr__(self) -> str:
-        """The text that a notebook shows until the cell is run."""
+        """Returns the placeholder text that a saved notebook shows in place of the widget."""
         return f"{self.title}: run this cell to see it live"
 
     def _on_request(self, _widget: Any, request: Any, _buffers: Any) -> None:
@@ -51,6 +51,6 @@ class Debugger(anywidget.AnyWidget):
 
     @property
     def bookmarks(self) -> dict[str, int]:
-        """The bookmarks of the branch on screen, in the form that `debug` and `to_html` take."""
+        """The shown run's bookmarks, as `Cluster.debug` and `Trace.to_html` accept them."""
         session = self.session
         return {m["label"]: m["event"] for m in session.bookmarks if m["branch"] == session.current}

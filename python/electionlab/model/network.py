@@ -40,15 +40,17 @@ def plain(value: Any) -> Any:
 @explained
 @dataclasses.dataclass(frozen=True, kw_only=True)
 class Resource:
-    """Something that leaders write to, such as storage, a job queue or a log.
+    """A shared resource that leaders write to, such as storage, a job queue or a log.
 
-    The resource is an extra actor, numbered last. Each new leader takes it over, works through the
-    jobs one at a time, and writes each result.
+    The resource is simulated as an extra node, which has the highest number. Each new leader first
+    asks to take the resource over. It then works through the jobs one at a time, and writes each
+    result to the resource.
 
     Attributes:
         fencing: How the resource rejects stale leaders. With "none" it accepts everything. With
             "token" it compares the leader's epoch with the highest epoch that it has seen. With
-            "takeover" it issues its own number at each takeover and compares that.
+            "takeover" the resource issues its own fencing token at each takeover, and compares that
+            token.
         work_interval_ms: The time from a write to the next job. Must be above 0.
         work_ms: The time from the start of a job to its write. Must be above 0.
         jobs: The total number of jobs per member, or 0 for no limit. With a limit, a member asks to
@@ -176,9 +178,10 @@ class Machine:
         monotonic_clock: True by default. If False, protocol rules that compare times read the wall
             clock, which can jump. Go programs did this before version 1.9 (2017). Timers always use
             the monotonic clock.
-        timeout_seed: Nodes with the same number, from 1 to 10^9, draw the same sequence of random
-            timeouts, like programs that forget to seed their generator. The sequence still depends
-            on the seed of the run. By default every node has its own.
+        timeout_seed: A number from 1 to 10^9. Nodes with the same ``timeout_seed`` draw the same
+            sequence of random timeouts, like programs that forget to seed their generator. The
+            sequence still depends on the seed of the run. By default every node has its own
+            sequence.
 
     Raises:
         ValueError: A value is out of range; the message names it.

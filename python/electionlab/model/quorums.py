@@ -1,4 +1,4 @@
-"""Quorum systems, which protocols take as an option. They define which sets of nodes can decide."""
+"""Quorum systems, which define the sets of nodes that can make a decision in a protocol."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ class Quorum:
     rejects a definition that breaks this rule. Pass ``unsafe=True`` to see what goes wrong.
 
     Attributes:
-        spec: The engine's format, such as ``{"weights": [2, 1, 1]}``.
+        spec: The definition as the engine reads it, such as ``{"weights": [2, 1, 1]}``.
 
     Example:
         >>> import electionlab as el
@@ -34,19 +34,19 @@ class Quorum:
 
     @classmethod
     def majority(cls) -> Quorum:
-        """More than half of all nodes."""
+        """Creates a quorum system that requires more than half of all nodes."""
         return cls("majority")
 
     @classmethod
     def at_least(cls, nodes: int, *, unsafe: bool = False) -> Quorum:
-        """Any set of at least ``nodes`` nodes."""
+        """Creates a quorum system that accepts any set of at least ``nodes`` nodes."""
         return cls(_spec("at_least", nodes, unsafe))
 
     @classmethod
     def weighted(
         cls, weights: Sequence[int], needed: int | None = None, *, unsafe: bool = False
     ) -> Quorum:
-        """Any set of nodes whose weights add up to at least ``needed``.
+        """Creates a quorum system that requires the nodes' weights to add up to ``needed``.
 
         Args:
             weights: Each node's weight (0 or greater), starting with node 1.
@@ -58,12 +58,14 @@ class Quorum:
 
     @classmethod
     def sets(cls, quorums: Iterable[Iterable[int]], *, unsafe: bool = False) -> Quorum:
-        """Any set of nodes that contains one of the given sets."""
+        """Creates a quorum system that accepts any superset of one of the given sets of nodes."""
         return cls(_spec("sets", [list(nodes) for nodes in quorums], unsafe))
 
     @classmethod
     def grid(cls, rows: int, columns: int, *, unsafe: bool = False) -> Quorum:
-        """A full row plus a full column of a grid of nodes, numbered row by row (Maekawa 1985).
+        """Creates a quorum system that requires a full row and a full column of a grid.
+
+        The nodes are numbered row by row (Maekawa 1985).
 
         Args:
             rows: The number of rows, from 1 to 32.

@@ -104,7 +104,11 @@ def is_record(kind: type) -> bool:
 
 
 def copied(value: Any, name: str) -> Any:
-    """Makes a deep copy. The engine calls this for values that are not plain data."""
+    """Returns a deep copy of a value.
+
+    The engine copies plain data such as numbers, lists and dicts itself, and calls this function
+    for all other values.
+    """
     try:
         return copy.deepcopy(value)
     except Exception as error:
@@ -132,13 +136,13 @@ class Message:
 
 @explained
 class NodeContext:
-    """A handler's access to its node: the state, the clock, messages and timers.
+    """The object through which a handler uses its node's state, clock, messages and timers.
 
     Attributes:
         node: This node's number, from 1 to ``members`` (or up to ``actors`` for a service).
         members: How many nodes take part in the election.
-        actors: The number of members plus services.
-        initial_leader: The leader at a warm start, or 0 for a cold start.
+        actors: The total number of nodes, counting both members and services (such as storage).
+        initial_leader: The node that leads when the run starts, or 0 if it starts without a leader.
         clock_ms: The node's monotonic clock in milliseconds, including its offset and drift. Jumps
             of the wall clock do not affect it.
         about: In ``on_timer``, the peer that the expired timer belongs to. It is 0 for other timers
@@ -188,7 +192,7 @@ class NodeContext:
         self._persist = True
 
     def send(self, to: int, kind: str, /, **fields: Any) -> None:
-        """Sends a message to one actor.
+        """Sends a message to one node, which may be a member or a service.
 
         Args:
             to: The receiver's number, from 1 to ``actors``. A node cannot send to itself.
@@ -245,7 +249,7 @@ class NodeContext:
         return number, peer
 
     def note(self, text: str) -> None:
-        """Records the reason for the node's decision in the trace."""
+        """Adds a note to the trace that explains why the node made a decision."""
         self._notes.append(str(text))
 
 
@@ -358,7 +362,10 @@ class UserProtocol:
     # --- what the engine calls ---
 
     def _replaced(self, changes: Mapping[str, Any]) -> UserProtocol:
-        """Calls the constructor again with some arguments changed. Attributes supply the rest."""
+        """Returns a new protocol object in which some constructor arguments are changed.
+
+        Each other argument is taken from this object's attribute of the same name.
+        """
         known = inspect.signature(type(self)).parameters
         for name in changes:
             if name not in known:

@@ -1,7 +1,7 @@
 """Plots of runs, clusters and distributions, drawn with Matplotlib.
 
 Each plotting function draws on the given axes, or on new ones, and returns them. It never shows the
-figure or changes Matplotlib's global settings. The title states the figure's message and is
+figure or changes Matplotlib's global settings. The title states the figure's main finding and is
 computed from the data. To replace it, call ``ax.set_title(text, loc="left")``.
 """
 

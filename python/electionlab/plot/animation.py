@@ -21,9 +21,11 @@ from electionlab.traces.trace import Trace
 MAX_NODES = 64
 _WIDTH, _HEIGHT = 960.0, 540.0
 _CENTRE, _RADIUS = (250.0, 290.0), 175.0
-_LEFT, _RIGHT, _TOP, _BOTTOM = 590.0, 935.0, 90.0, 400.0  # edges of the timeline
+# The edges of the timeline panel, in SVG coordinates.
+_LEFT, _RIGHT, _TOP, _BOTTOM = 590.0, 935.0, 90.0, 400.0
 _REFUSAL = style.KindStyle(style.ANSWERS[False][0], 1.0, "s")
-_FADE_PERCENT = 0.01  # the time to fade in or out, in percent of the animation
+# How long a message takes to fade in or out, as a percentage of the animation's length.
+_FADE_PERCENT = 0.01
 
 
 class _Keyframes:
@@ -39,7 +41,7 @@ class _Keyframes:
 
     @property
     def flash_ms(self) -> float:
-        """How long a brief event stays visible so that it is noticed, in simulated ms."""
+        """How long a brief event stays on screen so that viewers notice it, in simulated ms."""
         return 0.012 * self._span
 
     def rule(self, frames: str) -> str:
@@ -184,7 +186,8 @@ def _shape(role: str, x: float, y: float, radius: float, more: str = "") -> str:
     return f'<polygon points="{points}" {paint}/>'
 
 
-#: For each message marker, the number of its corners and its rotation as a fraction of a turn.
+#: Maps a Matplotlib marker to the regular polygon that draws it in SVG, given as (number of
+#: corners, rotation as a fraction of a full turn).
 _DOTS = {
     "s": (4, 0.125), "D": (4, 0.0), "d": (4, 0.0), "^": (3, 0.75), "v": (3, 0.25), "<": (3, 0.5),
     ">": (3, 0.0), "p": (5, 0.75), "h": (6, 0.0),
@@ -226,7 +229,10 @@ def _cross(x: float, y: float, size: float, more: str = "") -> str:
 
 
 def _animated(name: str, still: float, kind: str = "a") -> str:
-    """Returns an element's animation attributes. `still` is its opacity with reduced motion."""
+    """Returns the SVG attributes that animate an element with the keyframes called ``name``.
+
+    ``still`` is the element's opacity for viewers who have turned animations off.
+    """
     return f' class="{kind}" style="animation-name:{name};opacity:{still:g}"'
 
 

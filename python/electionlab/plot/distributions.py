@@ -115,7 +115,7 @@ def plot_ecdf(
 def _medians(
     arrays: Sequence[npt.NDArray[np.float64]], names: Sequence[str], quantity: str, unit: str
 ) -> str:
-    """Returns the title. A run that never finished counts as infinitely long."""
+    """Returns a title that states the medians. Unfinished runs (NaN) count as infinitely long."""
     medians = [float(np.median(np.where(np.isnan(array), np.inf, array))) for array in arrays]
     if math.isinf(min(medians)):
         return "At least half of the runs never finish"
@@ -187,7 +187,10 @@ def _limits(arrays: Sequence[npt.NDArray[np.float64]], log: bool) -> tuple[float
 def _steps(
     array: npt.NDArray[np.float64], left: float, right: float
 ) -> tuple[npt.NDArray[np.float64], npt.NDArray[np.float64]]:
-    """Returns the corners of the ECDF across the axis. NaN counts as larger than every value."""
+    """Returns the x and y values of the empirical distribution function's step curve.
+
+    The curve runs from ``left`` to ``right``. NaN counts as larger than every value.
+    """
     happened = array[~np.isnan(array)]
     if not happened.size:
         return np.array([left, right]), np.zeros(2)

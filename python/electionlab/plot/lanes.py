@@ -1,4 +1,4 @@
-"""Shared drawing code for diagrams with one lane per node: roles, marks, epochs and cut links."""
+"""Shared drawing code for diagrams in which each node has a horizontal lane along time."""
 
 from __future__ import annotations
 
@@ -29,11 +29,11 @@ Box = list[tuple[float, float]]
 
 @dataclasses.dataclass(frozen=True)
 class Lanes:
-    """The part of a trace that is drawn, and where.
+    """The time range and the nodes of a trace that a diagram shows, with one lane per node.
 
     Attributes:
         trace: The trace.
-        nodes: The actors that are drawn, top to bottom.
+        nodes: The nodes that are drawn, from top to bottom.
         start_ms: Left end of the time axis.
         end_ms: Right end of the time axis.
     """
@@ -47,11 +47,11 @@ class Lanes:
         return node in self.nodes
 
     def y(self, node: int) -> float:
-        """The middle of a node's lane."""
+        """Returns the y coordinate of the middle of a node's lane."""
         return float(self.nodes.index(node))
 
     def half_height(self, node: int, at_ms: float) -> float:
-        """Half the height of a node's bar at an instant, in lanes."""
+        """Returns half the height of a node's role bar at a given time, as a fraction of a lane."""
         starts, halves = self._bars[node]
         return halves[max(bisect.bisect_right(starts, at_ms) - 1, 0)]
 
@@ -65,12 +65,12 @@ class Lanes:
         return bars
 
     def clip(self, start: float, end: float) -> tuple[float, float] | None:
-        """The visible part of a span of time; None when there is none."""
+        """Returns the visible part of a time span, or None if no part of it is visible."""
         start, end = max(start, self.start_ms), min(end, self.end_ms)
         return (start, end) if end > start else None
 
     def shows(self, at_ms: float) -> bool:
-        """Whether an instant is visible."""
+        """Whether a time lies within the range that the diagram shows."""
         return self.start_ms <= at_ms <= self.end_ms
 
 
@@ -147,12 +147,15 @@ def describe(trace: Trace) -> str:
 
 
 def is_real(trace: Trace) -> bool:
-    """Whether the run is one of real servers, not a simulated one."""
+    """Whether the trace was recorded from real servers instead of a simulation."""
     return "observed" in trace.recipe
 
 
 def draw_bars(ax: Axes, lanes: Lanes, height: float | None = None) -> list[Entry]:
-    """Draws a bar for each span of a role. If ``height`` is None, each role has its own height."""
+    """Draws a bar for each period that a node spends in a role, and returns the legend entries.
+
+    If ``height`` is None, the height of a bar depends on the role.
+    """
     boxes: dict[str, list[Box]] = {}
     for span in timeline.role_spans(lanes.trace):
         seen = lanes.clip(span.start_ms, span.end_ms) if span.node in lanes else None
@@ -163,7 +166,7 @@ def draw_bars(ax: Axes, lanes: Lanes, height: float | None = None) -> list[Entry
         boxes.setdefault(span.role, []).append(_box(left, right, y - half, y + half))
     for role, corners in boxes.items():
         appearance = style.ROLES[role]
-        # a node that is down gets a dotted line instead of a bar
+        # A node that is down has a bar height of 0, so draw a dotted line instead.
         if height is None and appearance.height == 0.0:
             lines = LineCollection(
                 [[box[0], box[1]] for box in corners],
@@ -198,7 +201,9 @@ def draw_marks(ax: Axes, lanes: Lanes) -> list[Entry]:
     known = set(marks)
     for mark in marks:
         if mark.kind == "leader" and timeline.Mark(mark.node, "resume", mark.at_ms) in known:
-            continue  # the leader only resumed, and a star would hide the resume marker
+            # A leader that resumes after a pause gets no "becomes leader" star, because the star
+            # would hide the resume marker.
+            continue
         if mark.node in lanes and lanes.shows(mark.at_ms):
             # Raise the marker of a violation, so that it does not cover the event that caused it.
             above = 0.36 if mark.kind == "violation" else 0.0
@@ -273,7 +278,8 @@ def draw_epochs(ax: Axes, lanes: Lanes, *, above: float) -> list[Entry]:
         text = str(epoch) if abs(epoch) < 10**7 else f"{epoch:.2g}"
         x = points_of(ax, at)
         start = x + 2.5
-        for place in marked.get(node, ()):  # move past the marks that would cover the number
+        # Move the label to the right of any marker that would cover it.
+        for place in marked.get(node, ()):
             if start - 8 < place < start + 12:
                 start = place + 8
         if start + 0.62 * size * len(text) + 6.0 > free.get(node, math.inf):
@@ -290,7 +296,8 @@ def draw_epochs(ax: Axes, lanes: Lanes, *, above: float) -> list[Entry]:
             ha="left",
             va="center",
             transform=ax.transData + aside,
-            zorder=5.5,  # below marks and answers, so that it never hides them
+            # Keep the label below the markers of events and replies, so that it never hides them.
+            zorder=5.5,
             clip_on=True,
             gid="epoch",
             bbox={
@@ -351,7 +358,10 @@ def _label_cut(
     seen: tuple[float, float],
     free_from: float,
 ) -> float:
-    """Labels a cut above the lanes if the text fits. Returns the next free x position in points."""
+    """Writes a label above the lanes that names the cut links, if the text fits.
+
+    Returns the x position, in points, from which there is room for the next label.
+    """
     left, right, end = (points_of(ax, at) for at in (*seen, lanes.end_ms))
     text = timeline.describe_cut(span.links, lanes.trace.nodes)
     for choice in (text, text.split(" ")[0]):

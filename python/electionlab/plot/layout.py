@@ -10,9 +10,10 @@ from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 from matplotlib.transforms import Bbox, ScaledTranslation
 
-#: The margin at each edge of a figure, and the gap between two panels, in inches.
+#: EDGE_IN is the margin at each edge of a figure, and GAP_IN is the gap between two panels. Both
+#: are in inches.
 EDGE_IN, GAP_IN = 0.12, 0.15
-#: The gid that marks a legend for placement below its axes.
+#: A legend with this Matplotlib id (gid) is moved below its axes when the figure is laid out.
 BELOW = "legend-below"
 
 
@@ -34,7 +35,8 @@ def fit(figure: Figure | None, width_in: float | None) -> None:
     """
     if figure is None or figure.get_layout_engine() is not None:
         return
-    # A fixed width needs a second pass, because resized axes may get different tick labels.
+    # A fixed width needs a second layout pass, because the first pass resizes the axes, which may
+    # change their tick labels.
     for _ in range(1 if width_in is None else 2):
         figure.draw_without_rendering()
         _lower_legends(figure)
@@ -46,7 +48,7 @@ def _inches(figure: Figure, box: Bbox) -> Bbox:
 
 
 def _lower_legends(figure: Figure) -> None:
-    """Moves each marked legend below the tick labels and the label of its x axis."""
+    """Moves each legend that has the id `BELOW` under the labels of its x axis."""
     for ax in figure.axes:
         legend = ax.get_legend()
         if legend is None or legend.get_gid() != BELOW:

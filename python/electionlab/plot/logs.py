@@ -25,12 +25,16 @@ from electionlab.plot.sizes import Size
 from electionlab.protocols.catalog import Protocol, epoch_word
 
 Log = Sequence[LogEntry]
-#: The left edge and the width of each column, by index. A gap that begins at index i has key -i.
+#: Maps a log index to the left edge and the width of its column. A run of omitted entries that
+#: begins at index i is drawn as one column, whose key is -i.
 Columns = dict[int, tuple[float, float]]
 
-_LARGE, _MEDIUM, _SMALL = 31.0, 24.0, 11.0  # the heights of cells; small ones have no label
-_PANEL = 190.0  # the width of the logs beside a space-time diagram
-# Above these limits, a diagram shows only the final logs and not their changes.
+# The three heights of a log entry's cell, in points. Small cells show only the entry's term.
+_LARGE, _MEDIUM, _SMALL = 31.0, 24.0, 11.0
+# The width, in points, of the panel that shows the final logs beside a space-time diagram.
+_PANEL = 190.0
+# If a diagram covers more than 400 events, or a log has more than 200 entries, the diagram shows
+# only the final logs and not each change.
 _MAX_EVENTS, _MAX_ENTRIES = 400, 200
 _NOT_A_MEMBER = "not a member"
 _SNAPSHOT, _WHITE, _NOTE = "#B8B8B8", "#FFFFFF", "#555555"
@@ -122,7 +126,10 @@ def _message(logs: Sequence[Log]) -> str:
 
 
 def _configuration(disk: Any) -> dict[str, list[int]] | None:
-    """The latest configuration on a disk. In a cluster with a resource, the disk is nested."""
+    """Returns the latest membership configuration stored on a node's disk, or None.
+
+    The search is recursive, because a cluster with a `Resource` nests the protocol's disk state.
+    """
     if not isinstance(disk, Mapping):
         return None
     if disk.get("configurations"):
@@ -131,7 +138,7 @@ def _configuration(disk: Any) -> dict[str, list[int]] | None:
 
 
 def _memberships(nodes: Sequence[Node]) -> list[str]:
-    """Returns a membership label for each node. The labels are empty if all nodes are voters."""
+    """Returns a label such as "learner" for each node. All are empty if every node is a voter."""
     views = [_configuration(node.disk) for node in nodes]
     if all(not v or (len(v["voters"]) == len(nodes) and not v["old_voters"]) for v in views):
         return [""] * len(nodes)
@@ -166,8 +173,9 @@ def _width(columns: Columns) -> float:
 def _columns(logs: Sequence[Log], height: float, available: float) -> Columns:
     """Lays out as many log indexes as fit into the available width.
 
-    The last index has priority, then the first conflict, then the indexes at which the entries
-    change their appearance, and then the newest entries.
+    If not all indexes fit, they are chosen in this order: the last index, the first index at which
+    two logs conflict, the indexes at which a log's cells change their appearance, and then the
+    newest remaining indexes.
     """
     rows = list(itertools.zip_longest(*logs))
     last = len(rows)
@@ -208,7 +216,7 @@ def _columns(logs: Sequence[Log], height: float, available: float) -> Columns:
 def _draw_row(
     ax: Axes, place: Transform, log: Log, columns: Columns, height: float, gid: str
 ) -> None:
-    """Draws a log to the right of the origin of `place`."""
+    """Draws one log as a row of cells, starting at the origin of the transform ``place``."""
     common: dict[str, Any] = {"transform": place, "clip_on": False, "zorder": 3.5}
     text: dict[str, Any] = {"ha": "center", "va": "center_baseline", "in_layout": False, **common}
     small, gap = height == _SMALL, height / 20
@@ -223,7 +231,9 @@ def _draw_row(
         middle = x + width / 2
         if index < 0:
             style.write(ax, middle, 1, "…", **text)
-        if index < 0 or not entry.label:  # a hole in Multi-Paxos stays blank
+        # Draw no cell for omitted entries (a negative index) or for a hole in a Multi-Paxos log (an
+        # entry without a label).
+        if index < 0 or not entry.label:
             continue
         colour = style.TERMS[entry.term % len(style.TERMS)]
         face, ink = (colour, _WHITE) if entry.committed else (_WHITE, colour)
@@ -273,9 +283,10 @@ def _legend(logs: Iterable[Log], word: str) -> list[Entry]:
 
 
 def draw_logs(ax: Axes, lanes: Lanes) -> list[Entry]:
-    """Draws the final logs beside the lanes, and a small copy under a lane when its log changes.
+    """Adds the nodes' logs to a space-time diagram, and returns their legend entries.
 
-    Like a colour bar, the final logs take their space from the axes.
+    Each node's final log is drawn to the right of its lane, and the axes shrink to make room. A
+    small copy of the log is drawn under the lane wherever the log changes.
     """
     protocol, points = lanes.trace._about.get("object"), 72 / ax.figure.dpi
     if not isinstance(protocol, Protocol) or ax.bbox.height * points < _MEDIUM * len(lanes.nodes):
@@ -307,13 +318,19 @@ def draw_logs(ax: Axes, lanes: Lanes) -> list[Entry]:
 
 
 def _anchor(ax: Axes, at_ms: float, lane: float, right: float, up: float) -> Transform:
-    """Returns a transform from points, with its origin at an offset from a time and a lane."""
+    """Returns a transform for drawing in points near a given time and lane of the diagram.
+
+    Its origin is ``right`` points to the right of that position and ``up`` points above it.
+    """
     points = Affine2D().translate(right, up).scale(1 / 72) + ax.figure.dpi_scale_trans
     return points + ScaledTranslation(at_ms, lane, ax.transData)  # type: ignore[arg-type]
 
 
 def _replay(lanes: Lanes) -> tuple[list[Node], list[tuple[int, float, Log]]]:
-    """Replays the run. Returns the final members, and (node, time, log) for each log change."""
+    """Replays the run to find out how the nodes' logs change in the visible time range.
+
+    Returns the members' states at the end of the range, and (node, time, log) for each change.
+    """
     cluster, c = lanes.trace.replay(), lanes.trace.columns
     times = c["time_ns"] / 1e6
     first, last = (
@@ -338,7 +355,10 @@ def _replay(lanes: Lanes) -> tuple[list[Node], list[tuple[int, float, Log]]]:
 
 
 def _draw_changes(ax: Axes, lanes: Lanes, changes: Sequence[tuple[int, float, Log]]) -> None:
-    """Draws a small log at each change. It is shortened or omitted if the next one is too close."""
+    """Draws a small copy of a node's log under its lane wherever that log changes.
+
+    A copy is shortened or omitted if it would run into the next one.
+    """
     free: dict[int, float] = {}
     for node, at_ms, log in reversed(changes):
         x, end = (points_of(ax, at) for at in (at_ms, lanes.end_ms))

@@ -23,7 +23,7 @@ def trace_html(trace: Trace) -> str:
     """Draws a short run as a space-time diagram, and a longer one as roles over time.
 
     Returns:
-        An HTML image; empty when no diagram of this run would be readable.
+        An HTML image, or "" if no diagram of this run would be readable.
     """
     kinds = trace.columns["kind"]
     count = dict(
@@ -55,7 +55,7 @@ def cluster_html(cluster: Cluster) -> str:
     """Draws a cluster as a ring, for display in a notebook.
 
     Returns:
-        An HTML image; empty when there are too many nodes for one.
+        An HTML image, or "" if the cluster has too many nodes to draw.
     """
     if cluster.actors > _MAX_ON_RING:
         return ""

@@ -1,4 +1,4 @@
-"""The cluster at one moment: nodes on a ring, votes, messages in flight and cut links."""
+"""Draws a cluster at one moment, with its nodes on a ring, their votes and their messages."""
 
 from __future__ import annotations
 
@@ -25,10 +25,13 @@ from electionlab.protocols.catalog import epoch_word
 from electionlab.traces.timeline import describe_cut
 
 _MAX_MESSAGES = 400
-_MAX_LINKED = 100  # in larger clusters, individual links are not drawn
-_MAX_CROSSED = 60  # with more cut links than this, no crosses are drawn
+# Individual links are drawn only if the cluster has at most this many nodes.
+_MAX_LINKED = 100
+# Cut links are marked with crosses only if there are at most this many.
+_MAX_CROSSED = 60
 _VOTE = "#4D4D4D"
-_AREAS = {"h": 1.25, "X": 1.25, "s": 0.8, "D": 0.8}  # so that all shapes look equally large
+# Scale factors for the area of each marker shape, so that all shapes look equally large.
+_AREAS = {"h": 1.25, "X": 1.25, "s": 0.8, "D": 0.8}
 
 
 @explained
@@ -50,7 +53,7 @@ def plot_cluster(
         legend: Whether to add a legend at the right.
 
     Returns:
-        The axes, without ticks: positions have no unit.
+        The axes. They have no ticks, because the positions have no unit.
     """
     nodes = cluster.nodes
     ax = style.axes_or_new(ax, 5.2, 5.2)
@@ -172,7 +175,7 @@ def _field(node: Node, name: str) -> Any:
 
 
 def _votes(node: Node) -> int | None:
-    """How many votes a candidate or leader holds; None in protocols without votes."""
+    """Returns how many votes a candidate or leader holds, or None if the node counts no votes."""
     votes = _field(node, "votes")
     if node.role in ("candidate", "leader") and isinstance(votes, (list, tuple)):
         return len(votes)
@@ -188,14 +191,15 @@ def _vote_of(node: Node) -> tuple[int, int] | None:
 
 
 def _epoch(node: Node) -> int:
-    """Returns a node's epoch. A crashed Raft node still has its term on disk."""
+    """Returns a node's epoch. For a crashed Raft node, this is the term stored on its disk."""
     term = _field(node, "current_term")
     return term if node.role == "down" and isinstance(term, int) else node.epoch
 
 
 def _words(node: Node, cluster: Cluster, diameter: float) -> str:
     word, epoch = epoch_word(cluster.protocol.name), _epoch(node)
-    if diameter <= 16:  # small nodes have space only for a short epoch label
+    # Small nodes leave room only for a short label, such as "t3" for term 3.
+    if diameter <= 16:
         return f"{word[0]}{epoch}" if epoch else ""
     lines = [f"{word} {epoch}"] if epoch else []
     votes = _votes(node)
@@ -288,7 +292,8 @@ def _draw_votes(
         to, term = vote
         other = nodes[to - 1]
         if other.role not in ("candidate", "leader") or other.epoch != term:
-            continue  # the vote belongs to an earlier election
+            # Draw no arrow for a vote from an election that is over.
+            continue
         drawn = True
         ax.add_patch(
             FancyArrowPatch(
@@ -369,7 +374,10 @@ def _draw_messages(
 def _shifted(
     start: npt.NDArray[np.float64], end: npt.NDArray[np.float64], gap: float
 ) -> tuple[npt.NDArray[np.float64], npt.NDArray[np.float64]]:
-    """Returns the ends of an arrow, shifted to its right so that opposite arrows do not overlap."""
+    """Returns the two ends of a message's arrow between two nodes.
+
+    The arrow is shifted sideways, so that arrows in opposite directions do not overlap.
+    """
     along = end - start
     length = math.hypot(*along) or 1.0
     along = along / length

@@ -36,8 +36,9 @@ class Format:
     columns: int = 0
 
 
-#: "paper" spans both columns of a page, with 8-point text. "slide" is half as wide as a 13.33-inch
-#: slide, so its text has 16 points when it is scaled to fill the slide.
+#: The figure formats by name. A "paper" figure spans both columns of a page, with 8-point text. A
+#: "slide" figure is half as wide as a 13.33-inch slide, so its text grows to 16 points when the
+#: figure is scaled to fill the slide.
 FORMATS: dict[str, Format] = {
     "screen": Format(),
     "paper": Format(width_in=7.0, height_share=0.8, dpi=300.0, columns=4),
@@ -54,7 +55,7 @@ def current() -> Format:
 
 
 def sized(draw: Callable[P, R]) -> Callable[P, R]:
-    """Implements the ``size`` argument of a plotting function.
+    """Decorates a plotting function to apply its ``size`` argument (screen, paper or slide).
 
     If the function creates a figure, the figure is resized so that nothing is cut off.
 

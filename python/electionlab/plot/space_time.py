@@ -1,4 +1,4 @@
-"""The space-time diagram (Lamport, 1978): lifelines, and messages as arrows between them."""
+"""Draws space-time diagrams (Lamport, 1978), with a line per node and an arrow per message."""
 
 from __future__ import annotations
 
@@ -37,7 +37,8 @@ from electionlab.traces.trace import Trace
 
 Labels = Literal["auto", "all", "none"]
 
-_MAX_NAMED = 40  # with more messages than this, arrows get no labels by default
+# By default, arrows are labelled with their message kind only if there are at most this many.
+_MAX_NAMED = 40
 
 
 @explained
@@ -142,18 +143,19 @@ def _lane_in(lanes: int) -> float:
 
 
 def _ends(f: Flight, lanes: Lanes) -> tuple[float, float, float, float]:
-    """Returns an arrow's (x0, y0, x1, y1). The arrow of a lost message ends part of the way."""
+    """Returns (x0, y0, x1, y1) of a message's arrow, which stops short if the message is lost."""
     y0, y1 = lanes.y(f.sender), lanes.y(f.receiver)
     if f.fate == "delivered":
         short = lanes.half_height(f.receiver, f.end_ms) + 0.04
         return f.sent_ms, y0, f.end_ms, y1 - math.copysign(short, y1 - y0)
-    # The message is held back, as in the checker's runs, so draw only a stub that shows its
-    # direction.
+    # The message is due far beyond the end of the diagram, as in runs from the model checker. Draw
+    # only a short stub that shows its direction.
     if f.end_ms > 100 * lanes.end_ms:
         stub_ms = 0.04 * (lanes.end_ms - lanes.start_ms)
         return f.sent_ms, y0, f.sent_ms + stub_ms, y1 - math.copysign(0.45, y1 - y0)
     way = 1.0 if f.fate == "flying" else f.way
-    # Put the cross near the node that crashed, or else between the two middle lanes.
+    # If it is unknown how far a lost message got, end its arrow near the node that crashed. If no
+    # node crashed, end it about halfway, between two lanes.
     if math.isnan(way):
         distance = abs(y1 - y0)
         if f.fate == "receiver_down":
@@ -236,19 +238,24 @@ def _draw_kind(
 
 
 def _draw_answers(ax: Axes, lanes: Lanes, seen: Sequence[Flight]) -> list[Entry]:
-    """Marks each yes-or-no answer near its sender, with a tick for yes and a cross for no."""
+    """Marks each reply near its sender, with a tick if it grants a request and a cross if not."""
     said = timeline.answers(lanes.trace)
     places: dict[bool, list[tuple[float, float]]] = {}
     for f in seen:
         answer = said.get((f.sender, f.receiver, f.sent_ms))
         if answer is not None:
             x0, y0, x1, y1 = _ends(f, lanes)
-            way = 0.65 / max(abs(y1 - y0), 0.9)  # next to the sender, and never on another lane
-            if f.fate == "flying":  # put the mark near the end of the arrow's visible part
+            # Put the mark less than one lane away from the sender, so that it never lies on another
+            # node's lane.
+            way = 0.65 / max(abs(y1 - y0), 0.9)
+            # The arrow of a message in flight may leave the diagram, so put the mark near the end
+            # of the arrow's visible part.
+            if f.fate == "flying":
                 way = min(1.0, 0.8 * (lanes.end_ms - x0) / max(x1 - x0, 1e-9))
             places.setdefault(answer, []).append((x0 + way * (x1 - x0), y0 + way * (y1 - y0)))
     entries: list[Entry] = []
-    for answer, points in sorted(places.items(), reverse=True):  # refusals go on top
+    # Draw the refusals last, so that no other mark covers them.
+    for answer, points in sorted(places.items(), reverse=True):
         xs, ys = zip(*points, strict=True)
         colour, shape, sign = style.ANSWERS[answer]
         word = "yes" if answer else "no"
@@ -330,7 +337,10 @@ def _write_names(ax: Axes, lanes: Lanes, seen: Sequence[Flight]) -> None:
 
 
 def _shares(used: float) -> list[float]:
-    """Returns label positions along an arrow, middle first. ``used`` is the label's share of it."""
+    """Returns the positions to try for a label, as fractions of its arrow, from the middle out.
+
+    ``used`` is the fraction of the arrow's length that the label covers.
+    """
     slack = max(0.0, (1 - used) / 2)
     steps = (0.0, -0.3, 0.3, -0.6, 0.6, -0.9, 0.9)
     return [0.5 + step * slack for step in steps]
@@ -339,7 +349,10 @@ def _shares(used: float) -> list[float]:
 def _nearest(
     dots: npt.NDArray[np.float64], starts: npt.NDArray[np.float64], ends: npt.NDArray[np.float64]
 ) -> float:
-    """The least distance from some dots to some line segments; infinite when there are none."""
+    """Returns the shortest distance from any of the dots to any of the line segments.
+
+    The distance is infinite if there are no segments.
+    """
     if not len(starts):
         return math.inf
     along = ends - starts

@@ -33,13 +33,16 @@ from electionlab.plot.layout import BELOW, EDGE_IN, TrueTypeFigure
 BLACK, GREY, LIGHT = "#000000", "#767676", "#DDDDDD"
 VERMILLION, YELLOW = "#D55E00", "#F0E442"
 HIGHLIGHT = "#FFF9E0"
-#: The colours of log entries, by term modulo their number. White text is readable on all of them.
+#: The colours of log entries. An entry's term selects the colour, wrapping around at the end of the
+#: list. White text is readable on all of them.
 TERMS = ("#555555", "#117A6B", "#C04A00", "#332288", "#AA3377", "#6B6B00", "#0072B2", "#7A3E1D")
-#: The gid of an artist beside the axes, which the legend must not overlap.
+#: The Matplotlib id (gid) of an invisible patch that reserves space to the right of the axes. The
+#: legend is placed beyond that patch.
 MARGIN = "margin"
 FONT_SIZE = 8.0
 LEGEND_WIDTH_IN = 2.2
-RIGHT_IN = 0.12  # the right margin if the legend is below the axes
+# The right margin, in inches, of a figure whose legend is below the axes.
+RIGHT_IN = 0.12
 
 
 @dataclasses.dataclass(frozen=True)
@@ -112,7 +115,8 @@ LOSSES: dict[str, tuple[Any, str]] = {
 }
 
 
-#: The marker of a yes-or-no answer: its colour, its shape, and the white tick or cross inside.
+#: How a reply is marked if it grants (True) or refuses (False) a request. Each value holds the
+#: marker's colour, its shape, and the white tick or cross inside it.
 ANSWERS: dict[bool, tuple[str, str, Any]] = {
     True: ("#0B6E63", "o", Path([(-0.9, 0.0), (-0.3, -0.7), (0.9, 0.7)])),
     False: (
@@ -186,7 +190,7 @@ def write(ax: Axes, x: float, y: float, text: str, **options: Any) -> Artist:
 
 
 def digits(value: float) -> str:
-    """Formats a number with three significant digits, or as a whole number if it is larger."""
+    """Formats a number with three significant digits, or as a whole number from 100 upwards."""
     if math.isnan(value):
         return "?"
     if math.isinf(value):
@@ -195,9 +199,10 @@ def digits(value: float) -> str:
 
 
 def write_title(ax: Axes, text: str | None, caption: str | None = None) -> None:
-    """Writes the message of a plot as its title, with a small caption above it.
+    """Sets a plot's title, which states its main finding, and a small caption above the title.
 
-    The caption says where the data comes from. None keeps the existing title or caption.
+    The caption says where the data comes from. If ``text`` or ``caption`` is None, the existing one
+    is kept.
     """
     text = ax.get_title(loc="left") if text is None else text
     occupied = any(t.get_gid() == "cut-label" for t in ax.texts)
@@ -281,7 +286,7 @@ def show_legend(ax: Axes, entries: Sequence[tuple[Artist, str]]) -> Legend | Non
 
 
 def _legend(ax: Axes, entries: Sequence[tuple[Artist, str]], columns: int) -> Legend:
-    """Creates a legend with ``columns`` columns below the axes, or at their right if that is 0."""
+    """Creates a legend below the axes, or to their right if ``columns`` is 0."""
     taken = [patch.get_window_extent().x1 for patch in ax.patches if patch.get_gid() == MARGIN]
     right = (max([ax.bbox.x1, *taken]) - ax.bbox.x0) / ax.bbox.width
     legend = ax.legend(
@@ -394,7 +399,7 @@ class ArrowHeads(PathCollection):
         ax.add_collection(self, autolim=False)
 
     def draw(self, renderer: RendererBase) -> None:
-        """Draws each head along its arrow, in the direction it has on the page."""
+        """Draws the arrowheads, each rotated to the direction that its arrow has on the page."""
         transform = self.get_offset_transform()
         tips = np.asarray(transform.transform(np.asarray(self.get_offsets())))
         along = tips - np.asarray(transform.transform(self._tails))

@@ -15,7 +15,11 @@ _VERBS = {"crash": "crashes", "pause": "is paused", "restart": "restarts", "resu
 
 @dataclasses.dataclass
 class _Period:
-    """A period with the same leaders. ``agreed_ms`` is when all live members followed one."""
+    """A period in which the set of nodes that act as leader does not change.
+
+    ``agreed_ms`` is the first time in the period at which all other live members follow a leader
+    from that set, or None if they never do.
+    """
 
     leaders: list[int]
     start_ms: float
@@ -33,10 +37,10 @@ def who_leads(leaders: Sequence[int]) -> str:
 
 
 def headline(trace: Trace, start_ms: float, end_ms: float) -> str:
-    """Describes the main fault between two times, and what follows it.
+    """Returns a sentence about the main fault between two times and its consequence.
 
-    The sentence reports split brain if there is any, else a violated invariant, else the final
-    leader.
+    The consequence is split brain if there is any. Otherwise it is a violated invariant, or, if
+    there is none, the final leader.
     """
     if not len(trace):
         return "Nothing has happened yet"

@@ -1,6 +1,6 @@
-"""The protocols of the engine as Python classes, made from the catalogue.
+"""Python classes for the engine's protocols, generated from the engine's catalogue.
 
-A protocol that is added to the engine appears here by itself, with its options as keyword
+A protocol that is added to the engine appears here automatically, with its options as keyword
 arguments, its defaults and its documentation.
 """
 
@@ -36,7 +36,8 @@ class Protocol:
             peer_timers, disk and memory (the fields of a node's state), options, invariants,
             properties and epoch_word (its own word for an epoch, such as "term").
         library: The path of the library that it was loaded from. Empty for built-in protocols.
-        engine_name: Its identifier in the engine: its name, or the build of its library.
+        engine_name: The name by which the engine knows it. For a built-in protocol this is
+            ``name``, and for a loaded one it identifies the build of the library.
     """
 
     name: str = ""
@@ -45,7 +46,9 @@ class Protocol:
     library: ClassVar[str] = ""
 
     def __init__(self, nodes: int, **options: Any) -> None:
-        if self.library:  # the class may have been sent to another process
+        # Make sure that this process has loaded the protocol's library, because the class may have
+        # been sent here from another process.
+        if self.library:
             loaded_class(self.engine_name, self.library)
         self.nodes = whole_number("nodes", nodes, 1, self.about.get("max_nodes"))
         given = given_options(options)
@@ -70,12 +73,14 @@ class Protocol:
     __hash__ = None  # type: ignore[assignment]
 
     def __reduce_ex__(self, version: Any) -> Any:
-        if vars(type(self)).get("library"):  # no module has this class: others load it again
+        # Pickle cannot import a class that was loaded from a library, so unpickling loads the class
+        # from that library.
+        if vars(type(self)).get("library"):
             return _restored, (self.engine_name, self.library, vars(self))
         return super().__reduce_ex__(version)
 
     def with_workload(self, resource: Resource) -> Protocol:
-        """The same protocol with a resource that its leaders work on.
+        """Returns a variant of this protocol in which the leaders write to ``resource``.
 
         Raises:
             ValueError: This protocol does not support a resource.
@@ -91,13 +96,13 @@ class Protocol:
 
 
 def _given(option: Any) -> Any:
-    """An option as the engine reads it."""
+    """Converts the value of an option to plain data for the engine."""
     if isinstance(option, (set, frozenset)):
         return sorted(option, key=repr)
     return option.spec if isinstance(option, Quorum) else option
 
 
-#: Options that single nodes have in place of the protocol's, by node number or service name.
+#: Per-node overrides of the protocol's options. Each key is a node number or a service name.
 OptionsByNode = Mapping[Any, Mapping[str, Any]]
 
 
@@ -107,7 +112,7 @@ def given_options(options: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def options_by_node(options: OptionsByNode | None) -> dict[str, Any]:
-    """Converts the argument ``options`` of a cluster, a sweep or a check for the engine."""
+    """Validates per-node overrides of a protocol's options, and converts them for the engine."""
     options = {} if options is None else options
     if not isinstance(options, Mapping) or not all(
         isinstance(own, Mapping) for own in options.values()
@@ -200,7 +205,10 @@ def load_protocol(path: str | os.PathLike[str]) -> type[Protocol]:
 
 
 def loaded_class(build: str, library: str) -> type[Protocol]:
-    """The class of a loaded protocol; this process may be another one, and load it only now."""
+    """Returns the class for one build of a protocol library, loading the library if necessary.
+
+    Loading is necessary in a process that received the protocol from another process.
+    """
     if build not in _LOADED:
         load_protocol(library)
     if build not in _LOADED:
@@ -258,15 +266,15 @@ PROTOCOLS: dict[str, type[Protocol]] = {
 }
 globals().update({cls.__name__: cls for cls in PROTOCOLS.values()})
 
-#: The same with a resource that leaders work on, by their protocol's name; `Protocol.with_workload`
-#: makes them, and they are called NAME_with_workload in traces.
+#: The variant of each protocol in which leaders write to a `Resource`, by the name of the plain
+#: protocol. `Protocol.with_workload` creates instances of these classes. Traces call them
+#: NAME_with_workload.
 WITH_WORKLOAD: dict[str, type[Protocol]] = {
     about["name"].removesuffix("_with_workload"): _make_class(about)
     for about in _core.catalog_with_workload()
 }
-globals().update(
-    {cls.__name__: cls for cls in WITH_WORKLOAD.values()}
-)  # where pickle looks for them
+# Make the classes attributes of this module, because pickle looks them up there.
+globals().update({cls.__name__: cls for cls in WITH_WORKLOAD.values()})
 
 
 def epoch_word(protocol: str) -> str:

@@ -61,7 +61,7 @@ class Preset:
 
 
 class _Presets(Named[Preset]):
-    """Presets by name. Asking for a product, such as "consul", suggests its preset."""
+    """Maps names to presets. For a product name like "consul", the error suggests its preset."""
 
     kind = "preset"
 
@@ -131,7 +131,8 @@ presets: Mapping[str, Preset] = _Presets(
             differs="heartbeat intervals are drawn from [100, 200) ms (T/10), but are 150 ms in "
             "the model; followers check at random intervals instead of using a timer; Consul "
             "multiplies all these times by its raft_multiplier, 5 by default",
-            # Each follower gets its heartbeats from a goroutine that never touches the disk.
+            # In hashicorp/raft, heartbeats are sent by a goroutine that never touches the disk, so
+            # a slow disk does not delay them.
             log_options={"heartbeats_wait_for_disk": False},
         ),
         "kafka_kraft": Preset(
@@ -250,7 +251,7 @@ presets: Mapping[str, Preset] = _Presets(
 
 
 def etcd_options(election_ms: int, tick_ms: int, pre_vote: bool) -> dict[str, Any]:
-    """The options that give the preset "etcd" these settings."""
+    """Converts etcd's election timeout, tick and pre-vote settings to options of `Raft`."""
     return {
         "election_timeout_ms": (election_ms, 2 * election_ms - tick_ms),
         "heartbeat_interval_ms": tick_ms, "tick_ms": tick_ms, "pre_vote": pre_vote,

@@ -1,1 +1,1 @@
-"""Traces of runs, their file format, and what is computed from them."""
+"""Traces (the records of runs), their file format, and analyses of them."""

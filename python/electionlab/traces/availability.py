@@ -1,6 +1,6 @@
 """Measures when a leader could get work done, because a quorum was acknowledging it.
 
-A leader that nobody answers can stay in office forever, so the final state says little about
+A leader that nobody answers can remain leader forever, so the final state says little about
 liveness under partial connectivity. It is better to count leader changes and to measure how long a
 quorum was answering some leader's heartbeats (Howard and Abraham 2020).
 """
@@ -23,7 +23,10 @@ _ANSWERS = ("HeartbeatReply", "RoundHeartbeatReply")
 
 
 def acknowledged(trace: Trace, *, within_ms: float) -> pd.DataFrame:
-    """Computes `electionlab.Trace.acknowledged`."""
+    """Returns the spans in which a quorum was answering a leader's heartbeats.
+
+    See `electionlab.Trace.acknowledged` for the details.
+    """
     require("pandas")
     import pandas as pd
 
@@ -44,7 +47,10 @@ def acknowledged(trace: Trace, *, within_ms: float) -> pd.DataFrame:
         return known[nodes]
 
     def heard_by_quorum(times: dict[int, int]) -> int | None:
-        """Returns the latest time t such that a quorum has answered at t or later, or None."""
+        """Returns the latest time t such that a quorum has answered at t or later, or None.
+
+        ``times`` holds the time of each node's most recent answer.
+        """
         since: set[int] = set()
         for node in sorted(times, key=lambda node: -times[node]):
             since.add(node)
@@ -62,7 +68,8 @@ def acknowledged(trace: Trace, *, within_ms: float) -> pd.DataFrame:
         (columns["kind"] == deliver) & np.isin(columns["message_kind"], answers)
     )
     end = round(trace.end_ms * 1e6)
-    epochs: dict[int, int] = {}  # the term of each node that acts as leader
+    # Maps each node that currently acts as leader to its term.
+    epochs: dict[int, int] = {}
     heard: dict[int, dict[int, int]] = {}
     open_span: dict[int, tuple[int, int]] = {}
     spans: list[tuple[float, float, int, int]] = []
@@ -83,7 +90,8 @@ def acknowledged(trace: Trace, *, within_ms: float) -> pd.DataFrame:
             continue
         if node not in epochs:
             epochs[node], heard[node] = epoch, {node: end}
-        # An answer with term 0 comes from the failure detector, and not from Raft.
+        # Ignore a reply with term 0, because it comes from the failure detector and so does not
+        # acknowledge a Raft leader.
         if columns["kind"][row] == deliver and trace.message(int(row)) != {"term": 0}:
             heard[node][int(columns["peer"][row])] = now
         since = heard_by_quorum(heard[node])
@@ -103,7 +111,10 @@ def acknowledged(trace: Trace, *, within_ms: float) -> pd.DataFrame:
 
 
 def acknowledged_share(trace: Trace, *, within_ms: float) -> float:
-    """Computes `electionlab.Trace.acknowledged_share`."""
+    """Returns the fraction of the run in which a quorum was answering some leader's heartbeats.
+
+    See `electionlab.Trace.acknowledged_share` for the details.
+    """
     total, reached = 0.0, 0.0
     for begin, end in acknowledged(trace, within_ms=within_ms)[["from_ms", "to_ms"]].to_numpy():
         total += max(end - max(begin, reached), 0.0)

@@ -1,7 +1,8 @@
-"""Collects the answers that clients got in a run of Raft with its log.
+"""Collects the client requests of a `RaftLog` run, and the answers that they got.
 
-Nodes give their answers as notes in the trace. If they kept them in their state, the checker would
-have to tell apart runs that differ only in their history.
+The answers are parsed from the notes that nodes write to the trace. Nodes do not keep answers in
+their state, because the model checker would then have to distinguish states that differ only in
+past answers.
 """
 
 from __future__ import annotations
@@ -27,7 +28,8 @@ _ASKED = re.compile(
     r"(?:appends|accepts|delays|answers|refuses) the (?P<request>value|change|read)\b"
     r"(?: (?P<value>-?\d+))?(?: as entry (?P<entry>\d+))?"
 )
-#: The notes that answer a node's oldest open requests of one kind, and the outcome.
+#: Maps the pattern of a note in the trace to an outcome. A matching note gives that outcome to the
+#: node's oldest unanswered request of that kind, or to `count` of them.
 _ANSWERED = {
     r"answers that the (?P<request>\w+) .*applied as entry (?P<entry>\d+)": "applied",
     r"answers that the (?P<request>\w+) .*may or may not commit": "unknown",
@@ -38,7 +40,7 @@ _ANSWERED = {
 
 
 def answers(trace: Trace) -> pd.DataFrame:
-    """Computes `electionlab.Trace.answers`."""
+    """Returns the client requests of a run and their outcomes; see `electionlab.Trace.answers`."""
     require("pandas")
     import pandas as pd
 

@@ -11,7 +11,9 @@ from electionlab.traces.trace import FORMAT, VERSION, TraceError
 
 
 class TraceFile(NamedTuple):
-    """A trace file with a valid checksum. It is still untrusted, as anyone can compute a checksum.
+    """The parts of a trace file whose checksum is valid.
+
+    The contents are still untrusted, because anyone can compute a checksum.
 
     Attributes:
         name: Its path, escaped for error messages.
@@ -28,15 +30,15 @@ def read_trace_file(path: str | os.PathLike[str]) -> TraceFile:
     """Reads a trace file.
 
     Raises:
-        TraceError: The file is truncated, altered, foreign or of another version.
-        OSError: It cannot be read.
+        TraceError: The file is truncated, altered, not a trace, or in another format version.
+        OSError: The file cannot be read.
     """
     name = untrusted.shown(path)
     try:
         data = untrusted.read_text(path, untrusted.MAX_BYTES)
     except untrusted.UntrustedFileError as error:
         raise TraceError(f"{name}: not a trace: {error}") from None
-    # Editors may add or remove the final newline.
+    # Normalise the end of the file, because an editor may have added or removed the final newline.
     data = data.strip() + b"\n"
     if data == b"\n":
         raise TraceError(f"{name}: not a trace: the file is empty")

@@ -34,7 +34,7 @@ _NEEDED = {
     "send": ("node", "peer", "message_kind"), "deliver": ("node", "peer", "message_kind"),
     "drop": ("node", "peer", "message_kind"),
 }  # fmt: skip
-#: The maximum number of members, of services, and of message kinds.
+#: The limit for each of these counts in a trace file: members, services and message kinds.
 _MAX_NAMES = 1000
 _ENDS_LEADERSHIP = ("crash", "pause", "command")
 _STARTS_STEP = ("start", "deliver", "drop", "timer", "action", "wait", "lapse")
@@ -42,7 +42,10 @@ _STARTS_STEP = ("start", "deliver", "drop", "timer", "action", "wait", "lapse")
 
 @dataclasses.dataclass(frozen=True)
 class _ObservedRows:
-    """Gives observed rows the interface of the engine's trace, with numeric codes for names."""
+    """Presents the rows of a real system's trace through the interface of the engine's trace.
+
+    As in the engine, the columns store names such as roles as numeric codes.
+    """
 
     rows: Sequence[Mapping[str, Any]]
     messages: Sequence[str]
@@ -157,7 +160,8 @@ class ObservedTrace(Trace):
         self.seed = 0
         self._about = {"services": about["services"], "messages": about["messages"], "timers": []}
         names = [f"node {node}" for node in range(1, self.nodes + 1)] + about["services"]
-        # etcd's members run Raft. In a contest on etcd, the epochs are fencing tokens.
+        # Say "term" only if the nodes themselves run Raft, as etcd's members do. If the nodes are
+        # clients that compete for leadership through etcd, their epochs are fencing tokens.
         raft = self.protocol in ("etcd", "raft", "raft_log") and not about["services"]
         self.epoch_word = word = "term" if raft else "epoch"
         # _ObservedRows has the same methods as the engine's trace, so the base class can use it.
@@ -183,7 +187,7 @@ class ObservedTrace(Trace):
         yield from self.row_lines()
 
     def replay(self) -> Any:
-        """Raises ValueError, because a real run cannot be replayed."""
+        """Always raises ValueError, because a real run cannot be replayed."""
         raise ValueError("a trace of a real system cannot be replayed")
 
     def __reduce__(self) -> tuple[Any, ...]:
@@ -191,7 +195,7 @@ class ObservedTrace(Trace):
 
     @property
     def downtimes_ms(self) -> list[float]:
-        """The time from each crash, pause or resignation of a leader until the next leader.
+        """The time from each crash, pause or resignation of a leader until a new one takes over.
 
         An outage is omitted if no leader has taken over yet.
         """
@@ -224,7 +228,7 @@ class ObservedTrace(Trace):
 
     @staticmethod
     def of(file: TraceFile, *, protocol: Any = None) -> ObservedTrace:
-        """Like `load`, but for a file that has already been read."""
+        """Builds the trace of a real system from a file that has already been read; see `load`."""
         if protocol is not None:
             raise ValueError(f"protocol={protocol!r}: a trace of a real system is not replayed")
         if "observed" not in file.header:
@@ -299,7 +303,7 @@ class _Validator:
 
 
 def _plain(value: Any) -> Any:
-    """Escapes a string, because text from a server may contain control characters."""
+    """Escapes a value if it is a string, because a server's text may have control characters."""
     return shown(value) if isinstance(value, str) else value
 
 
@@ -310,7 +314,7 @@ class Recorder:
         protocol: The name of the observed protocol.
         nodes: The number of members.
         system: The servers' names, versions and settings. It must not contain credentials.
-        services: Names of the actors after the members.
+        services: The names of the services, which are numbered after the members.
         messages: Names of the kinds of messages.
         names: The members' labels in plots, instead of "node 1" and so on.
     """
@@ -344,7 +348,11 @@ class Recorder:
         self.add(time_ns, "view", node=node, role=role, leader=leader, epoch=epoch)
 
     def trace(self, end_ns: int) -> ObservedTrace:
-        """The trace so far. Repeated views are omitted, and each new leader gets a row."""
+        """Builds the trace of all observations up to ``end_ns``.
+
+        A "view" row (a node's role, leader and epoch) is omitted if it repeats the node's previous
+        one. A "leader" row is added whenever a node becomes leader.
+        """
         rows: list[dict[str, Any]] = []
         views: dict[int, tuple[Any, ...]] = {}
         for row in sorted(self._rows, key=lambda row: row["time_ns"]):

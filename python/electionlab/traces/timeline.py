@@ -20,7 +20,7 @@ CutLinks = frozenset[tuple[int, int]]
 
 @dataclasses.dataclass(frozen=True)
 class RoleSpan:
-    """A node is in one role from `start_ms` to `end_ms`."""
+    """A period from `start_ms` to `end_ms` in which a node keeps the same role."""
 
     node: int
     role: str
@@ -51,15 +51,16 @@ class Flight:
     """One copy of a message in flight.
 
     Attributes:
-        kind: Position in `Trace.message_kinds`.
+        kind: The index of the message's kind in `Trace.message_kinds`.
         sender: The sending node.
         receiver: The receiving node.
-        sent_ms: When it left.
+        sent_ms: When it was sent.
         end_ms: When it arrived or was lost. If it is still in flight, when it is due.
         handled_ms: When the receiver handled it, which is later than `end_ms` if it was queued. NaN
             if it was lost or is still in flight.
         fate: "delivered", "flying", or why it was lost.
-        way: The fraction of the way that it travelled, or NaN if that is unknown.
+        way: The fraction of the distance to the receiver that it covered, or NaN if that is
+            unknown.
     """
 
     kind: int
@@ -73,7 +74,7 @@ class Flight:
 
 
 def actor_names(trace: Trace) -> list[str]:
-    """Returns the actors' names. Members are "node 1" and so on, and services use their kind."""
+    """Returns the name of each node: "node 1" and so on for members, and the kind for services."""
     names = [f"node {node}" for node in range(1, trace.nodes + 1)]
     names = list(trace.recipe.get("observed", {}).get("names", names))
     services: list[str] = trace._about["services"]
@@ -89,7 +90,7 @@ def _rows(trace: Trace, *kinds: str) -> npt.NDArray[np.int64]:
 
 
 def role_spans(trace: Trace) -> list[RoleSpan]:
-    """Every node's roles from the start to the end of the trace; empty spans are left out.
+    """Returns the periods that each node spends in each role, omitting those of length zero.
 
     A node that has not started yet is down.
     """
@@ -110,7 +111,10 @@ def role_spans(trace: Trace) -> list[RoleSpan]:
 
 
 def epoch_changes(trace: Trace) -> list[tuple[int, float, int]]:
-    """(node, ms, epoch) for each change of a node's epoch. A crash does not count as a change."""
+    """Returns (node, time in ms, new epoch) for each change of a node's epoch.
+
+    A crash does not count as a change.
+    """
     c = trace.columns
     known: dict[int, int] = {}
     changes = []
@@ -157,7 +161,7 @@ def marks(trace: Trace) -> list[Mark]:
 
 
 def split_brain_spans(trace: Trace) -> list[tuple[float, float]]:
-    """(start, end) in ms of every time during which two nodes or more act as leader."""
+    """Returns (start, end) in ms for each period in which two or more nodes act as leader."""
     edges = sorted(
         edge
         for span in role_spans(trace)
@@ -201,7 +205,8 @@ def cut_spans(trace: Trace) -> list[CutSpan]:
     """Returns the time spans in which links were cut, each with its set of cut links."""
     cutting = ("partition", "cut", "heal")
     cut: CutLinks = frozenset()
-    # Actions from the configuration happen before the first event, so they have no rows.
+    # Apply the configuration's initial actions first. The trace has no rows for them, because they
+    # happen before the first event.
     for action in trace.recipe["config"].get("actions", []):
         if action.get("action") in cutting:
             cut = _cut_by(action, cut)
@@ -224,7 +229,10 @@ def cut_spans(trace: Trace) -> list[CutSpan]:
 
 
 def groups_of(links: CutLinks, members: int) -> list[list[int]] | None:
-    """Returns the sides of the partition that the cut links form, or None if they form none."""
+    """Returns the groups into which the cut links split the members.
+
+    Returns None if the cuts are not a complete partition, or if there are more than 200 members.
+    """
     if members > 200:
         return None
     left, groups = list(range(1, members + 1)), []
@@ -289,18 +297,23 @@ class _QueuedMessages:
 
     def wait(self, message: int, at_ns: int, in_service: bool) -> None:
         copies = self._copies.setdefault(message, [])
-        if in_service and copies and not copies[0].in_service:  # this copy was already queued
+        # If the receiver starts to process a copy that was already queued, update that copy instead
+        # of adding another.
+        if in_service and copies and not copies[0].in_service:
             copies[0].in_service = True
         else:
             copies.append(_Copy(at_ns, in_service))
 
     def take(self, message: int, at_ns: int) -> int:
-        """Dequeues the oldest copy of a message, and returns its arrival time (else ``at_ns``)."""
+        """Dequeues the oldest copy of a message, and returns the time at which it arrived.
+
+        If no copy is queued, the message has only just arrived, so the result is ``at_ns``.
+        """
         copies = self._copies.get(message)
         return copies.pop(0).arrived_ns if copies else at_ns
 
     def drop(self, message: int) -> int | None:
-        """Removes a lost message and returns its arrival time, or None if it had not arrived."""
+        """Dequeues a lost message and returns its arrival time, or None if it was not queued."""
         copies = self._copies.get(message)
         return copies.pop().arrived_ns if copies else None
 
@@ -322,8 +335,8 @@ class _Sent:
 def flights(trace: Trace, *, end_ms: float | None = None) -> list[Flight]:
     """Returns all messages and duplicates that were sent up to `end_ms`, sorted by send time.
 
-    A message lost at its start has no arrival time; it gets the median transit time of the others
-    as `end_ms`, so that it can be drawn.
+    A message that is lost at the moment it is sent has no arrival time. So that it can be drawn, it
+    is given the median transit time of the delivered messages.
     """
     c, names = trace.columns, trace.row_kinds
     rows = _rows(trace, "send", "deliver", "drop", "wait")
@@ -375,18 +388,18 @@ def flights(trace: Trace, *, end_ms: float | None = None) -> list[Flight]:
     return sorted((f for f in found if f.sent_ms <= last), key=lambda f: (f.sent_ms, f.end_ms))
 
 
-#: The names of the message fields that hold a yes-or-no answer.
+#: The names of the message fields that say whether a request was granted or refused.
 ANSWERS = ("granted", "accepted", "yes", "ok", "written", "succeeded")
 
 
 def answer_in(fields: Mapping[str, Any]) -> bool | None:
-    """Returns a message's yes-or-no answer, or None if it has none."""
+    """Returns whether a reply grants a request, or None if the message has no such field."""
     said = (fields.get(name) for name in ANSWERS)
     return next((value for value in said if isinstance(value, bool)), None)
 
 
 def answers(trace: Trace) -> dict[tuple[int, int, float], bool]:
-    """Maps (sender, receiver, send time in ms) to the answer of each yes-or-no message."""
+    """Returns whether each reply granted its request, by (sender, receiver, send time in ms)."""
     c, sent = trace.columns, _rows(trace, "send")
     found = {}
     for kind in np.unique(c["message_kind"][sent]).tolist():
@@ -399,13 +412,16 @@ def answers(trace: Trace) -> dict[tuple[int, int, float], bool]:
     return found
 
 
-#: A lost message: its send record, the time and reason of the loss, its arrival time (None if it
-#: never arrived), and its due time.
+#: Describes a lost message as (send record, time of the loss, reason, arrival time, time at which
+#: it was due). Times are in ns. The arrival time is None if the message never arrived.
 _Loss = tuple[_Sent, int, str, "int | None", int]
 
 
 def _remove_in_flight(sent: _Sent | None, arrived_ns: int) -> None:
-    """Removes an in-flight copy: the one that is due at ``arrived_ns``, or else the first one."""
+    """Removes one copy of a message from those in flight.
+
+    It removes the copy that is due at ``arrived_ns``, or the first copy if none is due then.
+    """
     if sent is not None and sent.due_ns:
         due = arrived_ns if arrived_ns in sent.due_ns else sent.due_ns[0]
         sent.due_ns.remove(due)
@@ -418,7 +434,9 @@ def _lost(losses: list[_Loss], found: list[Flight], end_ms: float) -> list[Fligh
     for s, at_ns, reason, arrived_ns, due_ns in losses:
         sent, at, way = s.at_ns / 1e6, at_ns / 1e6, np.nan
         end = at if at > sent else sent + median_ms
-        if arrived_ns is not None:  # it was queued at its receiver, which then crashed
+        # The message arrived and was queued, but was lost when the receiver crashed. So its flight
+        # ends at its arrival.
+        if arrived_ns is not None:
             end = arrived_ns / 1e6
         elif reason == "by_hand" and due_ns > max(s.at_ns, at_ns):
             end = due_ns / 1e6
@@ -432,7 +450,8 @@ def _lost(losses: list[_Loss], found: list[Flight], end_ms: float) -> list[Fligh
 def late_after_ms(messages: Sequence[Flight]) -> float:
     """Returns the transit time above which a message counts as late.
 
-    This is Tukey's outer fence, but at least 1.5 times the median.
+    The threshold is the usual one for extreme outliers (Tukey's outer fence), but at least 1.5
+    times the median transit time.
 
     Returns:
         Milliseconds; infinite when nothing was delivered.

@@ -1,4 +1,4 @@
-"""Traces: what happened in a run, as columns, as a table, as text, and as a file.
+"""The trace of a run, which you can read as columns, a table or text, and save to a file.
 
 The file is JSON lines: a header with all that a replay needs, one line for each row, and a last
 line with a checksum. Loading replays the run and compares every row, so a loaded trace is exact.
@@ -68,7 +68,7 @@ class Trace:
 
     @property
     def columns(self) -> dict[str, npt.NDArray[Any]]:
-        """Every column as a read-only NumPy array over the engine's memory; nothing is copied.
+        """The trace's columns by name, as read-only NumPy arrays that share the engine's memory.
 
         The columns are step, time_ns, kind, node, peer, message, message_kind, timer, detail, role,
         leader, epoch, other_ns, body, text, first and second. Kinds and roles are indices into
@@ -78,22 +78,22 @@ class Trace:
 
     @property
     def row_kinds(self) -> list[str]:
-        """The names of the codes in the column ``kind``."""
+        """The kinds of rows. A number in the column ``kind`` is an index into this list."""
         return list(_ROW_KINDS)
 
     @property
     def roles(self) -> list[str]:
-        """The names of the codes in the column ``role``."""
+        """The names of the roles. A number in the column ``role`` is an index into this list."""
         return list(_ROLES)
 
     @property
     def message_kinds(self) -> list[str]:
-        """The names of the codes in the column ``message_kind``."""
+        """The kinds of messages. The column ``message_kind`` holds indices into this list."""
         return list(self._about["messages"])
 
     @property
     def timers(self) -> list[str]:
-        """The names of the codes in the column ``timer``."""
+        """The names of the timers. A number in the column ``timer`` is an index into this list."""
         return list(self._about["timers"])
 
     @property
@@ -102,12 +102,12 @@ class Trace:
         return float(self.recipe["end_ns"]) / 1e6
 
     def message(self, row: int) -> dict[str, Any] | None:
-        """The fields of a row's message; None when it has none."""
+        """Returns the fields of a row's message, or None if the row has no message."""
         fields: dict[str, Any] | None = self._core.message(row)
         return fields
 
     def action(self, row: int) -> Action | None:
-        """The action in a row, with a name such as "leader" resolved to a node number.
+        """Returns a row's action, with a name such as "leader" resolved to a node number.
 
         You can repeat it with ``cluster.act(trace.action(row))``.
 
@@ -118,7 +118,10 @@ class Trace:
         return None if done is None else Action(done)
 
     def text(self, row: int) -> str:
-        """Returns the text of a row: a handler's reason or a violated invariant, else ""."""
+        """Returns the text of a row, or "" if it has none.
+
+        The text is a node's reason for a decision, or the name of a violated invariant.
+        """
         return self._core.text(row)
 
     def line(self, row: int) -> str:
@@ -133,7 +136,8 @@ class Trace:
         """Yields the rows as readable lines of text.
 
         Args:
-            details: Include each event's effects: messages sent, writes, views and reasons.
+            details: Include each event's effects: messages sent, disk writes, changes of a node's
+                role, leader or epoch, and the nodes' reasons.
         """
         kinds = self.columns["kind"]
         leading = {
@@ -227,7 +231,8 @@ class Trace:
                 "message": np.array(c["message"]),
                 "message_kind": names(c["message_kind"], self.message_kinds),
                 "timer": names(c["timer"], self.timers),
-                # code 0 means no reason
+                # Code 0 means that there is no reason, so map it to -1, which pandas treats as
+                # missing.
                 "reason": names(np.maximum(detail("drop") - 1, -1), _DROPS[1:]),
                 "action": names(detail("action"), _ACTIONS),
                 "role": names(np.where(c["node"] > 0, c["role"].astype(np.int64), -1), _ROLES),
@@ -240,7 +245,9 @@ class Trace:
         )
 
     def answers(self) -> pd.DataFrame:
-        """The proposals, reads and membership changes of a run of `RaftLog`, with their outcomes.
+        """Returns the clients' requests in a `RaftLog` run, with their outcomes.
+
+        A request is a proposal, a read or a membership change.
 
         A command that a node misses because it is down or paused does not appear.
 
@@ -266,7 +273,7 @@ class Trace:
         return client_history.answers(self)
 
     def acknowledged(self, *, within_ms: float = 300.0) -> pd.DataFrame:
-        """The spans in which a leader was acknowledged by a quorum.
+        """Returns the periods in which a quorum was acknowledging a leader's heartbeats.
 
         A Raft leader is acknowledged while a quorum, counting the leader itself, has answered a
         heartbeat of its current term within the last ``within_ms``. The option ``quorum`` defines
@@ -292,7 +299,7 @@ class Trace:
         return availability.acknowledged(self, within_ms=within_ms)
 
     def acknowledged_share(self, *, within_ms: float = 300.0) -> float:
-        """The share of a run in which some leader was acknowledged by a quorum, 0 to 1.
+        """Returns the fraction of the run in which a quorum was acknowledging some leader.
 
         Args:
             within_ms: The maximum age of an answer. Must be above 0; see `acknowledged`.
@@ -397,7 +404,8 @@ class Trace:
             positions: Where to draw the nodes, as ``{node: (x, y)}`` with x to the right and y up.
                 By default they form a ring.
             bookmarks: Captions and their event numbers, such as ``{"Node 5 leads.": 12}``. The
-                simple view plays them as a story. In the full view, click one to jump to it.
+                simple view shows each caption when the run reaches its event. In the full view,
+                click one to jump to it.
             view: The view that opens first.
 
         Raises:
